@@ -27,9 +27,19 @@ func VectorOf(rows ...Row) Vector {
 	return v
 }
 
+// nearRows is how many rows are searched first, see find.
+const nearRows = 8
+
 // find gives the place of o, or where it would be inserted.
 func (v Vector) find(o Origin) (int, bool) {
 	lo, hi := 0, len(v)
+	if hi > nearRows {
+		// Origins are mostly 1, 2, 3 and so on with few left out, so a row stands at or just before the place with its number.
+		hi = min(hi, int(o))
+		if near := hi - nearRows; near > 0 && v[near].Origin <= o {
+			lo = near
+		}
+	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if v[mid].Origin < o {
@@ -134,6 +144,9 @@ func (v Vector) Max(w Vector) Vector {
 	}
 	if len(v) == 0 {
 		return w
+	}
+	if v.Dominates(w) {
+		return v
 	}
 	out := make(Vector, 0, max(len(v), len(w)))
 	walk(v, w, func(o Origin, a, b Time) {

@@ -11,7 +11,6 @@ type node struct {
 	key, value  []byte
 	weight      uint64
 	left, right *node
-	count       int   // keys in this subtree
 	bytes       int64 // bytes of keys and values in this subtree
 }
 
@@ -33,15 +32,7 @@ func weigh(key []byte) uint64 {
 	return h ^ h>>31
 }
 
-func (n *node) sum() {
-	n.count, n.bytes = 1, int64(len(n.key)+len(n.value))
-	for _, c := range [2]*node{n.left, n.right} {
-		if c != nil {
-			n.count += c.count
-			n.bytes += c.bytes
-		}
-	}
-}
+func (n *node) sum() { n.bytes = int64(len(n.key)+len(n.value)) + n.left.size() + n.right.size() }
 
 // with returns a copy of n that has other children.
 func (n *node) with(left, right *node) *node {
@@ -49,6 +40,26 @@ func (n *node) with(left, right *node) *node {
 	c.left, c.right = left, right
 	c.sum()
 	return &c
+}
+
+// withLeft and withRight are with for one child. They leave the other one unread: in a simulation of many stores it is not in a cache.
+func (n *node) withLeft(left *node) *node {
+	c := *n
+	c.left, c.bytes = left, n.bytes-n.left.size()+left.size()
+	return &c
+}
+
+func (n *node) withRight(right *node) *node {
+	c := *n
+	c.right, c.bytes = right, n.bytes-n.right.size()+right.size()
+	return &c
+}
+
+func (n *node) size() int64 {
+	if n == nil {
+		return 0
+	}
+	return n.bytes
 }
 
 // above tells whether n belongs above m. Equal hashes fall back to the keys,
@@ -124,15 +135,16 @@ func insert(n, fresh *node) *node {
 	c := bytes.Compare(fresh.key, n.key)
 	switch {
 	case c == 0:
-		return fresh.with(n.left, n.right)
+		fresh.left, fresh.right = n.left, n.right
 	case fresh.above(n):
-		low, high := split(n, fresh.key)
-		return fresh.with(low, high)
+		fresh.left, fresh.right = split(n, fresh.key)
 	case c < 0:
-		return n.with(insert(n.left, fresh), n.right)
+		return n.withLeft(insert(n.left, fresh))
 	default:
-		return n.with(n.left, insert(n.right, fresh))
+		return n.withRight(insert(n.right, fresh))
 	}
+	fresh.sum()
+	return fresh
 }
 
 func remove(n *node, key []byte) *node {
@@ -144,11 +156,11 @@ func remove(n *node, key []byte) *node {
 		return join(n.left, n.right)
 	case c < 0:
 		if left := remove(n.left, key); left != n.left {
-			return n.with(left, n.right)
+			return n.withLeft(left)
 		}
 	default:
 		if right := remove(n.right, key); right != n.right {
-			return n.with(n.left, right)
+			return n.withRight(right)
 		}
 	}
 	return n
