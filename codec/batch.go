@@ -16,6 +16,8 @@ const (
 	MaxBatchEntries = 4096
 	// entryStrippable is a flag of an entry, beside those of log records.
 	entryStrippable = 1 << flagBits
+	// entryGenerators is another: the rows name only what nothing else among them had seen. See generators.go.
+	entryGenerators = 2 << flagBits
 	// batchEntryLeast is the size of the smallest entry: flags, time, length.
 	batchEntryLeast = 3
 )
@@ -29,6 +31,7 @@ type Batch struct {
 	Origin  clock.Origin
 	After   clock.Time // Prev of the first entry
 	Entries []Entry    // at least one; Local is empty
+	Coded   []Coded    // by entry, from SplitBatch alone
 	first   uint32     // hash of the first body
 }
 
@@ -56,12 +59,7 @@ func AppendBatch(dst []byte, origin clock.Origin, after clock.Time, records []Lo
 		return dst, fmt.Errorf("%w: %d entries, want 1 to %d", ErrBatch, n, MaxBatchEntries)
 	}
 	start := len(dst)
-	if len(records) == 1 {
-		dst = appendApart(AppendUvarint(append(dst, batchVersion|batchOfOne), uint64(origin)), 0, after, false)
-	} else {
-		dst = appendApart(AppendUvarint(append(dst, batchVersion), uint64(origin)), 0, after, false)
-		dst = AppendUvarint(dst, uint64(len(records)))
-	}
+	dst = appendBatchHead(dst, origin, after, len(records))
 	prev, chain := after, uint32(0)
 	for i, rec := range records {
 		p, err := splitRecord(rec.Time, rec.Data)
@@ -90,6 +88,14 @@ func AppendBatch(dst []byte, origin clock.Origin, after clock.Time, records []Lo
 	return dst, nil
 }
 
+func appendBatchHead(dst []byte, origin clock.Origin, after clock.Time, entries int) []byte {
+	if entries == 1 {
+		return appendApart(AppendUvarint(append(dst, batchVersion|batchOfOne), uint64(origin)), 0, after, false)
+	}
+	dst = appendApart(AppendUvarint(append(dst, batchVersion), uint64(origin)), 0, after, false)
+	return AppendUvarint(dst, uint64(entries))
+}
+
 // BatchHead reads which entries a batch holds, and nothing else of it.
 func BatchHead(data []byte) (origin clock.Origin, after clock.Time, entries int, err error) {
 	r := NewReader("batch", data)
@@ -116,11 +122,30 @@ func (r *Reader) batchHead() (origin clock.Origin, after clock.Time, entries int
 	return origin, after, entries
 }
 
-// DecodeBatch reads a batch; past is that of the entry at After, which the
-// receiver has applied. It checks that the bodies give the chain hash of the
-// last entry when they start from that of the first; Follows checks the first.
-// Bodies are parts of data, not copies.
+// DecodeBatch reads a batch without generators; past is that of the entry at After.
 func DecodeBatch(data []byte, past Past) (Batch, error) {
+	b, err := SplitBatch(data)
+	if err != nil {
+		return Batch{}, err
+	}
+	for i := range b.Entries {
+		if b.Coded[i].Generators() {
+			r := NewReader("batch", data)
+			r.Fail("an entry names generators, which need the logs of other origins")
+			return Batch{}, r.err
+		}
+		if err := b.Coded[i].Decode(&b.Entries[i], past); err != nil {
+			return Batch{}, err
+		}
+		past = b.Entries[i].Past()
+	}
+	b.Coded = nil
+	return b, nil
+}
+
+// SplitBatch reads a batch but for Deps and System of its entries, which Coded gives. It checks that the bodies give the chain hash of the
+// last entry when they start from that of the first; Follows checks the first. Bodies are parts of data, not copies.
+func SplitBatch(data []byte) (Batch, error) {
 	r := NewReader("batch", data)
 	var b Batch
 	var n int
@@ -129,11 +154,12 @@ func DecodeBatch(data []byte, past Past) (Batch, error) {
 	if r.err != nil {
 		return Batch{}, r.err
 	}
-	b.Entries = make([]Entry, 0, n)
+	b.Entries, b.Coded = make([]Entry, n), make([]Coded, n)
 	prev := b.After
 	for i := range n {
-		e := r.batchEntry(b.Origin, prev, past)
-		hash := r.bodyHash(&e)
+		e := &b.Entries[i]
+		*e, b.Coded[i] = r.batchEntry(b.Origin, prev)
+		hash := r.bodyHash(e)
 		if r.err != nil {
 			return Batch{}, r.err
 		}
@@ -142,9 +168,7 @@ func DecodeBatch(data []byte, past Past) (Batch, error) {
 		} else {
 			chain = ChainNext(chain, e.Stamp.Time, hash)
 		}
-		e.Chain = chain
-		b.Entries = append(b.Entries, e)
-		prev, past = e.Stamp.Time, e.Past()
+		e.Chain, prev = chain, e.Stamp.Time
 	}
 	if n > 1 {
 		if end := r.Uint32(); r.err == nil && end != chain {
@@ -157,24 +181,57 @@ func DecodeBatch(data []byte, past Past) (Batch, error) {
 	return b, nil
 }
 
-func (r *Reader) batchEntry(origin clock.Origin, prev clock.Time, past Past) Entry {
-	flags := r.Byte()
-	if flags&^(flagDeps|flagSystem|entryStrippable) != 0 {
-		r.FailNewer(fmt.Sprintf("unknown flags %#x of an entry", flags))
+func (r *Reader) batchEntry(origin clock.Origin, prev clock.Time) (Entry, Coded) {
+	c := Coded{flags: r.Byte()}
+	if c.flags&^(flagDeps|flagSystem|entryStrippable|entryGenerators) != 0 {
+		r.FailNewer(fmt.Sprintf("unknown flags %#x of an entry", c.flags))
 	}
 	t := r.apart(prev, false)
 	if r.err == nil && t <= prev {
 		r.Fail(fmt.Sprintf("entry %s after %s", t, prev))
 	}
-	e := Entry{Stamp: clock.Stamp{Time: t, Origin: origin}, Prev: prev, Deps: past.Deps, System: past.System, Strippable: flags&entryStrippable != 0}
-	if flags&flagSystem != 0 {
-		e.System = r.apart(t, true)
+	if c.flags&flagSystem != 0 {
+		c.system = r.apart(t, true)
 	}
-	if flags&flagDeps != 0 {
-		e.Deps = r.rows(past.Deps, prev, t)
+	if c.flags&flagDeps != 0 {
+		c.rows = r.Bytes()
 	}
-	e.Body = r.Bytes()
-	return e
+	return Entry{Stamp: clock.Stamp{Time: t, Origin: origin}, Prev: prev, Body: r.Bytes(), Strippable: c.flags&entryStrippable != 0}, c
+}
+
+// Coded is what an entry of a batch had seen, as the difference to the entry before it.
+type Coded struct {
+	flags  byte
+	system clock.Time
+	rows   []byte
+}
+
+// Moved tells whether the dependencies differ from those of the entry before.
+func (c *Coded) Moved() bool { return c.flags&flagDeps != 0 }
+
+// MostAdded is how many rows the dependencies have more than those of the entry before, at most.
+func (c *Coded) MostAdded() int {
+	if len(c.rows) == 0 || c.rows[0]&rowsReshape == 0 {
+		return 0
+	}
+	return len(c.rows) / 2
+}
+
+// Generators tells whether Decode gives only a part of the dependencies, which Expand completes.
+func (c *Coded) Generators() bool { return c.flags&entryGenerators != 0 }
+
+// Decode sets Deps and System of the entry; past is that of the entry before it.
+func (c *Coded) Decode(e *Entry, past Past) error {
+	e.Deps, e.System = past.Deps, past.System
+	if c.flags&flagSystem != 0 {
+		e.System = c.system
+	}
+	if !c.Moved() {
+		return nil
+	}
+	r := NewReader("batch: dependencies", c.rows)
+	e.Deps = r.readRows(past.Deps, rowsFrame{e.Prev, e.Stamp.Time})
+	return r.err
 }
 
 // bodyHash is the part of the chain hash that comes from an entry's body.

@@ -1,6 +1,9 @@
 package codec
 
-import "math/bits"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // bitWriter appends bits to bytes, lowest bit first.
 type bitWriter struct {
@@ -87,6 +90,11 @@ func (r *bitReader) get(n uint) uint64 {
 	if r.over || int(n) > len(r.data)*8-r.pos {
 		r.over = true
 		return 0
+	}
+	if at := r.pos >> 3; at+8 <= len(r.data) {
+		v := binary.LittleEndian.Uint64(r.data[at:]) >> uint(r.pos&7)
+		r.pos += int(n)
+		return v & (1<<n - 1)
 	}
 	var v uint64
 	for got := uint(0); got < n; {

@@ -81,7 +81,8 @@
 // From zero: a time apart from 0. 128 beside the version says that there is one
 // entry, and no count. The receiver computes all chain hashes but the first, and
 // knows the one before that (Batch.Follows). The flags of an entry are those of
-// its record, 4 and 8, and 16 when it is strippable.
+// its record, 4 and 8, 16 when it is strippable, and 32 when its rows are generators (see
+// CompactBatch).
 //
 // # Rows
 //

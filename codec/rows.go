@@ -125,10 +125,17 @@ func (f rowsFrame) choose(rows []moved) (mode int, k uint) {
 	return mode, k
 }
 
+// Room on the stack for the rows that move, of small planets and of large ones.
+const fewRows, manyRows = 32, 320
+
 // appendRows appends, with its length before it, what turns was into now.
 func appendRows(dst []byte, was, now clock.Vector, prev, t clock.Time) []byte {
-	var room [64]moved
-	c := compareRows(was, now, room[:0])
+	var c rowsChange
+	if len(now) <= fewRows {
+		c = compareRows(was, now, make([]moved, 0, fewRows))
+	} else {
+		c = compareRows(was, now, make([]moved, 0, manyRows))
+	}
 	f := rowsFrame{prev, t}
 	mode, k := f.choose(c.moved)
 	head := byte(mode) | byte(k<<rowsK)
@@ -247,8 +254,9 @@ func (r *Reader) readRows(was clock.Vector, f rowsFrame) clock.Vector {
 	var fresh []clock.Row
 	if head&rowsReshape != 0 {
 		kept, fresh = r.reshape(was, f.t)
+	} else {
+		kept = kept.Clone()
 	}
-	kept = kept.Clone()
 	w := bitReader{data: r.Rest()}
 	if r.err != nil {
 		return nil
@@ -267,8 +275,8 @@ func (r *Reader) readRows(was clock.Vector, f rowsFrame) clock.Vector {
 		kept[i].Time = now
 		return true
 	}
-	for _, i := range w.changed(len(kept), head&rowsSparse != 0) {
-		if !row(i) {
+	for _, i := range w.changed(make([]uint16, 0, manyRows), len(kept), head&rowsSparse != 0) {
+		if !row(int(i)) {
 			return nil
 		}
 	}
@@ -279,14 +287,13 @@ func (r *Reader) readRows(was clock.Vector, f rowsFrame) clock.Vector {
 	return joinRows(r, kept, fresh)
 }
 
-// changed reads which of n rows changed; reading beyond the end is noticed by
+// changed appends which of n rows changed, n being at most MaxRows; reading beyond the end is noticed by
 // the caller.
-func (r *bitReader) changed(n int, sparse bool) []int {
-	var out []int
+func (r *bitReader) changed(out []uint16, n int, sparse bool) []uint16 {
 	if !sparse {
 		for i := range n {
 			if r.get(1) == 1 {
-				out = append(out, i)
+				out = append(out, uint16(i))
 			}
 		}
 		return out
@@ -298,7 +305,7 @@ func (r *bitReader) changed(n int, sparse bool) []int {
 			r.over = true
 			break
 		}
-		out = append(out, int(i))
+		out = append(out, uint16(i))
 		next = i + 1
 	}
 	return out

@@ -1,0 +1,153 @@
+package codec_test
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+)
+
+// history is entries of many origins in an order that respects what they had seen.
+type history struct {
+	entries []codec.Entry
+	pasts   []codec.Past // of the entry before each in its log
+	deps    map[clock.Row]clock.Vector
+}
+
+func (h *history) seenBy(entry clock.Row) (clock.Vector, bool) {
+	deps, ok := h.deps[entry]
+	return deps, ok
+}
+
+// newHistory has origins commit, each after hearing of some recent entries and all that these had seen. Origin 1 is closed half-way: its row
+// leaves the dependencies of later entries.
+func newHistory(seed uint64, origins, entries int) *history {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	h := &history{deps: map[clock.Row]clock.Vector{}}
+	last := make([]codec.Entry, origins+1)
+	for n := range entries {
+		o := clock.Origin(1 + rng.IntN(origins))
+		closed := n > entries/2
+		if closed && o == 1 {
+			continue
+		}
+		before := last[o]
+		e := codec.Entry{Stamp: clock.Stamp{Time: clock.TimeOf(int64(1e9 + n)), Origin: o}, Prev: before.Stamp.Time, Deps: before.Deps, System: clock.TimeOf(int64(n / 50)), Body: []byte{byte(n)}}
+		for range min(rng.IntN(8), len(h.entries)) {
+			heard := h.entries[len(h.entries)-1-rng.IntN(min(len(h.entries), 20))]
+			e.Deps = e.Deps.Max(heard.Deps.With(heard.Stamp.Origin, heard.Stamp.Time))
+		}
+		if e.Deps = e.Deps.Without(o); closed {
+			e.Deps = e.Deps.Without(1)
+		}
+		e.Chain = codec.ChainNext(before.Chain, e.Stamp.Time, codec.BodyHash(e.Body))
+		h.entries, h.pasts, last[o] = append(h.entries, e), append(h.pasts, before.Past()), e
+		h.deps[clock.Row{Origin: o, Time: e.Stamp.Time}] = e.Deps
+	}
+	return h
+}
+
+func (h *history) compact(i int, seenBy codec.SeenBy) []byte {
+	e := h.entries[i]
+	return codec.CompactBatch(&codec.Batch{Origin: e.Stamp.Origin, After: e.Prev, Entries: []codec.Entry{e}}, h.pasts[i], seenBy)
+}
+
+// expanded reads a batch as a receiver does.
+func expanded(data []byte, past codec.Past, seenBy codec.SeenBy) ([]codec.Entry, error) {
+	b, err := codec.SplitBatch(data)
+	for i := 0; err == nil && i < len(b.Entries); i++ {
+		e := &b.Entries[i]
+		if err = b.Coded[i].Decode(e, past); err == nil && b.Coded[i].Generators() {
+			var known bool
+			if e.Deps, known = codec.Expand(past.Deps, e.Deps, seenBy); !known {
+				err = errUnknown
+			}
+		}
+		past = e.Past()
+	}
+	return b.Entries, err
+}
+
+var errUnknown = errors.New("a generator is not known")
+
+func knowsNone(clock.Row) (clock.Vector, bool) { return nil, false }
+
+func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(5) {
+		h := newHistory(seed, 100, 1000)
+		compact, whole := 0, 0
+		for i, want := range h.entries {
+			data := h.compact(i, h.seenBy)
+			got, err := expanded(data, h.pasts[i], h.seenBy)
+			if err != nil || !got[0].Deps.Equal(want.Deps) || got[0].System != want.System || got[0].Chain != want.Chain {
+				t.Fatalf("seed %d: entry %+v came as %+v, %v", seed, want, got, err)
+			}
+			if i > len(h.entries)/2 {
+				compact, whole = compact+len(data), whole+len(h.compact(i, knowsNone))
+			}
+		}
+		if 2*compact > whole {
+			t.Errorf("seed %d: %d bytes with generators, %d without; want less than half", seed, compact, whole)
+		}
+	}
+}
+
+func TestUnknownGeneratorsAreNoGuess(t *testing.T) {
+	t.Parallel()
+	h, refused := newHistory(1, 30, 300), 0
+	for i, want := range h.entries {
+		if b, err := codec.DecodeBatch(h.compact(i, knowsNone), h.pasts[i]); err != nil || !b.Entries[0].Deps.Equal(want.Deps) {
+			t.Fatalf("a sender that knows no generators wrote %+v as %+v, %v", want, b, err)
+		}
+		data := h.compact(i, h.seenBy)
+		got, err := expanded(data, h.pasts[i], knowsNone)
+		if err == nil && !got[0].Deps.Equal(want.Deps) {
+			t.Fatalf("a receiver that knows no generators read %+v as %+v", want, got)
+		}
+		if _, plain := codec.DecodeBatch(data, h.pasts[i]); errors.Is(err, errUnknown) != errors.Is(plain, codec.ErrMalformed) {
+			t.Fatalf("entry %d: Expand says %v, DecodeBatch %v", i, err, plain)
+		}
+		if err != nil {
+			refused++
+		}
+	}
+	if refused == 0 {
+		t.Error("no entry named generators")
+	}
+}
+
+// TestAGeneratorThatSawMoreIsNotNamed has dependencies that cannot be: the entry goes whole, and arrives as it is.
+func TestAGeneratorThatSawMoreIsNotNamed(t *testing.T) {
+	t.Parallel()
+	h := newHistory(2, 30, 300)
+	more := func(entry clock.Row) (clock.Vector, bool) { return h.deps[entry].With(2, clock.MaxTime), true }
+	for i, want := range h.entries {
+		if got, err := expanded(h.compact(i, more), h.pasts[i], more); err != nil || !got[0].Deps.Equal(want.Deps) {
+			t.Fatalf("entry %+v came as %+v, %v", want, got, err)
+		}
+	}
+}
+
+func FuzzCompactBatch(f *testing.F) {
+	h := newHistory(3, 10, 60)
+	last := len(h.entries) - 1
+	for i := last - 5; i <= last; i++ {
+		f.Add(h.compact(i, h.seenBy))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		entries, err := expanded(data, h.pasts[last], h.seenBy)
+		if err != nil {
+			return
+		}
+		b := codec.Batch{Origin: entries[0].Stamp.Origin, After: entries[0].Prev, Entries: entries}
+		again, err := expanded(codec.CompactBatch(&b, h.pasts[last], h.seenBy), h.pasts[last], h.seenBy)
+		for i := range entries {
+			if err != nil || !again[i].Deps.Equal(entries[i].Deps) {
+				t.Fatalf("%+v came back as %+v, %v", entries, again, err)
+			}
+		}
+	})
+}
