@@ -50,13 +50,19 @@ func (c *Core) AppendMember(change member.Change, wallMs int64) (clock.Stamp, er
 		return clock.Stamp{}, err
 	}
 	c.openLog = append(c.openLog, openRecord{stamp, p.Body})
-	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-	if err := c.applyMember(data, stamp, &work); err != nil {
+	if err := c.applyMember(data, stamp); err != nil {
 		return clock.Stamp{}, c.breaks(err)
 	}
-	err = c.quietly(&work)
 	c.settle()
-	return stamp, c.breaks(err)
+	return stamp, nil
+}
+
+// storeMembers adds the membership table to the open group, if that has changed it.
+func (c *Core) storeMembers() {
+	if c.membersChanged {
+		c.membersChanged = false
+		c.seq.Set(c.keys.State(layout.StateMembers), c.members.Append(nil))
+	}
 }
 
 // Reincarnate gives this location a new origin and ends all others where their logs end here: it joins, becomes the

@@ -97,27 +97,37 @@ func (c *Core) ApplyAll(entries []codec.Entry, wallMs int64) (refused []Refusal,
 }
 
 // seenBy is everything that an entry's transaction had seen: its dependencies, its own log, and the logs of
-// incarnations whose end it had seen.
+// incarnations whose end it had seen. The next call overwrites it.
 func (c *Core) seenBy(e *codec.Entry) clock.Vector {
-	return withClosed(e.Deps.With(e.Stamp.Origin, e.Prev), c.members, false)
+	c.seen = append(c.seen[:0], e.Deps...)
+	c.seen.Raise(e.Stamp.Origin, e.Prev)
+	for raiseClosed(&c.seen, c.members, false) {
+	}
+	return c.seen
 }
 
 // withClosed adds the final ends of closed incarnations, whose rows vectors no longer carry: those whose end
 // lies within the vector, or all.
 func withClosed(v clock.Vector, members member.Table, all bool) clock.Vector {
-	for {
-		before := len(v)
-		list := members.Members()
-		for i := range list {
-			m := &list[i]
-			if m.State == member.Closed && m.End != 0 && v.At(m.Origin) < m.End && (all || v.Covers(m.Closed)) {
-				v = v.With(m.Origin, m.End)
-			}
-		}
-		if len(v) == before {
-			return v
+	closed := members.Closed()
+	if len(closed) == 0 {
+		return v
+	}
+	v = append(make(clock.Vector, 0, len(v)+len(closed)), v...)
+	for raiseClosed(&v, members, all) {
+	}
+	return v
+}
+
+// raiseClosed is one pass of withClosed, in place. True when it added a row, which may hold the end of another log.
+func raiseClosed(v *clock.Vector, members member.Table, all bool) bool {
+	before, closed := len(*v), members.Closed()
+	for i := range closed {
+		if m := &closed[i]; all || v.Covers(m.Closed) {
+			v.Raise(m.Origin, m.End)
 		}
 	}
+	return len(*v) > before
 }
 
 // settle takes the rows of closed incarnations out of the vector.
@@ -172,7 +182,7 @@ func (m *merging) change(ch *codec.Change, number int) error {
 	case codec.Truncate:
 		return m.truncate(ch)
 	case codec.Member:
-		return m.core.applyMember(ch.Data, m.entry.Stamp, &m.out)
+		return m.core.applyMember(ch.Data, m.entry.Stamp)
 	case codec.Idempotency:
 		return m.core.rememberRemote(ch.Data, m.entry.Stamp, &m.out)
 	case codec.Points:
@@ -187,8 +197,8 @@ func (m *merging) change(ch *codec.Change, number int) error {
 	return fmt.Errorf("change of %s is not known to this version", ch.Kind)
 }
 
-// applyMember changes the membership table with the entry's batch.
-func (c *Core) applyMember(data []byte, stamp clock.Stamp, out *sequencer.Prepared) error {
+// applyMember changes the membership table. Seal stores it, once for all changes of the group.
+func (c *Core) applyMember(data []byte, stamp clock.Stamp) error {
 	change, err := member.DecodeChange(data)
 	if err != nil {
 		return err
@@ -197,8 +207,7 @@ func (c *Core) applyMember(data []byte, stamp clock.Stamp, out *sequencer.Prepar
 	if err != nil {
 		return err
 	}
-	c.members = table
-	out.Puts = append(out.Puts, sequencer.Put{Key: c.keys.State(layout.StateMembers), Value: table.Append(nil)})
+	c.members, c.membersChanged = table, true
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
@@ -41,9 +40,9 @@ type upkeepState struct {
 // SetStable tells that everything up to v is applied everywhere. Rows only rise.
 func (c *Core) SetStable(v clock.Vector) {
 	next := c.pub.stable.Max(v)
-	for _, m := range c.members.Members() {
+	for _, m := range c.members.Closed() {
 		// The end entry depends on the whole log of the closed incarnation.
-		if m.State == member.Closed && next.Covers(m.Closed) && next.At(m.Origin) < m.End {
+		if next.Covers(m.Closed) && next.At(m.Origin) < m.End {
 			next = next.With(m.Origin, m.End)
 		}
 	}

@@ -17,7 +17,7 @@ const (
 	claimEvery = 1000
 	claimRest  = 5000 // the same in a fabric at rest
 	claimSoon  = 50   // the same while somebody waits for answers
-	askEvery   = 500  // until those that have not answered are asked again
+	askEvery   = 500  // until the members are asked again; twice as long each time, up to claimRest
 	lagSpan    = 1000 // that a log is behind the others before it is told apart
 )
 
@@ -30,14 +30,15 @@ const (
 
 // claims is what this location says of itself, and what others ask it.
 type claims struct {
-	own     Claim
-	version uint32 // counts own claims
-	at      int64  // when the last one was made
-	askAt   int64  // when the members are to be asked, while there are wants
-	asked   []int64
-	answers []Answer
-	rows    []clock.Row // of the last summary, for the next one
-	heard   bool        // others make claims
+	own      Claim
+	at       int64 // when the last one was made
+	askAt    int64 // when the members are to be asked, while there are wants
+	askedFor int   // how often they were asked since the last want began
+	asked    []int64
+	answers  []Answer
+	rows     []clock.Row // of the last summary, for the next one
+	due      []*Claim    // of the last beat, likewise
+	heard    bool        // others make claims
 }
 
 // had is up to where a log is applied here, or its author has vouched that it
@@ -79,7 +80,7 @@ func whole(t clock.Time) clock.Time { return clock.TimeOf(t.Millis()) }
 // claimDue is when the next own claim is to be made.
 func claimDue(m *Machine) int64 {
 	c := &m.claims
-	due := c.at + claimEvery
+	due := c.at + paced(m, claimEvery)
 	if rested(m) {
 		due = c.at + claimRest
 	}
@@ -111,45 +112,56 @@ func makeClaim(m *Machine) bool {
 		own.Newest = whole(m.progress.Vector.Newest()).Plus(1)
 	}
 	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.askAt; own.Ask {
-		c.askAt = m.now.Mono + askEvery
+		c.askAt, c.askedFor = m.now.Mono+min(int64(askEvery)<<min(c.askedFor, 4), claimRest), c.askedFor+1
 		c.asked = append(c.asked[max(0, len(c.asked)-mostMoments+1):], m.now.Mono)
 	}
-	c.own, c.version, c.at, c.answers = own, c.version+1, m.now.Mono, nil
-	hurryOn(m, m.cfg.Self, &own)
+	c.own, c.at, c.answers = own, m.now.Mono, nil
+	passClaim(m, m.origin(m.cfg.Self), &own)
+	forgetDeps(m)
 	return true
 }
 
-// hurryOn passes a new claim on at once when it has questions or answers. Others go with the next beat.
-func hurryOn(m *Machine, author clock.Origin, c *Claim) {
-	if !c.Ask && len(c.Answers) == 0 {
-		return
-	}
-	m.sleep = 0
-	for _, p := range m.peers {
-		p.beats.hurry = p.beats.hurry || p.out.feed(author) != nil
-	}
+// passClaim passes a new claim on with the next beat. A question goes at once, and so does an answer on its way to the member that asked: else
+// each question would cost a message for every pair of members.
+func passClaim(m *Machine, author *origin, c *Claim) {
+	eachFollower(author, func(p *peer, f *feed) {
+		f.claim = true
+		if c.Ask || slices.ContainsFunc(c.Answers, func(a Answer) bool { return leadsTo(m, author.id, p, a.To) }) {
+			p.beats.hurry, m.sleep, m.beatsAt = true, 0, 0
+		}
+	})
+}
+
+// leadsTo tells whether a log reaches a member by way of a peer, as far as the plan says.
+func leadsTo(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
+	plan := m.routes.plan
+	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.Through(log, to, p.origin)
 }
 
 // claimsFor lists the claims that a peer has not been told, of the authors whose
 // logs it follows here.
 func claimsFor(m *Machine, p *peer) []Claim {
-	var out []Claim
+	due := m.claims.due[:0]
 	for i := range p.out.feeds {
 		f := &p.out.feeds[i]
-		c, version := &m.claims.own, m.claims.version
-		if f.log != m.cfg.Self {
-			if f.author == nil {
-				f.author = m.known(f.log)
-			}
-			if f.author == nil {
-				continue
-			}
-			c, version = &f.author.said.passing, f.author.said.version
+		if !f.claim {
+			continue
 		}
-		if version != f.told {
-			f.told = version
-			out = append(out, *c)
+		f.claim = false
+		c := &m.claims.own
+		if o := m.known(f.log); o != nil && f.log != m.cfg.Self {
+			c = &o.said.passing
 		}
+		if c.Author == f.log {
+			due = append(due, c)
+		}
+	}
+	if m.claims.due = due; len(due) == 0 {
+		return nil
+	}
+	out := make([]Claim, len(due))
+	for i, c := range due {
+		out[i] = *c
 	}
 	return out
 }
@@ -162,8 +174,8 @@ func onClaim(m *Machine, c *Claim) {
 		return
 	}
 	m.claims.heard, o.said.at = true, m.now.Mono
-	o.said.passing, o.said.version = *c, o.said.version+1
-	hurryOn(m, o.id, c)
+	o.said.passing = *c
+	passClaim(m, o, c)
 	if !counted(o) {
 		return
 	}
@@ -179,7 +191,7 @@ func onClaim(m *Machine, c *Claim) {
 		if len(answers) < mostAnswers {
 			answers = append(answers, Answer{c.Author, c.Moment})
 		}
-		m.claims.answers = answers
+		m.claims.answers, m.sleep, m.beatsAt = answers, 0, 0
 	}
 }
 

@@ -105,6 +105,9 @@ type Config struct {
 	BatchBytes int    // bytes of one batch: 256 KiB
 	InboxBytes int    // memory of waiting entries from all peers, in bytes: 64 MiB
 	Plans      *Plans // links and trees of fabrics with many members; nil for a full mesh, whatever their number
+	// OneProcess says that very many locations share this process. Their links lose nothing and break rather than fall silent, and what is
+	// late is so for want of processor time. So beats and claims are rarer, and repair is more patient.
+	OneProcess bool
 }
 
 // Effect is something the machine wants done.

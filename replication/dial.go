@@ -25,13 +25,10 @@ type dialling struct {
 func dial(m *Machine) {
 	d, p := &m.routes.dialling, m.routes.plan
 	planned := p.Links(m.cfg.Self)
-	live, all := 0, 0
+	live := 0
 	for _, q := range m.peers {
-		if q.follows.alive {
-			all++
-			if slices.Contains(planned, q.origin) {
-				live++
-			}
+		if q.follows.alive && slices.Contains(planned, q.origin) {
+			live++
 		}
 	}
 	was := d.lonely
@@ -41,7 +38,7 @@ func dial(m *Machine) {
 		d.more = 0
 	case !was:
 		d.at = m.now.Mono
-	case all < leastLinks && m.now.Mono-d.at >= dialWait:
+	case len(m.routes.alive) < leastLinks && m.now.Mono-d.at >= dialWait:
 		d.more, d.at = min(d.more+moreLinks, len(m.progress.Members.Remaining())), m.now.Mono
 	}
 	if d.more > 0 {

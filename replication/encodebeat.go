@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"slices"
+
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 )
@@ -18,7 +20,9 @@ func (m Follow) Append(dst []byte) []byte {
 
 func decodeFollow(r *codec.Reader) Message {
 	m := Follow{Version: r.Uvarint32()}
-	for range r.Count(2 + codec.TimeSize) {
+	n := r.Count(2 + codec.TimeSize)
+	m.Logs = slices.Grow(m.Logs, n)
+	for range n {
 		m.Logs = append(m.Logs, Followed{Log: readOrigin(r), After: r.Time(), Since: r.Uvarint32()})
 	}
 	return m
@@ -51,7 +55,9 @@ func decodeBeat(r *codec.Reader) Message {
 	if m.Whole {
 		m.Vector = r.Vector()
 	}
-	for range r.Count(leastClaim) {
+	n := r.Count(leastClaim)
+	m.Claims = slices.Grow(m.Claims, n)
+	for range n {
 		m.Claims = append(m.Claims, decodeClaim(r, m.Wall))
 	}
 	return m

@@ -24,6 +24,7 @@ type evictions struct {
 	reports []endReport // that came, sorted by origin
 	told    []clock.Row // at others: what was last reported
 	toldAt  int64
+	lookAt  int64 // with planned links: when reports are next looked at
 	endedAt int64 // at the anchor: when the ends were last asked for
 	// doubled are joined members whose location has joined again since.
 	doubled     []clock.Origin
@@ -77,7 +78,7 @@ func (m *Machine) needs(deps clock.Vector) {
 		id := m.evict.leaving[i].Origin
 		if t := deps.At(id); t > 0 {
 			o := m.known(id)
-			o.need, m.stirred = max(o.need, t), true
+			o.need, m.stirred, m.restless = max(o.need, t), true, m.restless || t > o.need
 		}
 	}
 }
@@ -133,9 +134,12 @@ func (m *Machine) onEvictReport(p *peer, r EvictReport) {
 	}
 }
 
-// findDoubled finds joined members whose location has joined again since.
+// findDoubled finds, at the anchor, joined members whose location has joined again since.
 func findDoubled(m *Machine) {
 	m.evict.doubled = m.evict.doubled[:0]
+	if m.progress.Members.Anchor() != m.cfg.Self {
+		return
+	}
 	last := m.progress.Members.Locations()
 	for _, mem := range m.progress.Members.Remaining() {
 		if last[mem.Name].Origin != mem.Origin {
@@ -204,6 +208,10 @@ func (m *Machine) ownReport() (EvictReport, bool) {
 // reported is passed on when it is new, and all of it only now and then, or with
 // many members each report would come with all others.
 func (m *Machine) reportEnds() {
+	if sparse(m) && m.now.Mono < m.evict.lookAt {
+		return
+	}
+	m.evict.lookAt = m.now.Mono + aliveEvery
 	r, settled := m.ownReport()
 	if !settled {
 		return
@@ -250,8 +258,10 @@ func (m *Machine) endEvictions() {
 		return // a founder that is not known here may hold more, and is to be asked
 	}
 	missing, last, evicted := false, m.evict.lastEvict(), m.progress.Members.Evicted()
-	for _, mem := range m.progress.Members.Remaining() {
-		if mem.Origin == m.cfg.Self || mem.Marked == evicted {
+	remaining := m.progress.Members.Remaining()
+	for n := 0; n < len(remaining) && !missing; n++ {
+		mem := &remaining[n]
+		if mem.Origin == m.cfg.Self || m.progress.Members.Marked(mem.Origin) == evicted {
 			continue
 		}
 		i := slices.IndexFunc(m.evict.reports, func(e endReport) bool { return e.origin == mem.Origin })

@@ -82,18 +82,20 @@ func (s *state) find(o clock.Origin, at clock.Time) (codec.Entry, bool) {
 
 // fake is a fabric: what is visible, and what of it is durable.
 type fake struct {
-	self     clock.Origin
-	visible  *state
-	durable  *state
-	unsynced []codec.Entry // visible, in order, not durable
-	clock    clock.Time    // never set back: a ceiling stands for it
-	wall     func() int64
-	world    *world
-	taking   []string // chunks of a snapshot that came
-	partial  replication.SnapshotMark
-	old      bool         // knows no entries of kind X
-	says     clock.Time   // of the system fabric, in entries committed here
-	system   clock.Vector // what is applied of it here
+	headsOnly    bool // Past knows the last entry of each log alone
+	refusedPasts int
+	self         clock.Origin
+	visible      *state
+	durable      *state
+	unsynced     []codec.Entry // visible, in order, not durable
+	clock        clock.Time    // never set back: a ceiling stands for it
+	wall         func() int64
+	world        *world
+	taking       []string // chunks of a snapshot that came
+	partial      replication.SnapshotMark
+	old          bool         // knows no entries of kind X
+	says         clock.Time   // of the system fabric, in entries committed here
+	system       clock.Vector // what is applied of it here
 }
 
 func (f *fake) Progress() replication.Progress {
@@ -145,7 +147,8 @@ func (f *fake) Past(o clock.Origin, at clock.Time) (codec.Past, error) {
 		return codec.Past{}, nil
 	}
 	e, ok := f.durable.find(o, at)
-	if !ok {
+	if !ok || f.headsOnly && at != f.durable.vector.At(o) {
+		f.refusedPasts++
 		return codec.Past{}, replication.ErrAbsent
 	}
 	return e.Past(), nil

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -29,16 +30,32 @@ const mostFeeders = 3
 // routes is how this location is connected in a fabric with more members than a
 // full mesh holds.
 type routes struct {
-	plan    *plan.Plan // nil or complete: every origin feeds everybody
-	trees   bool       // the plan was not complete at some time since the start
-	stale   bool       // members have changed since it was made
-	at      int64      // when it was made
-	since   int64      // since when there are trees
-	dirty   bool       // logs may have to be followed elsewhere
-	telling bool       // a neighbour may have to be told, or told again, which logs are followed there
-	aliveAt int64      // when neighbours were last looked at
-	wake    int64      // when the machine wanted to be called at the latest
+	plan       *plan.Plan  // nil or complete: every origin feeds everybody
+	trees      bool        // the plan was not complete at some time since the start
+	stale      bool        // members have changed since it was made
+	at         int64       // when it was made
+	since      int64       // since when there are trees
+	dirty      bool        // logs may have to be followed elsewhere
+	telling    bool        // a neighbour may have to be told, or told again, which logs are followed there
+	alive      []neighbour // as of the last look
+	heardAgain bool        // one that was silent has spoken since
+	aliveAt    int64       // when neighbours were last looked at
+	wake       int64       // when the machine wanted to be called at the latest
 	dialling
+}
+
+// neighbour is a peer at which logs can be followed.
+type neighbour struct {
+	origin clock.Origin
+	peer   *peer
+}
+
+// route is from where the plan has one log come.
+type route struct {
+	plan    *plan.Plan     // that says so
+	planned clock.Origin   // the feeder
+	others  []clock.Origin // all that can take its place, the best first; nil until they are needed
+	by      *peer          // the planned feeder, while the log is followed there
 }
 
 // feeder is a neighbour at which a log is followed.
@@ -50,11 +67,12 @@ type feeder struct {
 
 // follows is the list of logs that are followed at a neighbour, as it is told.
 type follows struct {
-	version uint32 // grows with each change of the list
-	sent    uint32 // version that was sent last
-	at      int64  // and when
-	taken   uint32 // version that the neighbour has, as it last said
-	alive   bool   // logs can be followed there
+	version uint32    // grows with each change of the list
+	sent    uint32    // version that was sent last
+	at      int64     // and when
+	taken   uint32    // version that the neighbour has, as it last said
+	alive   bool      // logs can be followed there
+	logs    []*origin // all that are followed there, and perhaps some that no longer are; sorted
 }
 
 // beyond is what came of a log beyond a gap, and from whom.
@@ -68,10 +86,10 @@ type beyond struct {
 // log is followed at its owner then.
 func sparse(m *Machine) bool { return m.routes.trees }
 
-// replan makes the plan anew when members have changed, though not too often.
+// replan makes a new plan when members have changed; one with trees not too often.
 func replan(m *Machine) {
 	r := &m.routes
-	if m.cfg.Plans == nil || !r.stale || m.joining() || r.plan != nil && m.now.Mono-r.at < min(planEvery, planPause*int64(len(m.origins))) {
+	if m.cfg.Plans == nil || !r.stale || m.joining() || r.trees && m.now.Mono-r.at < min(planEvery, planPause*int64(len(m.origins))) {
 		return
 	}
 	r.plan, r.stale, r.at, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
@@ -87,17 +105,19 @@ func steer(m *Machine) {
 	if !sparse(m) || m.joining() || m.sink.active {
 		return
 	}
-	if r := &m.routes; r.dirty || m.now.Mono-r.aliveAt >= aliveEvery {
-		r.aliveAt = m.now.Mono
+	if r := &m.routes; r.dirty || r.heardAgain || m.now.Mono-r.aliveAt >= aliveEvery {
+		r.aliveAt, r.heardAgain = m.now.Mono, false
 		changed := lookAround(m) || r.dirty
 		if changed || r.lonely {
 			dial(m)
 		}
 		if changed {
-			r.dirty = false
 			for _, o := range m.origins {
-				route(m, o)
+				if by := o.route.by; r.dirty || by == nil || !by.follows.alive || by.origin != o.route.planned {
+					reroute(m, o)
+				}
 			}
+			r.dirty = false
 		}
 	}
 	if !m.routes.telling {
@@ -130,17 +150,35 @@ func late(m *Machine) {
 
 // lookAround finds out which neighbours are alive; true when that has changed.
 func lookAround(m *Machine) (changed bool) {
+	was := m.routes.alive
+	now := was[:0]
 	for _, p := range m.peers {
-		alive := p.ready && !p.joining && p.feature >= TreesLevel && m.now.Mono-p.lastAt < intervals*p.beats.within
-		changed = changed || alive != p.follows.alive
-		p.follows.alive = alive
+		p.follows.alive = mayFeed(p) && m.now.Mono-p.lastAt < patient(m, intervals*p.beats.within)
+		if n := (neighbour{p.origin, p}); p.follows.alive {
+			changed = changed || len(now) == len(was) || was[len(now)] != n
+			now = append(now, n)
+		}
 	}
-	return changed
+	m.routes.alive = now
+	return changed || len(now) != len(was)
 }
 
-// route follows one log where it should be followed, beside where it is
+func mayFeed(p *peer) bool { return p.ready && !p.joining && p.feature >= TreesLevel }
+
+// living finds the neighbour that is an origin, nil unless it is alive.
+func living(m *Machine, o clock.Origin) *peer {
+	for _, n := range m.routes.alive {
+		if n.origin == o && n.peer.ready {
+			return n.peer
+		}
+	}
+	return nil
+}
+
+// reroute follows one log where it should be followed, beside where it is
 // followed already: that one is left when the new one has sent something.
-func route(m *Machine, o *origin) {
+func reroute(m *Machine, o *origin) {
+	o.route.by = nil
 	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) {
 		for _, f := range o.feeders {
 			changeFollows(m, f.peer)
@@ -148,24 +186,32 @@ func route(m *Machine, o *origin) {
 		o.feeders = nil
 		return
 	}
-	if best := bestFeeder(m, o); best != nil && !o.fedBy(best) {
+	best := bestFeeder(m, o)
+	if best != nil && !o.fedBy(best) {
 		follow(m, o, best)
+	}
+	if best != nil && best.origin == o.route.planned {
+		o.route.by = best
 	}
 }
 
 // bestFeeder is the neighbour to get a log from, nil when none is known. A
 // newcomer that is not in the plan yet is followed by its neighbours.
 func bestFeeder(m *Machine, o *origin) *peer {
-	if planned := m.session(m.routes.plan.Feeder(o.id, m.cfg.Self)); planned != nil && planned.follows.alive {
-		return planned
+	r := &o.route
+	if r.plan != m.routes.plan {
+		*r = route{plan: m.routes.plan, planned: m.routes.plan.Feeder(o.id, m.cfg.Self)}
 	}
-	for _, id := range m.routes.plan.Feeders(o.id, m.cfg.Self) {
-		if p := m.session(id); p != nil && p.follows.alive {
+	if p := living(m, r.planned); p != nil {
+		return p
+	}
+	if r.others == nil {
+		r.others = append(r.plan.Feeders(o.id, m.cfg.Self), o.id)
+	}
+	for _, id := range r.others {
+		if p := living(m, id); p != nil {
 			return p
 		}
-	}
-	if p := m.session(o.id); p != nil && p.follows.alive {
-		return p
 	}
 	return nil
 }
@@ -180,11 +226,15 @@ func follow(m *Machine, o *origin, p *peer) {
 	o.feeders = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == p })
 	if len(o.feeders) == mostFeeders {
 		changeFollows(m, o.feeders[0].peer)
+		o.route.by = nil
 		o.feeders = slices.Delete(o.feeders, 0, 1)
 	}
 	changeFollows(m, p)
 	p.follows.version = max(p.follows.version, uint32(m.now.Mono/helloTick)) // also above those of a machine before this one
 	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})
+	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
+		p.follows.logs = slices.Insert(p.follows.logs, i, o)
+	}
 	m.count.Follows++
 }
 
@@ -201,33 +251,38 @@ func fed(m *Machine, o *origin, p *peer, last clock.Time) {
 	if len(o.feeders) == 1 || last <= o.feeders[i].after || bestFeeder(m, o) != p {
 		return
 	}
+	if p.out.feed(o.id) != nil {
+		return // it may be an echo: each of the two follows the log at the other
+	}
 	for _, f := range o.feeders {
 		if f.peer != p {
 			changeFollows(m, f.peer)
 		}
 	}
-	o.feeders = []feeder{o.feeders[i]}
+	if o.feeders = append(o.feeders[:0], o.feeders[i]); o.route.by != p {
+		o.route.by = nil
+	}
 }
 
 // tellFollows tells a neighbour which logs are followed there, until it has
 // confirmed it.
 func tellFollows(m *Machine, p *peer) {
 	f := &p.follows
-	if !p.ready || p.joining || p.feature < TreesLevel || f.taken == f.version || f.sent == f.version && m.now.Mono-f.at < max(followRetry, 2*p.rtt()) {
+	if !p.ready || p.joining || p.feature < TreesLevel || f.taken == f.version || f.sent == f.version && m.now.Mono-f.at < patient(m, max(followRetry, 2*p.rtt())) {
 		return
 	}
 	if f.taken > f.version {
 		f.version = f.taken + 1 // of an earlier machine
 	}
 	f.sent, f.at = f.version, m.now.Mono
-	msg := Follow{Version: f.version}
-	for _, o := range m.origins {
-		for _, x := range o.feeders {
-			if x.peer == p {
-				msg.Logs = append(msg.Logs, Followed{o.id, o.tail, x.since})
-			}
+	msg := Follow{Version: f.version, Logs: make([]Followed, 0, len(f.logs))}
+	f.logs = slices.DeleteFunc(f.logs, func(o *origin) bool {
+		i := slices.IndexFunc(o.feeders, func(x feeder) bool { return x.peer == p })
+		if i >= 0 {
+			msg.Logs = append(msg.Logs, Followed{o.id, o.tail, o.feeders[i].since})
 		}
-	}
+		return i < 0
+	})
 	m.send(p, msg)
 }
 
@@ -253,8 +308,11 @@ func onFollow(m *Machine, p *peer, f Follow) {
 			continue
 		}
 		begun = true
-		feeds = append(feeds, feed{log: l.Log, at: l.After, since: l.Since})
+		next := beginFeed(m, p, l.Log)
+		next.at, next.since = l.After, l.Since
+		feeds = append(feeds, next)
 	}
+	slices.SortFunc(feeds, func(a, b feed) int { return cmp.Compare(a.log, b.log) })
 	p.out.feeds = feeds
 	if begun {
 		p.out.restart()
@@ -270,7 +328,7 @@ func resume(m *Machine, p *peer, has clock.Vector, another bool) {
 		p.out.feeds, p.out.version = nil, 0
 	}
 	if p.out.version == 0 && (!sparse(m) || p.feature < TreesLevel) {
-		p.out.rewind(m.cfg.Self, has.At(m.cfg.Self))
+		rewind(m, p, m.cfg.Self, has.At(m.cfg.Self))
 		return
 	}
 	p.out.restart()

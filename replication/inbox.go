@@ -25,12 +25,15 @@ func (in *incoming) credit() Credit { return Credit{in.generation, in.seen - in.
 // lot is a batch that waits, or that was handed over and is not durable yet.
 type lot struct {
 	entries []codec.Entry
-	next    int // the first that was not handed over
-	bytes   int // on the wire
-	memory  int // while it waits
+	coded   []codec.Coded // by entry
+	next    int           // the first that was not handed over
+	decoded int           // entries before this one have their dependencies
+	bytes   int           // on the wire
+	memory  int           // while it waits
 	from    string
 	start   clock.Time // the entry before the first of data
 	data    []byte     // as it came, to be passed on; nil when only a part of it was taken
+	compact bool       // data names generators
 	stream  *peer      // whose credit it takes, nil when pulled
 	session uint64
 	gen     uint32
@@ -62,28 +65,34 @@ type block struct {
 
 // origin is the state of one origin's log here.
 type origin struct {
-	id      clock.Origin
-	state   member.State
-	end     clock.Time // when closed
-	joined  clock.Time
-	queue   []*lot
-	flight  []*lot // handed over, not durable
-	tail    clock.Time
-	past    codec.Past   // of the entry at tail
-	chain   uint32       // at tail
-	loaded  bool         // past and chain are known
-	deps    clock.Vector // of the entry handed over last: often the very same
-	block   block
-	arrived int64 // when tail last moved
-	held    int64 // until then nothing is taken: its next entry cannot be applied
-	gap     bool  // something later came
-	need    clock.Time
-	pull    pulling
-	said    statement
-	fresh   freshness
-	feeders []feeder // where this log is followed, in a fabric with planned links
-	beyond  beyond
-	steps   steps
+	id        clock.Origin
+	state     member.State
+	end       clock.Time // when closed
+	joined    clock.Time
+	queue     []*lot
+	flight    []*lot // handed over, not durable
+	tail      clock.Time
+	past      codec.Past   // of the last entry that is decoded
+	coded     int          // lots at the end of the queue that are not decoded whole
+	partial   bool         // the next entry to be decoded has its generators alone
+	chain     uint32       // at tail
+	loaded    bool         // past and chain are known
+	deps      clock.Vector // of the entry handed over last: often the very same
+	block     block
+	arrived   int64 // when tail last moved
+	held      int64 // until then nothing is taken: its next entry cannot be applied
+	gap       bool  // something later came
+	need      clock.Time
+	pull      pulling
+	said      statement
+	fresh     freshness
+	suspect   bool     // it is in Machine.suspects
+	feeders   []feeder // where this log is followed, in a fabric with planned links
+	route     route
+	followers []*peer // all that get this log from here, and perhaps some that no longer do
+	recent    recentDeps
+	beyond    beyond
+	steps     steps
 }
 
 // onEntries takes in a batch.
@@ -98,6 +107,7 @@ func (m *Machine) onEntries(p *peer, msg Entries) {
 			in.generation, in.seen, in.held, in.credited = msg.Generation, 0, 0, 0
 		}
 		in.seen = max(in.seen, msg.Sent+uint64(len(msg.Batch)))
+		defer noteCredit(m, p)
 	}
 	id, after, _, err := codec.BatchHead(msg.Batch)
 	if err != nil {
@@ -113,6 +123,7 @@ func (m *Machine) onEntries(p *peer, msg Entries) {
 		o.arrived, o.gap = m.now.Mono, false
 	} else if o.gap {
 		m.restless = true
+		suspect(m, o)
 		o.beyond = beyond{max(o.beyond.last, msg.Last), p}
 	}
 	if msg.Pulled {
@@ -146,13 +157,12 @@ func (m *Machine) accept(o *origin, p *peer, msg Entries, after clock.Time) bool
 		m.count.Overflows++
 		return false
 	}
-	past, ok := m.pastAt(o, after)
-	if !ok {
+	if !m.loadHead(o) {
 		m.count.Dropped++
 		o.gap = true
 		return false
 	}
-	b, err := codec.DecodeBatch(msg.Batch, past)
+	b, err := codec.SplitBatch(msg.Batch)
 	if err != nil {
 		m.alarm(AlarmMalformed, p.name, o.id, "batch: "+err.Error())
 		return false
@@ -162,34 +172,36 @@ func (m *Machine) accept(o *origin, p *peer, msg Entries, after clock.Time) bool
 		m.forked(o, p, fmt.Sprintf("the log that came has no entry %s with chain hash %08x", o.tail, o.chain))
 		return false
 	}
-	n, size := fits(fresh, o.past.Deps, limit-m.waiting-len(msg.Batch), least)
+	coded := b.Coded[len(b.Coded)-len(fresh):]
+	n, size := fits(coded, len(o.past.Deps), len(m.origins), limit-m.waiting-len(msg.Batch), least)
 	whole := n == len(fresh)
 	if !whole {
-		fresh = slices.Clone(fresh[:n])
+		fresh, coded = slices.Clone(fresh[:n]), slices.Clone(coded[:n])
 		o.gap = true
 		m.count.Overflows++
 	}
 	if n > 0 {
-		l := &lot{entries: fresh, bytes: len(msg.Batch), memory: len(msg.Batch) + size, from: p.name}
+		l := &lot{entries: fresh, coded: coded, bytes: len(msg.Batch), memory: len(msg.Batch) + size, from: p.name}
 		if whole {
 			l.start, l.data = b.After, msg.Batch
+			l.compact = slices.ContainsFunc(b.Coded, func(c codec.Coded) bool { return c.Generators() })
 		}
 		m.enqueue(o, p, msg, l)
 	}
-	return whole
+	return decodeAhead(m, o) && whole
 }
 
 // fits tells how many entries, at least as many as said, fit into a room, and
 // what they take beside their bytes on the wire: dependencies that are a few
 // bytes there are a row per location here, unless they are those of the entry
 // before.
-func fits(entries []codec.Entry, deps clock.Vector, room, least int) (n, size int) {
-	const perEntry, perRow = 128, 16
+func fits(entries []codec.Coded, rows, origins, room, least int) (n, size int) {
+	const perEntry, perRow = 168, 16
 	for i := range entries {
 		more := perEntry
-		if e := &entries[i]; !same(deps, e.Deps) {
-			more += perRow * len(e.Deps)
-			deps = e.Deps
+		if entries[i].Moved() {
+			rows = min(rows+entries[i].MostAdded(), codec.MaxRows)
+			more += perRow * max(rows, origins)
 		}
 		if size+more > room && i >= least {
 			return i, size
@@ -199,48 +211,22 @@ func fits(entries []codec.Entry, deps clock.Vector, room, least int) (n, size in
 	return len(entries), size
 }
 
-// pastAt finds what the entry after (o, at) is coded against.
-func (m *Machine) pastAt(o *origin, at clock.Time) (codec.Past, bool) {
-	if !o.loaded {
-		if o.tail > m.progress.Vector.At(o.id) && o.state != member.Closed {
-			return codec.Past{}, false // applied, and known once it is durable
-		}
-		past, err := m.store.Past(o.id, o.tail)
-		chain, ok := m.store.ChainAt(o.id, o.tail)
-		if err != nil || !ok {
-			m.alarm(AlarmStore, "", o.id, fmt.Sprintf("the head of this log at %s is not known here", o.tail))
-			return codec.Past{}, false
-		}
-		o.past, o.chain, o.loaded = past, chain, true
+// loadHead finds what the entry after the tail is coded against, and the chain hash there.
+func (m *Machine) loadHead(o *origin) bool {
+	if o.loaded {
+		return true
 	}
-	if at == o.tail {
-		return o.past, true
+	if o.tail > m.progress.Vector.At(o.id) && o.state != member.Closed {
+		return false // applied, and known once it is durable
 	}
-	if past, ok := pastIn(o.queue, at); ok {
-		return past, true
+	past, err := m.store.Past(o.id, o.tail)
+	chain, ok := m.store.ChainAt(o.id, o.tail)
+	if err != nil || !ok {
+		m.alarm(AlarmStore, "", o.id, fmt.Sprintf("the head of this log at %s is not known here", o.tail))
+		return false
 	}
-	if sparse(m) { // relays send batches that overlap with what was handed over
-		if past, ok := pastIn(o.flight, at); ok {
-			return past, true
-		}
-	}
-	if at > m.progress.Vector.At(o.id) {
-		return codec.Past{}, false
-	}
-	past, err := m.store.Past(o.id, at)
-	return past, err == nil
-}
-
-func pastIn(lots []*lot, at clock.Time) (codec.Past, bool) {
-	for _, l := range lots {
-		i, ok := slices.BinarySearchFunc(l.entries, at, func(e codec.Entry, at clock.Time) int {
-			return clock.Stamp{Time: e.Stamp.Time}.Compare(clock.Stamp{Time: at})
-		})
-		if ok {
-			return l.entries[i].Past(), true
-		}
-	}
-	return codec.Past{}, false
+	o.past, o.chain, o.loaded = past, chain, true
+	return true
 }
 
 // continues cuts off what is here already; false when the batch is of another
@@ -269,24 +255,22 @@ func (m *Machine) enqueue(o *origin, p *peer, msg Entries, l *lot) {
 		m.queued = slices.Insert(m.queued, i, o)
 	}
 	end := &fresh[len(fresh)-1]
-	o.tail, o.past, o.chain = end.Stamp.Time, end.Past(), end.Chain
+	o.tail, o.chain, o.coded = end.Stamp.Time, end.Chain, o.coded+1
 	m.count.EntriesReceived += uint64(len(fresh))
 	m.count.BytesReceived += uint64(l.bytes)
-	if len(m.evict.leaving) > 0 && o.state == member.Joined {
-		for i := range fresh {
-			m.needs(fresh[i].Deps)
-		}
-	}
 }
 
 // repeated checks entries that are here already: the same, or another log?
 func (m *Machine) repeated(o *origin, p *peer, msg Entries) {
 	m.count.Repeats++
-	chain, ok := m.store.ChainAt(o.id, msg.Last)
-	if !ok || msg.Last > m.progress.Vector.At(o.id) {
+	if msg.Last > m.progress.Vector.At(o.id) {
 		return
 	}
-	b, err := codec.DecodeBatch(msg.Batch, codec.Past{})
+	chain, ok := m.store.ChainAt(o.id, msg.Last)
+	if !ok {
+		return
+	}
+	b, err := codec.SplitBatch(msg.Batch)
 	if err == nil && b.Entries[len(b.Entries)-1].Chain != chain {
 		m.forked(o, p, fmt.Sprintf("another entry %s is here", msg.Last))
 	}
@@ -311,7 +295,7 @@ func (m *Machine) drain() {
 	for again := true; again; {
 		again = false
 		for _, o := range m.queued {
-			for len(o.queue) > 0 && m.ready(o) {
+			for len(o.queue) > 0 && m.ready(o) && expand(m, o) {
 				out = append(out, m.take(o))
 				again = true
 			}
@@ -337,8 +321,12 @@ func (m *Machine) take(o *origin) codec.Entry {
 		o.queue = o.queue[1:]
 		o.flight = append(o.flight, l)
 		m.waiting -= l.memory
-		grown(m, o.id)
+		grown(m, o)
 	}
+	if sparse(m) {
+		remember(m, o, &e)
+	}
+	decodeAhead(m, o)
 	return e
 }
 
@@ -409,6 +397,7 @@ func (m *Machine) release(o *origin, upTo clock.Time) {
 func (m *Machine) free(l *lot) {
 	if p := l.stream; p != nil && p.in.session == l.session && p.in.generation == l.gen {
 		p.in.held -= uint64(l.bytes)
+		noteCredit(m, p)
 	}
 }
 
@@ -419,7 +408,8 @@ func (m *Machine) drop(o *origin) {
 		m.free(l)
 	}
 	o.queue, o.block, o.loaded, o.deps = nil, block{}, false, nil
-	o.tail = m.handed.At(o.id)
+	o.tail, o.coded, o.partial = m.handed.At(o.id), 0, false
+	suspect(m, o)
 }
 
 // NotApplied tells that an entry that was handed over could not be applied, and

@@ -17,7 +17,7 @@ const (
 	deafAfter     = 2000  // without a word from a member, until others are asked
 	passAgain     = 5000  // until the same claim or evict report is passed on once more
 	assessEvery   = 5     // between computations of the stable point; with many peers a millisecond for each
-	assessRare    = 200   // the same with planned links while nobody waits
+	assessRare    = 500   // the same with planned links while nobody waits
 	repairEvery   = 10    // between looks for what is missing
 	directWait    = 200   // without entries from a peer that has more of its own log
 	relayWait     = 20    // the same when there is no direct way to that log's owner
@@ -34,41 +34,68 @@ const (
 	farAhead      = clock.MaxTime
 )
 
+// What differs with Config.OneProcess.
+const (
+	sharedPace      = 2    // times as long between beats and between claims
+	sharedPatience  = 5000 // milliseconds more until a neighbour counts as silent, or something is asked for again
+	sharedSnapshots = 32   // open at once: all locations start together
+)
+
+// paced is a span between beats or claims.
+func paced(m *Machine, span int64) int64 {
+	if m.cfg.OneProcess {
+		return sharedPace * span
+	}
+	return span
+}
+
+// patient is a span after which something counts as lost.
+func patient(m *Machine, span int64) int64 {
+	if m.cfg.OneProcess {
+		return span + sharedPatience
+	}
+	return span
+}
+
 // Machine replicates one fabric at one location. See the package comment.
 //
 // Invariants: handed is at least the durable vector; an origin's tail is at
 // least its row of handed; what lies between is in its queue, without gaps.
 type Machine struct {
-	cfg      Config
-	store    Store
-	now      Instant
-	progress Progress
-	peers    []*peer        // sorted by name
-	origins  []*origin      // sorted by id
-	ids      []clock.Origin // theirs: with many members, to look at each origin costs more than to compare numbers
-	queued   []*origin      // those with entries that wait, sorted by id
-	stirred  bool           // one of these may not have to wait any more; only looked at with planned links
-	drained  int64          // when they were last looked at
-	handed   clock.Vector
-	waiting  int // bytes in all queues
-	effects  []Effect
-	spare    []Effect
-	recent   []sent // batches that were read last
-	unsent   bool   // something may have to be sent; only looked at with planned links
-	restless bool   // something may be missing here; only looked at with planned links
-	sleep    int64  // what NextWake said last, zero when that is void
-	assess   assessment
-	evict    evictions
-	sink     sink
-	sources  []*source
-	repairAt int64
-	alarms   []alarmed
-	count    Counters
-	rejected Rejected
-	wants    wants
-	routes   routes
-	claims   claims
-	noting   bool // the ends of logs are noted, see steps
+	cfg        Config
+	store      Store
+	now        Instant
+	progress   Progress
+	peers      []*peer // sorted by name
+	named      map[string]*peer
+	origins    []*origin      // sorted by id
+	ids        []clock.Origin // theirs: with many members, to look at each origin costs more than to compare numbers
+	queued     []*origin      // those with entries that wait, sorted by id
+	suspects   []*origin      // those of which something may be missing here, sorted by id
+	remembered int            // bytes in the recentDeps of all origins, but for the newest of each
+	stirred    bool           // one of these may not have to wait any more; only looked at with planned links
+	drained    int64          // when they were last looked at
+	handed     clock.Vector
+	waiting    int // bytes in all queues
+	effects    []Effect
+	spare      []Effect
+	recent     []sent // batches that were read last
+	unsent     bool   // something may have to be sent; only looked at with planned links
+	restless   bool   // something may be missing here; only looked at with planned links
+	sleep      int64  // what NextWake said last, zero when that is void
+	beatsAt    int64  // with planned links: no beat, hello, claim or credit is due before; zero when that is not known
+	assess     assessment
+	evict      evictions
+	sink       sink
+	sources    []*source
+	repairAt   int64
+	alarms     []alarmed
+	count      Counters
+	rejected   Rejected
+	wants      wants
+	routes     routes
+	claims     claims
+	noting     bool // the ends of logs are noted, see steps
 }
 
 // New makes a machine over what is durable in its fabric.
@@ -76,8 +103,11 @@ func New(cfg Config, store Store, now Instant) *Machine {
 	cfg.MaxAhead = cmp.Or(cfg.MaxAhead, clock.DefaultMaxOffset)
 	cfg.Window = cmp.Or(cfg.Window, 4<<20)
 	cfg.BatchBytes = cmp.Or(cfg.BatchBytes, 256<<10)
+	if cfg.OneProcess {
+		cfg.InboxBytes = cmp.Or(cfg.InboxBytes, 8<<20)
+	}
 	cfg.InboxBytes = cmp.Or(cfg.InboxBytes, 64<<20)
-	m := &Machine{cfg: cfg, store: store, now: now}
+	m := &Machine{cfg: cfg, store: store, now: now, named: map[string]*peer{}}
 	m.observe(store.Progress())
 	m.sink.id, m.sink.next = m.progress.Partial.ID, m.progress.Partial.Next
 	return m
@@ -106,6 +136,7 @@ func (m *Machine) PeerUp(now Instant, name string) {
 	}
 	p := m.peer(name)
 	p.open(now.Mono)
+	m.beatsAt = 0
 	m.hello(p)
 	m.settle()
 }
@@ -130,6 +161,11 @@ func (m *Machine) Receive(now Instant, name string, msg Message) {
 		return
 	}
 	p.lastAt = now.Mono
+	switch msg.(type) {
+	case Beat, Entries, Pull, Credit:
+	default:
+		m.beatsAt = 0
+	}
 	if h, ok := msg.(Hello); ok {
 		m.unsent, m.restless, m.routes.telling = true, true, true
 		m.onHello(p, h)
@@ -257,7 +293,8 @@ func (m *Machine) alarm(code AlarmCode, peer string, o clock.Origin, text string
 func (m *Machine) observe(p Progress) {
 	old := m.progress
 	m.progress = p
-	if !p.Vector.Equal(old.Vector) || p.OwnEnd != old.OwnEnd {
+	moved := !p.Vector.Equal(old.Vector)
+	if moved || p.OwnEnd != old.OwnEnd {
 		m.assess.version++
 		m.wants.dirty, m.stirred = true, true
 	}
@@ -265,7 +302,10 @@ func (m *Machine) observe(p Progress) {
 		m.assess.version++ // what was said during that time counts from now on
 	}
 	for _, id := range p.Founders {
-		m.origin(id)
+		suspect(m, m.origin(id))
+	}
+	if p.Quiet != old.Quiet {
+		m.beatsAt = 0
 	}
 	m.assess.dirty = m.assess.dirty || m.assess.version != m.assess.seen || p.Vouched != old.Vouched
 	if !p.Members.Same(old.Members) {
@@ -274,7 +314,7 @@ func (m *Machine) observe(p Progress) {
 	}
 	noting := sparse(m) || m.claims.heard
 	known := noting == m.noting && p.Members.Same(old.Members)
-	if known && p.Vector.Equal(old.Vector) {
+	if known && !moved {
 		m.sinkProgressed()
 		return
 	}
@@ -295,7 +335,7 @@ func (m *Machine) observe(p Progress) {
 			m.skipTo(o, row.Time)
 		}
 		m.release(o, row.Time)
-		grown(m, row.Origin)
+		grown(m, o)
 		o.fresh.applied(row.Time)
 		if noting {
 			o.steps.note(row.Time)
@@ -310,8 +350,13 @@ func (m *Machine) observe(p Progress) {
 // membersChanged takes in a new table.
 func (m *Machine) membersChanged() {
 	t := m.progress.Members
-	for _, mem := range t.Members() {
+	members := t.Members()
+	for i := range members {
+		mem := &members[i]
 		o := m.origin(mem.Origin)
+		if o.state != mem.State {
+			suspect(m, o)
+		}
 		if mem.State == member.Closed && (o.state != mem.State || o.end != mem.End) {
 			m.drop(o)
 			m.release(o, farAhead)
@@ -341,11 +386,13 @@ func (m *Machine) joining() bool { return !m.assess.stands }
 
 // peer finds a peer by name, and makes it when it is new.
 func (m *Machine) peer(name string) *peer {
-	i, ok := slices.BinarySearchFunc(m.peers, name, func(p *peer, n string) int { return cmp.Compare(p.name, n) })
-	if !ok {
-		m.peers = slices.Insert(m.peers, i, &peer{name: name})
+	p := m.named[name]
+	if p == nil {
+		p = &peer{name: name}
+		i, _ := slices.BinarySearchFunc(m.peers, name, func(p *peer, n string) int { return cmp.Compare(p.name, n) })
+		m.peers, m.named[name] = slices.Insert(m.peers, i, p), p
 	}
-	return m.peers[i]
+	return p
 }
 
 // origin finds the state of an origin, and makes it when it is new. Only
@@ -356,8 +403,14 @@ func (m *Machine) origin(id clock.Origin) *origin {
 		return o
 	}
 	i, _ := m.findOrigin(id)
-	m.origins, m.ids = slices.Insert(m.origins, i, &origin{id: id}), slices.Insert(m.ids, i, id)
-	return m.origins[i]
+	o := &origin{id: id}
+	m.origins, m.ids = slices.Insert(m.origins, i, o), slices.Insert(m.ids, i, id)
+	for _, p := range m.peers {
+		if p.out.feed(id) != nil {
+			o.followers = append(o.followers, p)
+		}
+	}
+	return o
 }
 
 // founds tells whether an origin has created the fabric, too, and its first
@@ -375,6 +428,9 @@ func (m *Machine) known(id clock.Origin) *origin {
 }
 
 func (m *Machine) findOrigin(id clock.Origin) (int, bool) {
+	if i := int(id) - 1; i >= 0 && i < len(m.ids) && m.ids[i] == id {
+		return i, true // origins of the first anchor are 1, 2, 3 and so on
+	}
 	return slices.BinarySearch(m.ids, id)
 }
 

@@ -30,7 +30,7 @@ func routesKnown(m *Machine) bool {
 // location whose clock is not trusted commits nothing.
 func markEnds(m *Machine) (late bool) {
 	k, evicted := &m.evict.marks, m.progress.Members.Evicted()
-	if self, ok := m.progress.Members.ByOrigin(m.cfg.Self); !ok || self.Marked == evicted {
+	if m.progress.Members.Marked(m.cfg.Self) == evicted {
 		k.since = 0
 		return false
 	}

@@ -1,8 +1,10 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 )
@@ -13,7 +15,7 @@ import (
 // Every rewind begins a generation, in which bytes are counted anew, so that
 // what was lost or is still under way in an older one is no matter.
 type outgoing struct {
-	feeds      []feed
+	feeds      []feed // sorted by log
 	version    uint32 // of the peer's list of logs, zero while it has sent none
 	generation uint32
 	sent       uint64 // bytes in this generation
@@ -30,9 +32,7 @@ type feed struct {
 	stuck bool       // the log no longer holds what follows at
 	dry   uint32     // the turn in which nothing could be read
 	due   bool       // there may be more of the log than was sent
-	told  uint32     // the claim of the log's author that was passed on last, see statement.version
-	// author is what is known here of the log, nil until it was looked up.
-	author *origin
+	claim bool       // the newest claim of the log's author is to be passed on
 }
 
 func (o *outgoing) restart() {
@@ -49,21 +49,41 @@ func (o *outgoing) allDue() {
 
 // rewind goes on with a log from a point, and begins to send it when it is not
 // sent yet.
-func (o *outgoing) rewind(log clock.Origin, to clock.Time) {
-	o.restart()
-	f := o.feed(log)
-	if f == nil {
-		o.feeds = append(o.feeds, feed{log: log, due: true})
-		f = &o.feeds[len(o.feeds)-1]
+func rewind(m *Machine, p *peer, log clock.Origin, to clock.Time) {
+	p.out.restart()
+	i, ok := p.out.find(log)
+	if !ok {
+		p.out.feeds = slices.Insert(p.out.feeds, i, beginFeed(m, p, log))
 	}
-	f.at, f.stuck = to, false
+	p.out.feeds[i].at, p.out.feeds[i].stuck = to, false
+}
+
+// beginFeed makes the feed of a log that a peer gets from now on.
+func beginFeed(m *Machine, p *peer, log clock.Origin) feed {
+	if o := m.known(log); o != nil && !slices.Contains(o.followers, p) {
+		o.followers = append(o.followers, p)
+	}
+	return feed{log: log, due: true, claim: true}
+}
+
+// eachFollower visits the peers that get a log from here.
+func eachFollower(o *origin, visit func(*peer, *feed)) {
+	o.followers = slices.DeleteFunc(o.followers, func(p *peer) bool {
+		f := p.out.feed(o.id)
+		if f != nil {
+			visit(p, f)
+		}
+		return f == nil
+	})
+}
+
+func (o *outgoing) find(log clock.Origin) (int, bool) {
+	return slices.BinarySearchFunc(o.feeds, log, func(f feed, log clock.Origin) int { return cmp.Compare(f.log, log) })
 }
 
 func (o *outgoing) feed(log clock.Origin) *feed {
-	for i := range o.feeds {
-		if o.feeds[i].log == log {
-			return &o.feeds[i]
-		}
+	if i, ok := o.find(log); ok {
+		return &o.feeds[i]
 	}
 	return nil
 }
@@ -81,27 +101,31 @@ type sent struct {
 	log         clock.Origin
 	after, last clock.Time
 	data        []byte
+	compact     bool // for peers that read generators
 }
 
 const recentBatches = 8
 
-// readLog reads the batch that follows in a log.
-func (m *Machine) readLog(log clock.Origin, after clock.Time, most int) (sent, error) {
+// readLog reads the batch that follows in a log; compact says that it may name generators.
+func (m *Machine) readLog(log clock.Origin, after clock.Time, most int, compact bool) (sent, error) {
 	if log != m.cfg.Self {
-		if s, ok := passing(m, log, after); ok {
+		if s, ok := passing(m, log, after); ok && (compact || !s.compact) {
 			return s, nil
 		}
 	}
 	for i := len(m.recent) - 1; i >= 0; i-- {
-		if m.recent[i].after == after && m.recent[i].log == log {
-			return m.recent[i], nil
+		if s := &m.recent[i]; s.after == after && s.log == log && s.compact == compact {
+			return *s, nil
 		}
 	}
 	data, last, err := m.store.Read(log, after, most)
 	if err != nil || len(data) == 0 {
 		return sent{}, err
 	}
-	s := sent{log, after, last, data}
+	if compact && log == m.cfg.Self && last == m.progress.OwnEnd {
+		data = compactOwn(m, after, data)
+	}
+	s := sent{log, after, last, data, compact}
 	if len(m.recent) < recentBatches {
 		m.recent = append(m.recent, s)
 	} else {
@@ -120,7 +144,7 @@ func passing(m *Machine, log clock.Origin, after clock.Time) (sent, bool) {
 	}
 	for _, l := range o.flight {
 		if l.start <= after && after < l.last() && l.data != nil { // the receiver leaves out what it has
-			return sent{log, after, l.last(), l.data}, true
+			return sent{log, after, l.last(), l.data, l.compact}, true
 		}
 	}
 	return sent{}, false
@@ -164,14 +188,9 @@ func lookAgain(m *Machine) {
 }
 
 // grown notes that there is more of a log for those who follow it here.
-func grown(m *Machine, log clock.Origin) {
-	if !sparse(m) {
-		return
-	}
-	for _, p := range m.peers {
-		if f := p.out.feed(log); f != nil {
-			f.due, p.out.due, m.unsent = true, true, true
-		}
+func grown(m *Machine, o *origin) {
+	if sparse(m) {
+		eachFollower(o, func(p *peer, f *feed) { f.due, p.out.due, m.unsent = true, true, true })
 	}
 }
 
@@ -216,7 +235,7 @@ func sendNext(m *Machine, p *peer, f *feed) bool {
 	if len(p.out.feeds) > 1 {
 		most = max(most/len(p.out.feeds), m.cfg.BatchBytes/64)
 	}
-	s, err := m.readLog(f.log, f.at, most)
+	s, err := m.readLog(f.log, f.at, most, readsGenerators(m, p))
 	switch {
 	case errors.Is(err, ErrTrimmed):
 		f.stuck = true
@@ -236,7 +255,7 @@ func sendNext(m *Machine, p *peer, f *feed) bool {
 	m.send(p, Entries{Generation: p.out.generation, Sent: p.out.sent, Last: s.last, Batch: s.data})
 	f.at = s.last
 	p.out.sent += uint64(len(s.data))
-	p.beats.busyAt = m.now.Mono
+	carried(m, p)
 	m.count.BytesSent += uint64(len(s.data))
 	if f.log != m.cfg.Self {
 		m.count.Relayed++
@@ -254,7 +273,7 @@ func (m *Machine) onPull(p *peer, pull Pull) {
 	f := p.out.feed(pull.Origin)
 	if pull.Origin == m.cfg.Self && p.out.version == 0 {
 		if f == nil || pull.After < f.at || f.stuck {
-			p.out.rewind(pull.Origin, pull.After)
+			rewind(m, p, pull.Origin, pull.After)
 			m.pumpTo(p)
 		}
 		return

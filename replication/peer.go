@@ -49,13 +49,14 @@ type hellos struct {
 
 // heard is what a peer's heartbeats say.
 type heard struct {
-	vector clock.Vector
-	end    clock.Time
-	mono   int64 // its clock, to be echoed; -1 when none came
-	at     int64
-	rtt    int64 // smoothed
-	timed  bool  // rtt is measured
-	offset int64 // its wall clock less ours
+	vector   clock.Vector
+	end      clock.Time
+	mono     int64 // its clock, to be echoed; -1 when none came
+	at       int64
+	rtt      int64 // smoothed
+	shortest int64 // of all round trips
+	timed    bool  // rtt is measured
+	offset   int64 // its wall clock less ours
 }
 
 // open begins a session.
@@ -139,6 +140,7 @@ func (m *Machine) onHello(p *peer, h Hello) {
 	if !p.ready {
 		p.ready, p.readyAt = true, m.now.Mono
 	}
+	offered(m, p)
 	p.refused = 0 // that was an earlier incarnation
 	if fresh {
 		p.joining = h.Joining

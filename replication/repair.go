@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -36,9 +37,37 @@ func (m *Machine) unsettled() bool {
 }
 
 func lacksEntries(m *Machine) bool {
-	return slices.ContainsFunc(m.origins, func(o *origin) bool {
-		return len(o.queue) > 0 || o.gap || o.pull.active || o.pull.wanted > o.tail
-	})
+	return slices.ContainsFunc(m.queued, func(o *origin) bool { return len(o.queue) > 0 }) ||
+		slices.ContainsFunc(m.suspects, func(o *origin) bool { return o.gap || o.pull.active || o.pull.wanted > o.tail || m.now.Mono < o.held })
+}
+
+// suspect has repair look at a log until nothing of it is missing. With many members most logs need no look.
+func suspect(m *Machine, o *origin) {
+	if !o.suspect {
+		i, _ := slices.BinarySearchFunc(m.suspects, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) })
+		o.suspect, m.suspects = true, slices.Insert(m.suspects, i, o)
+	}
+}
+
+// offered looks for logs of which a peer says to have more.
+func offered(m *Machine, p *peer) {
+	for _, row := range p.heard.vector {
+		if row.Time <= m.handed.At(row.Origin) {
+			continue
+		}
+		if o := m.known(row.Origin); o != nil && row.Time > o.tail {
+			suspect(m, o)
+			m.restless = true
+		}
+	}
+}
+
+// repairPause is the time between looks for what is missing.
+func repairPause(m *Machine) int64 {
+	if sparse(m) {
+		return paced(m, 3*repairEvery)
+	}
+	return repairEvery
 }
 
 // repair finds what is missing here and asks for it. It covers every loss:
@@ -47,67 +76,53 @@ func (m *Machine) repair() {
 	if m.now.Mono < m.repairAt || m.joining() || m.sink.active || sparse(m) && !m.restless {
 		return
 	}
-	again := len(m.evict.leaving) > 0
-	defer func() { m.restless = again || lacksEntries(m) }()
-	m.repairAt = m.now.Mono + repairEvery
-	if sparse(m) {
-		m.repairAt += 2 * repairEvery
-	}
+	m.repairAt = m.now.Mono + repairPause(m)
 	m.findWanted()
-	for _, o := range m.origins {
-		if o.id == m.cfg.Self || !counted(o) && !m.founds(o) {
-			continue
-		}
-		if m.now.Mono < o.held {
-			o.pull, again = pulling{}, true
-			continue
-		}
-		if o.state == member.Evicting {
-			o.pull.wanted = o.need
-		}
-		if o.pull.wanted <= o.tail {
-			o.pull = pulling{}
-			continue
-		}
-		if o.pull.since == 0 {
-			o.pull.since = m.now.Mono
-		}
-		if o.pull.active && m.now.Mono < o.pull.deadline {
-			continue
-		}
-		if m.waiting >= m.cfg.InboxBytes && !o.pull.urgent {
-			continue
-		}
-		if o.pull.active || m.pullDue(o) {
-			m.pull(o)
-		}
+	m.suspects = slices.DeleteFunc(m.suspects, func(o *origin) bool {
+		o.suspect = m.repairLog(o)
+		return !o.suspect
+	})
+	m.restless = lacksEntries(m)
+}
+
+// repairLog asks for what is missing of one log, when that is due. False when the log needs no further look.
+func (m *Machine) repairLog(o *origin) bool {
+	if o.id == m.cfg.Self || !counted(o) && !m.founds(o) {
+		o.pull, o.gap = pulling{}, false
+		return false
 	}
+	if m.now.Mono < o.held {
+		o.pull = pulling{}
+		return true
+	}
+	if o.state == member.Evicting {
+		o.pull.wanted = o.need
+	}
+	if o.pull.wanted <= o.tail {
+		o.pull = pulling{}
+		o.gap = o.gap && !sparse(m)
+		return o.gap || o.state == member.Evicting
+	}
+	if o.pull.since == 0 {
+		o.pull.since = m.now.Mono
+	}
+	waits := o.pull.active && m.now.Mono < o.pull.deadline || m.waiting >= m.cfg.InboxBytes && !o.pull.urgent
+	if !waits && (o.pull.active || m.pullDue(o)) {
+		m.pull(o)
+	}
+	return true
 }
 
 // findWanted notes, per origin, the highest time that a peer has or that a
 // waiting entry depends on.
 func (m *Machine) findWanted() {
-	for _, o := range m.origins {
-		o.pull.wanted, o.pull.urgent = 0, false
+	for _, o := range m.suspects {
+		o.pull.wanted, o.pull.urgent = mostOffered(m, o), false
 		if o.gap && sparse(m) {
-			o.pull.wanted = o.beyond.last // vectors of neighbours are too old to show it
+			o.pull.wanted = max(o.pull.wanted, o.beyond.last) // vectors of neighbours are too old to show it
 		}
 	}
-	for _, p := range m.peers {
-		if !p.ready {
-			continue
-		}
-		i := 0
-		for _, row := range p.heard.vector {
-			for i < len(m.origins) && m.origins[i].id < row.Origin {
-				i++
-			}
-			if i < len(m.origins) && m.origins[i].id == row.Origin {
-				m.origins[i].pull.wanted = max(m.origins[i].pull.wanted, row.Time)
-			}
-		}
-	}
-	for _, o := range m.origins {
+	for _, o := range m.queued {
 		if o.block.why != onDependency || len(o.queue) == 0 {
 			continue
 		}
@@ -115,6 +130,7 @@ func (m *Machine) findWanted() {
 		if d == nil || o.block.row.Time <= d.tail {
 			continue
 		}
+		suspect(m, d)
 		d.pull.wanted = max(d.pull.wanted, o.block.row.Time)
 		from := o.queue[0].from
 		if m.now.Mono-o.block.since >= max(m.peer(from).rtt(), repairEvery) {
@@ -122,6 +138,16 @@ func (m *Machine) findWanted() {
 			d.pull.behind = clock.Row{Origin: o.id, Time: o.block.entry}
 		}
 	}
+}
+
+// mostOffered is the most of a log that a peer says to have.
+func mostOffered(m *Machine, o *origin) (most clock.Time) {
+	for _, p := range m.peers {
+		if p.ready {
+			most = max(most, p.heard.vector.At(o.id))
+		}
+	}
+	return most
 }
 
 // pullDue tells whether it is time to ask: entries may only be under way.
@@ -155,6 +181,9 @@ func pullDueOverLinks(m *Machine, o *origin) bool {
 	case o.gap:
 		wait = max(o.beyond.from.rtt(), firstRTT/2)
 	}
+	if o.route.by != nil && !o.gap {
+		wait = patient(m, wait)
+	}
 	return m.now.Mono-max(o.arrived, o.pull.since) >= wait
 }
 
@@ -165,7 +194,7 @@ func (m *Machine) pull(o *origin) {
 		o.pull.active = false
 		return
 	}
-	patience := max(2*p.rtt(), directWait) << min(o.pull.attempts, 4)
+	patience := paced(m, max(2*p.rtt(), directWait)) << min(o.pull.attempts, 4)
 	o.pull.active, o.pull.peer, o.pull.upTo = true, p.name, o.pull.wanted
 	o.pull.deadline = m.now.Mono + patience
 	o.pull.attempts++

@@ -58,8 +58,7 @@ type statement struct {
 	newest  claim      // the last one, counted or not
 	at      int64      // when its author was last heard himself
 	waiting waitingClaims
-	passing Claim  // the newest one that came down the tree of its author's log
-	version uint32 // counts those
+	passing Claim // the newest one that came down the tree of its author's log
 }
 
 // assessment is what is known of all members together.
@@ -81,10 +80,11 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	if !m.ownLogHolds(p, h.Vector.At(m.cfg.Self)) {
 		return
 	}
-	p.heard.vector, p.heard.end, m.restless = h.Vector, h.End, true
+	p.heard.vector, p.heard.end = h.Vector, h.End
+	offered(m, p)
 	m.setJoining(p, h.Joining, h.Vector)
 	if sparse(m) && !h.Joining && p.out.version == 0 && p.out.feed(m.cfg.Self) == nil {
-		p.out.rewind(m.cfg.Self, h.Vector.At(m.cfg.Self)) // in a full mesh, as it sees it, logs come without asking
+		rewind(m, p, m.cfg.Self, h.Vector.At(m.cfg.Self)) // in a full mesh, as it sees it, logs come without asking
 	}
 	p.out.credit(h.Credit)
 	m.unsent = m.unsent || p.out.due
@@ -107,8 +107,8 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	}
 }
 
-// lateAfter is from which round trip on, in milliseconds, a heartbeat says nothing of the other clock: it may have waited here or there,
-// on a machine with too much to do, and then that clock seems to be late.
+// lateAfter is from which delay on, in milliseconds, a heartbeat says nothing of the other clock: it may have waited here or there,
+// on a machine with too much to do, and then that clock seems to be late. It counts from the shortest round trip of the link.
 const lateAfter = 1000
 
 // measure takes the times of a heartbeat.
@@ -119,7 +119,10 @@ func (h *heard) measure(now Instant, mono, wall, echo, held int64) {
 	if !answers {
 		rtt = h.roundTrip()
 	}
-	if !h.timed || answers && rtt <= lateAfter {
+	if answers && (!h.timed || rtt < h.shortest) {
+		h.shortest = rtt
+	}
+	if !h.timed || answers && rtt <= h.shortest+lateAfter {
 		h.offset = wall + rtt/2 - now.Wall
 	}
 	if answers {
@@ -211,8 +214,11 @@ func (m *Machine) assessReports() {
 }
 
 func assessPause(m *Machine) int64 {
-	if sparse(m) && len(m.wants.list) == 0 {
-		return assessRare // many members claim something once a second
+	switch {
+	case rested(m):
+		return claimRest / 2
+	case sparse(m) && len(m.wants.list) == 0:
+		return paced(m, assessRare) // many members claim something once a second
 	}
 	return max(assessEvery, int64(len(m.peers)))
 }
@@ -238,8 +244,8 @@ func (m *Machine) findStable() {
 		}
 	}
 	out = lowerToFloors(m, out)
-	for _, mem := range m.progress.Members.Members() {
-		if mem.State == member.Closed && (out.Covers(mem.Closed) || m.assess.stable.Covers(mem.Closed)) {
+	for _, mem := range m.progress.Members.Closed() {
+		if out.Covers(mem.Closed) || m.assess.stable.Covers(mem.Closed) {
 			out = out.With(mem.Origin, mem.End)
 		}
 	}
@@ -284,6 +290,9 @@ func (m *Machine) findWatermark() {
 
 // beat says hello, heartbeats and credit, to whom and when they are due.
 func (m *Machine) beat() {
+	if m.now.Mono < m.beatsAt {
+		return
+	}
 	read := makeClaim(m)
 	if m.rejected.Reason != 0 {
 		return
@@ -316,6 +325,35 @@ func (m *Machine) beat() {
 			m.heartbeat(p, deaf)
 		}
 	}
+	m.beatsAt = 0
+	if sparse(m) && len(m.wants.list) == 0 && !m.joining() && !m.sink.active && !slices.ContainsFunc(m.peers, func(p *peer) bool { return toldOfChanges(m, p) }) {
+		m.beatsAt = beatsDue(m)
+	}
+}
+
+// toldOfChanges tells whether a peer gets a heartbeat earlier when the vector here has changed.
+func toldOfChanges(m *Machine, p *peer) bool {
+	return p.ready && (p.feature < TreesLevel || m.now.Mono < p.eager.until)
+}
+
+// beatsDue is when the next heartbeat, hello or claim is due.
+func beatsDue(m *Machine) int64 {
+	if m.beatsAt != 0 {
+		return m.beatsAt
+	}
+	next := int64(math.MaxInt64)
+	if sparse(m) && !m.joining() && !m.sink.active {
+		next = claimDue(m)
+	}
+	for _, p := range m.peers {
+		if p.ready {
+			next = min(next, m.beatDue(p))
+		}
+		if p.up && !p.hellos.greeted && p.refused == 0 {
+			next = min(next, p.hellos.at+helloEvery)
+		}
+	}
+	return next
 }
 
 // beatDue is when the next heartbeat to a ready peer is due.
@@ -354,10 +392,21 @@ func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 
 // giveCredit tells a peer what was consumed, each eighth of a window.
 func (m *Machine) giveCredit(p *peer) {
-	c := p.in.credit()
-	if c.Consumed >= p.in.credited+uint64(m.cfg.Window)/8 {
+	if owesCredit(m, p) {
+		c := p.in.credit()
 		p.in.credited = c.Consumed
 		m.send(p, c)
+	}
+}
+
+func owesCredit(m *Machine, p *peer) bool {
+	return p.in.credit().Consumed >= p.in.credited+uint64(m.cfg.Window)/8
+}
+
+// noteCredit has credit given in this step, if the peer is owed some.
+func noteCredit(m *Machine, p *peer) {
+	if owesCredit(m, p) {
+		m.beatsAt = 0
 	}
 }
 
@@ -378,7 +427,7 @@ func (m *Machine) NextWake() int64 {
 		m.routes.wake = m.sleep
 		return m.sleep
 	}
-	next := m.now.Mono + beatIdle
+	next := m.now.Mono + calm(m)
 	if rests(m) {
 		next = math.MaxInt64
 	}
@@ -386,19 +435,9 @@ func (m *Machine) NextWake() int64 {
 		next = min(next, m.assess.at+assessPause(m))
 	}
 	if m.unsettled() {
-		next = min(next, m.now.Mono+repairEvery)
+		next = min(next, m.now.Mono+repairPause(m))
 	}
-	if sparse(m) && !m.joining() && !m.sink.active {
-		next = min(next, claimDue(m))
-	}
-	for _, p := range m.peers {
-		if p.ready {
-			next = min(next, m.beatDue(p))
-		} else if p.up {
-			next = min(next, p.hellos.at+helloEvery)
-		}
-	}
-	m.sleep = max(next, m.now.Mono+1)
+	m.sleep = max(min(next, beatsDue(m)), m.now.Mono+1)
 	m.routes.wake = m.sleep
 	return m.sleep
 }

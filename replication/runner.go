@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -57,11 +58,12 @@ type Runner struct {
 		sync.Mutex
 		status Status
 	}
-	ctx   context.Context
-	stop  context.CancelFunc
-	done  sync.WaitGroup
-	waits atomic.Uint64            // ids of wants given
-	met   map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
+	ctx     context.Context
+	stop    context.CancelFunc
+	done    sync.WaitGroup
+	waits   atomic.Uint64            // ids of wants given
+	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
+	encoded []byte                   // the last small message
 }
 
 // input is one event for the machine.
@@ -150,14 +152,13 @@ func (r *Runner) run() {
 	timer := r.cfg.Clock.Timer(time.Millisecond)
 	defer timer.Stop()
 	var shown time.Duration
+	done := r.ctx.Done()
 	for {
 		select {
-		case <-r.ctx.Done():
+		case <-done:
 			return
 		case <-r.inbox.wake:
-			if in, ok := r.inbox.take(); ok {
-				r.take(in)
-			}
+			r.takeWaiting()
 		case <-r.durable:
 			r.machine.Progressed(r.now(), r.progress())
 		case <-timer.C():
@@ -198,6 +199,28 @@ func (r *Runner) show() {
 	}
 }
 
+// mostAtOnce is how many events are taken before their effects are carried out.
+const mostAtOnce = 64
+
+// takeWaiting takes the next event, and after entries or a heartbeat those that wait behind it. A location that is behind then applies many
+// entries in one group, and catches up.
+func (r *Runner) takeWaiting() {
+	for range mostAtOnce {
+		in, ok := r.inbox.take()
+		if !ok {
+			return
+		}
+		switch in.message.(type) {
+		case Entries, Beat, Heartbeat, Credit, Follow:
+			r.take(in)
+		default:
+			r.carryOut()
+			r.take(in)
+			return
+		}
+	}
+}
+
 func (r *Runner) take(in input) {
 	switch {
 	case in.call != nil:
@@ -233,9 +256,24 @@ func (r *Runner) progress() Progress {
 // carryOut does what the machine wants done, until it wants nothing more.
 func (r *Runner) carryOut() {
 	for effects := r.machine.Effects(); len(effects) > 0; effects = r.machine.Effects() {
+		var entries []codec.Entry // to be applied in one group, after they were passed on
 		for _, e := range effects {
+			switch e := e.(type) {
+			case Apply:
+				if entries == nil {
+					entries = e.Entries
+				} else {
+					entries = append(entries, e.Entries...)
+				}
+				continue
+			case Send, SetStable, SetWatermark: // of what is durable, so in any order with Apply
+			default:
+				r.apply(entries)
+				entries = nil
+			}
 			r.effect(e)
 		}
+		r.apply(entries)
 	}
 }
 
@@ -250,18 +288,9 @@ func (r *Runner) effect(e Effect) {
 		if e.Message.Bulk() {
 			class = mesh.Entries
 		}
-		frame := mesh.Frame{Fabric: r.cfg.Machine.Fabric, Class: class, Payload: e.Message.Append(nil)}
+		frame := mesh.Frame{Fabric: r.cfg.Machine.Fabric, Class: class, Payload: r.encode(e.Message)}
 		if err := r.cfg.Send(e.Peer, frame); err != nil {
 			log.Debug("replication message not sent", "peer", e.Peer, "error", err)
-		}
-	case Apply:
-		refused, err := r.cfg.Fabric.ApplyRemote(e.Entries)
-		if err != nil {
-			log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)
-			r.cfg.Fabric.RefuseWrites("replication", "entries of another location could not be applied; the log of this location says why")
-		}
-		for _, f := range refused {
-			r.machine.NotApplied(r.now(), f.Stamp, f.Prev, f.Err)
 		}
 	case SetStable:
 		r.cfg.Fabric.SetStable(e.Vector)
@@ -291,6 +320,33 @@ func (r *Runner) effect(e Effect) {
 			r.cfg.OnAlarm(e)
 		}
 	}
+}
+
+func (r *Runner) apply(entries []codec.Entry) {
+	if len(entries) == 0 {
+		return
+	}
+	refused, err := r.cfg.Fabric.ApplyRemote(entries)
+	if err != nil {
+		r.cfg.Log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)
+		r.cfg.Fabric.RefuseWrites("replication", "entries of another location could not be applied; the log of this location says why")
+	}
+	for _, f := range refused {
+		r.machine.NotApplied(r.now(), f.Stamp, f.Prev, f.Err)
+	}
+}
+
+// encode gives the bytes of a message in one allocation.
+func (r *Runner) encode(msg Message) []byte {
+	const head = 32
+	switch msg := msg.(type) {
+	case Entries:
+		return msg.Append(make([]byte, 0, head+len(msg.Batch)))
+	case SnapshotChunk:
+		return msg.Append(nil)
+	}
+	r.encoded = msg.Append(r.encoded[:0])
+	return bytes.Clone(r.encoded)
 }
 
 // writes tells whether an effect leads to a write in the fabric here. The machine asks for each of them again.

@@ -36,6 +36,14 @@ type source struct {
 	ended    bool   // the last of them is the last of all
 }
 
+// mostSources is how many snapshots may be open at once.
+func mostSources(m *Machine) int {
+	if m.cfg.OneProcess {
+		return sharedSnapshots
+	}
+	return maxSnapshots
+}
+
 // needSnapshot begins to take a snapshot over what is here.
 func (m *Machine) needSnapshot(why string) {
 	if m.sink.active || m.rejected.Reason != 0 {
@@ -281,11 +289,11 @@ func (m *Machine) openSource(p *peer, r SnapshotRequest) *source {
 		}
 	}
 	m.closeSources(func(s *source) bool { return s.peer == p.name })
-	if len(m.sources) >= maxSnapshots {
+	if len(m.sources) >= mostSources(m) {
 		m.closeSources(func(s *source) bool { return m.now.Mono-s.usedAt >= snapshotYield })
 	}
-	if len(m.sources) >= maxSnapshots {
-		m.refuse(p, Busy, p.origin, "two snapshots are being read already")
+	if len(m.sources) >= mostSources(m) {
+		m.refuse(p, Busy, p.origin, fmt.Sprintf("%d snapshots are being read already", len(m.sources)))
 		return nil
 	}
 	snapshot, err := m.store.OpenSnapshot(p.feature)

@@ -25,6 +25,7 @@ type Counters struct {
 	Refusals        uint64
 	Alarms          uint64
 	Relayed         uint64 // batches of logs of others that were passed on to those who follow them here
+	Expanded        uint64 // entries that came with their generators in place of all dependencies
 	Follows         uint64 // how often a log was followed at a neighbour
 }
 
@@ -119,7 +120,7 @@ func (m *Machine) Status() Status {
 	if sparse(m) {
 		s.Members = memberStatus(m)
 	}
-	for _, o := range m.origins {
+	for _, o := range m.queued {
 		if len(o.queue) == 0 {
 			continue
 		}
@@ -138,7 +139,9 @@ func (m *Machine) Status() Status {
 
 func memberStatus(m *Machine) []MemberStatus {
 	out := make([]MemberStatus, 0, len(m.origins))
-	for _, mem := range m.progress.Members.Counted() {
+	members := m.progress.Members.Counted()
+	for i := range members {
+		mem := &members[i]
 		o := m.known(mem.Origin)
 		if o == nil || o.id == m.cfg.Self {
 			continue
@@ -184,17 +187,16 @@ func (m *Machine) featureLevel() uint32 { return levelOf(m, counted) }
 // levelOf is the least feature level of this location and some others, zero while one was never heard.
 func levelOf(m *Machine, some func(*origin) bool) uint32 {
 	level := m.cfg.Feature
+	for _, p := range m.peers {
+		if o := m.known(p.origin); o != nil && o.id != m.cfg.Self && some(o) {
+			level = min(level, p.feature)
+		}
+	}
 	for _, o := range m.origins {
-		if o.id == m.cfg.Self || !some(o) {
-			continue
+		claimed := o.said.passing.Feature
+		if claimed < level && o.id != m.cfg.Self && some(o) && !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id }) {
+			level = claimed
 		}
-		known := o.said.passing.Feature
-		for _, p := range m.peers {
-			if p.origin == o.id {
-				known = p.feature
-			}
-		}
-		level = min(level, known)
 	}
 	return level
 }

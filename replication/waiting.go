@@ -31,7 +31,7 @@ func (w *waiting) put(in input, limit int) bool {
 	return true
 }
 
-// take gives the oldest event; false without one. It is called when wake has fired, once each time.
+// take gives the oldest event; false without one. It is called when wake has fired.
 func (w *waiting) take() (in input, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

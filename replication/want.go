@@ -71,7 +71,7 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 		return
 	}
 	m.wants.list = append(m.wants.list, one)
-	m.claims.askAt = one.after
+	m.claims.askAt, m.claims.askedFor, m.beatsAt = one.after, 0, 0
 	for _, p := range m.peers {
 		if len(w.Held) == 0 && !w.about(p.origin) {
 			continue
@@ -268,7 +268,7 @@ type eagerness struct {
 // asked notes that a peer wants to be answered at once.
 func (m *Machine) asked(p *peer) {
 	p.eager.answer, p.eager.until = true, m.now.Mono+eagerFor
-	m.sleep = 0
+	m.sleep, m.beatsAt = 0, 0
 }
 
 // asks tells whether a heartbeat to a peer should ask for an answer. An answer does not ask again, or two locations that

@@ -60,6 +60,8 @@ type world struct {
 	wanted    uint64 // ids given
 	met       int
 	links     links
+	deps      map[clock.Stamp]clock.Vector // of the entries of truth
+	answers   int                          // claims with answers that were sent
 }
 
 const wallStart = 1_700_000_000_000
@@ -72,7 +74,7 @@ func newWorldOf(t testing.TB, seed int64, net network, plans *replication.Plans,
 	w := &world{
 		t: t, rng: rand.New(rand.NewSource(seed)), net: net, now: 1000, cut: map[[2]string]bool{},
 		truth: map[clock.Stamp]uint32{}, snapshots: map[string]*snapshot{}, closed: map[clock.Origin]bool{},
-		durableAt: map[clock.Stamp]int64{}, wants: map[uint64]asked{}, links: links{plans, map[[2]string]bool{}},
+		deps: map[clock.Stamp]clock.Vector{}, durableAt: map[clock.Stamp]int64{}, wants: map[uint64]asked{}, links: links{plans, map[[2]string]bool{}},
 	}
 	first := w.addSite(names[0], 1, clock.Stamp{})
 	w.change(first, placed(member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: names[0]}))
@@ -89,7 +91,10 @@ func (w *world) addSite(name string, self clock.Origin, join clock.Stamp) *site 
 	s.fake = &fake{self: self, visible: newState(), durable: newState(), world: w, wall: func() int64 { return wallStart + w.now + s.skew }}
 	s.config = replication.Config{Fabric: "f", Location: name, Self: self, Join: join, Window: 20000, BatchBytes: 3000, InboxBytes: 60000, Feature: 1, Plans: w.links.plans}
 	if s.config.Plans != nil {
-		s.config.Feature = replication.TreesLevel
+		s.config.Feature = replication.GeneratorsLevel
+		if self%4 == 3 {
+			s.config.Feature = replication.TreesLevel
+		}
 	}
 	w.sites = append(w.sites, s)
 	return s
@@ -225,7 +230,7 @@ func (w *world) syncSome(s *site, n int) {
 	}
 	for _, e := range s.fake.unsynced[:n] {
 		if e.Stamp.Origin == s.fake.self {
-			w.truth[e.Stamp], w.durableAt[e.Stamp] = e.Chain, w.now
+			w.truth[e.Stamp], w.durableAt[e.Stamp], w.deps[e.Stamp] = e.Chain, w.now, e.Deps
 		}
 	}
 	if err := s.fake.sync(n); err != nil {
@@ -256,6 +261,9 @@ func (w *world) effects(s *site) {
 				}
 				if chain, ok := w.truth[entry.Stamp]; !ok || chain != entry.Chain {
 					w.t.Fatalf("%s applies %s, which was never durable at its origin", s.name, entry.Stamp)
+				}
+				if want := w.deps[entry.Stamp]; !want.Equal(entry.Deps) {
+					w.t.Fatalf("%s applies %s with the dependencies %s, it had seen %s", s.name, entry.Stamp, entry.Deps, want)
 				}
 				if entry.Stamp.Time <= s.watermark {
 					w.t.Fatalf("%s applies %s at or below its watermark %s", s.name, entry.Stamp, s.watermark)
@@ -359,6 +367,9 @@ func (w *world) install(s *site, c replication.InstallSnapshot) {
 func (w *world) post(s *site, e replication.Send) {
 	if w.cut[[2]string{s.name, e.Peer}] || w.rng.Float64() < w.net.loss {
 		return
+	}
+	if beat, ok := e.Message.(replication.Beat); ok && slices.ContainsFunc(beat.Claims, func(c replication.Claim) bool { return len(c.Answers) > 0 }) {
+		w.answers++
 	}
 	copies := 1
 	if w.rng.Float64() < w.net.twice {

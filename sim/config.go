@@ -32,6 +32,7 @@ type Config struct {
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
+	inbox            int // bytes that may wait at one location; when zero a share of inboxes
 }
 
 // Result is what came of a run.

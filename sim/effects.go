@@ -107,6 +107,9 @@ func (s *site) apply(entries []codec.Entry) {
 		e := &entries[i]
 		s.w.event("apply", s.index, uint64(e.Stamp.Time), uint64(e.Stamp.Origin))
 		s.w.ledger.Apply(s.book(), e)
+		if s.w.meter != nil {
+			s.w.meter.applied(s, e.Stamp)
+		}
 		if err := s.core.Apply(e, s.wall()); err != nil {
 			s.broke("applying", err)
 			return

@@ -14,9 +14,6 @@ import (
 
 // marking is what a location's machine is told of the members.
 type marking struct {
-	real    member.Table // with marks as they are
-	said    member.Table // with those that a mistake adds
-	added   int
 	before  member.Table // without the evictions that the machine has yet to learn of
 	learnAt int64        // when it does
 }
@@ -63,8 +60,7 @@ func (s *site) learns(now member.Table) member.Table {
 }
 
 // tamperMarks has the anchor believe in marks that there are not.
-func (w *world) tamperMarks(s *site, p replication.Progress) replication.Progress {
-	k := &s.marks
+func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	if p.Members.Anchor() != p.Self || len(p.Members.Leaving()) == 0 {
 		return p
 	}
@@ -73,7 +69,7 @@ func (w *world) tamperMarks(s *site, p replication.Progress) replication.Progres
 	for _, m := range p.Members.Remaining() {
 		switch {
 		case m.Origin == p.Self:
-		case m.Marked == evicted:
+		case p.Members.Marked(m.Origin) == evicted:
 			marked++
 		case w.mutant == "half-marked" || w.sawEvictions(p, m.Origin):
 			missing = append(missing, m.Origin)
@@ -82,15 +78,11 @@ func (w *world) tamperMarks(s *site, p replication.Progress) replication.Progres
 	if len(missing) == 0 || w.mutant == "half-marked" && marked < len(missing) {
 		return p
 	}
-	if !k.real.Same(p.Members) || k.added != len(missing) { // a new table each time would make the machine begin anew each time
-		k.real, k.said, k.added = p.Members, p.Members, len(missing)
-		for _, o := range missing {
-			if t, err := k.said.Apply(member.Change{Kind: member.Mark, Origin: o, Evicted: evicted}, clock.Stamp{}); err == nil {
-				k.said = t
-			}
+	for _, o := range missing {
+		if t, err := p.Members.Apply(member.Change{Kind: member.Mark, Origin: o, Evicted: evicted}, clock.Stamp{}); err == nil {
+			p.Members = t
 		}
 	}
-	p.Members = k.said
 	return p
 }
 
@@ -114,7 +106,7 @@ func (s *site) markAtOnce(entries []codec.Entry) {
 		return
 	}
 	members := s.core.Members()
-	if self, ok := members.ByOrigin(s.self); ok && self.State == member.Joined && members.Anchor() != s.self && self.Marked != members.Evicted() {
+	if self, ok := members.ByOrigin(s.self); ok && self.State == member.Joined && members.Anchor() != s.self && members.Marked(s.self) != members.Evicted() {
 		s.appendMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()})
 	}
 }

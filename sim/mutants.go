@@ -34,6 +34,8 @@ func Mutants() []Mutant {
 		{"ignored-dependency", "entries are applied in their origin's order, without their dependencies", breaks(causality)},
 		{"old-dependencies", "entries say that they had seen less than they had", breaks(causality)},
 		{"new-dependencies", "entries say that they had seen more than they had", breaks(causality)},
+		{"pruned-by-stamp", "an entry names the newest of its generators alone, as if that had seen all earlier ones", breaks(causality)},
+		{"forgotten-dependencies", "what an entry had seen is forgotten before a later one of its log is stable", breaks(causality)},
 		{"equal-stamp", "a stamp may equal the newest one seen", breaks(causality)},
 		{"reused-stamp", "now and then a stamp is given twice", breaks(delivery)},
 		{"clock-forgets", "the clock forgets what it has seen, and a restart finds it set back", breaks(causality)},
@@ -212,7 +214,7 @@ func (w *world) tamperProgress(s *site, p replication.Progress) replication.Prog
 	case "lonely-founder":
 		p.Founders = nil
 	case "any-mark", "half-marked":
-		return w.tamperMarks(s, p)
+		return w.tamperMarks(p)
 	}
 	return p
 }

@@ -80,7 +80,7 @@ func profile(name string) (Config, uint64) {
 	case "slice-first", "unfenced-slice", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "silent-late":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global = 5, 25*time.Second, 1, true
 		return cfg, 60
-	case "merged-claims", "claims-at-once", "vouched-at-once", "lags-ignored":
+	case "merged-claims", "claims-at-once", "vouched-at-once", "lags-ignored", "pruned-by-stamp", "forgotten-dependencies":
 		cfg.Sparse = true
 	case "early-mark", "any-mark", "half-marked":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults, cfg.Torn = 10, 12*time.Second, 4, "none", true

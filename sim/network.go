@@ -62,6 +62,9 @@ func (n *network) send(from, to *site, msg replication.Message) {
 	w := n.w
 	l := n.link(from.index, to.index)
 	w.count.Sent++
+	if w.meter != nil {
+		w.meter.message(from, to, msg)
+	}
 	if l.cut || n.rng.chance(n.loss) {
 		w.count.Lost++
 		return

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -139,7 +140,7 @@ func (s *site) start() error {
 	s.timing.guard, s.timing.good, s.timing.bad = clock.NewGuard(0), s.timing.offset, false
 	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.rng.next(), Join: s.join, Feature: replication.EagerLevel}
 	if config.Plans = s.w.net.wires.plans; config.Plans != nil {
-		config.Feature, config.InboxBytes = replication.TreesLevel, inboxes/len(s.w.sites)
+		config.Feature, config.InboxBytes = replication.GeneratorsLevel, cmp.Or(s.w.cfg.inbox, inboxes/len(s.w.sites))
 	}
 	s.machine = replication.New(config, store{s}, s.instant())
 	s.w.event("start", s.index, uint64(s.life), uint64(s.self))

@@ -16,7 +16,7 @@ func (d store) Read(origin clock.Origin, after clock.Time, maxBytes int) ([]byte
 	if errors.Is(err, fabric.ErrTrimmed) {
 		err = fmt.Errorf("%w: %w", replication.ErrTrimmed, err)
 	}
-	return d.w.tamperRead(d.site, origin, after, batch), last, err
+	return d.w.tamperGenerators(d.site, origin, after, d.w.tamperRead(d.site, origin, after, batch)), last, err
 }
 
 // Past gives what an entry is coded against.
@@ -25,7 +25,7 @@ func (d store) Past(origin clock.Origin, at clock.Time) (codec.Past, error) {
 	if errors.Is(err, fabric.ErrAbsent) {
 		err = fmt.Errorf("%w: %w", replication.ErrAbsent, err)
 	}
-	return past, err
+	return d.w.tamperPast(d.site, origin, at, past), err
 }
 
 // ChainAt gives the chain hash at an entry.

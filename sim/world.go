@@ -39,6 +39,7 @@ type world struct {
 	member  membership
 	strong  check.Registers
 	order   order
+	meter   *meter // nil unless traffic is measured
 }
 
 const (
@@ -89,6 +90,9 @@ func Run(cfg Config) (Result, error) {
 }
 
 func newWorld(cfg Config) *world {
+	if cfg.Mutant == "forgotten-dependencies" {
+		cfg.inbox = forgetful
+	}
 	w := &world{cfg: cfg, rng: random{cfg.Seed*0x9e3779b97f4a7c15 + 1}, hash: xxhash.New(), report: &check.Report{},
 		digests: map[string]digested{}, mutant: cfg.Mutant, named: map[string]*site{}}
 	w.ledger = check.NewLedger(w.report)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 )
@@ -65,14 +66,16 @@ func (t Table) Append(dst []byte) []byte {
 	if t.HasRoutes() {
 		version = formatRoutes
 	}
-	dst = append(dst, version)
+	const usual = 80 // bytes of a member
+	dst = append(slices.Grow(dst, usual*len(t.members)), version)
 	dst = appendString(dst, t.fabric)
 	dst = appendStamp(dst, t.created)
 	dst = binary.AppendUvarint(dst, uint64(t.epoch))
 	dst = binary.AppendUvarint(dst, uint64(t.anchor))
 	dst = appendStamp(dst, t.anchored)
 	dst = binary.AppendUvarint(dst, uint64(len(t.members)))
-	for _, m := range t.members {
+	for i := range t.members {
+		m := &t.members[i]
 		dst = binary.AppendUvarint(dst, uint64(m.Origin))
 		dst = append(dst, byte(m.State))
 		dst = appendString(dst, m.Name)
@@ -84,7 +87,7 @@ func (t Table) Append(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(m.EndEpoch))
 		dst = appendStamp(dst, m.Closed)
 		if version == formatRoutes {
-			dst = appendStamp(binary.AppendUvarint(dst, m.Marked), m.Placed)
+			dst = appendStamp(binary.AppendUvarint(dst, t.markAt(i)), m.Placed)
 			dst = append(dst, flag(m.Leaf))
 		}
 	}
@@ -112,13 +115,14 @@ func DecodeTable(data []byte) (Table, error) {
 	if n > 0 && !r.bad {
 		t.members = make([]Member, 0, n)
 	}
-	for range n {
+	marks := make([]uint64, n)
+	for i := range n {
 		m := Member{Origin: r.origin(), State: State(r.byte()), Name: r.text(maxName)}
 		m.Incarnation, m.Address = clock.Time(r.uint(math.MaxUint64)), r.text(maxAddress)
 		m.Latitude, m.Longitude, m.Evict = r.float(), r.float(), r.stamp()
 		m.End, m.EndEpoch, m.Closed = clock.Time(r.uint(math.MaxUint64)), uint16(r.uint(math.MaxUint16)), r.stamp()
 		if version == formatRoutes {
-			m.Marked, m.Placed, m.Leaf = r.uint(math.MaxUint64), r.stamp(), r.byte() != 0
+			marks[i], m.Placed, m.Leaf = r.uint(math.MaxUint64), r.stamp(), r.byte() != 0
 		}
 		last := len(t.members) - 1
 		if m.State < Joined || m.State > Closed || m.Origin == 0 || last >= 0 && t.members[last].Origin >= m.Origin {
@@ -135,7 +139,10 @@ func DecodeTable(data []byte) (Table, error) {
 	if _, ok := t.find(t.anchor); !ok && !t.IsZero() {
 		return Table{}, fmt.Errorf("%w: anchor %s is no member", ErrCorrupt, t.anchor)
 	}
-	return t, nil
+	if slices.ContainsFunc(marks, func(evicted uint64) bool { return evicted != 0 }) {
+		t.marks = marks
+	}
+	return t.withMembers(t.members), nil
 }
 
 func appendString(dst []byte, s string) []byte {

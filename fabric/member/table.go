@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/selvedge-db/selvedge/clock"
 )
@@ -52,7 +53,6 @@ type Member struct {
 	End         clock.Time  // final end of its log, when closed; may be zero if it never wrote
 	EndEpoch    uint16      // epoch of the anchor that set the end
 	Closed      clock.Stamp // the entry that set the end
-	Marked      uint64      // how many evictions it has acted on, as its last mark says
 	Leaf        bool        // nobody is to get logs by way of it
 	Placed      clock.Stamp // the last entry that said whether that is so
 }
@@ -65,6 +65,14 @@ type Table struct {
 	anchor   clock.Origin
 	anchored clock.Stamp // the entry that named the anchor
 	members  []Member    // sorted by origin, shared between tables, never changed
+	marks    []uint64    // by member, likewise: how many evictions each has acted on; nil while none has said so
+	states   states
+}
+
+// states are the members by their state, each list sorted by origin. They are asked for with every entry, and change rarely.
+type states struct {
+	counted, remaining, leaving, closed []Member
+	placed                              bool // a member has been a leaf
 }
 
 // Fabric is the id of the fabric, given when it was created.
@@ -87,45 +95,101 @@ func (t Table) IsZero() bool { return t.fabric == "" }
 func (t Table) Members() []Member { return t.members }
 
 // Counted lists the members that count for stability and watermark: joined and
-// evicting ones, sorted by origin.
-func (t Table) Counted() []Member { return t.where(func(s State) bool { return s < Closed }) }
+// evicting ones, sorted by origin. The caller must not change this list, nor the next three.
+func (t Table) Counted() []Member { return t.states.counted }
 
 // Remaining lists the joined members, sorted by origin.
-func (t Table) Remaining() []Member { return t.where(func(s State) bool { return s == Joined }) }
+func (t Table) Remaining() []Member { return t.states.remaining }
 
 // Leaving lists the members whose eviction is under way, sorted by origin.
-func (t Table) Leaving() []Member { return t.where(func(s State) bool { return s == Evicting }) }
+func (t Table) Leaving() []Member { return t.states.leaving }
+
+// Closed lists the members whose logs have ended, sorted by origin.
+func (t Table) Closed() []Member { return t.states.closed }
 
 // Evicted counts the members that were ever evicted. Who has applied all that another had applied, and counts as many, knows
 // of the same evictions. Times would not tell that: two anchors that do not know of each other may both evict.
-func (t Table) Evicted() (n uint64) {
-	for i := range t.members {
-		if t.members[i].State >= Evicting {
-			n++
-		}
+func (t Table) Evicted() uint64 { return uint64(len(t.members) - len(t.states.remaining)) }
+
+// Marked is how many evictions a member has acted on, as its last mark says.
+func (t Table) Marked(o clock.Origin) uint64 {
+	if i, ok := t.find(o); ok {
+		return t.markAt(i)
 	}
-	return n
+	return 0
+}
+
+func (t Table) markAt(i int) uint64 {
+	if t.marks == nil {
+		return 0
+	}
+	return t.marks[i]
 }
 
 // HasRoutes tells whether the table says what only programs know that know of more than 32 members.
-func (t Table) HasRoutes() bool {
-	return slices.ContainsFunc(t.members, func(m Member) bool { return m.Marked != 0 || !m.Placed.IsZero() })
+func (t Table) HasRoutes() bool { return t.marks != nil || t.states.placed }
+
+// withMembers is the table with other members.
+func (t Table) withMembers(members []Member) Table {
+	t.members = members
+	t.states = states{
+		counted:   t.where(func(s State) bool { return s < Closed }),
+		remaining: t.where(func(s State) bool { return s == Joined }),
+		leaving:   t.where(func(s State) bool { return s == Evicting }),
+		closed:    t.where(func(s State) bool { return s == Closed }),
+	}
+	for i := range members {
+		t.states.placed = t.states.placed || !members[i].Placed.IsZero()
+	}
+	return t
+}
+
+// withMember is the table with member i changed.
+func (t Table) withMember(i int, m Member) Table {
+	if m == t.members[i] {
+		return t
+	}
+	members := slices.Clone(t.members)
+	members[i] = m
+	return t.withMembers(members)
+}
+
+// withMark is the table with another mark of member i.
+func (t Table) withMark(i int, evicted uint64) Table {
+	if evicted == t.markAt(i) {
+		return t
+	}
+	marks := make([]uint64, len(t.members))
+	copy(marks, t.marks)
+	marks[i], t.marks = evicted, marks
+	return t
 }
 
 func (t Table) where(keep func(State) bool) []Member {
-	out := make([]Member, 0, len(t.members))
-	for _, m := range t.members {
-		if keep(m.State) {
-			out = append(out, m)
+	n := 0
+	for i := range t.members {
+		if keep(t.members[i].State) {
+			n++
+		}
+	}
+	if n == len(t.members) {
+		return slices.Clip(t.members)
+	}
+	out := make([]Member, 0, n)
+	for i := range t.members {
+		if keep(t.members[i].State) {
+			out = append(out, t.members[i])
 		}
 	}
 	return out
 }
 
 func (t Table) find(o clock.Origin) (int, bool) {
-	return slices.BinarySearchFunc(t.members, o, func(m Member, o clock.Origin) int {
-		return cmp.Compare(m.Origin, o)
-	})
+	if i := int(o) - 1; i >= 0 && i < len(t.members) && t.members[i].Origin == o {
+		return i, true // origins of the first anchor are 1, 2, 3 and so on
+	}
+	i := sort.Search(len(t.members), func(i int) bool { return t.members[i].Origin >= o })
+	return i, i < len(t.members) && t.members[i].Origin == o
 }
 
 // ByOrigin finds a member, live or closed.
@@ -195,11 +259,8 @@ func (t Table) NextOrigin() clock.Origin {
 // cannot be while entries come after what they depend on: the entry that ends a
 // log depends on its end.
 func (t Table) Settle(v clock.Vector) clock.Vector {
-	for i := range t.members {
-		m := &t.members[i]
-		if m.State != Closed {
-			continue
-		}
+	for i := range t.states.closed {
+		m := &t.states.closed[i]
 		if at := v.At(m.Origin); at != 0 && at == m.End {
 			v = v.Without(m.Origin)
 		}
@@ -242,7 +303,7 @@ func (t Table) Apply(c Change, stamp clock.Stamp) (Table, error) {
 	case Evict, Bury:
 		m.evict(stamp)
 	case Mark:
-		m.Marked = c.Evicted // only its own log says so, which comes in order
+		return t.withMark(i, c.Evicted), nil // only its own log says so, which comes in order
 	case Leaf, Relay:
 		if m.Placed.Less(stamp) {
 			m.Leaf, m.Placed = c.Kind == Leaf, stamp
@@ -250,11 +311,7 @@ func (t Table) Apply(c Change, stamp clock.Stamp) (Table, error) {
 	default:
 		m.end(c, stamp)
 	}
-	if m != t.members[i] {
-		t.members = slices.Clone(t.members)
-		t.members[i] = m
-	}
-	return t, nil
+	return t.withMember(i, m), nil
 }
 
 // found adds a founder. Several locations may create one fabric before they
@@ -280,8 +337,10 @@ func (t Table) found(c Change, stamp clock.Stamp) (Table, error) {
 func (t Table) join(c Change, stamp clock.Stamp) (Table, error) {
 	i, known := t.find(c.Origin)
 	if !known {
-		t.members = slices.Insert(slices.Clone(t.members), i, c.member(stamp))
-		return t, nil
+		if t.marks != nil {
+			t.marks = slices.Concat(t.marks[:i], []uint64{0}, t.marks[i:])
+		}
+		return t.withMembers(slices.Concat(t.members[:i], []Member{c.member(stamp)}, t.members[i:])), nil
 	}
 	m := t.members[i]
 	if m.Name != c.Name {
@@ -289,10 +348,8 @@ func (t Table) join(c Change, stamp clock.Stamp) (Table, error) {
 	}
 	if stamp.Time < m.Incarnation || stamp.Time == m.Incarnation && c.Address < m.Address {
 		m.Incarnation, m.Address, m.Latitude, m.Longitude = stamp.Time, c.Address, c.Latitude, c.Longitude
-		t.members = slices.Clone(t.members)
-		t.members[i] = m
 	}
-	return t, nil
+	return t.withMember(i, m), nil
 }
 
 // evict keeps the earliest evict entry, in whatever order several arrive.
@@ -363,7 +420,7 @@ func (t Table) Check(c Change, by clock.Origin) error {
 }
 
 // Same tells, without looking at members, whether u is this very table or a
-// copy of it. Tables that were built apart may be equal and not the same.
+// copy of it, marks aside. Tables that were built apart may be equal and not the same.
 func (t Table) Same(u Table) bool {
 	return t.epoch == u.epoch && t.anchor == u.anchor && t.fabric == u.fabric &&
 		len(t.members) == len(u.members) && (len(t.members) == 0 || &t.members[0] == &u.members[0])

@@ -241,7 +241,7 @@ func TestTableRoundTrip(t *testing.T) {
 	}
 	tab = must(t, tab, member.Change{Kind: member.Mark, Origin: 3, Evicted: 1}, at(21, 3))
 	tab = must(t, tab, member.Change{Kind: member.Leaf, Origin: 3}, at(22, 1))
-	if m, _ := tab.ByOrigin(3); m.Marked != 1 || !m.Leaf {
+	if m, _ := tab.ByOrigin(3); tab.Marked(3) != 1 || !m.Leaf {
 		t.Errorf("marked: %+v", m)
 	}
 	got, err := member.DecodeTable(tab.Append(nil))

@@ -40,9 +40,12 @@ func (m *Machine) Seal(wallMs int64, ceiling clock.Time, renew bool) *Group {
 		m.batch.Set(m.keys.Count(collection), layout.Long(nil, uint64(m.counts[collection])))
 		delete(m.changed, collection)
 	}
-	g.Vector, g.End, g.Heads = m.vector.Clone(), m.Head(m.self).End, slices.Clone(m.heads)
-	m.batch.Set(m.keys.State(layout.StateHead), AppendStoredHead(nil, StoredHead{Order: m.order, LogBytes: m.logBytes,
-		Mark: m.clock.Now(), Ceiling: g.Ceiling, Vector: m.vector}))
+	if m.fresh || m.sealed.vector == nil {
+		m.sealed.vector, m.sealed.heads = m.vector.Clone(), slices.Clone(m.heads)
+	}
+	g.Vector, g.End, g.Heads = m.sealed.vector, m.Head(m.self).End, m.sealed.heads
+	m.buf = AppendStoredHead(m.buf[:0], StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: g.Ceiling, Vector: m.vector})
+	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
 	m.batch, m.fresh = nil, false
 	m.recent.turn(m.number)
 	return g
@@ -58,6 +61,9 @@ func (m *Machine) Become(self clock.Origin) { m.self = self }
 
 // LogBytes is how many bytes of log records were written since the store began.
 func (m *Machine) LogBytes() uint64 { return m.logBytes }
+
+// Set adds a state record to the open group.
+func (m *Machine) Set(key, value []byte) { m.batch.Set(key, value) }
 
 // DeleteRange adds a range deletion to the open group.
 func (m *Machine) DeleteRange(lower, upper []byte) { m.batch.DeleteRange(lower, upper) }

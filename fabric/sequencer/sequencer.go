@@ -115,6 +115,10 @@ type Machine struct {
 	witness  witness
 	promised clock.Time // the highest ceiling in a sealed group, durable or not
 	key, buf []byte
+	sealed   struct { // as the last group has them; groups without entries share them
+		vector clock.Vector
+		heads  []*Head
+	}
 }
 
 // State is what a machine starts from.
@@ -191,6 +195,9 @@ func HeadIn(heads []*Head, o clock.Origin) Head {
 }
 
 func findHead(heads []*Head, o clock.Origin) (int, bool) {
+	if i := int(o) - 1; i >= 0 && i < len(heads) && heads[i].Origin == o {
+		return i, true // as in clock.Vector
+	}
 	lo, hi := 0, len(heads)
 	for lo < hi {
 		if mid := int(uint(lo+hi) >> 1); heads[mid].Origin < o {

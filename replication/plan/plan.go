@@ -28,6 +28,7 @@ const MaxMembers = 4096
 // each. It never changes, and may be read from anywhere.
 type Plan struct {
 	members []member.Member // sorted by origin
+	origins []clock.Origin  // theirs
 	delays  []int32         // n x n, in microseconds
 	links   [][]uint16      // neighbours of each member, sorted; nil for the complete graph
 	feeders []uint16        // n x n: by log and location, the neighbour that it comes from
@@ -36,7 +37,10 @@ type Plan struct {
 // New makes the plan for members that are sorted by origin. With more than
 // MaxMembers it is the complete graph.
 func New(members []member.Member, shape Shape) *Plan {
-	p := &Plan{members: members}
+	p := &Plan{members: members, origins: make([]clock.Origin, len(members))}
+	for i := range members {
+		p.origins[i] = members[i].Origin
+	}
 	if n := len(members); n <= max(shape.Mesh, 2) || n > MaxMembers {
 		return p
 	}
@@ -69,7 +73,7 @@ func (p *Plan) delay(a, b int) int64 { return int64(p.delays[a*len(p.members)+b]
 func (p *Plan) Complete() bool { return p.links == nil }
 
 func (p *Plan) find(o clock.Origin) (int, bool) {
-	return slices.BinarySearchFunc(p.members, o, func(m member.Member, o clock.Origin) int { return cmp.Compare(m.Origin, o) })
+	return slices.BinarySearch(p.origins, o)
 }
 
 // Has tells whether a member is part of the plan.
@@ -171,6 +175,18 @@ func (p *Plan) Feeders(log, at clock.Origin) []clock.Origin {
 		}
 	}
 	return p.inOrder(found)
+}
+
+// Through tells whether a log passes a relay on its way to a location.
+func (p *Plan) Through(log, to, relay clock.Origin) bool {
+	l, ok := p.find(log)
+	t, also := p.find(to)
+	r, too := p.find(relay)
+	if !ok || !also || !too || p.Complete() {
+		return false
+	}
+	_, avoids := p.delayTo(l, t, r)
+	return !avoids
 }
 
 // delayTo is how long a log takes to a location; false when it passes another one.

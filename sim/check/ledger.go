@@ -234,10 +234,13 @@ func namesAll(l *Ledger, seen clock.Vector, e *codec.Entry) bool {
 	return i == len(e.Deps)
 }
 
-// Durable is told that everything up to v is on a location's disk.
+// Durable is told that everything up to v is on a location's disk. It keeps v.
 func (l *Ledger) Durable(site string, v clock.Vector) {
 	h := l.site(site)
-	h.durable = h.durable.Max(v)
+	if !v.Dominates(h.durable) {
+		v = h.durable.Max(v)
+	}
+	h.durable = v
 }
 
 // Acknowledged is told that a client was answered.

@@ -1,0 +1,37 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+)
+
+// forgetful is how many bytes may wait at a location that is to have little room for the dependencies of generators.
+const forgetful = 1000
+
+// tamperGenerators has a location name the newest entry alone, as if that had seen all earlier ones.
+func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time, batch []byte) []byte {
+	if w.mutant != "pruned-by-stamp" || origin != s.self {
+		return batch
+	}
+	past, err := s.core.Past(origin, after)
+	if err != nil {
+		return batch
+	}
+	b, err := codec.DecodeBatch(batch, past)
+	if err != nil || len(b.Entries) > 1 {
+		return batch
+	}
+	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) {
+		return slices.DeleteFunc(b.Entries[0].Deps.Clone(), func(r clock.Row) bool { return r.Time >= entry.Time }), true
+	})
+}
+
+// tamperPast has a location take an entry of another one for having seen nothing, as soon as a later one is there.
+func (w *world) tamperPast(s *site, origin clock.Origin, at clock.Time, past codec.Past) codec.Past {
+	if w.mutant == "forgotten-dependencies" && origin != s.self && at < (store{s}).Progress().Vector.At(origin) {
+		past.Deps = nil
+	}
+	return past
+}
