@@ -100,7 +100,7 @@ type Config struct {
 	OnCall     CallHandler          // nil: calls are refused
 	Admit      func(PeerInfo) error // asked before a stream dialled by the other end is taken; nil: every member of the mesh
 	Links      *Links               // nil: a set of its own
-	Turns      chan struct{}        // as many streams as it holds are opened at a time by all transports that share it; nil: any number
+	Exchange   *Exchange            // carries the streams to other transports that have it; nil: all go over the network
 	Ping       time.Duration        // between two pings of a link; default 1 s
 	Timeout    time.Duration        // after which a silent stream is broken, on top of the emulated round trip; default 6 s
 	QueueBytes [classes]int         // by class; default 4 MiB of control, 16 MiB of entries

@@ -152,6 +152,9 @@ var errEnded = errors.New("mesh: stream ended")
 
 // dial makes a stream and stays with it until it ends.
 func (t *Transport) dial(ctx context.Context, name, address string) error {
+	if other := t.cfg.Exchange.find(name); other != nil {
+		return t.dialPipe(ctx, other)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	conn, err := t.connect(address)
@@ -159,20 +162,15 @@ func (t *Transport) dial(ctx context.Context, name, address string) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	if t.cfg.Turns != nil {
-		select {
-		case t.cfg.Turns <- struct{}{}:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 	s, err := t.greet(ctx, cancel, conn, name)
-	if t.cfg.Turns != nil {
-		<-t.cfg.Turns
-	}
 	if err != nil {
 		return fmt.Errorf("mesh: connecting to %s at %s: %w", name, address, err)
 	}
+	return t.hold(s)
+}
+
+// hold stays with a stream that this end has dialled until it ends.
+func (t *Transport) hold(s *session) error {
 	if err := t.admit(s); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ type session struct {
 	t      *Transport
 	info   PeerInfo
 	stream rawStream
+	pipe   *pipe              // what this end sends, in place of stream and out; see Exchange
 	cancel context.CancelFunc // ends the gRPC stream, or asks its handler to return
 	out    *outbox
 	failed chan struct{} // closed at the first failure
@@ -103,6 +104,18 @@ func (s *session) linkSettings() (there, back LinkSettings) {
 // run lives as long as the session, which the transport has taken in. It returns after OnDown.
 func (s *session) run() {
 	s.t.cfg.Handler.OnUp(s.info)
+	if s.pipe != nil {
+		s.carryPiped()
+	} else {
+		s.carry()
+	}
+	s.t.cfg.Handler.OnDown(s.info.Name, s.reason)
+	s.t.release(s)
+	close(s.done)
+}
+
+// carry writes and receives until the session fails.
+func (s *session) carry() {
 	written := make(chan struct{})
 	s.t.wg.Go(func() {
 		defer close(written)
@@ -111,9 +124,23 @@ func (s *session) run() {
 	s.tick(s.t.now())
 	s.fail(s.receive())
 	<-written
-	s.t.cfg.Handler.OnDown(s.info.Name, s.reason)
-	s.t.release(s)
-	close(s.done)
+}
+
+// put queues a frame behind at most so many bytes of its class. In a pipe nothing waits.
+func (s *session) put(f Frame, waiting int) error {
+	if s.pipe != nil {
+		return s.pipe.put(piped{frame: f})
+	}
+	return s.out.putBehind(f, waiting)
+}
+
+// putRaw queues a ping or a pong, which may be lost.
+func (s *session) putRaw(b []byte) {
+	if s.pipe != nil {
+		_ = s.pipe.put(piped{raw: b})
+	} else {
+		s.out.putRaw(b)
+	}
 }
 
 func (s *session) receive() error {
@@ -173,7 +200,7 @@ func (s *session) handlePing(b []byte) error {
 	if micros > 0 && micros < uint64(time.Hour/time.Microsecond) {
 		s.t.links.observe(s.t.cfg.Name, s.info.Name, time.Duration(micros)*time.Microsecond)
 	}
-	s.out.putRaw(encodePong(number))
+	s.putRaw(encodePong(number))
 	return nil
 }
 
@@ -219,7 +246,7 @@ func (s *session) ping(now time.Duration) {
 	s.pings.sent[number] = now
 	s.pings.mu.Unlock()
 	rtt := s.t.links.Link(s.t.cfg.Name, s.info.Name).RoundTrip
-	s.out.putRaw(encodePing(number, uint64(rtt.Microseconds())))
+	s.putRaw(encodePing(number, uint64(rtt.Microseconds())))
 }
 
 // write sends what is queued, through the emulated link when one is set.

@@ -60,6 +60,9 @@ func New(cfg Config) (*Transport, error) {
 	}
 	t.unwatch = t.links.Watch(t.linkChanged)
 	t.wg.Go(t.tick)
+	if cfg.Exchange != nil {
+		cfg.Exchange.add(t)
+	}
 	return t, nil
 }
 
@@ -166,7 +169,7 @@ func (t *Transport) SendBehind(peer string, f Frame, waiting int) error {
 	case s == nil:
 		return ErrNotConnected
 	}
-	err := s.out.putBehind(f, waiting)
+	err := s.put(f, waiting)
 	if errors.Is(err, ErrOverflow) && waiting == math.MaxInt {
 		t.mu.Lock()
 		t.note(peer).overflows++

@@ -61,18 +61,6 @@ func (c *DevConfig) shape() plan.Shape {
 	return s
 }
 
-// dialsAtOnce bounds the handshakes of the process, which pays for both ends of each: those that take too long are begun again.
-const dialsAtOnce = 64
-
-// turns lets so many streams be opened at a time in a planet that is to have many locations; nil means any number. An emulated handshake takes a
-// round trip, which few need not wait for.
-func (c *DevConfig) turns() chan struct{} {
-	if len(c.Places) <= c.shape().Mesh {
-		return nil
-	}
-	return make(chan struct{}, dialsAtOnce)
-}
-
 // MaxDevLocations is how many locations one process runs at most.
 const MaxDevLocations = 200
 

@@ -111,17 +111,6 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 	}
 }
 
-// TestFewDialAtOnce has a planet of up to 32 locations open all streams at once.
-func TestFewDialAtOnce(t *testing.T) {
-	t.Parallel()
-	for locations, bounded := range map[int]bool{10: false, 32: false, 33: true} {
-		c := DevConfig{Places: make([]mesh.Place, locations)}
-		if (c.turns() != nil) != bounded {
-			t.Errorf("%d locations: bounded %v", locations, !bounded)
-		}
-	}
-}
-
 func TestParsePlaces(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"sync"
@@ -44,6 +45,12 @@ const (
 	devMemtableBytes = 4 << 20
 	devMeshKey       = "selvedge-dev-planet-key"
 	rarePings        = 5 * time.Second // of locations that are very many
+)
+
+// With very many locations garbage lies for longer, up to a size: each collection walks the stacks of thousands of goroutines.
+const (
+	manyGarbage = 300     // percent of what is kept
+	manyMemory  = 3 << 30 // bytes
 )
 
 // StartDev starts the planet and returns when every location serves, writes included.
@@ -107,10 +114,13 @@ func (d *Dev) share() error {
 	}
 	e := machine("")
 	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, cache: pebble.NewShared(devCacheBytes, openFiles), links: mesh.NewLinks(), authority: authority,
-		plans: replication.NewPlans(d.cfg.shape()), turns: d.cfg.turns(), pages: sync.OnceValues(pages),
+		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages),
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.shared.ping = rarePings // neighbours hear each other often enough, and thousands of streams are in one process
+		d.shared.exchange = mesh.NewExchange(e.Clock)
+		debug.SetGCPercent(manyGarbage)
+		debug.SetMemoryLimit(manyMemory)
 	}
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {
@@ -387,6 +397,9 @@ func (d *Dev) Close(ctx context.Context) error {
 	d.watches.Wait()
 	for _, l := range d.taken {
 		_ = l.Close() // closed already, where a location had it
+	}
+	if d.shared.exchange != nil {
+		d.shared.exchange.Close()
 	}
 	if d.shared.cache != nil {
 		d.shared.cache.Close()

@@ -144,7 +144,7 @@ func (h *hosted) drive() {
 	config := replication.RunnerConfig{
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.transport.Start(),
 			Join: clock.Stamp(reg.Join), Feature: featureLevel, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
-			Plans: n.shared.plans},
+			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.transport.Send,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.ReadOnly = n.db.ReadOnly() != nil
@@ -161,7 +161,7 @@ func (h *hosted) drive() {
 
 // featureLevel is the level of operations, forms and messages that this program knows.
 const featureLevel = max(fabric.FormsLevel, replication.EagerLevel, fabric.PromisesLevel, fabric.RolesLevel, fabric.StreamsLevel, fabric.CompactionLevel, fabric.StrippableLevel, fabric.GlobalLevel, fabric.MaterializedLevel, fabric.EventsLevel,
-	replication.TreesLevel, fabric.FunctionsLevel)
+	replication.TreesLevel, fabric.FunctionsLevel, replication.GeneratorsLevel)
 
 // feature is what every member of the fabric knows, 0 while one was not heard.
 func (h *hosted) feature() uint32 {

@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -135,8 +137,8 @@ func (m *meter) read() *reading {
 		r.conflicts += h.fabric.Status().Counters.Conflicts
 		status := h.runner().Status()
 		r.bytesSent, r.bytesReceived = r.bytesSent+status.Counters.BytesSent, r.bytesReceived+status.Counters.BytesReceived
-		for _, applied := range status.Applied() {
-			r.lagMs = max(r.lagMs, h.age(applied))
+		if applied := slices.Collect(maps.Values(status.Applied())); len(applied) > 0 {
+			r.lagMs = max(r.lagMs, h.age(slices.Min(applied)))
 		}
 	}
 	return r

@@ -121,10 +121,10 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 // linked names the locations to hold a stream with, nil for all that are known. A newcomer is dialled until it is in the directory.
 func linked(n *Node) map[string]bool {
 	system := n.fabricByID(systemID)
-	if system == nil || system.wanted.Load() == nil && n.shared.plans.Of(system.fabric.Status().Members).Complete() {
+	if system == nil || system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
 		return nil
 	}
-	out, listed := map[string]bool{}, n.places()
+	out := map[string]bool{}
 	for _, h := range n.all() {
 		for _, name := range h.neighbours() {
 			out[name] = true
@@ -136,9 +136,13 @@ func linked(n *Node) map[string]bool {
 		}
 	}
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	for name := range n.extra {
-		if _, known := listed[name]; !known {
+	extra := slices.Collect(maps.Keys(n.extra))
+	n.mu.Unlock()
+	v := system.fabric.View()
+	defer func() { _ = v.Close() }()
+	for _, name := range extra {
+		// An error means that the directory has not come here yet.
+		if _, listed, _ := v.Get(locationsCollection, name); !listed {
 			out[name] = true
 		}
 	}
@@ -180,10 +184,14 @@ func introduceWanted(n *Node) {
 	n.mu.Lock()
 	known := maps.Clone(n.extra)
 	n.mu.Unlock()
-	for _, p := range n.peers() {
-		known[p.Name] = p.Address
-	}
 	linked := linked(n)
+	if system := n.fabricByID(systemID); system != nil {
+		for _, m := range system.fabric.Status().Members.Counted() {
+			if m.Name != n.cfg.Location.Name && (linked == nil || linked[m.Name]) {
+				known[m.Name] = n.addressOf(m)
+			}
+		}
+	}
 	peers := make([]mesh.Peer, 0, len(known))
 	for name, address := range known {
 		if address = n.address(name, address); address != "" && (linked == nil || linked[name]) {

@@ -48,9 +48,9 @@ type shared struct {
 	env       env.Env
 	fs        disk.FS
 	cache     *pebble.Shared
-	links     *mesh.Links // emulated, nil in serve
+	links     *mesh.Links    // emulated, nil in serve
+	exchange  *mesh.Exchange // of very many locations, else nil
 	plans     *replication.Plans
-	turns     chan struct{} // bounds how many streams are opened at a time; nil in serve
 	ping      time.Duration // between two pings of a stream, 0 for the usual time
 	pages     func() (map[string]http.Handler, error)
 	authority *mesh.KeyAuthority
@@ -294,7 +294,7 @@ func (n *Node) openTransport() error {
 		return err
 	}
 	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: n.env, Handler: n,
-		OnCall: n.answer, Links: n.shared.links, Turns: n.shared.turns, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
+		OnCall: n.answer, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
 	}
