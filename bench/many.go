@@ -1,0 +1,109 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// restAfter is how long a planet is left alone before it counts as idle: fabrics rest 10 s after their last commit.
+const restAfter = 20 * time.Second
+
+// catchUpWithin bounds the wait for the last writes.
+const catchUpWithin = 2 * time.Minute
+
+// manyLocations starts a planet as `selvedge dev` does, lets it rest, and then writes at all of its locations in turn.
+func manyLocations(o Options) (r Result, err error) {
+	r.Name = "many-locations"
+	if o.WAN == "none" {
+		o.WAN = "real"
+	}
+	began, used := time.Now(), cpu()
+	p, err := startPlanet(o)
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, p.close()) }()
+	r.set("locations", float64(o.Locations))
+	r.set("ready_seconds", time.Since(began).Seconds())
+	r.set("ready_cpu_seconds", cpu()-used)
+	if err := p.awaitCollection(context.Background()); err != nil {
+		return r, err
+	}
+	time.Sleep(restAfter)
+	began, used = time.Now(), cpu()
+	time.Sleep(o.Duration)
+	r.set("idle_cores", (cpu()-used)/time.Since(began).Seconds())
+	if err := p.writeEverywhere(o, &r); err != nil {
+		return r, err
+	}
+	_, peak, err := memory(os.Getpid())
+	r.set("peak_mib", peak)
+	return r, err
+}
+
+// writeEverywhere commits at a rate, each time at the next location. Of every tenth commit it measures when the last location has it on disk.
+func (p *planet) writeEverywhere(o Options, r *Result) error {
+	fabrics := make([]*fabric.Fabric, len(p.services))
+	for i := range fabrics {
+		var err error
+		if fabrics[i], err = p.fabricOf(i); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), o.Duration+catchUpWithin)
+	defer cancel()
+	var acked, visible latencies
+	var failed atomic.Pointer[error]
+	began, used := time.Now(), cpu()
+	openLoop(o.Rate, o.Duration, func(n int64, planned time.Time) {
+		at := int(n) % len(p.services)
+		err := put(ctx, p.services[at], api.OpInsert, fmt.Sprintf("n%09d", n), document(nil, n))
+		if acked.add(time.Since(planned)); err == nil && n%10 == 0 {
+			own := fabrics[at].Progress()
+			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd})
+			visible.add(time.Since(planned))
+		}
+		if err != nil {
+			failed.CompareAndSwap(nil, &err)
+		}
+	})
+	if err := failed.Load(); err != nil {
+		return *err
+	}
+	for _, f := range fabrics {
+		own := f.Progress()
+		if err := p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd}); err != nil {
+			return err
+		}
+	}
+	r.set("writes_per_second", float64(acked.count())/time.Since(began).Seconds())
+	r.set("writing_cores", (cpu()-used)/time.Since(began).Seconds())
+	r.set("acknowledged_p99_ms", acked.at(0.99))
+	r.set("everywhere_p50_ms", visible.at(0.5))
+	r.set("everywhere_p99_ms", visible.at(0.99))
+	return nil
+}
+
+// awaitEverywhere returns when all locations have an entry on disk.
+func (p *planet) awaitEverywhere(ctx context.Context, fabrics []*fabric.Fabric, entry clock.Row) error {
+	for i := 0; i < len(fabrics); {
+		if has, _ := fabrics[i].Known(); has.At(entry.Origin) >= entry.Time {
+			i++
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("location %s lacks a write %v after the last one", p.names[i], catchUpWithin)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return nil
+}

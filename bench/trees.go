@@ -1,0 +1,51 @@
+package bench
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/sim"
+)
+
+// trees measures replication in a simulated planet, two thirds of whose locations write five times a second. A fifteenth of them is lost then.
+func trees(o Options) (r Result, err error) {
+	r.Name = "trees"
+	t, err := sim.Measure(sim.Load{Seed: 1, Locations: o.Locations, Writers: o.Locations * 2 / 3, PerSecond: 5, Duration: o.Duration, Lost: o.Locations / 15})
+	if err != nil {
+		return r, err
+	}
+	if len(t.Violations) > 0 {
+		return r, fmt.Errorf("the run broke a promise: %v", t.Violations[0])
+	}
+	r.set("locations", float64(o.Locations))
+	r.set("metadata_bytes", t.Metadata)
+	r.set("copies", float64(t.Copies))
+	r.set("busiest_over_mean", t.Busiest)
+	r.set("beats_kb_per_second", t.Beats/1000)
+	r.set("token_rows", float64(t.TokenRows))
+	r.set("transferred_over_lacked", t.Transferred)
+	for name, d := range map[string]sim.Delays{"extra": t.Extra, "extra_after_loss": t.ExtraLost} {
+		r.set(name+"_p50_ms", d.P50.Seconds()*1000)
+		r.set(name+"_p99_ms", d.P99.Seconds()*1000)
+		r.set(name+"_most_ms", d.Most.Seconds()*1000)
+	}
+	return r, nil
+}
+
+// simulator measures how fast a run with all faults goes.
+func simulator(o Options) (r Result, err error) {
+	r.Name = "simulator"
+	began, used := time.Now(), cpu()
+	run, err := sim.Run(sim.Config{Seed: 1, Locations: o.Locations, Duration: o.Duration})
+	if err != nil {
+		return r, err
+	}
+	if run.Count > 0 {
+		return r, fmt.Errorf("the run broke a promise: %v", run.Violations[0])
+	}
+	r.set("locations", float64(o.Locations))
+	r.set("virtual_seconds", run.Lasted.Seconds())
+	r.set("virtual_over_real", run.Lasted.Seconds()/time.Since(began).Seconds())
+	r.set("cpu_seconds", cpu()-used)
+	return r, nil
+}
