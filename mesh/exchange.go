@@ -38,10 +38,25 @@ func (e *Exchange) Close() {
 	<-e.done
 }
 
+// add makes a transport that listens known, if there is an exchange.
 func (e *Exchange) add(t *Transport) {
+	if e == nil {
+		return
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.members[t.cfg.Name] = t
+}
+
+func (e *Exchange) remove(t *Transport) {
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.members[t.cfg.Name] == t {
+		delete(e.members, t.cfg.Name)
+	}
 }
 
 // find gives the newest transport of a name, nil without one or without an exchange.

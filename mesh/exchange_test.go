@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// newExchanged is a planet whose streams are pipes. Nobody listens at the addresses.
+// newExchanged is a planet whose streams are pipes. It gives no address by which a stream could come about.
 func newExchanged(t *testing.T, links *Links, names ...string) *planet {
 	exchange := NewExchange(env.Real().Clock)
 	t.Cleanup(exchange.Close)
@@ -16,6 +16,7 @@ func newExchanged(t *testing.T, links *Links, names ...string) *planet {
 	for _, name := range names {
 		p.record[name] = newRecorder(t)
 		p.nodes[name] = newTransport(t, Config{Name: name, Handler: p.record[name], Links: links, Exchange: exchange})
+		listen(t, p.nodes[name])
 		p.peers = append(p.peers, Peer{name, "127.0.0.1:0"})
 	}
 	for _, tr := range p.nodes {
@@ -83,6 +84,9 @@ func TestPipesAreBoundedAndEndWithATransport(t *testing.T) {
 	p.send("a", "b", big)
 	if err := p.nodes["a"].Send("b", big); !errors.Is(err, ErrOverflow) {
 		t.Errorf("beyond the limit: %v", err)
+	}
+	if err := p.nodes["a"].SendBehind("b", Frame{}, 1000); !errors.Is(err, ErrOverflow) {
+		t.Errorf("behind more than was allowed: %v", err)
 	}
 	closeTransport(t, p.nodes["b"])
 	p.awaitDown("a", "b")

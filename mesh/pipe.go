@@ -99,8 +99,8 @@ func (s *session) carryPiped() {
 	defer in.handing.Unlock()
 }
 
-// put sends an item on its way.
-func (p *pipe) put(item piped) error {
+// put sends an item on its way, behind at most so many bytes.
+func (p *pipe) put(item piped, behind int) error {
 	t, size := p.from.t, cost(item.frame)
 	if p.from.isFailed() {
 		return ErrNotConnected
@@ -108,7 +108,7 @@ func (p *pipe) put(item piped) error {
 	there, back := p.from.linkSettings()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes > 0 && p.bytes+size > maxInFlight {
+	if p.bytes > behind || p.bytes > 0 && p.bytes+size > maxInFlight {
 		return ErrOverflow
 	}
 	if there.Cut {

@@ -126,10 +126,10 @@ func (s *session) carry() {
 	<-written
 }
 
-// put queues a frame behind at most so many bytes of its class. In a pipe nothing waits.
+// put queues a frame behind at most so many bytes of its class. In a pipe all that is under way counts.
 func (s *session) put(f Frame, waiting int) error {
 	if s.pipe != nil {
-		return s.pipe.put(piped{frame: f})
+		return s.pipe.put(piped{frame: f}, waiting)
 	}
 	return s.out.putBehind(f, waiting)
 }
@@ -137,7 +137,7 @@ func (s *session) put(f Frame, waiting int) error {
 // putRaw queues a ping or a pong, which may be lost.
 func (s *session) putRaw(b []byte) {
 	if s.pipe != nil {
-		_ = s.pipe.put(piped{raw: b})
+		_ = s.pipe.put(piped{raw: b}, maxInFlight)
 	} else {
 		s.out.putRaw(b)
 	}

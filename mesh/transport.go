@@ -60,9 +60,6 @@ func New(cfg Config) (*Transport, error) {
 	}
 	t.unwatch = t.links.Watch(t.linkChanged)
 	t.wg.Go(t.tick)
-	if cfg.Exchange != nil {
-		cfg.Exchange.add(t)
-	}
 	return t, nil
 }
 
@@ -103,6 +100,7 @@ func (t *Transport) Listen(address string) (net.Addr, error) {
 		return nil, fmt.Errorf("mesh: already listening on %v", t.address)
 	}
 	t.server, t.address = newServer(t, t.cfg.Identity), listener.Addr()
+	t.cfg.Exchange.add(t)
 	server := t.server
 	t.wg.Go(func() { _ = server.Serve(listener) }) // ends with Stop, which also closes the listener
 	return t.address, nil
@@ -355,6 +353,7 @@ func (t *Transport) tick() {
 // Close ends all streams and calls, and waits for the last callback, or for ctx. It may be called again.
 func (t *Transport) Close(ctx context.Context) error {
 	t.unwatch()
+	t.cfg.Exchange.remove(t)
 	t.mu.Lock()
 	t.closed = true
 	server := t.server

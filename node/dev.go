@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -22,12 +23,13 @@ import (
 
 // Dev is a planet of several locations in one process, with emulated delays between them.
 type Dev struct {
-	cfg    DevConfig
-	shared shared
-	made   string // generated root password
-	key    string
-	temp   string // data folder to be removed at the end
-	failed chan error
+	cfg     DevConfig
+	shared  shared
+	made    string // generated root password
+	key     string
+	temp    string // data folder to be removed at the end
+	failed  chan error
+	garbage int // the percent of the collector before, when it was changed
 	// taken are the addresses for clients, taken before anything is made.
 	taken   map[string]net.Listener
 	watches sync.WaitGroup
@@ -47,11 +49,9 @@ const (
 	rarePings        = 5 * time.Second // of locations that are very many
 )
 
-// With very many locations garbage lies for longer, up to a size: each collection walks the stacks of thousands of goroutines.
-const (
-	manyGarbage = 300     // percent of what is kept
-	manyMemory  = 3 << 30 // bytes
-)
+// manyGarbage is how much garbage may lie in a process with very many locations, in percent of what is kept: each collection walks the stacks
+// of thousands of goroutines.
+const manyGarbage = 250
 
 // StartDev starts the planet and returns when every location serves, writes included.
 func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
@@ -119,8 +119,9 @@ func (d *Dev) share() error {
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.shared.ping = rarePings // neighbours hear each other often enough, and thousands of streams are in one process
 		d.shared.exchange = mesh.NewExchange(e.Clock)
-		debug.SetGCPercent(manyGarbage)
-		debug.SetMemoryLimit(manyMemory)
+		if os.Getenv("GOGC") == "" {
+			d.garbage = debug.SetGCPercent(manyGarbage)
+		}
 	}
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {
@@ -397,6 +398,9 @@ func (d *Dev) Close(ctx context.Context) error {
 	d.watches.Wait()
 	for _, l := range d.taken {
 		_ = l.Close() // closed already, where a location had it
+	}
+	if d.garbage != 0 {
+		debug.SetGCPercent(d.garbage)
 	}
 	if d.shared.exchange != nil {
 		d.shared.exchange.Close()

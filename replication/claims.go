@@ -35,7 +35,9 @@ type claims struct {
 	askAt    int64 // when the members are to be asked, while there are wants
 	askedFor int   // how often they were asked since the last want began
 	asked    []int64
-	answers  []Answer
+	answers  []Answer    // the newest last; claims repeat them, as a relay may pass on a later claim alone
+	owed     bool        // one of them is in no claim yet
+	answerAt int64       // when the last question came
 	rows     []clock.Row // of the last summary, for the next one
 	due      []*Claim    // of the last beat, likewise
 	heard    bool        // others make claims
@@ -84,7 +86,7 @@ func claimDue(m *Machine) int64 {
 	if rested(m) {
 		due = c.at + claimRest
 	}
-	if len(c.answers) > 0 {
+	if c.owed {
 		due = min(due, c.at+claimSoon)
 	}
 	if len(m.wants.list) > 0 {
@@ -103,6 +105,9 @@ func makeClaim(m *Machine) bool {
 	if m.observe(m.store.Progress()); m.rejected.Reason != 0 {
 		return true
 	}
+	if m.now.Mono-c.answerAt >= claimRest {
+		c.answers = nil
+	}
 	own := Claim{
 		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: whole(m.progress.Vouched), Moment: m.now.Mono,
 		Feature: m.cfg.Feature, Answers: c.answers,
@@ -115,18 +120,18 @@ func makeClaim(m *Machine) bool {
 		c.askAt, c.askedFor = m.now.Mono+min(int64(askEvery)<<min(c.askedFor, 4), claimRest), c.askedFor+1
 		c.asked = append(c.asked[max(0, len(c.asked)-mostMoments+1):], m.now.Mono)
 	}
-	c.own, c.at, c.answers = own, m.now.Mono, nil
-	passClaim(m, m.origin(m.cfg.Self), &own)
+	passClaim(m, m.origin(m.cfg.Self), own.Ask, own.newAnswers(&c.own))
+	c.own, c.at, c.owed = own, m.now.Mono, false
 	forgetDeps(m)
 	return true
 }
 
 // passClaim passes a new claim on with the next beat. A question goes at once, and so does an answer on its way to the member that asked: else
 // each question would cost a message for every pair of members.
-func passClaim(m *Machine, author *origin, c *Claim) {
+func passClaim(m *Machine, author *origin, asks bool, answers []Answer) {
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
-		if c.Ask || slices.ContainsFunc(c.Answers, func(a Answer) bool { return leadsTo(m, author.id, p, a.To) }) {
+		if asks || slices.ContainsFunc(answers, func(a Answer) bool { return leadsTo(m, author.id, p, a.To) }) {
 			p.beats.hurry, m.sleep, m.beatsAt = true, 0, 0
 		}
 	})
@@ -174,25 +179,40 @@ func onClaim(m *Machine, c *Claim) {
 		return
 	}
 	m.claims.heard, o.said.at = true, m.now.Mono
+	answers := c.newAnswers(&o.said.passing)
 	o.said.passing = *c
-	passClaim(m, o, c)
+	passClaim(m, o, c.Ask, answers)
 	if !counted(o) {
 		return
 	}
 	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
-	for _, a := range c.Answers {
+	for _, a := range answers {
 		if a.To == m.cfg.Self && slices.Contains(m.claims.asked, a.Moment) {
 			o.fresh.heard(answered{a.Moment, c.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
 	}
 	if c.Ask {
-		answers := slices.DeleteFunc(m.claims.answers, func(a Answer) bool { return a.To == c.Author })
-		if len(answers) < mostAnswers {
-			answers = append(answers, Answer{c.Author, c.Moment})
-		}
-		m.claims.answers, m.sleep, m.beatsAt = answers, 0, 0
+		answer(m, Answer{c.Author, c.Moment})
 	}
+}
+
+// answer has the next claims say that a question came.
+func answer(m *Machine, a Answer) {
+	c := &m.claims
+	others := slices.DeleteFunc(slices.Clone(c.answers), func(b Answer) bool { return b.To == a.To }) // earlier claims share the list
+	c.answers = append(others[max(0, len(others)-mostAnswers+1):], a)
+	c.owed, c.answerAt, m.sleep, m.beatsAt = true, m.now.Mono, 0, 0
+}
+
+// newAnswers are those that an earlier claim of the same author did not give.
+func (c *Claim) newAnswers(before *Claim) (answers []Answer) {
+	for _, a := range c.Answers {
+		if !slices.Contains(before.Answers, a) {
+			answers = append(answers, a)
+		}
+	}
+	return answers
 }
 
 // after tells whether a claim was made after another one of the same author. The

@@ -313,7 +313,7 @@ func onFollow(m *Machine, p *peer, f Follow) {
 		feeds = append(feeds, next)
 	}
 	slices.SortFunc(feeds, func(a, b feed) int { return cmp.Compare(a.log, b.log) })
-	p.out.feeds = feeds
+	p.out.feeds = slices.CompactFunc(feeds, func(a, b feed) bool { return a.log == b.log })
 	if begun {
 		p.out.restart()
 	}

@@ -19,7 +19,7 @@ const GeneratorsLevel = 15
 const (
 	rememberFor = 3000 // milliseconds for which entries are likely to be named as generators
 	mostCompact = 256  // entries of a batch that is made compact; in a longer one they share their dependencies anyway
-	rowBytes    = 16
+	rowBytes    = 16   // of a row of a vector in memory
 )
 
 // recentDeps are the dependencies of the last entries of a log, without gaps.
@@ -148,7 +148,7 @@ func decodeAhead(m *Machine, o *origin) bool {
 		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
 		if err := coded.Decode(e, o.past); err != nil {
 			m.alarm(AlarmMalformed, l.from, o.id, "batch: "+err.Error())
-			m.drop(o)
+			askAgain(m, o, l)
 			return false
 		}
 		if o.state == member.Joined {
@@ -159,6 +159,13 @@ func decodeAhead(m *Machine, o *origin) bool {
 		}
 	}
 	return true
+}
+
+// askAgain drops what waits of a log, of which a lot cannot be read, and has it pulled.
+func askAgain(m *Machine, o *origin, l *lot) {
+	o.gap, o.beyond, m.restless = true, beyond{o.tail, m.peer(l.from)}, true
+	m.count.Dropped++
+	m.drop(o)
 }
 
 // markDecoded notes that the next entry of a lot has all its dependencies.
@@ -177,9 +184,7 @@ func expand(m *Machine, o *origin) bool {
 	}
 	deps, ok := codec.Expand(o.past.Deps, l.head().Deps, m.seenBy)
 	if !ok {
-		o.gap, o.beyond, m.restless = true, beyond{o.tail, m.peer(l.from)}, true
-		m.count.Dropped++
-		m.drop(o)
+		askAgain(m, o, l)
 		return false
 	}
 	l.head().Deps = deps

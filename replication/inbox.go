@@ -196,12 +196,12 @@ func (m *Machine) accept(o *origin, p *peer, msg Entries, after clock.Time) bool
 // bytes there are a row per location here, unless they are those of the entry
 // before.
 func fits(entries []codec.Coded, rows, origins, room, least int) (n, size int) {
-	const perEntry, perRow = 168, 16
+	const perEntry = 168
 	for i := range entries {
 		more := perEntry
 		if entries[i].Moved() {
 			rows = min(rows+entries[i].MostAdded(), codec.MaxRows)
-			more += perRow * max(rows, origins)
+			more += rowBytes * max(rows, origins)
 		}
 		if size+more > room && i >= least {
 			return i, size

@@ -71,10 +71,10 @@ type Machine struct {
 	origins    []*origin      // sorted by id
 	ids        []clock.Origin // theirs: with many members, to look at each origin costs more than to compare numbers
 	queued     []*origin      // those with entries that wait, sorted by id
-	suspects   []*origin      // those of which something may be missing here, sorted by id
-	remembered int            // bytes in the recentDeps of all origins, but for the newest of each
 	stirred    bool           // one of these may not have to wait any more; only looked at with planned links
 	drained    int64          // when they were last looked at
+	suspects   []*origin      // those of which something may be missing here, sorted by id
+	remembered int            // bytes in the recentDeps of all origins, but for the newest of each
 	handed     clock.Vector
 	waiting    int // bytes in all queues
 	effects    []Effect
@@ -83,7 +83,7 @@ type Machine struct {
 	unsent     bool   // something may have to be sent; only looked at with planned links
 	restless   bool   // something may be missing here; only looked at with planned links
 	sleep      int64  // what NextWake said last, zero when that is void
-	beatsAt    int64  // with planned links: no beat, hello, claim or credit is due before; zero when that is not known
+	beatsAt    int64  // with planned links: no beat, hello, claim or credit is due before; zero while any step may make one due
 	assess     assessment
 	evict      evictions
 	sink       sink

@@ -101,7 +101,7 @@ type sent struct {
 	log         clock.Origin
 	after, last clock.Time
 	data        []byte
-	compact     bool // for peers that read generators
+	compact     bool // data may name generators
 }
 
 const recentBatches = 8

@@ -38,7 +38,7 @@ func (m *Machine) unsettled() bool {
 
 func lacksEntries(m *Machine) bool {
 	return slices.ContainsFunc(m.queued, func(o *origin) bool { return len(o.queue) > 0 }) ||
-		slices.ContainsFunc(m.suspects, func(o *origin) bool { return o.gap || o.pull.active || o.pull.wanted > o.tail || m.now.Mono < o.held })
+		slices.ContainsFunc(m.suspects, func(o *origin) bool { return o.gap || o.pull.active || o.pull.wanted > o.tail })
 }
 
 // suspect has repair look at a log until nothing of it is missing. With many members most logs need no look.
@@ -82,7 +82,7 @@ func (m *Machine) repair() {
 		o.suspect = m.repairLog(o)
 		return !o.suspect
 	})
-	m.restless = lacksEntries(m)
+	m.restless = lacksEntries(m) || slices.ContainsFunc(m.suspects, func(o *origin) bool { return m.now.Mono < o.held })
 }
 
 // repairLog asks for what is missing of one log, when that is due. False when the log needs no further look.

@@ -170,7 +170,7 @@ func (r *Runner) run() {
 			shown = now
 			r.show()
 		} else if wait > time.Second {
-			wait = every // until the status can be shown
+			wait = min(wait, every) // until the status can be shown
 		}
 		timer.Reset(wait)
 	}
@@ -202,7 +202,7 @@ func (r *Runner) show() {
 // mostAtOnce is how many events are taken before their effects are carried out.
 const mostAtOnce = 64
 
-// takeWaiting takes the next event, and after entries or a heartbeat those that wait behind it. A location that is behind then applies many
+// takeWaiting takes the next event, and while events are messages of a steady stream, those that wait behind them. A location that is behind then applies many
 // entries in one group, and catches up.
 func (r *Runner) takeWaiting() {
 	for range mostAtOnce {
@@ -256,25 +256,37 @@ func (r *Runner) progress() Progress {
 // carryOut does what the machine wants done, until it wants nothing more.
 func (r *Runner) carryOut() {
 	for effects := r.machine.Effects(); len(effects) > 0; effects = r.machine.Effects() {
-		var entries []codec.Entry // to be applied in one group, after they were passed on
-		for _, e := range effects {
-			switch e := e.(type) {
-			case Apply:
-				if entries == nil {
-					entries = e.Entries
-				} else {
-					entries = append(entries, e.Entries...)
-				}
-				continue
-			case Send, SetStable, SetWatermark: // of what is durable, so in any order with Apply
-			default:
-				r.apply(entries)
-				entries = nil
-			}
+		for _, e := range applyOnce(effects) {
 			r.effect(e)
 		}
-		r.apply(entries)
 	}
+}
+
+// applyOnce joins the entries that several steps want applied. They make one group, after they were passed on, and an entry that is refused
+// holds up all that depend on it. Other effects speak of what is durable, and do not wait for them; but none is applied after the end of the
+// state that it belongs to.
+func applyOnce(effects []Effect) []Effect {
+	var all Apply
+	out := effects[:0]
+	for _, e := range effects {
+		switch e := e.(type) {
+		case Apply:
+			if all.Entries != nil {
+				e.Entries = append(all.Entries, e.Entries...)
+			}
+			all = e
+			continue
+		case NeedSnapshot, InstallSnapshot, Rejected:
+			if all.Entries != nil {
+				out, all = append(out, all), Apply{}
+			}
+		}
+		out = append(out, e)
+	}
+	if all.Entries != nil {
+		out = append(out, all)
+	}
+	return out
 }
 
 func (r *Runner) effect(e Effect) {
@@ -292,6 +304,8 @@ func (r *Runner) effect(e Effect) {
 		if err := r.cfg.Send(e.Peer, frame); err != nil {
 			log.Debug("replication message not sent", "peer", e.Peer, "error", err)
 		}
+	case Apply:
+		r.apply(e.Entries)
 	case SetStable:
 		r.cfg.Fabric.SetStable(e.Vector)
 	case Met:
@@ -323,9 +337,6 @@ func (r *Runner) effect(e Effect) {
 }
 
 func (r *Runner) apply(entries []codec.Entry) {
-	if len(entries) == 0 {
-		return
-	}
 	refused, err := r.cfg.Fabric.ApplyRemote(entries)
 	if err != nil {
 		r.cfg.Log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)

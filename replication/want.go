@@ -239,7 +239,7 @@ func (f *freshness) heard(a answered) {
 // applied tells how far the member's log is applied here.
 func (f *freshness) applied(at clock.Time) {
 	for len(f.waiting) > 0 && f.waiting[0].end <= at {
-		f.known, f.at = true, f.waiting[0].sent
+		f.known, f.at = true, max(f.at, f.waiting[0].sent)
 		f.waiting = slices.Delete(f.waiting, 0, 1)
 	}
 }
