@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -22,6 +23,21 @@ const (
 	earlierBytes = 256 << 10
 )
 
+// namedStates marks a deployment whose states name their queries.
+const namedStates = "named"
+
+// compile gives the plan that runs. A pipeline that an earlier version has deployed stores states as that version does, until it is deployed again:
+// locations of both versions hand its slices over during an upgrade.
+func (d *deployed) compile() (*flow.Plan, error) {
+	plan, err := planOf(d.text)
+	if err == nil && d.states != namedStates {
+		plan = plan.Unnamed()
+	}
+	return plan, err
+}
+
+func printOf(plan *flow.Plan) string { return strconv.FormatUint(plan.Print(), 16) }
+
 // programs gives the earlier programs, the last one first.
 func (d *deployed) programs() (out []string) {
 	list, _ := value.Parse([]byte(d.earlier), value.DefaultLimits) // without any it is null
@@ -33,6 +49,10 @@ func (d *deployed) programs() (out []string) {
 
 // succeed notes the program that the pipeline had.
 func (d *deployed) succeed(before *deployed) {
+	d.unnamed = before.unnamed
+	if old, err := planOf(before.text); err == nil && before.states != namedStates {
+		d.unnamed = printOf(old)
+	}
 	var kept []value.Value
 	size := 0
 	for i, text := range append([]string{before.text}, before.programs()...) {
@@ -53,17 +73,31 @@ func (w *piping) resumed(state []byte) (run *flow.Run, adopted bool, err error) 
 	if run, err = w.plan.Resume(state); !errors.Is(err, flow.ErrState) {
 		return run, false, err
 	}
-	for _, text := range w.programs() {
-		before, err := planOf(text)
-		if err != nil {
-			continue // a later version wrote it
-		}
+	for _, before := range w.writers() {
 		if run, err = w.plan.Adopt(before, state); !errors.Is(err, flow.ErrState) {
 			return run, true, err
 		}
 	}
 	w.service.pipelines.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", w.name, "fabric", w.call.FabricName)
 	return w.plan.New(), true, nil
+}
+
+// writers lists the plans that may have stored a state. An unnamed state fits all programs with its layout, so the one that stored such states last comes
+// before the others.
+func (d *deployed) writers() []*flow.Plan {
+	var named, unnamed []*flow.Plan
+	for _, text := range append([]string{d.text}, d.programs()...) {
+		plan, err := planOf(text)
+		if err != nil {
+			continue // a later version wrote it
+		}
+		at := len(unnamed)
+		if printOf(plan) == d.unnamed {
+			at = 0
+		}
+		named, unnamed = append(named, plan), slices.Insert(unnamed, at, plan.Unnamed())
+	}
+	return append(named, unnamed...)
 }
 
 // restarts refuses a program that drops totals, unless the caller has agreed. It gives the warning for one who was not asked.

@@ -25,11 +25,12 @@ func PipelinesOf(s *Service) Pipelines { return Pipelines{s} }
 // PipelinesCollection has the pipelines of a fabric:
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": MAIN, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
-//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME"}
+//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": PRINT}
 //
 // stopped is there only while it is, locations while they limit it, earlier once it had another program, and sends while sinks that it had may have rows to
 // send. MAIN is the stream of the subscription, ID another one each time that the pipeline is made, and STARTS where it began in its other streams
 // (appendTails in base64). Pipelines that read one stream have none of the three.
+// states is missing in deployments of earlier versions, whose states do not name their queries; PRINT identifies the last program that one of them deployed.
 // Everything else about a pipeline is its global subscription, whose slices keep what it has come to (fabric.SlicesCollection).
 const PipelinesCollection = "_pipelines"
 
@@ -109,6 +110,8 @@ type deployed struct {
 	locations        string // names with commas between them; empty for all
 	earlier          string // a JSON array of programs, see succeed
 	sends            string // hosts and queries with commas between them, see sendFor
+	states           string // namedStates, or empty
+	unnamed          string // printOf the last program whose states were not named; empty for none
 }
 
 // needs tells whether a program needs more than the subscription of its only stream.
@@ -129,15 +132,20 @@ func (d *deployed) subscribed(plan *flow.Plan) string {
 	return plan.Inputs[0].Target
 }
 
+// optional gives the texts that the document has unless they are empty, by their names.
+func (d *deployed) optional() map[string]*string {
+	return map[string]*string{"stream": &d.main, "id": &d.id, "starts": &d.starts, "locations": &d.locations, "sends": &d.sends, "states": &d.states, "unnamed": &d.unnamed}
+}
+
 func (d *deployed) document() value.Value {
 	out := value.Object(value.Member{Name: "text", Value: value.String(d.text)}, value.Member{Name: "user", Value: value.String(d.user)},
 		value.Member{Name: "deployed", Value: value.Int(d.at)})
 	if d.stopped {
 		out = out.With("stopped", value.Bool(true))
 	}
-	for name, text := range map[string]string{"stream": d.main, "id": d.id, "starts": d.starts, "locations": d.locations, "sends": d.sends} {
-		if text != "" {
-			out = out.With(name, value.String(text))
+	for name, text := range d.optional() {
+		if *text != "" {
+			out = out.With(name, value.String(*text))
 		}
 	}
 	if earlier := d.programs(); len(earlier) > 0 {
@@ -161,7 +169,7 @@ func pipelinesIn(f *fabric.Fabric) (out []deployed, err error) {
 		stopped, _ := doc.Get("stopped")
 		one := deployed{stopped: stopped.Bool(), name: d.Key, text: text.Clone().Str(), user: user.Clone().Str()}
 		one.at, _ = at.Int64()
-		for name, to := range map[string]*string{"stream": &one.main, "id": &one.id, "starts": &one.starts, "locations": &one.locations, "sends": &one.sends} {
+		for name, to := range one.optional() {
 			text, _ := doc.Get(name)
 			*to = text.Clone().Str()
 		}
@@ -225,7 +233,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	if before == nil && count >= mostPipelines {
 		return PipelineInfo{}, Fail(ResourceLimit, "a fabric has at most %d pipelines: drop one first", mostPipelines)
 	}
-	d := deployed{name: r.Name, text: r.Text, user: c.Identity.User, at: p.service.Now(), stopped: !r.Active}
+	d := deployed{name: r.Name, text: r.Text, user: c.Identity.User, at: p.service.Now(), stopped: !r.Active, states: namedStates}
 	if d.locations, err = p.listOf(c, r.Locations); err != nil {
 		return PipelineInfo{}, err
 	}

@@ -186,7 +186,7 @@ func (w *piping) run(ctx context.Context) {
 
 // open finds the subscription, and makes what each location has by itself.
 func (w *piping) open(ctx context.Context) (err error) {
-	if w.plan, err = planOf(w.text); err != nil {
+	if w.plan, err = w.compile(); err != nil {
 		return err
 	}
 	w.main, w.starts, w.further = w.subscribed(w.plan), startsIn(w.deployed.starts), map[string]*sharing{}

@@ -21,6 +21,7 @@ func (c *checker) changes(s *statement) {
 	given := *s
 	given.change, given.into = nil, rows
 	if c.query(&given); c.err == nil {
+		c.stream(rows.text).Target = "the rows for " + table.Target // state is found by it, so it must not depend on the order of statements
 		c.change(s, rows, table, false)
 	}
 	if c.err == nil && s.change.insert {

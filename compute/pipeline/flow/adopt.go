@@ -2,7 +2,6 @@ package flow
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
@@ -61,30 +60,7 @@ func (p *Plan) Lost(next *Plan) (out []string) {
 	return out
 }
 
-// matching gives for each query the number of the one of another program that reads and writes the same streams, and whose state means the same; -1 for
-// none.
-func (p *Plan) matching(before *Plan) []int {
-	out, taken := make([]int, len(p.queries)), make([]bool, len(before.queries))
-	for i := range p.queries {
-		a := &p.queries[i]
-		out[i] = slices.IndexFunc(before.queries, func(b query) bool {
-			return !taken[b.number] && a.holds() && a.Into.Name == b.Into.Name && a.From.Name == b.From.Name && a.meaning() == b.meaning()
-		})
-		if out[i] >= 0 {
-			taken[out[i]] = true
-		}
-	}
-	return out
-}
-
 // holds tells whether a query keeps something from one event to the next.
 func (q *query) holds() bool {
 	return slices.ContainsFunc(sections, func(s section) bool { return s.has(q) })
-}
-
-// meaning differs between queries that cannot go on from each other's state.
-func (q *query) meaning() string {
-	var b strings.Builder
-	printQuery(&b, 0, q.Query)
-	return b.String()
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // TestChangedProgramsKeepState changes a program half-way. Queries that are the same give the rows that they give without the change.
@@ -74,4 +76,65 @@ func TestChangedProgramsKeepState(t *testing.T) {
 			t.Errorf("%d events are counted", run.Events)
 		}
 	}
+}
+
+// TestQueriesKeepTheirOwnTotals changes programs with two queries whose windows are equal. Before the change s has the values 1, 2 and 9, and r has 100.
+func TestQueriesKeepTheirOwnTotals(t *testing.T) {
+	t.Parallel()
+	const (
+		streams = "@App:placement('one') CREATE STREAM s (v LONG); CREATE STREAM r (v LONG); CREATE TABLE t (_key STRING, n LONG); "
+		low     = "INSERT INTO low SELECT count() AS n FROM s[v < 5]; "
+		high    = "INSERT INTO high SELECT count() AS n FROM s[v > 5]; "
+		few     = "INSERT INTO both SELECT 'few' AS k, count() AS n FROM s[v < 5]; "
+		many    = "INSERT INTO both SELECT 'many' AS k, count() AS n FROM s[v > 5]; "
+		ofS     = "INSERT INTO sums SELECT sum(x.v) AS n FROM s AS x; "
+		ofR     = "INSERT INTO sums SELECT sum(x.v) AS n FROM r AS x; "
+		setLow  = "UPDATE OR INSERT INTO t ON t._key == _key SELECT 'low' AS _key, count() AS n FROM s[v < 5]; "
+		setHigh = "UPDATE OR INSERT INTO t ON t._key == _key SELECT 'high' AS _key, count() AS n FROM s[v > 5]; "
+	)
+	edit := strings.NewReplacer("5", "6").Replace
+	rename := strings.NewReplacer("'few'", "'a'", "'many'", "'b'").Replace
+	for name, c := range map[string]struct{ before, after, lost, want string }{
+		"other outputs":   {low + high, high + low, "", `high{"n":2} low{"n":3}`},
+		"other inputs":    {ofS + ofR, ofR + ofS, "", `sums{"n":13} sums{"n":200} sums{"n":22}`},
+		"one role":        {few + many, many + few, "", `both{"k":"few","n":3} both{"k":"many","n":2}`},
+		"other filters":   {few + many, edit(many + few), "", `both{"k":"few","n":3} both{"k":"many","n":2}`},
+		"other columns":   {few + many, rename(many + few), "", `both{"k":"a","n":3} both{"k":"b","n":2}`},
+		"nothing decides": {few + many, edit(rename(many + few)), "both", `both{"k":"a","n":1} both{"k":"b","n":1}`},
+		"the first goes":  {few + many, many, "both", `both{"k":"many","n":2}`},
+		"another query":   {low, high, "low", `high{"n":1}`},
+		"tables":          {setLow + setHigh, setHigh + setLow, "", `t{"_key":"high","n":2} t{"_key":"low","n":3}`},
+	} {
+		before, after := compile(t, streams+c.before), compile(t, streams+c.after)
+		run := before.New()
+		feed(before, run, map[string][]int{"s": {1, 2, 9}, "r": {100}})
+		state := run.State()
+		run, err := after.Resume(state)
+		if err != nil {
+			run, err = after.Adopt(before, state)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got := feed(after, run, map[string][]int{"s": {1, 9}, "r": {100}})
+		if lost := strings.Join(before.Lost(after), " "); got != c.want || lost != c.lost {
+			t.Errorf("%s: it gives %s and loses %q, want %s and %q", name, got, lost, c.want, c.lost)
+		}
+	}
+}
+
+// feed gives values to the inputs of a program, whose tables are empty. It returns the rows in the order of their texts.
+func feed(plan *flow.Plan, run *flow.Run, values map[string][]int) string {
+	step := flow.Step{Now: 1, Find: func(string, string, value.Value, func(value.Value) bool) (bool, error) { return true, nil }}
+	for i, in := range plan.Inputs {
+		for _, v := range values[in.Target] {
+			step.Events = append(step.Events, flow.Event{Input: i, Origin: 1, At: 1, Payload: fmt.Appendf(nil, `{"v": %d}`, v)})
+		}
+	}
+	var rows []string
+	for _, row := range run.Do(&step).Rows {
+		rows = append(rows, row.Into.Name+string(row.Text))
+	}
+	slices.Sort(rows)
+	return strings.Join(rows, " ")
 }

@@ -19,7 +19,8 @@ type Plan struct {
 	first    [][]reading // who reads each of Inputs
 	triggers []trigger
 	queries  []query
-	print    uint64 // differs when a state means something else
+	layout   uint64 // differs when a state has other parts
+	print    uint64 // of its states, see namedPrint
 }
 
 // query is a compiled one.
@@ -37,8 +38,9 @@ type query struct {
 	sides          [2]closure.Test // of streams that are joined; nil for none
 	next           []reading       // who reads Into
 	number         int
-	lag            int64 // how far behind the clock rows may be that come from other queries, in milliseconds
-	own            int64 // likewise, how much further its results are behind
+	identity       identity // of one that holds something
+	lag            int64    // how far behind the clock rows may be that come from other queries, in milliseconds
+	own            int64    // likewise, how much further its results are behind
 }
 
 // Compile prepares a program.
@@ -53,6 +55,9 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if q.holds() {
+			q.identity = identify(of)
 		}
 	}
 	p.delay()
@@ -70,7 +75,8 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 			p.triggers = append(p.triggers, trigger{s, readers})
 		}
 	}
-	p.print = p.sum()
+	p.layout = p.sum()
+	p.print = p.namedPrint()
 	return p, nil
 }
 

@@ -11,7 +11,7 @@ import (
 
 // stateVersion is the first byte of a state. Numbers are varints, texts have their length before them:
 //
-//	version | print of the program, 8 bytes | events | rows | late | faults | watermark, if there is one | time of the others | origins: id, time, time of its events
+//	version | Plan.Print, 8 bytes | events | rows | late | faults | watermark, if there is one | time of the others | origins: id, time, time of its events
 //	| for each query with a window: time up to which windows are closed | rows in the window
 //	  | windows: start, last - start, groups: keys, depth, totals | trails: keys, rows: time, depth, values | sessions: keys, list: start, last - start, depth, totals
 //
