@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/streaming"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -72,6 +73,10 @@ func (d *deployed) succeed(before *deployed) {
 func (w *piping) resumed(state []byte) (run *flow.Run, adopted bool, err error) {
 	if run, err = w.plan.Resume(state); !errors.Is(err, flow.ErrState) {
 		return run, false, err
+	}
+	// Another location may run the next program already. Its deployment has arrived before its state, and Work is about to notice.
+	if now, _, err := findPipeline(w.call.Fabric, w.name); err != nil || now != nil && now.text != w.text {
+		return nil, false, cmp.Or(err, streaming.ErrReplaced)
 	}
 	for _, before := range w.writers() {
 		if run, err = w.plan.Adopt(before, state); !errors.Is(err, flow.ErrState) {

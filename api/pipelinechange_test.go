@@ -2,12 +2,14 @@ package api
 
 import (
 	"encoding/base64"
-	"log/slog"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/streaming"
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // TestStatesKnowTheirQueries resumes stored states of a program after its two queries have changed places. Both samples have counted two low values and a
@@ -23,6 +25,7 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 		unnamed = "ASfdM5WUORU2AwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
 		named   = "AZP5fT4DYA2cAwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
 	)
+	f := alone(t)
 	for name, c := range map[string]struct {
 		states, stored string
 		then           []string // programs that are deployed before the slice runs again
@@ -42,8 +45,8 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 			next.succeed(&d)
 			d = next
 		}
-		s := &Service{pipelines: newPipelineRuns(slog.New(slog.DiscardHandler))}
-		w := &piping{globalVerbs: globalVerbs{StreamsOf(s)}, deployed: d, call: &Call{}}
+		s := &Service{pipelines: newPipelineRuns(nil)}
+		w := &piping{globalVerbs: globalVerbs{StreamsOf(s)}, deployed: d, call: &Call{Fabric: f}}
 		state, err := base64.StdEncoding.DecodeString(c.stored)
 		if err == nil {
 			w.plan, err = w.compile()
@@ -62,5 +65,31 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 		if want := `{"k":"low","n":3} {"k":"high","n":2}`; strings.Join(got, " ") != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
+	}
+}
+
+// TestStatesOfTheNextProgram hands a slice to a location that has the next deployment and still runs the one before: it must not drop the totals.
+func TestStatesOfTheNextProgram(t *testing.T) {
+	t.Parallel()
+	const counts = "CREATE STREAM s (v LONG); INSERT INTO n SELECT count() AS n FROM s; "
+	f := alone(t)
+	if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: PipelinesCollection, Type: fabric.DocumentCollection, System: true}, nil); err != nil {
+		t.Fatal(err)
+	}
+	next := deployed{name: "p", text: counts + "INSERT INTO sums SELECT sum(v) AS sum FROM s;", states: namedStates}
+	if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, PipelinesCollection, "p", next.document())}}); err != nil {
+		t.Fatal(err)
+	}
+	s := &Service{pipelines: newPipelineRuns(nil)}
+	w := &piping{globalVerbs: globalVerbs{StreamsOf(s)}, deployed: deployed{name: "p", text: counts, states: namedStates}, call: &Call{Fabric: f}}
+	later, err := next.compile()
+	if err == nil {
+		w.plan, err = w.compile()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := w.resumed(later.New().State()); !errors.Is(err, streaming.ErrReplaced) {
+		t.Errorf("it goes on with the old program: %v", err)
 	}
 }
