@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -286,9 +287,18 @@ func BenchmarkProcess(b *testing.B) {
 	defer p.Close()
 	f := code("f", `export default event => ({sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0), id: event.id})`)
 	event := []byte(`{"id":"o-1872","items":[{"sku":"a-1","count":2,"price":10},{"sku":"b-2","count":1,"price":3},{"sku":"c-3","count":3,"price":10}],"paid":true,"created":"2026-01-31T12:00:00Z"}`)
-	for b.Loop() {
+	var took []time.Duration
+	call := func() {
+		began := time.Now()
 		if _, err := p.Run(b.Context(), f, event, host{}); err != nil {
 			b.Fatal(err)
 		}
+		took = append(took, time.Since(began))
 	}
+	call() // it starts the process, which takes as long as thousands of warm calls
+	for b.Loop() {
+		call()
+	}
+	slices.Sort(took)
+	b.ReportMetric(float64(took[len(took)/2]), "median-ns")
 }
