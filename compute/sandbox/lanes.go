@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -14,43 +15,46 @@ import (
 
 // A lane is a pair of pipes that one call at a time has for itself. The goroutine of the caller writes and reads them, and a goroutine of the child
 // reads them and runs the function. The standard input and output, which all calls share, need one more goroutine at each end, whose waking costs more
-// than a small function.
+// than a small function. For the same reason both ends wait in a system call, and not in the poller of the runtime.
 
 // laneCount is how many lanes a process has, where the system can pass them on. Calls that find none free use the standard input and output.
 const laneCount = 8
 
 type lane struct {
-	wire wire
-	from *bufio.Reader
-	pipe *os.File // which it reads
+	wire    wire
+	from    *bufio.Reader
+	replies *env.Replies // what from reads in the parent; nil in the child
 }
 
-func newLane(from, to *os.File) *lane {
-	return &lane{wire: wire{to: to}, from: bufio.NewReader(from), pipe: from}
-}
-
-func closeFiles(all []*os.File) {
+func closeAll[T io.Closer](all []T) {
 	for _, f := range all {
 		_ = f.Close() // it only frees
 	}
 }
 
-// openLanes makes the lanes of a process that is about to start: the ends that stay here, and those of the child.
-func openLanes(c *exec.Cmd) (ours, theirs []*os.File, err error) {
-	for len(theirs) < 2*laneCount && runtime.GOOS != "windows" {
-		from, to, err := os.Pipe()
+// openLanes makes the lanes of a process that is about to start. The caller closes ours when the process has ended, and c.ExtraFiles when it has started;
+// both also after an error.
+func openLanes(c *exec.Cmd) (lanes chan *lane, ours []io.Closer, err error) {
+	lanes = make(chan *lane, laneCount)
+	for len(lanes) < laneCount && runtime.GOOS != "windows" {
+		calls, to, err := os.Pipe()
 		if err != nil {
-			closeFiles(append(ours, theirs...))
-			return nil, nil, err
+			return nil, ours, err
 		}
-		if len(theirs)%2 == 0 { // from here to the child
-			ours, theirs = append(ours, to), append(theirs, from)
-		} else {
-			ours, theirs = append(ours, from), append(theirs, to)
+		ours, c.ExtraFiles = append(ours, to), append(c.ExtraFiles, calls)
+		from, answers, err := os.Pipe()
+		if err != nil {
+			return nil, ours, err
 		}
+		c.ExtraFiles = append(c.ExtraFiles, answers)
+		replies, err := env.RepliesOf(from)
+		if err != nil {
+			return nil, ours, err
+		}
+		ours = append(ours, replies)
+		lanes <- &lane{wire: wire{to: to}, from: bufio.NewReader(replies), replies: replies}
 	}
-	c.ExtraFiles = theirs
-	return ours, theirs, nil
+	return lanes, ours, nil
 }
 
 // inheritedLanes are those that openLanes has passed on.
@@ -61,7 +65,7 @@ func inheritedLanes() (out []*lane) {
 		if from == nil || to == nil {
 			break // an earlier version has started this one
 		}
-		out = append(out, newLane(from, to))
+		out = append(out, &lane{wire: wire{to: to}, from: bufio.NewReader(from)})
 	}
 	return out
 }
@@ -101,15 +105,11 @@ func (p *Process) speak(ctx context.Context, r *running, l *lane, number uint32,
 
 // hear waits for a frame, until the silence is suspicious.
 func (l *lane) hear() (frame, error) {
-	if err := env.ReadWithin(l.pipe, suspicion); err != nil {
-		return frame{}, err
-	}
+	l.replies.Within = suspicion
 	if _, err := l.from.Peek(frameHead); err != nil {
 		return frame{}, err
 	}
-	if err := env.ReadWithin(l.pipe, 0); err != nil {
-		return frame{}, err
-	}
+	l.replies.Within = 0
 	return receive(l.from)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"os"
 	"os/exec"
 	"sync"
 	"time"
@@ -134,24 +133,22 @@ func (p *Process) start() (*running, error) {
 		return nil, errors.Join(ErrStart, err)
 	}
 	out, err := c.StdoutPipe()
-	var ours, theirs []*os.File
+	var lanes chan *lane
+	var ours []io.Closer
 	if err == nil {
-		ours, theirs, err = openLanes(c)
+		lanes, ours, err = openLanes(c)
 	}
 	if err == nil {
 		err = c.Start()
 	}
-	closeFiles(theirs)
+	closeAll(c.ExtraFiles)
 	if err != nil {
-		closeFiles(ours)
+		closeAll(ours)
 		return nil, errors.Join(ErrStart, err, in.Close())
 	}
-	r := &running{lanes: make(chan *lane, laneCount), wire: wire{to: in}, in: in, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), ended: make(chan struct{}), calls: map[uint32]inbox{}, used: p.clock.Monotonic()}
-	for i := 0; i < len(ours); i += 2 {
-		r.lanes <- newLane(ours[i+1], ours[i])
-	}
+	r := &running{lanes: lanes, wire: wire{to: in}, in: in, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), ended: make(chan struct{}), calls: map[uint32]inbox{}, used: p.clock.Monotonic()}
 	p.work.Go(func() {
-		defer closeFiles(ours)
+		defer closeAll(ours)
 		r.listen(out)
 		_ = c.Process.Kill() // after a frame that nobody understands it may still run
 		_ = c.Wait()         // it says that it was killed

@@ -16,10 +16,11 @@ func Polled(pipe *os.File) *os.File {
 	return os.NewFile(fd, pipe.Name())
 }
 
-// InheritedPipe gives a pipe that the parent has passed on under a number, as Polled does; nil when there is none.
+// InheritedPipe gives a pipe that the parent has passed on under a number; nil when there is none. A read of it waits in its thread, which
+// the system wakes directly.
 func InheritedPipe(number int) *os.File {
 	var s syscall.Stat_t
-	if syscall.Fstat(number, &s) != nil || s.Mode&syscall.S_IFMT != syscall.S_IFIFO || syscall.SetNonblock(number, true) != nil {
+	if syscall.Fstat(number, &s) != nil || s.Mode&syscall.S_IFMT != syscall.S_IFIFO || syscall.SetNonblock(number, false) != nil {
 		return nil
 	}
 	return os.NewFile(uintptr(number), "pipe")
