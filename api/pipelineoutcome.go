@@ -61,16 +61,12 @@ func (x *pipedSlice) outcome(r *flow.Result, of []streaming.Message) *outcome {
 			out.fault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
 		}
 	}
-	deepest := uint8(0)
-	for i := range of[:min(r.Taken, len(of))] {
-		deepest = max(deepest, depthOf(&of[i]))
-	}
 	for _, f := range r.Faults {
 		if f.Event < 0 {
-			out.fault(deepest, f.Err.Error())
+			out.fault(f.Depth, f.Err.Error())
 			continue
 		}
-		out.fault(depthOf(&of[f.Event]), f.Err.Error(), value.Member{Name: "event", Value: messageValue(&of[f.Event])})
+		out.fault(f.Depth, f.Err.Error(), value.Member{Name: "event", Value: messageValue(&of[f.Event])})
 	}
 	if late := x.pipe.plan.Program.Late; late != "" {
 		for _, i := range r.Late {

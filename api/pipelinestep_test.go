@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"testing"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/slicing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -96,5 +98,23 @@ CREATE SINK tell WITH (type = 'query-worker', query.worker.name = 'tell') (x LON
 	}
 	if d.sendFor(before, plan); d.sends != "example.org,query/tell" || !d.sendsRequests() {
 		t.Errorf("it sends %q", d.sends)
+	}
+}
+
+// TestFaultsOfWindowsHaveTheirDepth closes a window in a step without messages. Its row fails, and the fault is one deeper than the message in the window.
+func TestFaultsOfWindowsHaveTheirDepth(t *testing.T) {
+	t.Parallel()
+	plan, err := planOf(`CREATE STREAM s (x LONG); INSERT INTO out SELECT str:repeat('ab', sum(x)) AS text FROM s WINDOW TUMBLING_TIME(1 sec);`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for depth, published := range map[uint8]bool{5: true, mostDepth + 1: false} {
+		x := &pipedSlice{pipe: &piping{plan: plan}, run: plan.New()}
+		x.run.Do(&flow.Step{Events: []flow.Event{{Origin: 1, At: 1, Depth: depth, Payload: []byte(`{"x":1000000000}`)}}})
+		result := x.run.Do(&flow.Step{Upto: 10_000})
+		out := x.outcome(&result, nil).streams
+		if len(result.Faults) != 1 || len(out) > 0 != published || published && !bytes.Contains(out[0].data, deeper(depth)) {
+			t.Errorf("at the depth %d: faults %v, messages %q", depth, result.Faults, out)
+		}
 	}
 }

@@ -315,7 +315,7 @@ func lookAfterBranches(r *Run, q *query, in *branching) {
 	for _, c := range complete {
 		in.begun = in.begun && !q.Pattern.Again
 		c.row[len(c.row)-1] = value.Int(c.Time)
-		r.alone(func() { r.pass(q.number, c.row, c.moment) })
+		r.alone(c.Depth, func() { r.pass(q.number, c.row, c.moment) })
 	}
 }
 

@@ -222,7 +222,7 @@ func (r *Run) pastAbsence(number, stage int, at int64) {
 	slices.SortStableFunc(passed, func(a, b *partial) int { return cmp.Compare(a.Time, b.Time) })
 	for _, p := range passed {
 		p.Time += absent
-		r.alone(func() { r.next(number, stage, p) })
+		r.alone(p.Depth, func() { r.next(number, stage, p) })
 	}
 }
 

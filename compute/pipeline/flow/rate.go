@@ -110,7 +110,7 @@ func (x *result) size() int {
 func letGo(r *Run, q *query, rows []result, at int64) {
 	for i := range rows {
 		if r.grow(-rows[i].size()); rows[i].row != nil {
-			r.alone(func() { r.emit(q.number, rows[i].row, moment{at, rows[i].Depth}) })
+			r.alone(rows[i].Depth, func() { r.emit(q.number, rows[i].row, moment{at, rows[i].Depth}) })
 		}
 	}
 }
@@ -147,6 +147,6 @@ func releaseRows(r *Run, q *query, in *rating) {
 // showLatest gives the last row of each group, which stay.
 func showLatest(r *Run, q *query, in *rating, end int64) {
 	for i := range in.latest {
-		r.alone(func() { r.emit(q.number, in.latest[i].row, moment{end - 1, in.latest[i].Depth}) })
+		r.alone(in.latest[i].Depth, func() { r.emit(q.number, in.latest[i].row, moment{end - 1, in.latest[i].Depth}) })
 	}
 }

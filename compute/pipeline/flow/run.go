@@ -53,6 +53,7 @@ type moment struct {
 type Fault struct {
 	Event int
 	Err   error
+	Depth uint8 // of the event, or of those that the row was to be made of
 }
 
 // Result is what came of a step.
@@ -127,7 +128,7 @@ func (r *Run) Do(s *Step) Result {
 			break
 		}
 		if r.failed != nil {
-			out.Faults = append(out.Faults, Fault{out.Taken, r.failed})
+			out.Faults = append(out.Faults, Fault{out.Taken, r.failed, s.Events[out.Taken].Depth})
 		}
 		if r.missed {
 			out.Late = append(out.Late, out.Taken)
@@ -300,13 +301,13 @@ func (r *Run) hand(to *reading, row []value.Value, m moment) {
 	}
 }
 
-// alone does something whose failure is no matter of the event at hand.
-func (r *Run) alone(do func()) {
+// alone hands on a row of a depth. Its failure is no matter of the event at hand.
+func (r *Run) alone(depth uint8, do func()) {
 	failed, grown := r.failed, r.grown
 	r.failed, r.grown = nil, 0
 	do()
 	if r.failed != nil {
-		r.out.Faults = append(r.out.Faults, Fault{-1, r.failed})
+		r.out.Faults = append(r.out.Faults, Fault{-1, r.failed, depth})
 	}
 	r.failed, r.grown = failed, grown
 }

@@ -40,7 +40,7 @@ func fireTriggers(r *Run, now int64) {
 			continue
 		}
 		r.out.Fired = true
-		r.alone(func() { r.share(t.readers, []value.Value{value.Int(at), value.Int(at)}, moment{Time: at}) })
+		r.alone(0, func() { r.share(t.readers, []value.Value{value.Int(at), value.Int(at)}, moment{Time: at}) })
 	}
 }
 

@@ -195,7 +195,7 @@ func (r *Run) result(number int, key string, g *group, start, last int64) {
 	q := &r.plan.queries[number]
 	row := make([]value.Value, len(q.Window.Row)+2)
 	row[len(row)-2], row[len(row)-1] = value.Int(last), value.Int(start)
-	r.alone(func() {
+	r.alone(g.depth, func() {
 		keys, err := value.Parse([]byte("["+key+"null]"), value.DefaultLimits)
 		if err != nil {
 			r.fail(err)
