@@ -50,8 +50,11 @@ func checkHosts(c *Call, d *DeployRequest) error {
 }
 
 // mayRequest refuses callers who publish to the requests of a function with secrets, unless they administer the fabric: what is there can refer to the
-// secrets, and is sent with them.
+// secrets, and is sent with them. The requests of pipelines have a rule of their own.
 func mayRequest(c *Call, stream string) error {
+	if name, is := strings.CutSuffix(stream, pipelineRequests); is {
+		return mayCallSinks(c, name)
+	}
 	name, is := strings.CutSuffix(stream, requestsEnd)
 	if !is || administers(c) == nil {
 		return nil

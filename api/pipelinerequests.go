@@ -44,6 +44,23 @@ func sendsOf(plan *flow.Plan) (out []string) {
 	return out
 }
 
+// mayCallSinks refuses callers who publish to the requests of a pipeline, unless they administer the fabric: a message there runs a saved query with all
+// rights, or is sent with any method to any path of a sink's host.
+func mayCallSinks(c *Call, name string) error {
+	if administers(c) == nil {
+		return nil
+	}
+	d, _, err := findPipeline(c.Fabric, name)
+	if err != nil {
+		return AsError(err)
+	}
+	if d != nil && d.sendsRequests() {
+		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: to publish one takes the right to admin the fabric %s",
+			quote(name), quote(name+pipelineRequests), quote(c.FabricName))
+	}
+	return nil
+}
+
 // formerSends gives those of sinks that earlier programs had and that may have rows to be sent.
 func (d *deployed) formerSends() []string {
 	if d.sends == "" {
@@ -147,6 +164,7 @@ func (m *pipelineMessenger) runQuery(ctx context.Context, messages []StreamMessa
 	parameters, _ := content.Get("parameters")
 	return unavailable(m.commit(ctx, messages, func(ctx context.Context, c *Call, done handled) error {
 		_, err := step(ctx, m.service, c, done, func() error {
+			fabric.CausedBy(c.joined.state.Tx(), depthAt(&messages[0])) // the row has counted this pipeline
 			_, err := m.service.RunQuery(ctx, c, name, &QueryRequest{Bind: parameters, BatchSize: QueryBatch, TTL: QueryTTL})
 			return err
 		})

@@ -78,6 +78,9 @@ func (p *SubscriptionSpec) check(c *Call, stream, name string) error {
 	} else if c.Rights != nil && !c.Rights.Collection(p.DeadLetter).Right().Has(policy.Write) {
 		return AsError(policy.Missing(policy.Write, p.DeadLetter))
 	}
+	if err := mayRequest(c, p.DeadLetter); err != nil {
+		return err
+	}
 	if err := checkName("stream for dead messages", p.DeadLetter, false); err != nil {
 		return err
 	}

@@ -1,9 +1,12 @@
 package http
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -91,4 +94,38 @@ func TestPipelinesWarnOfNames(t *testing.T) {
 	if got := w.good(200, "PUT", base+"/pipelines/p", program).String(); strings.Contains(got, warning) {
 		t.Errorf("again: %s", got)
 	}
+}
+
+// runPipelines runs the pipelines until the test ends.
+func runPipelines(w *world) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var done sync.WaitGroup
+	done.Go(func() {
+		api.PipelinesOf(w.server.service).Work(ctx, func() []api.PipelineFabric {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return []api.PipelineFabric{{Tenant: "demo", Name: "_system", Fabric: w.fabrics["demo/_system"]}}
+		})
+	})
+	w.t.Cleanup(func() { cancel(); done.Wait() })
+}
+
+// TestSinksThatRunQueries has a saved query that changes the collection which its pipeline reads: the circle ends. The query runs with all rights, so only
+// an administrator may publish to the stream that calls it.
+func TestSinksThatRunQueries(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"counts"}`)
+	w.good(200, "POST", base+"/restql", `{"query":{"name":"more","value":"UPDATE 'a' WITH {n: @n + 1} IN counts"}}`)
+	w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE SOURCE counts WITH (type = 'database') (n LONG); `+
+		`CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM counts;"}`)
+	runPipelines(w)
+	w.good(202, "POST", base+"/document/counts", `{"_key":"a","n":0}`)
+	if faults := w.messages("p-faults", 1); !strings.Contains(faults[0], "circles") || !strings.Contains(faults[0], `"n":16`) {
+		t.Errorf("faults: %v", faults)
+	}
+	writer := w.caller("writer", `{"fabric":["read","write"]}`)
+	w.bad(403, 11, "POST", base+"/streams/p-http/messages", `[{"value":{"worker":"more","parameters":{"n":100}}}]`, writer...)
+	w.good(202, "POST", base+"/streams/own-http", "")
+	w.good(202, "POST", base+"/streams/own-http/messages", `[{"value":1}]`, writer...)
 }
