@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"net/url"
@@ -137,6 +138,10 @@ var forms = []func(string) string{
 	func(text string) string { return componentEscapes.Replace(url.QueryEscape(text)) },
 }
 
+// encodedForm stands in a reference in place of the number of a form, for a word in base64 whose content has secrets. The content follows, with references in
+// their place and in base64 again. The whole word is replaced, because the digits of a secret depend on what stands before it.
+const encodedForm = "b"
+
 // componentEscapes makes what encodeURIComponent gives of what QueryEscape does.
 var componentEscapes = strings.NewReplacer("+", "%20", "%21", "!", "%27", "'", "%28", "(", "%29", ")", "%2A", "*")
 
@@ -180,7 +185,34 @@ func (v *veil) text(text string) string {
 	if v == nil {
 		return text
 	}
-	return v.mask.Replace(text)
+	return v.replace(text, v.mask, func(string) string { return "***" })
+}
+
+// replace replaces the secrets in a text, and the words in base64 whose content has one by what encoded makes of that content.
+func (v *veil) replace(text string, plain *strings.Replacer, encoded func(content string) string) string {
+	var b strings.Builder
+	done := 0
+	for start := 0; start < len(text); start++ {
+		end := start
+		for end < len(text) && isBase64(text[end]) {
+			end++
+		}
+		for (end-start)%4 != 0 && end < len(text) && text[end] == '=' {
+			end++
+		}
+		if word := text[start:end]; len(word) > secretLeast && len(word)%4 == 0 {
+			if data, err := base64.StdEncoding.Strict().DecodeString(word); err == nil && v.mask.Replace(string(data)) != string(data) {
+				b.WriteString(plain.Replace(text[done:start]) + encoded(string(data)))
+				done = end
+			}
+		}
+		start = max(start, end-1)
+	}
+	return b.String() + plain.Replace(text[done:])
+}
+
+func isBase64(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '+' || c == '/'
 }
 
 // result hides secrets in the log and the error of a call.
@@ -190,11 +222,11 @@ func (v *veil) result(r *quickjs.Result, err error) error {
 	}
 	r.Logs = slices.Clone(r.Logs)
 	for i := range r.Logs {
-		r.Logs[i].Text = v.mask.Replace(r.Logs[i].Text)
+		r.Logs[i].Text = v.text(r.Logs[i].Text)
 	}
 	if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) {
 		hidden := *thrown
-		hidden.Message, hidden.Stack = v.mask.Replace(thrown.Message), v.mask.Replace(thrown.Stack)
+		hidden.Message, hidden.Stack = v.text(thrown.Message), v.text(thrown.Stack)
 		return &hidden
 	}
 	return err
@@ -202,41 +234,58 @@ func (v *veil) result(r *quickjs.Result, err error) error {
 
 // request puts references in the place of secrets.
 func (v *veil) request(r value.Value) value.Value {
-	refer := unreferred
-	if v != nil {
-		refer = v.refer
+	if v == nil {
+		return eachText(r, unreferred.Replace)
 	}
-	return eachText(r, refer.Replace)
+	return eachText(r, func(text string) string {
+		return v.replace(text, v.refer, func(content string) string {
+			return reference + encodedForm + base64.StdEncoding.EncodeToString([]byte(v.refer.Replace(content))) + ";"
+		})
+	})
 }
 
 // reveal gives a request the secrets that it refers to, as they are by now.
 func reveal(ctx context.Context, in *fabric.Fabric, fn *Deployment, r value.Value) (value.Value, error) {
 	var failed error
 	out := eachText(r, func(text string) string {
-		var b strings.Builder
-		for {
-			before, rest, found := strings.Cut(text, reference)
-			b.WriteString(before)
-			if !found {
-				return b.String()
-			}
-			if after, itself := strings.CutPrefix(rest, reference); itself {
-				b.WriteString(reference)
-				text = after
-				continue
-			}
-			name, after, _ := strings.Cut(rest, ";")
-			secret, err := referred(ctx, in, fn, name)
-			failed = cmp.Or(failed, err)
-			b.WriteString(secret)
-			text = after
-		}
+		text, err := revealText(ctx, in, fn, text)
+		failed = cmp.Or(failed, err)
+		return text
 	})
 	return out, failed
 }
 
+func revealText(ctx context.Context, in *fabric.Fabric, fn *Deployment, text string) (string, error) {
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, reference)
+		b.WriteString(before)
+		if !found {
+			return b.String(), nil
+		}
+		if after, itself := strings.CutPrefix(rest, reference); itself {
+			b.WriteString(reference)
+			text = after
+			continue
+		}
+		name, after, _ := strings.Cut(rest, ";")
+		secret, err := referred(ctx, in, fn, name)
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(secret)
+		text = after
+	}
+}
+
 // referred gives the secret of a reference in its form.
 func referred(ctx context.Context, in *fabric.Fabric, fn *Deployment, text string) (string, error) {
+	if word, is := strings.CutPrefix(text, encodedForm); is {
+		if data, err := base64.StdEncoding.DecodeString(word); err == nil {
+			content, err := revealText(ctx, in, fn, string(data))
+			return base64.StdEncoding.EncodeToString([]byte(content)), err
+		}
+	}
 	if text == "" || int(text[0]-'0') >= len(forms) {
 		return "", Fail(BadParameter, "the request has a reference to no secret")
 	}

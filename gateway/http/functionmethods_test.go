@@ -1,6 +1,7 @@
 package http
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -121,6 +122,50 @@ func TestRequestsOfOthers(t *testing.T) {
 	w.good(202, "POST", base+"/streams/plain-requests/messages", `[{"value":1}]`, writer...)
 	w.good(202, "POST", base+"/streams/mail-requests/messages", `[{"value":1}]`)
 	w.bad(403, 11, "POST", base+"/streams/mail-requests/messages", `[{"value":1}]`, writer...)
+	w.good(202, "POST", base+"/streams/own", "")
+	w.good(200, "PUT", base+"/streams/own/subscriptions/a", `{"attempts":1,"deadLetter":"plain-requests"}`, writer...)
+	w.bad(403, 11, "PUT", base+"/streams/own/subscriptions/b", `{"attempts":1,"deadLetter":"mail-requests"}`, writer...)
+}
+
+// TestSecretsInBase64 sends a secret as basic authentication does, at each of the three alignments of base64.
+func TestSecretsInBase64(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	seen := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		user, password, _ := r.BasicAuth()
+		seen <- user + ":" + password + " " + r.Header.Get("X-Other")
+	}))
+	defer server.Close()
+	w.good(200, "PUT", base+"/secrets/key", `{"value":"hunter2hunter2"}`)
+	w.deploy("mail", `const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
+const btoa = text => [...text].map(c => c.charCodeAt(0).toString(2).padStart(8, '0')).join('')
+  .replace(/.{1,6}/g, bits => digits[parseInt(bits.padEnd(6, '0'), 2)]) + '=='.slice(0, (3 - text.length % 3) % 3)
+export default (event, db, { secrets }) => {
+  const authorization = 'Basic ' + btoa(event + ':' + secrets.get('key'))
+  console.log(authorization)
+  db.request('`+server.URL+`', { headers: { authorization, 'x-other': btoa('nothing secret') } })
+}`, `,"secrets":["key"],"hosts":["`+strings.TrimPrefix(server.URL, "http://")+`"]`)
+	users, want := []string{"a", "ab", "abc"}, map[string]bool{}
+	for _, user := range users {
+		w.callFunction("mail", `"`+user+`"`)
+		want[user+":second bm90aGluZyBzZWNyZXQ="] = true
+	}
+	shown := w.good(200, "GET", base+"/functions/mail/logs", "").String() + strings.Join(w.messages("mail-requests", len(users)), "")
+	for _, user := range users {
+		if encoded := base64.StdEncoding.EncodeToString([]byte(user + ":hunter2hunter2")); strings.Contains(shown, encoded[8:20]) {
+			t.Errorf("%s can be read: %s", encoded, shown)
+		}
+	}
+	w.good(200, "PUT", base+"/secrets/key", `{"value":"second"}`)
+	w.work()
+	for range users {
+		got := <-seen
+		if !want[got] {
+			t.Errorf("sent %q", got)
+		}
+		delete(want, got)
+	}
 }
 
 // TestOwnStreamOfTimers has a stream with the name of those for timers, which was there before any function had some: it is left alone.
