@@ -163,6 +163,7 @@ func preparations() map[string]string {
 		"pipeline": program, "pipeline deploy": program, "pipeline show": averages, "pipeline move": averages, "pipeline drop": averages,
 		"fn": "rm -f greet.js", "fn init": "rm -f greet.js", "fn deploy": greet + "selvedge stream create arrivals" + quiet, "fn logs": greet,
 		"fn rollback": greet + "echo 'export default () => 1' > greet.js\nselvedge fn deploy greet.js >/dev/null\n", "fn drop": greet, "fn secret": greet + "echo hunter2hunter2 > key.txt",
+		"fn webhook": "selvedge collection create bookings" + quiet + "selvedge stream create refunds" + quiet, // nothing writes to them, so no request is sent
 		"encryption": keyed, "encryption status": keyed, "encryption read": keyed,
 		"": "rm -f places.jsonl", "changes": places + strings.Repeat("selvedge put places '{}' >/dev/null\n", 10),
 		"collection": "selvedge collection drop articles" + quiet, "collection create": "selvedge collection drop articles" + quiet,

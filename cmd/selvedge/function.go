@@ -20,7 +20,7 @@ import (
 func (a *app) functionCommand() *cobra.Command {
 	c := holding("fn", "Deploy functions in JavaScript or TypeScript that run beside the data, and call them",
 		"  selvedge fn init greet\n  selvedge fn deploy greet.js\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
-		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
+		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionWebhookCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
 		a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
 	c.Long = "Deploy functions in JavaScript or TypeScript, and call them. A function runs at the location that receives the call, on the data of that\nlocation, in one transaction."
 	return c

@@ -1,0 +1,92 @@
+package apptest
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testport"
+)
+
+// TestFunctionCommands deploys functions from the command line: webhooks, and a file whenever it is saved.
+func TestFunctionCommands(t *testing.T) {
+	t.Parallel()
+	folder, port := t.TempDir(), testport.Take(t, 1)
+	dev(t, folder, port, "--locations", "fra", "--api-key", apiKey, "--data", "planet")
+	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
+	t.Run("webhook", func(t *testing.T) { callsWebhooks(t, folder, environment) })
+	t.Run("dev", func(t *testing.T) {
+		c, file := at(t, port), filepath.Join(folder, "version.js")
+		for version := 1; version <= 2; version++ {
+			must(t, os.WriteFile(file, fmt.Appendf(nil, "export default () => %d", version), 0o600))
+			if version == 1 {
+				start(t, folder, environment, "fn", "dev", file)
+			}
+			until(t, "the saved code answers", func() string {
+				var got int
+				if err := c.CallFunction(t.Context(), "version", 0, &got); err != nil || got != version {
+					return fmt.Sprint(got, err)
+				}
+				return ""
+			})
+		}
+	})
+}
+
+func callsWebhooks(t *testing.T, folder string, environment []string) {
+	const secret = "hunter2hunter2"
+	got := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		sum := hmac.New(sha256.New, []byte(secret))
+		sum.Write(body)
+		var content struct{ Type, Key string }
+		_ = json.Unmarshal(body, &content) // the comparison fails then
+		got <- fmt.Sprint(r.Method, " ", r.URL.Path, " ", content, " ", r.Header.Get("Selvedge-Signature") == hex.EncodeToString(sum.Sum(nil)))
+	}))
+	defer server.Close()
+	run := func(want int, line string) {
+		t.Helper()
+		if code, said := command(t, folder, environment, strings.Fields(line)...); code != want {
+			t.Fatalf("%s ends with %d: %s", line, code, said)
+		}
+	}
+	run(0, "collection create orders")
+	run(0, "stream create refunds")
+	set := exec.Command(built, "fn", "secret", "set", "key")
+	set.Env, set.Stdin = append(os.Environ(), environment...), strings.NewReader(secret)
+	must(t, set.Run())
+	for _, wrong := range []string{"", "--stream refunds --collection orders", "--stream refunds --on insert", "--collection orders --on arrival"} {
+		run(2, "fn webhook wrong "+server.URL+" "+wrong)
+	}
+	run(2, "fn webhook wrong shop --stream refunds")
+	run(0, "fn webhook removed "+server.URL+"/removed --collection orders --on remove --secret key")
+	run(0, "fn webhook refunded "+server.URL+"/refunded --stream refunds")
+	for _, step := range []struct{ lines, want string }{
+		{"put orders/a {}; delete orders/a", "POST /removed {remove a} true"},
+		{`stream publish refunds {"key":"b"}`, "POST /refunded { b} false"},
+	} {
+		for line := range strings.SplitSeq(step.lines, ";") {
+			run(0, line)
+		}
+		until(t, "the webhook is called", func() string {
+			if len(got) == 0 {
+				return "no request"
+			}
+			return ""
+		})
+		if request := <-got; request != step.want {
+			t.Errorf("it sends %s, want %s", request, step.want)
+		}
+	}
+}

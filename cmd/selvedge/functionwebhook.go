@@ -1,0 +1,95 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// webhookFlags say for what a webhook is called.
+type webhookFlags struct {
+	stream, collection, secret string
+	on                         []string
+}
+
+func (a *app) functionWebhookCommand() *cobra.Command {
+	var o webhookFlags
+	c := a.withClientFlags(&cobra.Command{
+		Use:   "webhook NAME URL",
+		Short: "Call a URL for each message of a stream or change of a collection",
+		Long: "Deploy a function that posts each new message of a stream, or each change of a collection, to a URL as JSON. A collection gets the property\n" +
+			"events for it. A request is repeated until it is answered, with the same Idempotency-Key. It is a function like others: fn show, fn logs\nand fn drop take its name.",
+		Example: "  selvedge fn webhook booked https://shop.example.org/booked --collection bookings --on insert\n  selvedge fn webhook refunded https://shop.example.org/refunded --stream refunds",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f, err := o.function(args[0], args[1])
+			if err != nil {
+				return err
+			}
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			if o.collection != "" {
+				if _, err := c.SetProperties(cmd.Context(), o.collection, map[string]any{"events": true}); err != nil {
+					return fmt.Errorf("collection %s: %w", o.collection, err)
+				}
+			}
+			made, err := c.DeployFunction(cmd.Context(), f)
+			if err != nil {
+				return fmt.Errorf("webhook %s: %w", f.Name, err)
+			}
+			return a.done(map[string]any{"function": made.Name, "version": made.Version}, "%s is deployed, and calls %s for the messages of %s", made.Name, f.Hosts[0], f.Stream)
+		},
+	})
+	f := c.Flags()
+	f.StringVar(&o.stream, "stream", "", "post the messages of this stream")
+	f.StringVar(&o.collection, "collection", "", "post the changes of this collection")
+	f.StringSliceVar(&o.on, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
+	f.StringVar(&o.secret, "secret", "", "sign the body with this secret: the header Selvedge-Signature has its HMAC-SHA-256 in hexadecimal digits")
+	return c
+}
+
+func changeTypes() []string { return []string{"insert", "update", "remove", "expire"} }
+
+// function writes the function of a webhook.
+func (o *webhookFlags) function(name, address string) (client.Deployment, error) {
+	to, err := url.Parse(address)
+	switch {
+	case err != nil || to.Scheme != "https" && to.Scheme != "http" || to.Host == "" || to.User != nil:
+		return client.Deployment{}, usagef("the URL is https://HOST/PATH or http://HOST/PATH, without a password")
+	case (o.stream == "") == (o.collection == ""):
+		return client.Deployment{}, usagef("name what the webhook is called for: either --stream or --collection")
+	case len(o.on) > 0 && o.collection == "":
+		return client.Deployment{}, usagef("--on needs --collection")
+	}
+	for _, kind := range o.on {
+		if !slices.Contains(changeTypes(), kind) {
+			return client.Deployment{}, usagef("--on %s: want %s", kind, strings.Join(changeTypes(), ", "))
+		}
+	}
+	literal := func(v any) []byte {
+		text, _ := json.Marshal(v) // texts
+		return text
+	}
+	f := client.Deployment{Name: name, Stream: o.stream, Hosts: []string{strings.ToLower(to.Host)}, Code: "export default function (event, db, { secrets }) {\n"}
+	if o.collection != "" {
+		f.Stream = o.collection + ":events"
+	}
+	if len(o.on) > 0 {
+		f.Code += fmt.Sprintf("  if (!%s.includes(event.value.type)) return\n", literal(o.on))
+	}
+	f.Code += "  const body = JSON.stringify(event.text ?? event.payload ?? event.value)\n  const headers = { 'Content-Type': 'application/json' }\n"
+	if o.secret != "" {
+		f.Secrets = []string{o.secret}
+		f.Code += fmt.Sprintf("  headers['Selvedge-Signature'] = secrets.sign(%s, body)\n", literal(o.secret))
+	}
+	f.Code += fmt.Sprintf("  db.request(%s, { headers, body })\n}\n", literal(address))
+	return f, nil
+}
