@@ -24,6 +24,19 @@ type lane struct {
 	wire    wire
 	from    *bufio.Reader
 	replies *env.Replies // what from reads in the parent; nil in the child
+	frames  uint         // that were received
+}
+
+// yieldEvery is after how many frames the reader of a lane lets other goroutines run. Waiting in system calls, it would never pass the scheduler. The
+// runtime takes such a goroutine off its processor every 10 ms, and after each time its monitor wakes every 20 µs for a while.
+const yieldEvery = 32
+
+// receive reads the next frame.
+func (l *lane) receive() (frame, error) {
+	if l.frames++; l.frames%yieldEvery == 0 {
+		runtime.Gosched()
+	}
+	return receive(l.from)
 }
 
 func closeAll[T io.Closer](all []T) {
@@ -110,13 +123,13 @@ func (l *lane) hear() (frame, error) {
 		return frame{}, err
 	}
 	l.replies.Within = 0
-	return receive(l.from)
+	return l.receive()
 }
 
 // serve runs the functions that come on a lane, one after the other.
 func (c *child) serve(l *lane) {
 	for {
-		f, err := receive(l.from)
+		f, err := l.receive()
 		if err != nil {
 			return // the process ends
 		}
@@ -130,7 +143,7 @@ func (c *child) serve(l *lane) {
 
 // hear waits for the answer to a question of a function. There is always one.
 func (k *call) hear() []byte {
-	f, err := receive(k.lane.from)
+	f, err := k.lane.receive()
 	if err == nil && f.kind == kindAnswer {
 		return f.content
 	}
