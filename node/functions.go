@@ -19,12 +19,15 @@ import (
 // FunctionsConfig is what functions may do besides reading and writing data.
 type FunctionsConfig struct {
 	Networks []string
+	Trusted  []string
 }
 
 func functionKeys() []ConfigKey {
 	return []ConfigKey{
 		{"functions.networks", "list", "", "Networks that are not public, to which [functions](../guides/functions.md) may send requests all the same, for example 10.0.0.0/8.",
 			func(c *Config) any { return &c.Functions.Networks }},
+		{"functions.trusted", "list", "", "Tenants whose JavaScript runs [in the process of the location](../guides/functions.md#limits): faster, but a function that hangs in one long operation can stop the location.",
+			func(c *Config) any { return &c.Functions.Trusted }},
 	}
 }
 
@@ -71,12 +74,17 @@ func closeFunctions(p *sandbox.Process) {
 	}
 }
 
-// functionRunner is the process for the service, which has its own way without one.
-func functionRunner(p *sandbox.Process) api.FunctionRunner {
+// functionRunner is what runs functions for the service, which has its own way without a process.
+func functionRunner(n *Node) api.FunctionRunner {
+	p, trusted := n.shared.functions, n.cfg.Functions.Trusted
 	if p == nil {
 		return nil
 	}
-	return p
+	if len(trusted) == 0 {
+		return p
+	}
+	n.trusted = sandbox.NewPool(n.env.Clock, quickjs.DefaultLimits())
+	return sandbox.Trusting{Process: p, Pool: n.trusted, Owners: trusted}
 }
 
 // handleStreams runs the pipelines and functions of this location.

@@ -89,6 +89,7 @@ type Node struct {
 	renewal   *renewal.Keeper
 	upkeep    *query.Engine // of materialized queries: what users run neither delays it nor waits for it
 	whole     chan struct{} // has an element for each of them that runs as a whole
+	trusted   *sandbox.Pool // runs the functions of trusted tenants, nil without any
 	meter     *meter
 	usage     usage
 	hint      chan struct{} // something in the directory may have changed
@@ -387,6 +388,9 @@ func (n *Node) end(ctx context.Context) error {
 		n.access.Close()
 	}
 	n.work.Wait()
+	if n.trusted != nil {
+		n.trusted.Close()
+	}
 	if n.transport != nil {
 		failed = append(failed, n.transport.Close(ctx))
 	}

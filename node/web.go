@@ -76,7 +76,7 @@ func (n *Node) openWeb() error {
 		return fmt.Errorf("functions.networks: %w", err)
 	}
 	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Holders: holdersOf(n), Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
-		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functionRunner(n.shared.functions), Networks: networks})
+		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functionRunner(n), Networks: networks})
 	n.web.service = service
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
