@@ -8,6 +8,8 @@
 // folders and processes of its own and ends its processes by their numbers,
 // also when it fails; then it shows what they printed.
 //
+// The test of a rolling upgrade builds the previous release, so it needs a clone with its history.
+//
 // # Settings
 //
 //   - SELVEDGE_KILLS: rounds of the kill test, 5 unless set.

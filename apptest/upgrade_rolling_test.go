@@ -1,0 +1,199 @@
+package apptest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// previousRelease is the commit that planets are upgraded from. packaging/check.sh names it too.
+const previousRelease = "601b33a"
+
+// buildPrevious builds the previous release from the repository's history. The flags are those of packaging/check.sh, so that one
+// build fills Go's cache for the other.
+func buildPrevious(t *testing.T) (binary string) {
+	t.Helper()
+	if out, err := exec.Command("git", "cat-file", "-e", previousRelease+"^{commit}").CombinedOutput(); err != nil {
+		t.Fatalf("the history lacks commit %s, the release to upgrade from: use a clone, and git fetch --unshallow (%v: %s)", previousRelease, err, out)
+	}
+	work, source := t.TempDir(), t.TempDir()
+	archive, binary := filepath.Join(work, "source.tar"), filepath.Join(work, "selvedge")
+	run := func(folder, program string, args ...string) {
+		t.Helper()
+		c := exec.CommandContext(t.Context(), program, args...)
+		c.Dir, c.Env = folder, append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", c, err, out)
+		}
+	}
+	run("..", "git", "archive", "--output", archive, previousRelease)
+	run(source, "tar", "-xf", archive)
+	run(source, "go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+previousRelease, "-o", binary, "./cmd/selvedge")
+	return binary
+}
+
+// rollingWriter commits at one location, again and again, a new document together with an increment of a counter that all locations share.
+type rollingWriter struct {
+	name         string
+	client       *client.Client
+	acknowledged atomic.Int64 // the documents NAME-0 up to this one, exclusive, are committed
+}
+
+const rollingWrite = `INSERT {_key: @key} INTO documents
+FOR c IN counters UPDATE c WITH {n: c.n + 1} IN counters`
+
+// run repeats a write whose answer was lost until the key says that it is committed, so that the counter equals the number of documents.
+func (w *rollingWriter) run(ctx context.Context) {
+	pace := time.NewTicker(10 * time.Millisecond)
+	defer pace.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pace.C:
+		}
+		key := w.key(w.acknowledged.Load())
+		err := w.client.QueryAll(ctx, client.Query{Text: rollingWrite, Bind: map[string]any{"key": key}}, new([]any))
+		committed := err == nil
+		if !committed {
+			_, committed, _ = w.client.Exists(ctx, "documents", key) // after an error the write is repeated
+		}
+		if committed {
+			w.acknowledged.Add(1)
+		}
+	}
+}
+
+func (w *rollingWriter) key(n int64) string { return fmt.Sprintf("%s-%d", w.name, n) }
+
+// awaitReplicated waits until each writer has committed some more, and every location has that.
+func awaitReplicated(t *testing.T, writers []*rollingWriter, when string) {
+	t.Helper()
+	const more = 20
+	keys := make([]string, len(writers))
+	for i, w := range writers {
+		keys[i] = w.key(w.acknowledged.Load() + more)
+	}
+	until(t, "replication "+when, func() string {
+		for _, reader := range writers {
+			for _, key := range keys {
+				if _, found, err := reader.client.Exists(t.Context(), "documents", key); !found {
+					return fmt.Sprintf("no %s at %s, %v", key, reader.name, err)
+				}
+			}
+		}
+		return ""
+	})
+}
+
+// lostWrites says what a location lacks or has twice, or nothing.
+func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) string {
+	t.Helper()
+	keys := map[string]bool{}
+	err := reader.client.ExportEach(t.Context(), "documents", func(document json.RawMessage) error {
+		var meta client.Meta
+		err := json.Unmarshal(document, &meta)
+		keys[meta.Key] = true
+		return err
+	})
+	if err != nil {
+		return fmt.Sprintf("export at %s: %v", reader.name, err)
+	}
+	for _, w := range writers {
+		for n := range w.acknowledged.Load() {
+			if !keys[w.key(n)] {
+				return fmt.Sprintf("%s lacks %s, which was acknowledged", reader.name, w.key(n))
+			}
+		}
+	}
+	var counter struct{ N int }
+	if _, err := reader.client.Get(t.Context(), "counters", "all", &counter); err != nil || counter.N != len(keys) {
+		return fmt.Sprintf("the counter at %s is %d for %d documents, %v", reader.name, counter.N, len(keys), err)
+	}
+	return ""
+}
+
+// startPrevious starts the documented planet with the previous release, and gives it a fabric and a writer for each location.
+func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
+	t.Helper()
+	previous, m := buildPrevious(t), newMesh(t, nil)
+	for i, file := range m.files {
+		c := exec.Command(previous, "serve", "--config", file)
+		c.Dir = m.folder
+		m.processes[i] = startCommand(t, c)
+		m.processes[i].waitReady()
+	}
+	must(t, at(t, m.port).CreateFabric(t.Context(), "shop", m.names...))
+	var writers []*rollingWriter
+	for i, name := range m.names {
+		writers = append(writers, &rollingWriter{name: name, client: at(t, m.port+i).InFabric("shop")})
+	}
+	first := writers[0].client
+	for _, spec := range []client.CollectionSpec{{Name: "documents"}, {Name: "counters", CRDT: map[string]client.CRDT{"n": {Type: "counter"}}}} {
+		_, err := first.CreateCollection(t.Context(), spec)
+		must(t, err)
+	}
+	_, err := first.Insert(t.Context(), "counters", map[string]any{"_key": "all", "n": 0}, writeOptions())
+	must(t, err)
+	for _, w := range writers {
+		until(t, "the counter at "+w.name, func() string { return lostWrites(t, w, nil) })
+	}
+	return m, writers
+}
+
+// TestRollingUpgrade follows docs/operate/upgrade.md on a planet of the previous release that is written to at every location.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	m, writers := startPrevious(t)
+	ctx, stop := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer stop()
+	for _, w := range writers {
+		writing.Go(func() { w.run(ctx) })
+	}
+	awaitReplicated(t, writers, "before the upgrade")
+	before, wrong := m.incarnations()
+	if wrong != "" {
+		t.Fatal(wrong)
+	}
+	for i := len(m.names) - 1; i >= 0; i-- { // the anchor last
+		m.processes[i].stop()
+		others := append(append([]*rollingWriter{}, writers[:i]...), writers[i+1:]...)
+		awaitReplicated(t, others, "without "+m.names[i])
+		m.launch(i)
+		m.processes[i].waitReady()
+		awaitReplicated(t, writers, "after the upgrade of "+m.names[i])
+	}
+	stop()
+	writing.Wait()
+
+	until(t, "all locations hold all writes", func() string {
+		first, err := writers[0].client.Digest(t.Context(), "")
+		if err != nil {
+			return err.Error()
+		}
+		for _, w := range writers {
+			if wrong := lostWrites(t, w, writers); wrong != "" {
+				return wrong
+			}
+			if d, err := w.client.Digest(t.Context(), string(first.At)); err != nil || d.Digest != first.Digest {
+				return fmt.Sprintf("digest %s at %s and %s at %s, %v", first.Digest, writers[0].name, d.Digest, w.name, err)
+			}
+		}
+		return ""
+	})
+	m.sameDigests() // of _system
+	if after, wrong := m.incarnations(); after != before {
+		t.Errorf("incarnations were %s and are %s: a location had to join again %s", before, after, wrong)
+	}
+}
