@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -96,6 +98,11 @@ func (t *Transport) callOnce(ctx context.Context, name, address, method string, 
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+	return t.invoke(ctx, conn, name, method, body)
+}
+
+// invoke sends a call over a connection to the named peer, and waits for the reply.
+func (t *Transport) invoke(ctx context.Context, conn *grpc.ClientConn, name, method string, body []byte) ([]byte, error) {
 	head := binary.AppendUvarint(nil, ProtocolVersion)
 	head = appendString(appendString(head, t.cfg.Name), method)
 	var reply incoming

@@ -89,7 +89,7 @@ func newServer(e endpoint, id *Identity) *grpc.Server {
 		grpc.InitialConnWindowSize(connectionWindow),
 		grpc.ConnectionTimeout(connectTimeout),
 		grpc.SharedWriteBuffer(true),
-		grpc.MaxConcurrentStreams(64),
+		grpc.MaxConcurrentStreams(256),
 		grpc.WaitForHandlers(true),
 	)
 	s.RegisterService(&grpc.ServiceDesc{
