@@ -1,0 +1,31 @@
+package policy
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Without gives the same rights but none to some collections, which then do not exist for the caller.
+func (r *Rights) Without(collections []string) *Rights {
+	if len(collections) == 0 {
+		return r
+	}
+	out := Rights{fabric: all, other: everything, system: everything, worker: all, attributes: value.Object(), parameters: value.Object()}
+	if r != nil {
+		out = *r
+	}
+	kept := out.collections
+	out.collections = make(map[string]*Collection, len(kept)+len(collections))
+	maps.Copy(out.collections, kept)
+	for _, name := range collections {
+		out.collections[name] = &Collection{}
+	}
+	sum := sha256.Sum256([]byte(strings.Join(collections, "\x00")))
+	suffix := "-" + hex.EncodeToString(sum[:])
+	out.shape, out.fingerprint = out.shape+suffix, out.fingerprint+suffix
+	return &out
+}
