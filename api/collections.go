@@ -205,6 +205,9 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if hidden(r.Name) {
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
+	if err := mayCreate(c, r.Local); err != nil {
+		return CollectionInfo{}, err
+	}
 	if r.Materialized != "" {
 		return materialize(ctx, s, c, &r)
 	}

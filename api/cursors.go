@@ -160,6 +160,7 @@ func (s *Service) keepCursor(c *Call, cu *cursor, ttl time.Duration) (string, er
 	if c.joined != nil {
 		c.joined.cursors = append(c.joined.cursors, id)
 	}
+	c.opened = id
 	return id, nil
 }
 

@@ -343,6 +343,7 @@ func (f Functions) runAs(c *Call, fn *Deployment) (back func(), err error) {
 	if c.Rights = nil; fn.Roles != nil {
 		c.Rights, err = f.service.access.Rights(c.Identity, c.FabricName)
 	}
+	c.Rights = sharedRights(c, c.Rights)
 	back = func() { c.Identity, c.Rights = identity, rights }
 	if err != nil {
 		back()

@@ -14,11 +14,19 @@ type Near struct {
 	Milliseconds float64 // round trip: as this location measures it, or estimated from the caller's point
 }
 
+// rank puts locations that forward requests behind those that answer them.
+func (n *Near) rank() int {
+	if n.Copying {
+		return 1
+	}
+	return 0
+}
+
 // Point is where a caller is, in degrees.
 type Point struct{ Latitude, Longitude float64 }
 
 // Nearest lists the locations that hold a fabric of the caller and answer, those nearest to a point first; without one, those nearest
-// to this location. The fabric need not be here, and its data takes other rights.
+// to this location. Those that are still copying it come last. The fabric need not be here, and its data takes other rights.
 func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 	fabric = cmp.Or(fabric, SystemFabric)
 	rights, err := s.access.Rights(c.Identity, fabric)
@@ -40,6 +48,8 @@ func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 			list[i].Milliseconds = float64(mesh.RoundTrip(point, at)) / float64(time.Millisecond)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Near) int { return cmp.Compare(a.Milliseconds, b.Milliseconds) })
+	slices.SortStableFunc(list, func(a, b Near) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Milliseconds, b.Milliseconds))
+	})
 	return list, nil
 }

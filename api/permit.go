@@ -131,7 +131,7 @@ func (s *Service) StillMay(c *Call) error {
 	if err != nil {
 		return AsError(err)
 	}
-	if now != c.Rights && now.Fingerprint() != c.Rights.Fingerprint() {
+	if now = sharedRights(c, now); now != c.Rights && now.Fingerprint() != c.Rights.Fingerprint() {
 		return Fail(Forbidden, "the rights of the caller have changed: ask again")
 	}
 	return nil
@@ -142,6 +142,7 @@ func Again(ctx context.Context, s *Service, c *Call, e Envelope) error {
 	var call Call
 	e.Session, e.Consistency, e.Durability = "", "", "" // a feed goes on while another location is away
 	e.Address = ""                                      // and while somebody beside its caller guesses the password
+	e.Routing.Forwardable = false
 	if err := s.Begin(ctx, &call, &e); err != nil {
 		return err
 	}

@@ -69,6 +69,7 @@ type Location struct {
 	Latitude, Longitude     float64
 	State                   string // "up", "down", "joining", "evicting", "evicted"
 	Local                   bool
+	Copying                 bool // it has no complete copy of the fabric yet
 	Incarnation             clock.Time
 	ClockOffsetMilliseconds float64
 	// Live is set by LiveState alone.

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/signup"
@@ -120,12 +121,14 @@ type Config struct {
 	Rooms   func(tenant, fabric string) (*gathering.Rooms, error)
 	Holders func(tenant, fabric string) ([]Near, error)             // the locations that hold a fabric, which need not be here
 	Views   func(tenant, fabric string) (*maintaining.Views, error) // of materialized queries; nil for none
-	Access  *access.Access
-	Queries *query.Engine
-	Env     env.Env
-	Version string
-	Limits  Limits
-	Cores   int // that the process may use; those of the machine when zero
+	// Forwarders gives the forwarder of a fabric that was copied to this location, else nil. The field may be nil.
+	Forwarders func(tenant, fabric string) *forwarding.Forwarder
+	Access     *access.Access
+	Queries    *query.Engine
+	Env        env.Env
+	Version    string
+	Limits     Limits
+	Cores      int // that the process may use; those of the machine when zero
 	// Accounts, unless nil, are others that people may sign in with.
 	Accounts *Accounts
 	// SignUp, unless nil, lets people make tenants.
@@ -167,6 +170,7 @@ type Service struct {
 	passwords    passwords
 	rooms        func(tenant, fabric string) (*gathering.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
+	forwarders   func(tenant, fabric string) *forwarding.Forwarder
 	live         liveRuns
 	maintained   func(tenant, fabric string) (*maintaining.Views, error)
 	pipelines    *pipelineRuns
@@ -175,7 +179,7 @@ type Service struct {
 
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
-	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, maintained: cfg.Views}
+	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, maintained: cfg.Views, forwarders: cfg.Forwarders}
 	s.cursorMemory.limit, s.jobMemory.limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
@@ -236,6 +240,7 @@ type Envelope struct {
 	Deadline      string // a duration as Go writes it
 	Idempotency   string
 	Data          bool // the request is about what the fabric holds
+	Routing       Routing
 }
 
 // Call is one request under way. It belongs to one goroutine.
@@ -256,6 +261,9 @@ type Call struct {
 	stable      bool         // the reply waits until what it shows is everywhere
 	copies      int          // locations that a write is on disk at before the reply; 0 and 1 for this one
 	replayed    clock.Vector // commits of before that were answered again
+	remote      *remote      // set when it has to run at another location
+	forwarded   bool         // it runs here for another location
+	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
 }
 
@@ -311,9 +319,12 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 	if c.FabricName == "" {
 		c.FabricName = SystemFabric
 	}
+	if err := route(ctx, s, c, e); err != nil {
+		return err
+	}
 	f, err := s.planet.Fabric(c.Tenant, c.FabricName)
 	if c.FabricName == SystemFabric && c.Tenant != s.access.Home() && (err != nil || !f.Here()) {
-		f, err = systemOf(ctx, s, c.Tenant)
+		f, err = systemOf(ctx, s, c, e)
 	}
 	if err != nil {
 		return AsError(err)
@@ -345,6 +356,7 @@ func (s *Service) entitle(c *Call) (err error) {
 	if c.FabricName != SystemFabric && c.Rights.Nothing() {
 		return noFabric(c.FabricName)
 	}
+	c.Rights = sharedRights(c, c.Rights)
 	return nil
 }
 

@@ -127,6 +127,9 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if hidden(r.Name) {
 		return r, Fail(CollectionExists, "%s", quote(r.Name))
 	}
+	if err := mayCreate(c, r.Local); err != nil {
+		return r, err
+	}
 	if err := checkName("stream", r.Name, false); err != nil {
 		return r, err
 	}

@@ -139,8 +139,12 @@ func (s *Service) DropTenant(ctx context.Context, c *Call, name string) error {
 const arriveEvery = 20 * time.Millisecond
 
 // systemOf waits for the fabric _system of a tenant other than the planet's, which comes to each location just behind the tenant.
-func systemOf(ctx context.Context, s *Service, tenant string) (*fabric.Fabric, error) {
+func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
+	tenant := c.Tenant
 	for {
+		if err := route(ctx, s, c, e); err != nil { // the copy may have begun meanwhile
+			return nil, err
+		}
 		f, err := s.planet.Fabric(tenant, SystemFabric)
 		if err == nil && f.Here() {
 			return f, nil

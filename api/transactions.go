@@ -112,6 +112,7 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 		return "", leaseError(err, TransactionNotFound, TransactionBusy, "transactions", s.limits.Transactions.Open)
 	}
 	c.saw(c.Fabric.Seen())
+	c.opened = id
 	return id, nil
 }
 

@@ -17,7 +17,7 @@ import (
 
 // The directory is data of the system fabric, so it is everywhere and converges like everything else:
 //
-//	_locations/NAME          {name, city, country, latitude, longitude, url, mesh}
+//	_locations/NAME          {name, city, country, latitude, longitude, url, mesh, copying}
 //	_fabrics/ID              a fabric: see package listing
 //	_fabrics/TENANT:_system  {tenant, name, metadata}: the system fabric is everywhere and is listed for its metadata alone
 //
@@ -34,10 +34,11 @@ type place struct {
 	Name, City, Country string
 	Latitude, Longitude float64
 	URL, Address        string
+	Copying             string // see copiesUnderWay
 }
 
 func (p place) document() value.Value {
-	return value.Object(
+	doc := value.Object(
 		value.Member{Name: "name", Value: value.String(p.Name)},
 		value.Member{Name: "city", Value: value.String(p.City)},
 		value.Member{Name: "country", Value: value.String(p.Country)},
@@ -46,13 +47,17 @@ func (p place) document() value.Value {
 		value.Member{Name: "url", Value: value.String(p.URL)},
 		value.Member{Name: "mesh", Value: value.String(p.Address)},
 	)
+	if p.Copying != "" {
+		return doc.With("copying", value.String(p.Copying))
+	}
+	return doc
 }
 
 func placeOf(doc value.Value) place {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	number := func(name string) float64 { v, _ := doc.Get(name); return v.Float64() }
 	return place{Name: text("name"), City: text("city"), Country: text("country"), Latitude: number("latitude"),
-		Longitude: number("longitude"), URL: text("url"), Address: text("mesh")}
+		Longitude: number("longitude"), URL: text("url"), Address: text("mesh"), Copying: text("copying")}
 }
 
 // makeDirectory creates the directory's collections.
@@ -76,6 +81,7 @@ func (n *Node) place() place {
 func (n *Node) announce(ctx context.Context) error {
 	system := n.fabricByID(systemID).fabric
 	l, p := n.cfg.Location, n.place()
+	p.Copying = copiesUnderWay(n)
 	if d, found, err := system.Get(ctx, locationsCollection, l.Name); err != nil {
 		return err
 	} else if found {

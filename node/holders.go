@@ -1,8 +1,6 @@
 package node
 
 import (
-	"slices"
-
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -21,7 +19,7 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 		if !l.Lives() {
 			return nil, api.Fail(api.FabricNotFound, "fabric %q is at no location", name)
 		}
-		list = slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] })
+		list = listedLocations(n, l)
 	}
 	here := mesh.Place{ID: n.cfg.Location.Name, Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude}
 	out := make([]api.Near, len(list))

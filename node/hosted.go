@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/gathering"
 	"github.com/selvedge-db/selvedge/compute/maintaining"
@@ -41,6 +42,7 @@ type hosted struct {
 	joins       sync.Mutex               // one join at a time, at the anchor
 	ready       chan struct{}            // closed when the fabric can serve
 	once        sync.Once
+	forwarder   atomic.Pointer[forwarding.Forwarder] // nil unless the fabric was copied here since the start
 	founding    founding
 	rejectedFor atomic.Uint32 // replication.Reason, when this incarnation must not go on
 	rejoining   atomic.Bool   // as a new incarnation, from before that is asked for until the fabric's data is here
@@ -90,6 +92,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	}
 	if joining {
 		h.fabric.RefuseWrites("joining", "the fabric is being copied to this location")
+		h.startForwarding()
 	} else {
 		h.serve()
 	}
@@ -276,6 +279,7 @@ func (h *hosted) rejected(r replication.Rejected) {
 func (h *hosted) close() error {
 	n := h.node
 	h.end()
+	n.copied.CompareAndDelete(fabricName{h.reg.Tenant, h.reg.Name}, h)
 	n.mu.Lock()
 	if n.hosted[h.reg.ID] == h {
 		delete(n.hosted, h.reg.ID)
@@ -373,5 +377,8 @@ func (h *hosted) installed() {
 	h.rejoining.Store(false)
 	h.node.changed.Add(1)
 	h.serve()
+	if f := h.forwarder.Load(); f != nil {
+		f.Installed()
+	}
 	h.node.go_(func(context.Context) { h.commitAgain() })
 }

@@ -98,6 +98,7 @@ type Node struct {
 	adopting  map[string]context.CancelFunc // fabrics being joined now
 	hosted    map[string]*hosted
 	byName    map[fabricName]*hosted
+	copied    sync.Map   // fabricName to *hosted: fabrics that were copied to this location since its start
 	making    sync.Mutex // held while a fabric is created or dropped here
 	laid      laid
 	dialling  dialling

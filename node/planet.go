@@ -264,9 +264,13 @@ func (n *Node) AllLocations() []api.Location {
 
 // locationsOf lists a fabric's members.
 func (n *Node) locationsOf(h *hosted) []api.Location {
+	status := h.fabric.Status()
+	if status.Members.IsZero() && h.reg.ID != systemID {
+		return listedLocations(n, n.listings()[h.reg.ID])
+	}
 	places, heard := n.places(), h.heard()
 	var out []api.Location
-	for _, m := range h.fabric.Status().Members.Counted() {
+	for _, m := range status.Members.Counted() {
 		p := places[m.Name]
 		if local := n.inProcess(m.Name); local != nil {
 			p = local.place() // the directory may not have it yet
@@ -283,7 +287,7 @@ func (n *Node) locationsOf(h *hosted) []api.Location {
 		}
 		out = append(out, l)
 	}
-	return out
+	return markCopying(n, h.reg.ID, places, out)
 }
 
 // inProcess finds a location of this process.
@@ -308,7 +312,7 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 	out := api.MeshState{Location: n.cfg.Location.Name, Incarnation: self.Incarnation, Locations: n.locationsOf(h),
 		Anchor: anchorOf(status.Members), Vector: status.Vector, Stable: status.Stable, Watermark: status.Watermark, Names: map[clock.Origin]string{}}
 	for name := range n.listings()[h.reg.ID].Locations {
-		if _, joined := status.Members.ByName(name); !joined {
+		if _, joined := status.Members.ByName(name); !joined && (!status.Members.IsZero() || name == out.Location) {
 			out.Joining = append(out.Joining, name)
 		}
 	}
@@ -495,11 +499,18 @@ func (n *Node) Health() api.Health {
 		h.Ready = false // the fabrics tell why
 	}
 	for _, f := range n.all() {
+		forwarder := f.forwarder.Load()
+		forwards := !forwarder.Local() && forwarder.Serving()
 		select {
 		case <-f.ready:
 		default:
-			h.Ready = false
-			because("a fabric is still being copied to this location")
+			if !forwards {
+				h.Ready = false
+				because("a fabric is still being copied to this location")
+			}
+		}
+		if forwards {
+			because("a fabric is still being copied to this location; other locations answer the requests for it")
 		}
 		if err := f.fabric.Failure(); err != nil {
 			h.Ready = false
@@ -511,7 +522,7 @@ func (n *Node) Health() api.Health {
 		if f.reg.ID == systemID && f.rejectedFor.Load() != 0 {
 			h.Ready = false // it is out of the planet, and says why below
 		}
-		if err := f.fabric.WritesRefused(); err != nil && h.ReadOnly == "" {
+		if err := f.fabric.WritesRefused(); err != nil && h.ReadOnly == "" && !forwards {
 			h.ReadOnly = err.Error()
 			because(err.Error())
 		}

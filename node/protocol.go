@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -84,6 +85,8 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	case cluster.MethodAnchor:
 		p := &cluster.PassAnchor{}
 		return n.answerWith(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
+	case forwarding.Method:
+		return holderOf(n).Answer(ctx, from, body)
 	case methodStanding:
 		return n.answerStanding(from, body)
 	case methodLeave, methodLeaveForced:

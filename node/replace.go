@@ -57,6 +57,7 @@ func (x *replacing) rejoin() error {
 	if err != nil {
 		return err
 	}
+	h.startForwarding()
 	h.mu.Lock()
 	h.departure.sent.Store(false) // that was the incarnation before
 	h.registered.Store(&x.reg)

@@ -14,7 +14,7 @@ import (
 func (q *request) audited() {
 	o := q.operation
 	refused := !q.visited && (q.status == http.StatusUnauthorized || q.status == http.StatusForbidden)
-	if !refused && (o == nil || o.Audit != openapi.Noted) {
+	if q.forwarded || !refused && (o == nil || o.Audit != openapi.Noted) {
 		return
 	}
 	e := api.AuditEntry{Tenant: q.signing.tenant, User: q.signing.user, Status: q.status, Fabric: q.path.fabric, Address: q.address()}

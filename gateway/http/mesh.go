@@ -101,7 +101,7 @@ func float(name string, f float64) value.Member { return member(name, value.Floa
 // placeMembers and linkMembers are what GET /mesh tells of a location and of a link.
 func placeMembers(l *api.Location) []value.Member {
 	return []value.Member{str("name", l.Name), str("incarnation", l.Incarnation.String()), str("url", l.URL), float("latitude", l.Latitude),
-		float("longitude", l.Longitude), str("state", l.State), float("clockOffsetMs", l.ClockOffsetMilliseconds)}
+		float("longitude", l.Longitude), str("state", l.State), member("copying", value.Bool(l.Copying)), float("clockOffsetMs", l.ClockOffsetMilliseconds)}
 }
 
 func linkMembers(l *api.Link) []value.Member {

@@ -20,7 +20,8 @@ func (q *request) getNearest() error {
 		return err
 	}
 	return q.result(http.StatusOK, each(list, func(n *api.Near) value.Value {
-		return value.Object(str("name", n.Name), str("url", n.URL), member("local", value.Bool(n.Local)), str("city", n.City), str("country", n.Country),
+		return value.Object(str("name", n.Name), str("url", n.URL), member("local", value.Bool(n.Local)), member("copying", value.Bool(n.Copying)),
+			str("city", n.City), str("country", n.Country),
 			float("latitude", n.Latitude), float("longitude", n.Longitude), float("milliseconds", n.Milliseconds))
 	}))
 }

@@ -81,19 +81,25 @@ func (q *request) send(status int, text []byte) error {
 	q.headers()["Content-Type"] = q.server.metrics.fixed.json
 	q.status = status
 	q.w.WriteHeader(status)
-	if q.hr.Method != http.MethodHead {
-		control := http.NewResponseController(q.w)
-		for len(text) > chunk {
-			q.steadily(control)
-			if _, err := q.w.Write(text[:chunk]); err != nil {
-				return nil // a caller that is gone cannot be told
-			}
-			text = text[chunk:]
-		}
-		q.steadily(control)
-		_, _ = q.w.Write(text)
-	}
+	q.sendBody(text)
 	return nil
+}
+
+// sendBody writes what follows the headers.
+func (q *request) sendBody(text []byte) {
+	if q.hr.Method == http.MethodHead {
+		return
+	}
+	control := http.NewResponseController(q.w)
+	for len(text) > chunk {
+		q.steadily(control)
+		if _, err := q.w.Write(text[:chunk]); err != nil {
+			return // a caller that is gone cannot be told
+		}
+		text = text[chunk:]
+	}
+	q.steadily(control)
+	_, _ = q.w.Write(text)
 }
 
 // conclude waits for what the request asks of other locations before its reply.

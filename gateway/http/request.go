@@ -37,6 +37,8 @@ type request struct {
 	cancel    context.CancelFunc
 	stream    bool                          // it lasts as long as its reader wants, which is no latency
 	visited   bool                          // a function answers, for callers without credentials
+	relay     *relay                        // w, when another location has forwarded the request
+	forwarded bool                          // another location has answered, and has written the audit log
 	whole     bool                          // body has all of the body
 	redeemed  string                        // the Authorization that stands in for a ticket
 	signing   struct{ tenant, user string } // who signs in, or is meant by somebody who cannot
@@ -48,11 +50,15 @@ func (q *request) start(s *Server, w http.ResponseWriter, hr *http.Request) {
 	body, out := q.body[:0], q.out[:0]
 	*q = request{server: s, sent: sent{w, hr.Context(), &q.call}, hr: hr, started: s.service.Monotonic(), body: body, out: out, query: query(hr.URL.RawQuery)}
 	q.w = &q.sent
+	q.relay, _ = w.(*relay)
 }
 
 // end counts and logs the request and gives it back.
 func (q *request) end() {
 	s := q.server
+	if q.relay != nil {
+		api.Report(&q.call, &q.relay.reply)
+	}
 	s.service.Leave(&q.call)
 	if q.cancel != nil {
 		q.cancel()
@@ -305,6 +311,7 @@ func (q *request) fill() {
 	}
 	e.Idempotency = q.header("Idempotency-Key")
 	e.Data = q.operation != nil && q.operation.Data
+	e.Routing = q.routing()
 }
 
 // local tells whether the peer is on this machine and is no page of another

@@ -102,10 +102,21 @@ func (q *request) route() error {
 
 func (q *request) run(r *route) error {
 	q.operation = r
+	err := q.runHere()
+	if err == nil || !api.IsRemote(&q.call) {
+		return err
+	}
+	if done, err := q.forward(); done {
+		return err
+	}
+	return q.runHere()
+}
+
+func (q *request) runHere() error {
 	if err := q.enter(); err != nil {
 		return err
 	}
-	return r.handle(q)
+	return q.operation.handle(q)
 }
 
 // routeStarting answers while the location is not so far that it can serve.

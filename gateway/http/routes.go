@@ -13,11 +13,13 @@ import (
 // route is an operation as requests find it.
 type route struct {
 	openapi.Operation
-	handle   func(*request) error
-	instead  *route                 // what goes before it when its parameter is there
-	about    int                    // the segment that names what the right is of, beyond the path when none does
-	class    api.Class              // as tenants are charged for it
-	answered [classes]atomic.Uint64 // requests by class of status
+	handle      func(*request) error
+	instead     *route                 // what goes before it when its parameter is there
+	about       int                    // the segment that names what the right is of, beyond the path when none does
+	class       api.Class              // as tenants are charged for it
+	forwardable bool                   // another location can answer it
+	lease       int                    // the segment that names a cursor or transaction, or -1
+	answered    [classes]atomic.Uint64 // requests by class of status
 }
 
 // node is a place in the tree of paths.
@@ -44,6 +46,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	r := &routes{byID: make(map[string]*route, len(operations))}
 	for i := range operations {
 		made := &route{Operation: operations[i], handle: handlers[operations[i].ID], about: aboutOf(&operations[i]), class: classOfLimit(operations[i].Limit)}
+		made.forwardable, made.lease = made.Forwardable(), made.LeaseSegment()
 		if made.handle == nil || r.byID[made.ID] != nil {
 			return nil, fmt.Errorf("http: operation %s has no handler, or is there twice", made.ID)
 		}

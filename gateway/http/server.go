@@ -65,6 +65,7 @@ type Server struct {
 	requests atomic.Uint64
 	ending
 	under    underway
+	relays   underway // requests that other locations have forwarded
 	pool     sync.Pool
 	fresh    fresh
 	jobs     sync.WaitGroup // requests in the background
@@ -126,6 +127,7 @@ func New(cfg Config) (*Server, error) {
 	s.streams, s.cut = context.WithCancel(context.Background())
 	s.pool.New = func() any { return new(request) }
 	s.under.open, s.under.end = context.WithCancel(context.Background())
+	s.relays.open, s.relays.end = s.under.open, s.under.end
 	s.http = &http.Server{Handler: http.HandlerFunc(s.serve), BaseContext: func(net.Listener) context.Context { return s.under.open }, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: s.fresh.state, ErrorLog: slog.NewLogLogger(complaints{s.log.Handler()}, slog.LevelDebug)}
 	return s, nil
@@ -156,9 +158,10 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.log.Warn("requests were cut off", "error", err)
 		_ = s.http.Close() // it reports what Shutdown did
 	}
+	s.relays.wait(ctx)
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
-	if !s.under.close(last) {
+	if !s.under.close(last) || !s.relays.wait(last) {
 		s.log.Error("requests that were cut off go on")
 	}
 	s.jobs.Wait() // they were told to end
@@ -218,6 +221,11 @@ type underway struct {
 // close ends them and waits for that; false when the context ended before.
 func (u *underway) close(ctx context.Context) bool {
 	u.end()
+	return u.wait(ctx)
+}
+
+// wait waits until none runs; false when the context ended before.
+func (u *underway) wait(ctx context.Context) bool {
 	all := make(chan struct{})
 	go func() {
 		u.lock.Lock()
@@ -277,7 +285,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	q := s.pool.Get().(*request)
 	q.start(s, w, hr)
 	defer q.end()
-	if !s.hostServed(hr.Host) {
+	if q.relay == nil && !s.hostServed(hr.Host) { // the location that forwards has checked its own names
 		q.fail(api.Fail(api.Misdirected, "%s", quote(hr.Host)))
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -17,6 +18,9 @@ func (q *request) visitFunction() error {
 	q.visited = true
 	ctx, err := q.context()
 	if err != nil {
+		return err
+	}
+	if err := api.RouteVisit(ctx, q.server.service, &q.call, &api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Routing: q.routing()}); err != nil {
 		return err
 	}
 	fn, err := q.functions().Visit(ctx, &q.call, q.path.tenant, q.path.fabric, q.path.at(1))

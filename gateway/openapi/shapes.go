@@ -124,7 +124,7 @@ var shapes = map[string]string{
 	"Fabric": `{name: string, id: string, path: string, isSystem: boolean, sharding: string, replicationFactor: integer, writeConcern: integer,
 		options: {name: string, tenant: string, dcList: string, spotDc: string, associated_regions: [string], clusters: [string], metadata: {...},
 		realTime: boolean, dynamo_local_tables: boolean, status: integer}}`,
-	"Location": `{name: string, incarnation: string, url: string, latitude: number, longitude: number, state: string, clockOffsetMs: number, ...}`,
+	"Location": `{name: string, incarnation: string, url: string, latitude: number, longitude: number, state: string, copying: boolean, clockOffsetMs: number, ...}`,
 	"Link":     `{from: string, to: string, state: string, oneWayMs: number, rttMs: number, lag: {entries: integer, bytes: integer, ms: number}, ...}`,
 	"Mesh":     `{location: string, incarnation: string, anchor: string, locations: [Location], joining: [string], links: [Link], vector: <string>, stable: <string>, watermark: string, ...}`,
 	"Self": `{location: string, incarnation: string, version: string, uptimeMs: integer, ready: boolean, reasons: [string], readOnly: string, clockOffsetMs: number,

@@ -1,0 +1,218 @@
+package forwarding
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// stillClock moves only when a test says so.
+type stillClock struct {
+	env.Clock
+	now time.Duration
+}
+
+func (c *stillClock) Monotonic() time.Duration { return c.now }
+
+// rig is a forwarder whose holders, near and far, answer as a test says.
+type rig struct {
+	*Forwarder
+	t     *testing.T
+	clock *stillClock
+	fails map[string]error
+	seen  clock.Vector // of each reply
+	asked []string
+	last  call
+}
+
+func newRig(t *testing.T) *rig {
+	t.Helper()
+	local, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	if err == nil {
+		t.Cleanup(func() { _ = local.Close() })
+		err = local.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "tok"})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &rig{t: t, clock: &stillClock{Clock: env.RealClock()}, fails: map[string]error{}}
+	r.Forwarder = New(Config{ID: "shop", Fabric: local, System: local, Clock: r.clock, Call: r.call,
+		Holders: func() []mesh.Peer { return []mesh.Peer{{Name: "near"}, {Name: "far"}} },
+		Go:      func(func(context.Context)) {}})
+	r.clock.now = grace
+	return r
+}
+
+func (r *rig) call(_ context.Context, to mesh.Peer, body []byte) ([]byte, error) {
+	r.asked, r.last = append(r.asked, to.Name), call{}
+	if err := errors.Join(decode(body, &r.last), r.fails[to.Name]); err != nil {
+		return nil, err
+	}
+	return encode(&Reply{Status: 200, Seen: r.seen})
+}
+
+// send forwards a request, and names the holders that were asked.
+func (r *rig) send(a Affinity, readOnly bool) (asked string, err error) {
+	r.asked = nil
+	_, err = r.Forward(r.t.Context(), a, &Request{ReadOnly: readOnly})
+	return strings.Join(r.asked, " "), err
+}
+
+var errLost = errors.New("connection reset")
+
+func TestOnlyWhatIsSafeGoesToTheNextHolder(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		failure  error
+		readOnly bool
+		asked    string
+		err      error
+	}{
+		{nil, false, "near", nil},
+		{fmt.Errorf("%w: refused", mesh.ErrUnsent), false, "near far", nil},
+		{decline("it takes no writes"), false, "near far", nil},
+		{&mesh.CallError{Code: codeUnknown}, false, "near far", nil},
+		{errLost, true, "near far", nil},
+		{errLost, false, "near", ErrInDoubt},
+		{&mesh.CallError{Code: "failed"}, false, "near", ErrInDoubt},
+	} {
+		r := newRig(t)
+		r.fails["near"] = c.failure
+		if asked, err := r.send(Affinity{Key: "k"}, c.readOnly); asked != c.asked || !errors.Is(err, c.err) {
+			t.Errorf("after %v, read-only %t: asked %q, %v; want %q, %v", c.failure, c.readOnly, asked, err, c.asked, c.err)
+		}
+	}
+}
+
+func TestWriteInDoubtStaysWithItsHolder(t *testing.T) {
+	t.Parallel()
+	r, a := newRig(t), Affinity{Key: "k"}
+	r.fails["near"] = errLost
+	if _, err := r.send(a, false); !errors.Is(err, ErrInDoubt) {
+		t.Fatal(err)
+	}
+	r.Installed()
+	r.fails["near"] = mesh.ErrUnsent
+	if !r.Remote(t.Context(), a) || r.Remote(t.Context(), Affinity{Key: "other"}) {
+		t.Error("only the repeat has to be forwarded")
+	}
+	if asked, err := r.send(a, false); asked != "near" || err == nil || errors.Is(err, ErrLocal) {
+		t.Errorf("the repeat went to %q: %v", asked, err)
+	}
+	r.clock.now += keyLife + time.Minute
+	if r.Remote(t.Context(), Affinity{}) || !r.Idle() {
+		t.Error("the key is never forgotten")
+	}
+}
+
+func TestEarlierVersionsLeaveTheLocationNotReady(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.fails["near"], r.fails["far"] = &mesh.CallError{Code: codeUnknown}, &mesh.CallError{Code: codeUnknown}
+	r.probe(t.Context(), r.candidates())
+	r.clock.now += listLife
+	if _, err := r.send(Affinity{}, false); r.Serving() || err == nil || !strings.Contains(err.Error(), "earlier version") {
+		t.Errorf("serving %t, %v", r.Serving(), err)
+	}
+	delete(r.fails, "far")
+	r.clock.now += listLife
+	if r.probe(t.Context(), r.candidates()); !r.Serving() {
+		t.Error("a holder that was upgraded is not found")
+	}
+}
+
+func TestHolderIsToldWhatWasAnswered(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.seen = clock.VectorOf(clock.Row{Origin: 2, Time: 7})
+	for range 2 {
+		if _, err := r.send(Affinity{}, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !r.last.Seen.Equal(r.seen) || !r.last.System.Equal(r.cfg.System.Seen()) {
+		t.Errorf("the holder waits for %v and %v", r.last.Seen, r.last.System)
+	}
+}
+
+// Under steady writes the last reply is always ahead of the local copy.
+func TestSwitchComesWhenTheCopyIsCloseBehind(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	write := func() (arrive func()) {
+		at := clock.Row{Origin: 1, Time: r.cfg.Fabric.Seen().At(1) + 1<<40} // far above the watermark
+		r.answered = clock.VectorOf(at)
+		return func() { r.mark = r.cfg.Fabric.Seen() }
+	}
+	arrive := write()
+	r.Installed()
+	if r.Local() {
+		t.Fatal("it switched with nothing of the replies")
+	}
+	r.clock.now += switchLag
+	arrive()
+	if r.Local() {
+		t.Fatal("it switched while the copy was a second behind")
+	}
+	r.clock.now += switchLag / 2
+	if r.Local() {
+		t.Fatal("it switched before the entries arrived")
+	}
+	arrive()
+	if !r.Local() || r.Idle() {
+		t.Fatalf("half a second behind: local %t, idle %t", r.Local(), r.Idle())
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if r.AwaitAnswered(ended) == nil {
+		t.Error("a local request does not wait for the rest")
+	}
+}
+
+func TestHolderDeclines(t *testing.T) {
+	t.Parallel()
+	held := newRig(t).cfg.Fabric
+	h := Holder{Serve: func(context.Context, *Request) *Reply { return &Reply{Status: 200} }, Find: func(id string) (_, _ *fabric.Fabric) {
+		if id != "shop" {
+			return nil, nil
+		}
+		return held, held
+	}}
+	held.RefuseWrites("test", "no writes")
+	ahead := clock.VectorOf(clock.Row{Origin: 1, Time: held.Seen().At(1) + 1<<40})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, c := range []struct {
+		from string
+		call call
+		says string
+	}{
+		{"tok", call{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
+		{"tok", call{Fabric: "shop", Request: &Request{}}, "no writes"},
+		{"tok", call{Fabric: "other"}, "no complete copy"},
+		{"syd", call{Fabric: "shop"}, "as a member"},
+		{"tok", call{Fabric: "shop", Seen: ahead}, "lacks entries"},
+		{"tok", call{Fabric: "shop", System: ahead}, "lacks entries"},
+	} {
+		body, err := encode(&c.call)
+		if err == nil {
+			_, err = h.Answer(ended, c.from, body)
+		}
+		if (err == nil) != (c.says == "") || err != nil && (!unserved(err) || !strings.Contains(reason(err), c.says)) {
+			t.Errorf("%+v from %s: %v, want %q", c.call, c.from, err, c.says)
+		}
+	}
+	if _, err := h.Answer(ended, "tok", []byte("noise")); !unserved(err) {
+		t.Errorf("a malformed call: %v", err)
+	}
+}

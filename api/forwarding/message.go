@@ -1,0 +1,55 @@
+package forwarding
+
+import (
+	"bytes"
+	"encoding/gob"
+
+	"github.com/selvedge-db/selvedge/clock"
+)
+
+// Method names the call between locations. Earlier versions refuse it as unknown.
+const Method = "forward"
+
+// Limits of bodies in bytes. Both ends keep a body in memory whole.
+const (
+	MaxRequest = 16 << 20
+	MaxReply   = 32 << 20 // a batch of a cursor fits
+)
+
+// Request is an HTTP request as the client sent it.
+type Request struct {
+	Method, Target string
+	Host, Remote   string // the name that the client has called, and its address
+	Header         map[string][]string
+	Body           []byte
+	ReadOnly       bool // it changes nothing, so a second holder may run it again
+}
+
+// Reply is the holder's answer.
+type Reply struct {
+	Status int
+	Header map[string][]string
+	Body   []byte
+	Seen   clock.Vector // covers what the request has read and written
+	Lease  string       // the id of the cursor or transaction that the request has opened
+}
+
+// call is what a holder receives.
+type call struct {
+	Fabric  string       // its id
+	Request *Request     // nil only asks whether the holder would serve
+	Seen    clock.Vector // what the holder must have applied of the fabric
+	System  clock.Vector // and of the system fabric: users and rights that were changed at the caller
+}
+
+// Messages are in gob, which keeps text that is not UTF-8 and skips fields that a later version adds.
+
+func encode(message any) ([]byte, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(message)
+	return b.Bytes(), err
+}
+
+func decode(data []byte, message any) error {
+	return gob.NewDecoder(bytes.NewReader(data)).Decode(message)
+}
