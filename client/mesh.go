@@ -34,6 +34,7 @@ type MeshLocation struct {
 	Latitude      float64 `json:"latitude"`
 	Longitude     float64 `json:"longitude"`
 	State         string  `json:"state"`
+	Copying       bool    `json:"copying,omitempty"` // it has no complete copy of the fabric yet
 	ClockOffsetMs float64 `json:"clockOffsetMs"`
 	// What follows is known only from WatchMesh, and only as far as the
 	// location that is asked knows it. Commits counts entries that began

@@ -21,7 +21,8 @@ type Position struct{ Latitude, Longitude float64 }
 type NearLocation struct {
 	Name      string  `json:"name"`
 	URL       string  `json:"url"`
-	Local     bool    `json:"local"` // the one that was asked
+	Local     bool    `json:"local"`   // the one that was asked
+	Copying   bool    `json:"copying"` // it has no complete copy yet, and forwards requests
 	City      string  `json:"city"`
 	Country   string  `json:"country"`
 	Latitude  float64 `json:"latitude"`
@@ -92,7 +93,11 @@ func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 		return nil, fmt.Errorf("no location that holds the fabric %s answers; ask again, or name one in the URL", c.cfg.Fabric)
 	}
 	if from == nil {
-		c.measure(list[:min(len(list), mostMeasured)])
+		complete := slices.IndexFunc(list, func(l NearLocation) bool { return l.Copying }) // the others stay last
+		if complete < 0 {
+			complete = len(list)
+		}
+		c.measure(list[:min(complete, mostMeasured)])
 	}
 	urls := make([]string, len(list))
 	for i, l := range list {

@@ -162,6 +162,8 @@ func writeStatus(w io.Writer, mesh client.Mesh, allLinks bool) {
 		links = slices.DeleteFunc(links, func(l client.Link) bool { return l.State == "up" && l.Lag.Entries == 0 })
 	}
 	switch {
+	case len(mesh.Links) == 0 && slices.Contains(mesh.Joining, mesh.Location): // it has no copy yet, and so no links
+		return
 	case len(mesh.Links) == 0:
 		fmt.Fprintln(w, "\nthere are no other locations")
 		return
@@ -189,6 +191,9 @@ func stateText(mesh client.Mesh, l client.MeshLocation) string {
 	}
 	if l.State == "down" && slices.ContainsFunc(mesh.Links, cut) {
 		return "cut off"
+	}
+	if l.State == "up" && l.Copying {
+		return "copying"
 	}
 	return l.State
 }

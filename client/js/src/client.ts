@@ -66,6 +66,8 @@ export interface NearLocation extends Position {
   url: string
   /** It is the location that was asked. */
   local: boolean
+  /** It has no complete copy yet, and forwards requests. Such locations are listed last. */
+  copying?: boolean
   city: string
   country: string
   /** The round trip: estimated from the position that was given, otherwise measured by the location that was asked. */
@@ -84,7 +86,8 @@ export async function connectNearest(urls: string | string[], options: ConnectOp
   const list = await connect(urls, options).nearest(from)
   if (list.length === 0) throw new SelvedgeError('no location that holds the database answers: try again, or use connect with the address of one')
   const order = list.map(({ url }) => url)
-  if (!from) order.splice(0, mostMeasured, ...await byAnswer(order.slice(0, mostMeasured)))
+  const measured = Math.min(mostMeasured, list.filter(({ copying }) => !copying).length)
+  if (!from) order.splice(0, measured, ...await byAnswer(order.slice(0, measured)))
   return connect(order, options)
 }
 
