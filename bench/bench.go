@@ -102,6 +102,7 @@ func Workloads() []Workload {
 		{"wire", "bytes that one replicated insert, or update of one field, takes on the wire", "--locations 3", wire},
 		{"footprint", "memory, processor and start of locations without data", "--duration 10s", footprint},
 		{"bootstrap", "speed at which a new location copies a fabric while others write", "--documents 1000000 --rate 500", bootstrap},
+		{"born", "time from the start of a new location to its first read and write of a fabric", "--documents 1790000", born},
 		{"count", "documents found in a data folder after a restart", "--data ./bench-data", countDocuments},
 	}
 }

@@ -94,9 +94,11 @@ func (l *location) close() error {
 }
 
 // begin starts a request with the root key, as a gateway does.
-func begin(s *api.Service) (*api.Call, error) {
+func begin(s *api.Service) (*api.Call, error) { return beginIn(s, api.SystemFabric) }
+
+func beginIn(s *api.Service, fabric string) (*api.Call, error) {
 	var c api.Call
-	err := s.Begin(context.Background(), &c, &api.Envelope{Authorization: "apikey " + rootKey})
+	err := s.Begin(context.Background(), &c, &api.Envelope{Authorization: "apikey " + rootKey, Fabric: fabric})
 	return &c, err
 }
 
@@ -154,11 +156,14 @@ func insert(ctx context.Context, s *api.Service, collection string, text []byte)
 }
 
 // fill writes documents k0, k1, ... with many at once in one call.
-func fill(s *api.Service, name string, n int) error {
+func fill(s *api.Service, name string, n int) error { return fillIn(s, api.SystemFabric, name, n) }
+
+// fillIn is fill in any fabric.
+func fillIn(s *api.Service, fabric, name string, n int) error {
 	const lot = 1000
 	var text []byte
 	for at := 0; at < n; at += lot {
-		c, err := begin(s)
+		c, err := beginIn(s, fabric)
 		if err != nil {
 			return err
 		}
