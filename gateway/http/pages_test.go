@@ -204,7 +204,7 @@ func TestLive(t *testing.T) {
 		t.Fatalf("status %d", status)
 	}
 	state := r.next("state")
-	if got := keysOf(field(t, state, "locations").Items()[0]); got != "city clockOffsetMs commits country incarnation latitude longitude member name ready state url" {
+	if got := keysOf(field(t, state, "locations").Items()[0]); got != "city clockOffsetMs commits copying country incarnation latitude longitude member name ready state url" {
 		t.Errorf("a location has %s", got)
 	}
 	if got := keysOf(field(t, state, "links").Items()[0]); got != "delivered dev from jitterMs lag lossPercent oneWayMs rttMs state to" {
