@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -34,7 +35,8 @@ func TestNearest(t *testing.T) {
 	t.Cleanup(asked.CloseIdle)
 	melbourne := client.Position{Latitude: -37.8, Longitude: 145}
 	list, err := asked.Nearest(ctx, &melbourne)
-	for client.NumOf(err) == client.NumFabricNotFound { // tok has not heard of it yet
+	// Until tok has heard of the fabric, and syd has copied it.
+	for client.NumOf(err) == client.NumFabricNotFound || slices.ContainsFunc(list, func(l client.NearLocation) bool { return l.Copying }) {
 		list, err = asked.Nearest(ctx, &melbourne)
 	}
 	must(t, err)
