@@ -135,7 +135,11 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	must(t, at(t, m.port).CreateFabric(t.Context(), "shop", m.names...))
 	var writers []*rollingWriter
 	for i, name := range m.names {
-		writers = append(writers, &rollingWriter{name: name, client: at(t, m.port+i).InFabric("shop")})
+		// The writer repeats by itself: the client would pause for the 5 s that a starting location asks for.
+		c, err := client.New(client.Config{URL: url(m.port + i), APIKey: apiKey, Fabric: "shop", Retries: -1})
+		must(t, err)
+		t.Cleanup(c.CloseIdle)
+		writers = append(writers, &rollingWriter{name: name, client: c})
 	}
 	first := writers[0].client
 	for _, spec := range []client.CollectionSpec{{Name: "documents"}, {Name: "counters", CRDT: map[string]client.CRDT{"n": {Type: "counter"}}}} {
