@@ -102,7 +102,7 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {
 		for _, p := range h.runner().Status().Peers {
-			if p.Connected {
+			if p.Connected && (id != systemID || places[p.Name].URL == "") { // a location has the system fabric when it announces itself
 				linked[p.Name] = p.Joining
 			}
 		}
