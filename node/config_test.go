@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/mesh"
 )
 
 const smallConfig = `

@@ -84,6 +84,7 @@ func (u *usage) forget(n *Node, tenant string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	api.ForgetTenant(n.web.service, tenant)
+	delete(u.before, tenant)
 	if err := figures.Remove(n.db, usageKey(tenant)); err != nil {
 		n.log.Warn("the usage of a removed tenant stays", "tenant", tenant, "error", err)
 	}
