@@ -19,11 +19,7 @@ func (c *Core) load() (sequencer.State, error) {
 	if partial, err := c.loadPartial(); err != nil || partial {
 		return c.loadNothing(s, err)
 	}
-	head := sequencer.StoredHead{}
-	data, found, err := c.db.Get(c.keys.State(layout.StateHead))
-	if err == nil && found {
-		head, err = sequencer.DecodeStoredHead(data)
-	}
+	head, _, err := sequencer.ReadHead(c.db, c.keys)
 	if err != nil {
 		return s, err
 	}

@@ -61,7 +61,7 @@ type keyRange struct{ lower, upper []byte }
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s := &Snapshot{core: c, id: id, reader: c.db.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}}
 	s.leave(c.keys.Space(nil, layout.Order))
-	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine} {
+	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))
 	}
 	for _, prefix := range localSpaces(c.keys, c.schema) {
@@ -183,7 +183,7 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 		if s.older != nil {
 			key, record = s.older.of(key, record)
 		}
-		if data, err = appendPair(data, key, record); err != nil {
+		if data, err = s.appendPair(data, key, record); err != nil {
 			return nil, false, err
 		}
 	}
@@ -208,10 +208,10 @@ func (s *Snapshot) given(it kv.Iterator, ok bool) bool {
 	return false
 }
 
-func appendPair(dst, key, data []byte) ([]byte, error) {
+func (s *Snapshot) appendPair(dst, key, data []byte) ([]byte, error) {
 	dst = codec.AppendBytes(dst, key[layout.PrefixLen:])
 	if key[layout.PrefixLen] == layout.State && key[layout.PrefixLen+1] == layout.StateHead {
-		head, err := sequencer.DecodeStoredHead(data)
+		head, _, err := sequencer.ReadHead(s.reader, s.core.keys) // whole, as every version reads it
 		if err != nil {
 			return nil, corrupt(key, err)
 		}
@@ -324,12 +324,8 @@ func (t *taking) begin(db kv.DB, number uint32, self clock.Origin, interrupted b
 
 // note reads from the state that is to be replaced what this location has seen and promised.
 func (t *taking) note(c *Core, self clock.Origin) error {
-	data, found, err := c.db.Get(c.keys.State(layout.StateHead))
+	head, found, err := sequencer.ReadHead(c.db, c.keys)
 	if err != nil || !found {
-		return err
-	}
-	head, err := sequencer.DecodeStoredHead(data)
-	if err != nil {
 		return err
 	}
 	t.high, t.ceiling = head.Mark, head.Ceiling

@@ -52,6 +52,7 @@ const (
 // Names of the state records.
 const (
 	StateHead       = 'h' // vector, clock mark, ceiling, order
+	StateBase       = 'a' // the rows that a partial head leaves out
 	StateMembers    = 'm' // membership table
 	StateCount      = 'n' // + collection u32: documents
 	StateCollection = 'k' // + identity: local number of a collection

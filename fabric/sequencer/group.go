@@ -1,11 +1,9 @@
 package sequencer
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
@@ -44,8 +42,7 @@ func (m *Machine) Seal(wallMs int64, ceiling clock.Time, renew bool) *Group {
 		m.sealed.vector, m.sealed.heads = m.vector.Clone(), slices.Clone(m.heads)
 	}
 	g.Vector, g.End, g.Heads = m.sealed.vector, m.Head(m.self).End, m.sealed.heads
-	m.buf = AppendStoredHead(m.buf[:0], StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: g.Ceiling, Vector: m.vector})
-	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
+	m.storeHead(g.Ceiling)
 	m.batch, m.fresh = nil, false
 	m.recent.turn(m.number)
 	return g
@@ -95,37 +92,4 @@ func (m *Machine) Amend(changes []changelog.Change) {
 func (m *Machine) SetCount(collection uint32, n int64) {
 	m.counts[collection] = n
 	m.changed[collection] = true
-}
-
-// StoredHead is the state record that every group writes.
-type StoredHead struct {
-	Order    uint64
-	LogBytes uint64
-	Mark     clock.Time // the clock's high-water mark: vectors forget closed incarnations, it does not
-	Ceiling  clock.Time // nothing was stamped or vouched above it
-	Vector   clock.Vector
-}
-
-const headVersion = 1
-
-// AppendStoredHead appends the stored form: version, order, log bytes, mark, ceiling, vector.
-func AppendStoredHead(dst []byte, h StoredHead) []byte {
-	dst = append(dst, headVersion)
-	dst = codec.AppendUvarint(dst, h.Order)
-	dst = codec.AppendUvarint(dst, h.LogBytes)
-	dst = codec.AppendTime(dst, h.Mark)
-	dst = codec.AppendTime(dst, h.Ceiling)
-	return codec.AppendVector(dst, h.Vector)
-}
-
-// DecodeStoredHead reads a stored head.
-func DecodeStoredHead(data []byte) (h StoredHead, err error) {
-	r := codec.NewReader("fabric head", data)
-	if v := r.Byte(); r.Err() == nil && v != headVersion {
-		return h, fmt.Errorf("fabric head has version %d, this program knows %d", v, headVersion)
-	}
-	h.Order, h.LogBytes = r.Uvarint(), r.Uvarint()
-	h.Mark, h.Ceiling = r.Time(), r.Time()
-	h.Vector = r.Vector()
-	return h, r.Done()
 }

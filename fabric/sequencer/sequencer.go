@@ -115,7 +115,9 @@ type Machine struct {
 	witness  witness
 	promised clock.Time // the highest ceiling in a sealed group, durable or not
 	key, buf []byte
-	sealed   struct { // as the last group has them; groups without entries share them
+	base     clock.Vector // as stored, see StoredHead.Partial; nil until this machine has written one
+	risen    clock.Vector // rows above it
+	sealed   struct {     // as the last group has them; groups without entries share them
 		vector clock.Vector
 		heads  []*Head
 	}

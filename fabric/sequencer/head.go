@@ -1,0 +1,108 @@
+package sequencer
+
+import (
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// StoredHead is the state record that every group writes.
+type StoredHead struct {
+	Order    uint64
+	LogBytes uint64
+	Mark     clock.Time // the clock's high-water mark: vectors forget closed incarnations, it does not
+	Ceiling  clock.Time // nothing was stamped or vouched above it
+	Vector   clock.Vector
+	// Partial says that Vector has only the rows that are above the base vector, a record of its own. Among hundreds of locations the whole
+	// vector would be most of what a group writes.
+	Partial bool
+}
+
+const (
+	headVersion = 1
+	headPartial = 2 // the version of partial heads
+)
+
+const (
+	wholeRows = 64 // a head has a vector of up to so many rows whole
+	baseShare = 8  // the base is written again when more than one of so many rows is above it
+)
+
+// storeHead adds the head to the open group, and a new base vector when that is due.
+func (m *Machine) storeHead(ceiling clock.Time) {
+	head := StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: ceiling, Vector: m.vector}
+	if len(m.vector) > wholeRows {
+		if !m.findRisen() {
+			m.base, m.risen = m.sealed.vector, m.risen[:0]
+			m.buf = codec.AppendVector(m.buf[:0], m.base)
+			m.batch.Set(m.keys.State(layout.StateBase), m.buf)
+		}
+		head.Vector, head.Partial = m.risen, true
+	}
+	m.buf = AppendStoredHead(m.buf[:0], head)
+	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
+}
+
+// findRisen lists the rows of the vector that are above the base. False when they are many, or when rows have come or gone.
+func (m *Machine) findRisen() bool {
+	if len(m.base) != len(m.vector) {
+		return false
+	}
+	m.risen = m.risen[:0]
+	for i, row := range m.vector {
+		if base := m.base[i]; row.Origin != base.Origin || row.Time < base.Time {
+			return false
+		} else if row.Time > base.Time {
+			m.risen = append(m.risen, row)
+		}
+	}
+	return len(m.risen)*baseShare <= len(m.vector)
+}
+
+// ReadHead reads the head of a fabric, with its whole vector. Found is false in an empty fabric.
+func ReadHead(r kv.Reader, keys layout.Keys) (head StoredHead, found bool, err error) {
+	data, found, err := r.Get(keys.State(layout.StateHead))
+	if err != nil || !found {
+		return head, false, err
+	}
+	if head, err = DecodeStoredHead(data); err != nil || !head.Partial {
+		return head, true, err
+	}
+	if data, found, err = r.Get(keys.State(layout.StateBase)); err != nil {
+		return head, true, err
+	} else if !found {
+		return head, true, fmt.Errorf("the base vector of the fabric head is missing: %w", kv.ErrCorrupt)
+	}
+	base, err := codec.DecodeVector(data)
+	head.Vector, head.Partial = base.Max(head.Vector), false
+	return head, true, err
+}
+
+// AppendStoredHead appends the stored form: version, order, log bytes, mark, ceiling, vector.
+func AppendStoredHead(dst []byte, h StoredHead) []byte {
+	version := byte(headVersion)
+	if h.Partial {
+		version = headPartial
+	}
+	dst = codec.AppendUvarint(append(dst, version), h.Order)
+	dst = codec.AppendUvarint(dst, h.LogBytes)
+	dst = codec.AppendTime(dst, h.Mark)
+	dst = codec.AppendTime(dst, h.Ceiling)
+	return codec.AppendVector(dst, h.Vector)
+}
+
+// DecodeStoredHead reads a stored head.
+func DecodeStoredHead(data []byte) (h StoredHead, err error) {
+	r := codec.NewReader("fabric head", data)
+	v := r.Byte()
+	if r.Err() == nil && v != headVersion && v != headPartial {
+		return h, fmt.Errorf("fabric head has version %d, this program knows up to %d", v, headPartial)
+	}
+	h.Order, h.LogBytes, h.Partial = r.Uvarint(), r.Uvarint(), v == headPartial
+	h.Mark, h.Ceiling = r.Time(), r.Time()
+	h.Vector = r.Vector()
+	return h, r.Done()
+}
