@@ -63,8 +63,8 @@ func (c *controls) run(cfg Config) (Result, error) {
 
 // firstSeed is where to begin, for mistakes that few runs show: a seed that has shown it.
 func firstSeed(name string) uint64 {
-	return max(1, map[string]uint64{"age-by-arrival": 7, "claims-at-once": 2, "early-heir": 10, "early-leave": 206, "early-purge": 8, "forgotten-losers": 7, "forgotten-parent": 7,
-		"forgotten-readers": 12, "halves": 22, "hasty-leave": 27, "purged-counters": 2, "told-as-written": 17, "unfenced-slice": 4}[name])
+	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 2, "early-heir": 19, "early-mark": 3, "early-leave": 206, "early-purge": 8, "forgotten-losers": 7, "forgotten-parent": 7,
+		"forgotten-readers": 4, "halves": 22, "hasty-leave": 35, "purged-counters": 2, "told-as-written": 17, "unfenced-slice": 7}[name])
 }
 
 // profile is the kind of run in which a mistake shows, and how many seeds it may take.

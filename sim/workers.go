@@ -44,8 +44,9 @@ func (w *world) planWorkers() {
 
 func (k *worker) act() {
 	pause := k.rng.between(50_000, 500_000)
-	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.rng.chance(5) {
-		pause = 30_000_000 // and is back before all is judged
+	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.hasLeft() && k.rng.chance(50) {
+		k.s.w.after(30_000_000, k.act) // and is back before all is judged
+		return
 	}
 	defer k.s.w.after(pause, k.act)
 	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.busy {
@@ -55,6 +56,20 @@ func (k *worker) act() {
 		return
 	}
 	k.take()
+}
+
+// hasLeft tells whether the stored position has messages that were passed over. The judge can tell when these are gone.
+func (k *worker) hasLeft() bool {
+	if !k.s.serves() {
+		return false
+	}
+	v, in, ok := k.view()
+	if !ok {
+		return false
+	}
+	defer func() { _ = v.Close() }()
+	p, _, valid := k.stored(v, in)
+	return valid && len(p.Left) > 0
 }
 
 func (k *worker) name() string { return fmt.Sprint("work", k.round) }
