@@ -21,6 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/replication"
 )
 
 // SystemFabric is the fabric that every tenant has.
@@ -120,6 +121,7 @@ type Config struct {
 	Rooms   func(tenant, fabric string) (*gathering.Rooms, error)
 	Holders func(tenant, fabric string) ([]Near, error)             // the locations that hold a fabric, which need not be here
 	Views   func(tenant, fabric string) (*maintaining.Views, error) // of materialized queries; nil for none
+	Plans   *replication.Plans                                      // of replication, for the trees of locations
 	Access  *access.Access
 	Queries *query.Engine
 	Env     env.Env
@@ -167,6 +169,7 @@ type Service struct {
 	passwords    passwords
 	rooms        func(tenant, fabric string) (*gathering.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
+	plans        *replication.Plans
 	live         liveRuns
 	maintained   func(tenant, fabric string) (*maintaining.Views, error)
 	pipelines    *pipelineRuns
@@ -175,7 +178,7 @@ type Service struct {
 
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
-	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, maintained: cfg.Views}
+	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views}
 	s.cursorMemory.limit, s.jobMemory.limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)

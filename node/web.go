@@ -75,7 +75,7 @@ func (n *Node) openWeb() error {
 	if err != nil {
 		return fmt.Errorf("functions.networks: %w", err)
 	}
-	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Holders: holdersOf(n), Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Holders: holdersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functionRunner(n.shared.functions), Networks: networks})
 	n.web.service = service
 	registry := prometheus.NewRegistry()

@@ -269,6 +269,7 @@ var handlers = map[string]func(*request) error{
 	"followMesh":               (*request).followMesh,
 	"getSelf":                  (*request).getSelf,
 	"listEvents":               (*request).listEvents,
+	"getTree":                  (*request).getTree,
 	"getHistory":               (*request).getHistory,
 	"getUsage":                 (*request).getUsage,
 	"listPlans":                (*request).listPlans,

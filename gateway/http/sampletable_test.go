@@ -197,6 +197,7 @@ var samples = map[string]sample{
 	"followMesh":               {query: "interval=100"},
 	"getSelf":                  {},
 	"listEvents":               {},
+	"getTree":                  {},
 	"getHistory":               {},
 	"getDigest":                {},
 	"setLink":                  {body: `{"state":"up"}`},

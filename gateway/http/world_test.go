@@ -33,6 +33,7 @@ import (
 	engine "github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -94,7 +95,7 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Holders: w.holders, Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions(),
+	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions(),
 		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}})
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {
 		t.Fatal(err)
