@@ -1,5 +1,6 @@
 // News of a planet that a test writes itself, and planets to write of.
 
+import { readFileSync } from 'node:fs'
 import http from 'node:http'
 import { after } from 'node:test'
 
@@ -53,4 +54,19 @@ export function manyLocations(n) {
   const names = Array.from({ length: n }, (_, i) => `l${String(i).padStart(3, '0')}`)
   const locations = names.map((name, i) => location(name, -50 + ((i * 37) % 1100) / 10, -170 + ((i * 71) % 3400) / 10))
   return planetOf(locations, names.slice(1).flatMap((name) => [direction(names[0], name), direction(name, names[0])]), { location: names[0], anchor: names[0] })
+}
+
+// worldCities is a planet in n real cities, each with links to its four nearest and to some far ones.
+export function worldCities(n) {
+  const rows = readFileSync(new URL('../../mesh/cities.txt', import.meta.url), 'utf8').split('\n').map((line) => line.split('\t')).filter((row) => row.length === 5)
+  const locations = rows.slice(0, n).map(([name, city, country, latitude, longitude]) => location(name, Number(latitude), Number(longitude), { city, country }))
+  const pairs = new Map()
+  for (const one of locations) {
+    const away = (other) => Math.hypot(other.latitude - one.latitude, other.longitude - one.longitude)
+    const others = locations.filter((other) => other !== one).sort((p, q) => away(p) - away(q))
+    for (const other of others.filter((_, i) => i < 4 || i % 32 === 16)) {
+      for (const [from, to] of [[one, other], [other, one]]) pairs.set(`${from.name} ${to.name}`, direction(from.name, to.name))
+    }
+  }
+  return planetOf(locations, [...pairs.values()], { location: locations[0].name, anchor: locations[0].name })
 }

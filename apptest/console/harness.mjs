@@ -25,7 +25,7 @@ import { browserPath } from './browser.mjs'
 
 const here = dirname(fileURLToPath(import.meta.url))
 const require = createRequire(import.meta.url)
-const binary = process.env.SELVEDGE_BINARY || join(here, '..', '..', 'bin', 'selvedge')
+export const binary = process.env.SELVEDGE_BINARY || join(here, '..', '..', 'bin', 'selvedge')
 const images = join(here, '..', '..', 'docs', 'images')
 const files = join(here, '..', '..') // with $FILES the browser gets the console of this folder, and the binary need not be built for each change
 
@@ -35,11 +35,12 @@ export const long = 20_000
 let current = null
 
 // freePorts gives a port with n free ones from it on, of a block of 40 whose first port, which nobody is given, is
-// listened on as long as this process lives: files that run at the same time never get the same ones. All lie below the
-// ports that are given out to callers.
+// listened on as long as this process lives: files that run at the same time never get the same ones. For 40 ports or
+// more there are larger blocks behind the small ones. All lie below the ports that are given out to callers.
 export async function freePorts(n) {
-  for (let block = 0; block < 300; block++) {
-    const first = 20_000 + ((process.pid + block) % 300) * 40
+  const [base, size, blocks] = n < 40 ? [20_000, 40, 270] : [30_800, 320, 6]
+  for (let block = 0; block < blocks; block++) {
+    const first = base + ((process.pid + block) % blocks) * size
     const guard = await listening(first)
     if (!guard) continue
     const free = await Promise.all(Array.from({ length: n }, async (_, i) => close(await listening(first + 1 + i))))
@@ -262,10 +263,10 @@ async function shot(page, name, { clip } = {}) {
   await page.screenshot({ path: join(SHOTS === '1' ? images : SHOTS, `${name}.jpg`), type: 'jpeg', quality: 80, clip, animations: 'disabled' })
 }
 
-// until asks again until the answer is true, at most ten seconds: for what is
+// until asks again until the answer is true, by default for at most ten seconds: for what is
 // outside of the page (playwright waits for what is in it).
-export async function until(ask, what) {
-  const end = Date.now() + 10_000
+export async function until(ask, what, patience = 10_000) {
+  const end = Date.now() + patience
   for (;;) {
     const answer = await ask()
     if (answer) return answer

@@ -2,8 +2,11 @@
 // what was before, so that it can be taken back in one step.
 
 import { segment } from '../../app/api.js'
+import { pairKey } from './model.js'
 
 const atOnce = 6 // requests; a browser opens no more connections to one place
+
+const opposite = { up: 'cut', cut: 'up' }
 
 /** The settings of one direction as they are now, in the words of the interface. */
 export function settingsOf(way) {
@@ -15,12 +18,29 @@ export function settingsOf(way) {
   }
 }
 
-/** Both directions of a pair, or one of them, as {from, to, way}. */
+/** Both directions of a pair, or one of them, as {from, to, way, linked}; linked says that both ends keep the link. */
 export function directions(pair, which = 'both') {
   const out = []
-  if (which !== 'back') out.push({ from: pair.a, to: pair.b, way: pair.forward })
-  if (which !== 'forward') out.push({ from: pair.b, to: pair.a, way: pair.back })
+  const linked = Boolean(pair.forward && pair.back)
+  if (which !== 'back') out.push({ from: pair.a, to: pair.b, way: pair.forward, linked })
+  if (which !== 'forward') out.push({ from: pair.b, to: pair.a, way: pair.back, linked })
   return out
+}
+
+/**
+ * Both directions between a location and every other member. On a large planet most of them have no link, but a location that
+ * loses its neighbours dials others: it is cut off only when these directions are cut too.
+ */
+export function around(model, name) {
+  return model.members().filter((one) => one.name !== name).flatMap((one) => {
+    const [a, b] = [name, one.name].sort()
+    return directions(model.pairs.get(pairKey(a, b)) ?? { a, b })
+  })
+}
+
+/** The directions that have to be cut to cut a location off. */
+export function toCutOff(model, name) {
+  return around(model, name).filter((one) => settingsOf(one.way).state !== 'cut')
 }
 
 /** Runs a function for each item, a few at once; fails with the first failure when all have ended. */
@@ -40,6 +60,13 @@ export async function each(items, fn) {
   if (failure) throw failure
 }
 
+// A location that is cut off gives up dialling others when its neighbours are back. A request that heals the way to one of
+// those others waits for the connection, so it has to come first.
+async function unlinkedFirst(changes, fn) {
+  await each(changes.filter((one) => !one.linked), fn)
+  await each(changes.filter((one) => one.linked), fn)
+}
+
 export class Bender {
   /** changed(text, undo) is told what was done; undo is null after a change that was taken back. */
   constructor(api, signal, changed) {
@@ -57,7 +84,7 @@ export class Bender {
     const done = []
     let failure = null
     try {
-      await each(changes, async (one) => {
+      await unlinkedFirst(changes, async (one) => {
         await this.put(one.from, one.to, one.patch)
         done.push(one)
       })
@@ -71,12 +98,12 @@ export class Bender {
   }
 
   async takeBack(done, text) {
-    await each(done, (one) => this.put(one.from, one.to, one.before))
+    await unlinkedFirst(done, (one) => this.put(one.from, one.to, one.before))
     this.changed(`Undone: ${text.charAt(0).toLowerCase()}${text.slice(1)}`, null)
   }
 
   setState(ends, state, text) {
-    const changes = ends.map(({ from, to, way }) => ({ from, to, patch: { state }, before: { state: settingsOf(way).state } }))
+    const changes = ends.map(({ from, to, way, linked }) => ({ from, to, linked, patch: { state }, before: { state: way ? settingsOf(way).state : opposite[state] } }))
     return this.apply(changes, text)
   }
 
@@ -92,12 +119,10 @@ export class Bender {
 
   /** Takes all cuts back, and remembers which there were. */
   async healAll(model) {
-    const cut = []
-    for (const pair of model.pairs.values()) {
-      for (const one of directions(pair)) {
-        if (one.way?.state === 'cut') cut.push({ from: one.from, to: one.to, before: { state: 'cut' } })
-      }
-    }
+    const ends = [...model.pairs.values()].flatMap((pair) => directions(pair)).filter((one) => one.way?.state === 'cut')
+    const cutOff = model.members().filter((one) => one.blamed && model.pairsOf(one.name).every((pair) => pair.look === 'cut'))
+    ends.push(...cutOff.flatMap((one) => around(model, one.name)).filter((one) => !one.way))
+    const cut = ends.map((one) => ({ ...one, before: { state: 'cut' } }))
     await this.api.call('DELETE', '/mesh/links', { signal: this.signal })
     const text = cut.length === 0 ? 'No link was cut' : 'Healed all links'
     this.changed(text, cut.length === 0 ? null : () => this.takeBack(cut, text))

@@ -4,7 +4,7 @@
 import { aborted, segment } from '../../app/api.js'
 import { rightsOf } from '../../app/rights.js'
 import { plural, visible } from '../../app/text.js'
-import { directions, settingsOf } from './bend.js'
+import { toCutOff } from './bend.js'
 import { kilometres } from './arc.js'
 import { consoleOf } from './words.js'
 
@@ -102,7 +102,7 @@ export class Concert {
   async direct() {
     await this.until(() => this.sold >= cutAfter * seats)
     const { name } = this.far.location
-    const cut = this.model.pairsOf(name).flatMap((pair) => directions(pair)).filter((one) => settingsOf(one.way).state !== 'cut')
+    const cut = toCutOff(this.model, name)
     const before = this.far.sold
     this.cut = cut // already now: a cut that fails in the middle is healed too
     await this.bender.setState(cut, 'cut', `Cut off ${name} from all others`)

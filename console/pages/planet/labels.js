@@ -42,10 +42,12 @@ export function overlap(a, b) {
 /**
  * items: [{owner, x, y, width, height, gap}], the most important first; bounds
  * {width, height}. Gives a Map from owner to {x, y, anchor}, x and y of the
- * label's top left corner, anchor one of start, middle, end.
+ * label's top left corner, anchor one of start, middle, end. Labels stay clear
+ * of the boxes in `covered` too.
  */
-export function placeLabels(items, bounds, markerRadius) {
+export function placeLabels(items, bounds, markerRadius, covered = []) {
   const taken = new Occupied()
+  for (const box of covered) taken.add(box)
   for (const item of items) {
     taken.add({ owner: item.owner, x: item.x - markerRadius, y: item.y - markerRadius, width: 2 * markerRadius, height: 2 * markerRadius })
   }

@@ -4,10 +4,11 @@
 import { h } from '../../app/dom.js'
 import { aborted } from '../../app/api.js'
 import { ago, bytes, count, ms, visible } from '../../app/text.js'
-import { directions } from './bend.js'
+import { around } from './bend.js'
 import { badgeOfLink } from './linkpanel.js'
-import { linkLooks, locationLooks } from './model.js'
+import { linkLooks, locationLooks, worstFirst } from './model.js'
 import { paged } from './paged.js'
+import { TreeSection } from './tree.js'
 import { ageOf, consoleOf, perSecond, placeName } from './words.js'
 import { mark, say, show } from './paint.js'
 
@@ -32,7 +33,7 @@ function facts(names) {
 }
 
 export class LocationPanel {
-  /** tools: {model, bender, context, notables, close, choose}. */
+  /** tools: {model, bender, context, notables, close, choose, drawTree}. */
   constructor(location, tools) {
     this.location = location
     this.tools = tools
@@ -53,10 +54,11 @@ export class LocationPanel {
     this.main = facts(['Writes', 'Arrivals', 'Clock', 'Version', 'Running for', 'Memory'])
     this.storage = facts(['Tables on disk', 'Free', 'In memory tables', 'Cache', 'Tables', 'To be compacted'])
     this.console = h('a', { target: '_blank', rel: 'noopener', data: { testid: 'planet-console-link' } }, 'Open the console at this location')
+    this.tree = new TreeSection(location.name, tools, this.stopped.signal)
     this.isolation = h('div', { class: 'toolbar' })
     this.node = h('section', { class: 'planet-panel col', 'aria-label': placeName(location), data: { testid: 'planet-location-panel' } },
       h('header', null, h('button', { class: 'button quiet small planet-back', type: 'button', onclick: tools.close, data: { testid: 'planet-back' } }, '‹ All locations'), h('div', { class: 'row' }, this.heading, this.badge)),
-      this.reasons, this.problem, this.main.node, this.console, this.isolation,
+      this.reasons, this.problem, this.main.node, this.console, this.isolation, this.tree.node,
       h('h3', null, 'Links'), this.linkTable(),
       h('h3', null, 'Received from each location'), this.vectorTable(),
       h('h3', null, 'What it waits for'), this.waitList(),
@@ -89,7 +91,9 @@ export class LocationPanel {
       if (there) there.peer = peer
       else all.set(peer.name, { name: peer.name, pair: null, peer })
     }
-    return [...all.values()].sort((p, q) => (p.name < q.name ? -1 : 1))
+    // Links that are well stay in the order of their names, so that rows do not move with every state.
+    const rank = ({ pair, peer }) => (pair?.trouble ? pair : { look: pair || peer.connected ? 'up' : 'down' })
+    return [...all.values()].sort((p, q) => worstFirst(rank(p), rank(q)) || (p.name < q.name ? -1 : 1))
   }
 
   linkRow({ name }) {
@@ -168,6 +172,7 @@ export class LocationPanel {
     mark(this.console, 'href', address)
     show(this.console, Boolean(address))
     this.offerIsolation()
+    this.tree.update()
   }
 
   offerIsolation() {
@@ -178,7 +183,7 @@ export class LocationPanel {
     if (shown === this.offered) return
     this.offered = shown
     const name = placeName(this.location)
-    const ends = () => model.pairsOf(this.location.name).flatMap((pair) => directions(pair))
+    const ends = () => around(model, this.location.name)
     const button = (label, testid, kind, state, text) => h('button', { class: `button ${kind}`, type: 'button', data: { testid }, onclick: (event) => this.act(event.target, () => this.tools.bender.setState(ends(), state, text)) }, label)
     this.isolation.replaceChildren(
       ...(shown === 'cut' || shown === 'both' ? [button('Cut off from all others', 'planet-cut-off', 'danger', 'cut', `Cut off ${name}`)] : []),
@@ -272,6 +277,7 @@ export class LocationPanel {
 
   destroy() {
     this.stopped.abort()
+    this.tools.drawTree(null)
   }
 }
 

@@ -3,6 +3,7 @@
 // says what changed, so that the views touch only that.
 
 import { History } from './history.js'
+import { groupedAbove } from './regions.js'
 
 // A state that comes sooner than this after the one before says nothing about
 // rates: two that were held up on the way arrive together.
@@ -13,6 +14,9 @@ const longestInterval = 5
 const behindMs = 1_000
 const lateMs = 5_000
 const roundTrips = 3
+
+// Beyond a full mesh, a location learns what its neighbours have from claims that others pass on. The lag of a healthy link includes that time.
+const claimsMs = 4_000
 
 // Up to so many links each one has its own history from the start; beyond it,
 // those that were selected or in trouble.
@@ -61,19 +65,19 @@ export const linkLooks = {
   back: 'cut one way',
 }
 
-function directionLook(way) {
+function directionLook(way, reportMs) {
   if (!way) return 'up'
   if (way.state === 'cut' || way.state === 'down') return way.state
-  const allowance = roundTrips * (way.rttMs || 0)
+  const allowance = reportMs + roundTrips * (way.rttMs || 0)
   if (way.lagMs > lateMs + allowance) return 'late'
   return way.lagMs > behindMs + allowance ? 'behind' : 'up'
 }
 
 const severity = ['up', 'behind', 'late', 'down', 'cut']
 
-function lookOfPair(pair) {
-  const forward = directionLook(pair.forward)
-  const back = directionLook(pair.back)
+function lookOfPair(pair, reportMs) {
+  const forward = directionLook(pair.forward, reportMs)
+  const back = directionLook(pair.back, reportMs)
   if (forward === 'cut' && back === 'cut') return 'cut'
   if (forward === 'cut') return pair.back ? 'forward' : 'cut'
   if (back === 'cut') return pair.forward ? 'back' : 'cut'
@@ -197,6 +201,7 @@ export class PlanetModel {
   }
 
   settlePairs(change) {
+    const reportMs = this.members().length > groupedAbove ? claimsMs : 0
     for (const pair of this.pairs.values()) {
       if (pair.round !== this.round) {
         this.pairs.delete(pair.key)
@@ -205,7 +210,7 @@ export class PlanetModel {
       }
       if (pair.forward?.round !== this.round) pair.forward = undefined
       if (pair.back?.round !== this.round) pair.back = undefined
-      const look = lookOfPair(pair)
+      const look = lookOfPair(pair, reportMs)
       pair.lagMs = worse(pair.forward?.lagMs, pair.back?.lagMs)
       if (look !== pair.look) {
         pair.look = look
@@ -307,12 +312,17 @@ export class PlanetModel {
   troubled() {
     const out = []
     for (const pair of this.pairs.values()) if (pair.trouble) out.push(pair)
-    return out.sort((p, q) => severity.indexOf(lookRank(q.look)) - severity.indexOf(lookRank(p.look)))
+    return out.sort(worstFirst)
   }
 
   members() {
     return [...this.locations.values()].filter((one) => one.member)
   }
+}
+
+/** Orders pairs by their state, then by their lag. */
+export function worstFirst(p, q) {
+  return severity.indexOf(lookRank(q.look)) - severity.indexOf(lookRank(p.look)) || (q.lagMs || 0) - (p.lagMs || 0)
 }
 
 function lookRank(look) {

@@ -6,7 +6,7 @@ import { plural } from '../../app/text.js'
 import { say, show } from './paint.js'
 
 /**
- * rows: the element that holds them (ul, ol or tbody). Gives {nav, set, page,
+ * rows: the element that holds them (ul, ol or tbody). Gives {nav, set, first,
  * reveal}: nav are the buttons between pages, hidden when one page is enough.
  * @param {Element} rows
  * @param {{size: number, key: (item: any) => string, make: (item: any) => any, update?: (row: any, item: any) => void, noun?: string, testid?: string}} options
@@ -63,5 +63,5 @@ export function paged(rows, { size, key, make, update = () => {}, noun = 'row', 
     say(where, `${page + 1} of ${pages}, ${plural(items.length, noun)}`)
   }
 
-  return { nav, set, reveal }
+  return { nav, set, first: () => turn(-page), reveal }
 }

@@ -6,6 +6,7 @@ import { icon } from '../../app/icons.js'
 
 const most = 16
 const step = 1.6
+const filled = 0.95 // of its frame, by a part that is shown
 const slip = 4 // pixels that a click may move
 
 export class Zoom {
@@ -80,14 +81,21 @@ export class Zoom {
     this.set({ k, x: x - (x - lens.x) * k / lens.k, y: y - (y - lens.y) * k / lens.k })
   }
 
-  /** Shows a part of what is seen now, {x, y, width, height} in pixels, as large as it fits. */
-  show(part) {
-    const { width, height } = this.room
-    const factor = Math.min(width / Math.max(part.width, 12), height / Math.max(part.height, 12)) * 0.55
+  /** Whether the map cannot be enlarged further. */
+  get closest() {
+    return this.lens.k === most
+  }
+
+  /**
+   * Shows a part of what is seen now in the middle of a frame, as large as it fits there and at least `least` times as large as
+   * now. Both are {x, y, width, height} in pixels.
+   */
+  show(part, frame, least = 0) {
+    const factor = Math.min(frame.width / Math.max(part.width, 12), frame.height / Math.max(part.height, 12)) * filled
     const { lens } = this
-    const k = Math.min(most, Math.max(lens.k * 1.2, lens.k * factor))
+    const k = Math.min(most, Math.max(1, lens.k * Math.max(least, factor)))
     const own = (at, moved) => (at - moved) / lens.k
-    this.set({ k, x: width / 2 - own(part.x + part.width / 2, lens.x) * k, y: height / 2 - own(part.y + part.height / 2, lens.y) * k })
+    this.set({ k, x: frame.x + frame.width / 2 - own(part.x + part.width / 2, lens.x) * k, y: frame.y + frame.height / 2 - own(part.y + part.height / 2, lens.y) * k })
   }
 
   reset() {
