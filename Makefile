@@ -14,7 +14,7 @@ VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo un
 
 export CGO_ENABLED ?= 0
 
-.PHONY: build install dist packages test lint vet static race ci jsc8 arangojs openapi client-js board console console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills fleet differ fuzz clean
+.PHONY: build install dist packages test lint vet static race ci jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -90,6 +90,11 @@ board: build
 # The console in a browser (Debian's Chromium, or $CHROMIUM); PAGES="planet data" runs only these.
 console: build
 	cd apptest/console && npm ci --no-audit --no-fund && node run.mjs $(PAGES)
+
+# The Planet page and its story in a browser, on a dev planet of 200 locations; `make console` has 40.
+planet-200: export PLANET_LOCATIONS := 200
+planet-200: override PAGES := large
+planet-200: console
 
 # The pictures of the documentation, taken by the same tests.
 screenshots: export SHOTS := 1
