@@ -271,6 +271,6 @@ export async function until(ask, what, patience = 10_000) {
     const answer = await ask()
     if (answer) return answer
     if (Date.now() > end) throw new Error(`still not: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 25))
+    await new Promise((resolve) => setTimeout(resolve, patience / 400))
   }
 }

@@ -9,18 +9,25 @@ assert.ok(Number.isInteger(size) && size > 32, `PLANET_LOCATIONS=${process.env.P
 
 const patience = long * Math.ceil(size / 50)
 const { api } = await start({ locations: size })
+const links = async () => (await api('GET', '/mesh')).links
+
+// A large planet is ready before its locations have dialled each other.
+await until(async () => (await links()).every((one) => one.state === 'up' && one.lag.entries === 0), 'all links are up and have caught up', 6 * patience)
 
 // large is a test that has more time on a larger planet. The page is without motion, which costs the planet its processor.
 function large(name, run) {
   test(name, { timeout: 6 * patience, reducedMotion: 'reduce' }, async (given) => {
     given.context.setDefaultTimeout(patience)
     await given.context.addInitScript(() => localStorage.setItem('selvedge.planet.hint', 'seen'))
-    await run(given)
+    try {
+      await run(given)
+    } finally {
+      await api('DELETE', '/mesh/links') // a test that fails leaves no cut to the next one
+    }
   })
 }
 
 const inStep = (page) => page.getByTestId('planet-verdict').getByText(`${size} locations in step`).waitFor()
-const links = async () => (await api('GET', '/mesh')).links
 const label = (page, name) => page.locator(`.planet-labels .planet-label[data-name="${name}"]`)
 const letterAt = (at) => api('GET', '/document/hello/letter', undefined, { at, fail: false })
 
