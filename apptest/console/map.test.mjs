@@ -134,8 +134,13 @@ test('the links of a location are listed the worst first, and a tree that cannot
   const { planet, worstFirst } = troubled()
   await new Feed(planet).attach(page)
   await page.route('**/mesh/tree*', (route) => route.abort())
+  const former = planet.locations.findLast(({ name }) => !planet.links.some((one) => one.from === 'ord' && one.to === name)).name
+  planet.location = 'ord'
+  await page.route('**/mesh/self', (route) => route.fulfill({ json: { version: 'told', peers: [{ name: former, connected: false }] } }))
   await open('planet?location=ord')
   await page.getByTestId('planet-tree-error').getByText('could not be loaded').waitFor()
+  await page.getByTestId('planet-location-panel').getByText('told').waitFor()
+  assert.equal(await page.getByTestId(`planet-peer-${former}`).count(), 0, 'a former peer is no link that is down')
   const others = worstFirst.map((text) => text.split(' – ').find((name) => name !== 'ord'))
   const listed = (await page.getByTestId('planet-peers').locator('tbody button').allTextContents()).filter((name) => !['bcn', 'pvg'].includes(name))
   assert.deepEqual(listed.slice(0, 4), others)

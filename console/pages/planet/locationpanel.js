@@ -8,6 +8,7 @@ import { around } from './bend.js'
 import { badgeOfLink } from './linkpanel.js'
 import { linkLooks, locationLooks, worstFirst } from './model.js'
 import { paged } from './paged.js'
+import { groupedAbove } from './regions.js'
 import { TreeSection } from './tree.js'
 import { ageOf, consoleOf, perSecond, placeName } from './words.js'
 import { mark, say, show } from './paint.js'
@@ -86,10 +87,13 @@ export class LocationPanel {
       const other = pair.a === name ? pair.b : pair.a
       all.set(other, { name: other, pair, peer: null })
     }
+    // Beyond a full mesh, a peer that is not connected may be one that the location needs no more.
+    const { model } = this.tools
+    const sparse = model.totals.members > groupedAbove
     for (const peer of this.self?.peers ?? []) {
       const there = all.get(peer.name)
       if (there) there.peer = peer
-      else all.set(peer.name, { name: peer.name, pair: null, peer })
+      else if (peer.connected || !sparse || model.locations.get(peer.name)?.look === 'down') all.set(peer.name, { name: peer.name, pair: null, peer })
     }
     // Links that are well stay in the order of their names, so that rows do not move with every state.
     const rank = ({ pair, peer }) => (pair?.trouble ? pair : { look: pair || peer.connected ? 'up' : 'down' })
