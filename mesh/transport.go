@@ -100,6 +100,7 @@ func (t *Transport) Listen(address string) (net.Addr, error) {
 		return nil, fmt.Errorf("mesh: already listening on %v", t.address)
 	}
 	t.server, t.address = newServer(t, t.cfg.Identity), listener.Addr()
+	t.cfg.Exchange.add(t)
 	server := t.server
 	t.wg.Go(func() { _ = server.Serve(listener) }) // ends with Stop, which also closes the listener
 	return t.address, nil
@@ -166,7 +167,7 @@ func (t *Transport) SendBehind(peer string, f Frame, waiting int) error {
 	case s == nil:
 		return ErrNotConnected
 	}
-	err := s.out.putBehind(f, waiting)
+	err := s.put(f, waiting)
 	if errors.Is(err, ErrOverflow) && waiting == math.MaxInt {
 		t.mu.Lock()
 		t.note(peer).overflows++
@@ -352,6 +353,7 @@ func (t *Transport) tick() {
 // Close ends all streams and calls, and waits for the last callback, or for ctx. It may be called again.
 func (t *Transport) Close(ctx context.Context) error {
 	t.unwatch()
+	t.cfg.Exchange.remove(t)
 	t.mu.Lock()
 	t.closed = true
 	server := t.server

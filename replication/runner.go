@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -57,11 +58,12 @@ type Runner struct {
 		sync.Mutex
 		status Status
 	}
-	ctx   context.Context
-	stop  context.CancelFunc
-	done  sync.WaitGroup
-	waits atomic.Uint64            // ids of wants given
-	met   map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
+	ctx     context.Context
+	stop    context.CancelFunc
+	done    sync.WaitGroup
+	waits   atomic.Uint64            // ids of wants given
+	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
+	encoded []byte                   // the last small message
 }
 
 // input is one event for the machine.
@@ -150,14 +152,13 @@ func (r *Runner) run() {
 	timer := r.cfg.Clock.Timer(time.Millisecond)
 	defer timer.Stop()
 	var shown time.Duration
+	done := r.ctx.Done()
 	for {
 		select {
-		case <-r.ctx.Done():
+		case <-done:
 			return
 		case <-r.inbox.wake:
-			if in, ok := r.inbox.take(); ok {
-				r.take(in)
-			}
+			r.takeWaiting()
 		case <-r.durable:
 			r.machine.Progressed(r.now(), r.progress())
 		case <-timer.C():
@@ -169,7 +170,7 @@ func (r *Runner) run() {
 			shown = now
 			r.show()
 		} else if wait > time.Second {
-			wait = every // until the status can be shown
+			wait = min(wait, every) // until the status can be shown
 		}
 		timer.Reset(wait)
 	}
@@ -194,6 +195,28 @@ func (r *Runner) show() {
 			if p := &status.Peers[i]; p.Connected && p.Silent >= 0 {
 				r.cfg.OnClock(p.Name, p.Offset, p.Silent)
 			}
+		}
+	}
+}
+
+// mostAtOnce is how many events are taken before their effects are carried out.
+const mostAtOnce = 64
+
+// takeWaiting takes the next event, and while events are messages of a steady stream, those that wait behind them. A location that is behind then applies many
+// entries in one group, and catches up.
+func (r *Runner) takeWaiting() {
+	for range mostAtOnce {
+		in, ok := r.inbox.take()
+		if !ok {
+			return
+		}
+		switch in.message.(type) {
+		case Entries, Beat, Heartbeat, Credit, Follow:
+			r.take(in)
+		default:
+			r.carryOut()
+			r.take(in)
+			return
 		}
 	}
 }
@@ -233,10 +256,37 @@ func (r *Runner) progress() Progress {
 // carryOut does what the machine wants done, until it wants nothing more.
 func (r *Runner) carryOut() {
 	for effects := r.machine.Effects(); len(effects) > 0; effects = r.machine.Effects() {
-		for _, e := range effects {
+		for _, e := range applyOnce(effects) {
 			r.effect(e)
 		}
 	}
+}
+
+// applyOnce joins the entries that several steps want applied. They make one group, after they were passed on, and an entry that is refused
+// holds up all that depend on it. Other effects speak of what is durable, and do not wait for them; but none is applied after the end of the
+// state that it belongs to.
+func applyOnce(effects []Effect) []Effect {
+	var all Apply
+	out := effects[:0]
+	for _, e := range effects {
+		switch e := e.(type) {
+		case Apply:
+			if all.Entries != nil {
+				e.Entries = append(all.Entries, e.Entries...)
+			}
+			all = e
+			continue
+		case NeedSnapshot, InstallSnapshot, Rejected:
+			if all.Entries != nil {
+				out, all = append(out, all), Apply{}
+			}
+		}
+		out = append(out, e)
+	}
+	if all.Entries != nil {
+		out = append(out, all)
+	}
+	return out
 }
 
 func (r *Runner) effect(e Effect) {
@@ -250,19 +300,12 @@ func (r *Runner) effect(e Effect) {
 		if e.Message.Bulk() {
 			class = mesh.Entries
 		}
-		frame := mesh.Frame{Fabric: r.cfg.Machine.Fabric, Class: class, Payload: e.Message.Append(nil)}
+		frame := mesh.Frame{Fabric: r.cfg.Machine.Fabric, Class: class, Payload: r.encode(e.Message)}
 		if err := r.cfg.Send(e.Peer, frame); err != nil {
 			log.Debug("replication message not sent", "peer", e.Peer, "error", err)
 		}
 	case Apply:
-		refused, err := r.cfg.Fabric.ApplyRemote(e.Entries)
-		if err != nil {
-			log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)
-			r.cfg.Fabric.RefuseWrites("replication", "entries of another location could not be applied; the log of this location says why")
-		}
-		for _, f := range refused {
-			r.machine.NotApplied(r.now(), f.Stamp, f.Prev, f.Err)
-		}
+		r.apply(e.Entries)
 	case SetStable:
 		r.cfg.Fabric.SetStable(e.Vector)
 	case Met:
@@ -291,6 +334,30 @@ func (r *Runner) effect(e Effect) {
 			r.cfg.OnAlarm(e)
 		}
 	}
+}
+
+func (r *Runner) apply(entries []codec.Entry) {
+	refused, err := r.cfg.Fabric.ApplyRemote(entries)
+	if err != nil {
+		r.cfg.Log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)
+		r.cfg.Fabric.RefuseWrites("replication", "entries of another location could not be applied; the log of this location says why")
+	}
+	for _, f := range refused {
+		r.machine.NotApplied(r.now(), f.Stamp, f.Prev, f.Err)
+	}
+}
+
+// encode gives the bytes of a message in one allocation.
+func (r *Runner) encode(msg Message) []byte {
+	const head = 32
+	switch msg := msg.(type) {
+	case Entries:
+		return msg.Append(make([]byte, 0, head+len(msg.Batch)))
+	case SnapshotChunk:
+		return msg.Append(nil)
+	}
+	r.encoded = msg.Append(r.encoded[:0])
+	return bytes.Clone(r.encoded)
 }
 
 // writes tells whether an effect leads to a write in the fabric here. The machine asks for each of them again.

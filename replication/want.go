@@ -71,7 +71,7 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 		return
 	}
 	m.wants.list = append(m.wants.list, one)
-	m.claims.askAt = one.after
+	m.claims.askAt, m.claims.askedFor, m.beatsAt = one.after, 0, 0
 	for _, p := range m.peers {
 		if len(w.Held) == 0 && !w.about(p.origin) {
 			continue
@@ -239,7 +239,7 @@ func (f *freshness) heard(a answered) {
 // applied tells how far the member's log is applied here.
 func (f *freshness) applied(at clock.Time) {
 	for len(f.waiting) > 0 && f.waiting[0].end <= at {
-		f.known, f.at = true, f.waiting[0].sent
+		f.known, f.at = true, max(f.at, f.waiting[0].sent)
 		f.waiting = slices.Delete(f.waiting, 0, 1)
 	}
 }
@@ -268,7 +268,7 @@ type eagerness struct {
 // asked notes that a peer wants to be answered at once.
 func (m *Machine) asked(p *peer) {
 	p.eager.answer, p.eager.until = true, m.now.Mono+eagerFor
-	m.sleep = 0
+	m.sleep, m.beatsAt = 0, 0
 }
 
 // asks tells whether a heartbeat to a peer should ask for an answer. An answer does not ask again, or two locations that
