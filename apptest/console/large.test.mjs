@@ -98,10 +98,12 @@ large('regions open on zoom, and a search finds locations in closed ones', async
 
   const filter = page.getByTestId('planet-filter')
   await filter.fill('germany')
-  await label(page, 'fra').waitFor()
+  await page.locator('.planet-place.planet-found[data-name="fra"]').waitFor()
   await page.getByTestId('planet-row-fra').waitFor()
   assert.equal(await page.getByTestId('planet-row-mad').count(), 0)
   await shot(page, 'planet-large-search')
+  await filter.fill('frankfurt') // of several matches close together, not all have room for a name
+  await label(page, 'fra').waitFor()
   await filter.fill('SÃO paulo')
   await filter.press('Enter')
   await page.getByTestId('planet-location-panel').getByRole('heading', { name: /\(sao\)/ }).waitFor()

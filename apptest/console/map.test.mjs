@@ -90,6 +90,9 @@ for (const [look, options] of Object.entries({ light: {}, dark: { colorScheme: '
     await europe.waitFor()
     assert.equal((await named(page)).includes('bcn'), false, 'a closed region has no names')
     await shot(page, `planet-regions-${look}`)
+    await page.getByTestId('planet-filter').fill('munich')
+    assert.ok((await named(page)).includes('muc'), 'a location that is found is named in a closed region')
+    await page.getByTestId('planet-filter').fill('')
 
     const { planet, worstFirst } = troubled()
     feed.tell('state', planet)
