@@ -11,11 +11,14 @@ import (
 // an entry that had seen another one had seen all that the other had. These few are its generators. A compact entry moves only their rows, and
 // the receiver, which has applied the generators by then, adds what they had seen. Rows that come or go are always named.
 
+// mostGenerators bounds the work of a receiver, which reads a vector for each. An entry has more when locations are far behind each other.
+const mostGenerators = 48
+
 // SeenBy gives the dependencies of an entry, false when they are not known.
 type SeenBy func(entry clock.Row) (clock.Vector, bool)
 
 // CompactBatch is the wire form of a decoded batch in which entries name their generators; past is that of the entry at After. An entry
-// stays as it is when its generators are all that moved, or when seenBy does not know one of them.
+// stays as it is when its generators are many or all that moved, or when seenBy does not know one of them.
 func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 	dst := appendBatchHead(nil, b.Origin, b.After, len(b.Entries))
 	dst = AppendUint32(dst, b.Entries[0].Chain)
@@ -65,7 +68,7 @@ func generators(was, now clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
 			continue
 		}
 		seen, ok := seenBy(now[i])
-		if !ok {
+		if !ok || named == mostGenerators {
 			return nil, false
 		}
 		few[i], rebuilt[i] = now[i], now[i]
@@ -80,9 +83,11 @@ func generators(was, now clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
 func Expand(was, few clock.Vector, seenBy SeenBy) (all clock.Vector, ok bool) {
 	all, ok = few.Clone(), true
 	eachRisen(was, few, func(i int, _ clock.Time) {
-		seen, known := seenBy(few[i])
-		raiseRows(all, seen)
-		ok = ok && known
+		if ok {
+			var seen clock.Vector
+			seen, ok = seenBy(few[i])
+			raiseRows(all, seen)
+		}
 	})
 	return all, ok
 }

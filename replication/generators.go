@@ -11,7 +11,7 @@ import (
 
 // With planned links new entries name their generators in place of all their dependencies (see codec.CompactBatch). The origin makes that form,
 // and relays pass it on as it came. What is read from a disk, as backlogs and answers to pulls are, goes whole. A receiver completes an entry when
-// it has applied the generators: from memory, else from its logs, and if these do not have them either, it pulls the entry.
+// it has applied the generators: from memory, else from its logs. If that fails or happens too often, it pulls the entry.
 
 // GeneratorsLevel is the feature level since which a location reads entries that name their generators.
 const GeneratorsLevel = 15
@@ -19,6 +19,7 @@ const GeneratorsLevel = 15
 const (
 	rememberFor = 3000 // milliseconds for which entries are likely to be named as generators
 	mostCompact = 256  // entries of a batch that is made compact; in a longer one they share their dependencies anyway
+	mostLookups = 200  // of dependencies in the logs, in a second. Each decodes up to 64 records, and a location that is behind would fall further behind
 	rowBytes    = 16   // of a row of a vector in memory
 )
 
@@ -107,13 +108,22 @@ func (m *Machine) seenBy(entry clock.Row) (clock.Vector, bool) {
 	if deps, ok := m.recalled(entry); ok {
 		return deps, true
 	}
+	if m.now.Mono-m.lookupsAt >= 1000 {
+		m.lookups, m.lookupsAt = 0, m.now.Mono
+	}
+	if m.lookups++; m.lookups > mostLookups {
+		return nil, false
+	}
 	past, err := m.store.Past(entry.Origin, entry.Time)
 	return past.Deps, err == nil
 }
 
+// usesGenerators tells whether entries are made compact. Within one process that would save bytes, which cost nothing there, for processor time.
+func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
+
 // readsGenerators tells whether a peer may get compact entries. One that has never asked for logs takes the fabric for a full mesh.
 func readsGenerators(m *Machine, p *peer) bool {
-	return sparse(m) && p.feature >= GeneratorsLevel && p.out.version != 0
+	return usesGenerators(m) && p.feature >= GeneratorsLevel && p.out.version != 0
 }
 
 // compactOwn gives the compact form of the newest batch of the own log, or the batch itself.

@@ -323,7 +323,7 @@ func (m *Machine) take(o *origin) codec.Entry {
 		m.waiting -= l.memory
 		grown(m, o)
 	}
-	if sparse(m) {
+	if usesGenerators(m) {
 		remember(m, o, &e)
 	}
 	decodeAhead(m, o)

@@ -75,6 +75,8 @@ type Machine struct {
 	drained    int64          // when they were last looked at
 	suspects   []*origin      // those of which something may be missing here, sorted by id
 	remembered int            // bytes in the recentDeps of all origins, but for the newest of each
+	lookups    int            // of dependencies in the logs, since lookupsAt
+	lookupsAt  int64
 	handed     clock.Vector
 	waiting    int // bytes in all queues
 	effects    []Effect
