@@ -271,24 +271,25 @@ func (n *Node) deliveries(h *hosted) []api.Delivery {
 	}
 	var out []api.Delivery
 	_, members := h.fabric.Known()
+	listed := map[string]int{} // where in out, by the location that a delivery is from
 	for _, to := range nodes {
 		th := to.fabricByID(h.reg.ID)
 		if th == nil {
 			continue
 		}
-		self, before := th.registered.Load().Self, len(out)
+		self := th.registered.Load().Self
+		clear(listed)
 		for _, a := range th.fabric.Arrivals() {
 			from, known := members.ByOrigin(a.Origin)
 			if !known || a.Origin == self || from.Name == to.cfg.Location.Name {
 				continue
 			}
 			d := api.Delivery{From: from.Name, To: to.cfg.Location.Name, Entries: a.Entries, LagMs: float64(a.LagMs)}
-			mine := out[before:]
-			if i := slices.IndexFunc(mine, func(o api.Delivery) bool { return o.From == d.From }); i >= 0 {
-				mine[i].Entries, mine[i].LagMs = mine[i].Entries+d.Entries, d.LagMs // of an earlier incarnation
+			if i, ok := listed[d.From]; ok {
+				out[i].Entries, out[i].LagMs = out[i].Entries+d.Entries, d.LagMs // of an earlier incarnation
 				continue
 			}
-			out = append(out, d)
+			listed[d.From], out = len(out), append(out, d)
 		}
 	}
 	if n.shared.nodes == nil {
