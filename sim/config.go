@@ -32,7 +32,8 @@ type Config struct {
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
-	inbox            int // bytes that may wait at one location; when zero a share of inboxes
+	Progress         func(virtual time.Duration) // called now and then, nil for none
+	inbox            int                         // bytes that may wait at one location; when zero a share of inboxes
 }
 
 // Result is what came of a run.

@@ -105,10 +105,15 @@ func newWorld(cfg Config) *world {
 	return w
 }
 
+// progressEvery is after how many steps Config.Progress is called.
+const progressEvery = 1 << 14
+
 // stop ends a run early once so much went wrong that the rest tells nothing.
 func (w *world) stop() bool {
 	w.report.Now = w.now
-	w.count.Steps++
+	if w.count.Steps++; w.count.Steps%progressEvery == 0 && w.cfg.Progress != nil {
+		w.cfg.Progress(time.Duration(w.now) * time.Microsecond)
+	}
 	return w.report.Count >= 20
 }
 

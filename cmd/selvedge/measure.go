@@ -135,7 +135,7 @@ func (a *app) benchReportCommand() *cobra.Command {
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
-	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines; without it all others")
+	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, planet for those of many locations; without it all others")
 	return c
 }
 
@@ -186,7 +186,7 @@ func (a *app) simCommand() *cobra.Command {
 func (a *app) sim(ctx context.Context, cfg sim.Config) error {
 	var one simulated
 	select {
-	case one = <-runSeeds(context.WithoutCancel(ctx), cfg, 1):
+	case one = <-runSeeds(context.WithoutCancel(ctx), cfg, 1, a.err):
 	case <-ctx.Done():
 		return errors.New("interrupted")
 	}
@@ -228,7 +228,7 @@ func (a *app) campaign(ctx context.Context, cfg sim.Config, seeds int) error {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(campaignMemory))
 	}
 	var sum sim.Campaign
-	results := runSeeds(ctx, cfg, seeds)
+	results := runSeeds(ctx, cfg, seeds, a.err)
 	began, told := time.Now(), time.Now()
 	for n := 1; ; n++ {
 		var one simulated
@@ -260,14 +260,17 @@ func (a *app) campaign(ctx context.Context, cfg sim.Config, seeds int) error {
 	return a.judge(cfg, seeds, &sum)
 }
 
+// longRun is the time between two reports of one run.
+const longRun = 30 * time.Second
+
 type simulated struct {
 	sim.Result
 	err error
 }
 
 // runSeeds runs as many seeds at a time as there are cores, and begins no more when ctx has ended. The channel has room for all results, so that nobody need
-// read them to the end.
-func runSeeds(ctx context.Context, cfg sim.Config, seeds int) <-chan simulated {
+// read them to the end. Runs that take long say how far they are.
+func runSeeds(ctx context.Context, cfg sim.Config, seeds int, report io.Writer) <-chan simulated {
 	results := make(chan simulated, seeds)
 	var next atomic.Int64
 	var group sync.WaitGroup
@@ -276,6 +279,13 @@ func runSeeds(ctx context.Context, cfg sim.Config, seeds int) <-chan simulated {
 			for i := next.Add(1) - 1; i < int64(seeds) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				one := cfg
 				one.Seed += uint64(i)
+				told := time.Now()
+				one.Progress = func(virtual time.Duration) {
+					if time.Since(told) >= longRun {
+						told = time.Now()
+						fmt.Fprintf(report, "seed %d: at %s of virtual time; faults end at %s\n", one.Seed, virtual.Round(time.Second), one.Duration)
+					}
+				}
 				r, err := sim.Run(one)
 				results <- simulated{r, err}
 			}
