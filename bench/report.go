@@ -23,8 +23,10 @@ func partOf(name string) (part, error) {
 		return part{"<!-- figures: written by make bench -->", "<!-- end of figures -->", rows()}, nil
 	case "compute":
 		return part{"<!-- figures: written by bench/compute.sh -->", "<!-- end of figures of functions and pipelines -->", computeRows()}, nil
+	case "planet":
+		return part{"<!-- figures: written by bench/planet.sh -->", "<!-- end of figures of many locations -->", planetRows()}, nil
 	}
-	return part{}, fmt.Errorf("the part %q: want compute, or none for all others", name)
+	return part{}, fmt.Errorf("the part %q: want compute, planet, or none for all others", name)
 }
 
 // row is a figure that has a target. A floor of 0 means half of the target; for limits, twice.
