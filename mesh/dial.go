@@ -153,7 +153,7 @@ var errEnded = errors.New("mesh: stream ended")
 // dial makes a stream and stays with it until it ends.
 func (t *Transport) dial(ctx context.Context, name, address string) error {
 	if other := t.cfg.Exchange.find(name); other != nil {
-		return t.dialPipe(ctx, other)
+		return dialPipe(ctx, t, other)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -166,12 +166,12 @@ func (t *Transport) dial(ctx context.Context, name, address string) error {
 	if err != nil {
 		return fmt.Errorf("mesh: connecting to %s at %s: %w", name, address, err)
 	}
-	return t.hold(s)
+	return s.hold()
 }
 
 // hold stays with a stream that this end has dialled until it ends.
-func (t *Transport) hold(s *session) error {
-	if err := t.admit(s); err != nil {
+func (s *session) hold() error {
+	if err := s.t.admit(s); err != nil {
 		return err
 	}
 	s.run()

@@ -30,23 +30,23 @@ type piped struct {
 }
 
 // dialPipe makes a stream to another transport of the exchange and stays with it until it ends.
-func (t *Transport) dialPipe(ctx context.Context, other *Transport) error {
+func dialPipe(ctx context.Context, t, other *Transport) error {
 	if err := env.Sleep(ctx, t.cfg.Env.Clock, t.links.latency(t.cfg.Name, other.cfg.Name)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	here, there := t.newSession(other.info(), nil, cancel), other.newSession(t.info(), nil, cancel)
+	here, there := t.newSession(infoOf(other), nil, cancel), other.newSession(infoOf(t), nil, cancel)
 	here.info.Dialled = true
 	here.pipe, there.pipe = newPipe(here, there), newPipe(there, here)
 	context.AfterFunc(ctx, func() {
 		here.fail(errPipeClosed)
 		there.fail(errPipeClosed)
 	})
-	if err := other.acceptPipe(there); err != nil {
+	if err := acceptPipe(other, there); err != nil {
 		return fmt.Errorf("mesh: connecting to %s: %w", other.cfg.Name, err)
 	}
-	return t.hold(here)
+	return here.hold()
 }
 
 var errPipeClosed = fmt.Errorf("mesh: the other end closed the stream: %w", io.EOF)
@@ -55,8 +55,8 @@ func newPipe(from, to *session) *pipe {
 	return &pipe{from: from, to: to, open: make(chan struct{}), link: NewEmulator[piped](from.t.cfg.Env.Rand.Uint64())}
 }
 
-// info is what the other end of a pipe knows of this one.
-func (t *Transport) info() PeerInfo {
+// infoOf is what the other end of a pipe knows of this one.
+func infoOf(t *Transport) PeerInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	info := PeerInfo{Name: t.cfg.Name, Start: t.cfg.Start, Version: ProtocolVersion}
@@ -67,7 +67,7 @@ func (t *Transport) info() PeerInfo {
 }
 
 // acceptPipe runs the session at the end that did not dial.
-func (t *Transport) acceptPipe(s *session) error {
+func acceptPipe(t *Transport, s *session) error {
 	if t.cfg.Admit != nil {
 		if err := t.cfg.Admit(s.info); err != nil {
 			return err

@@ -94,7 +94,7 @@ func forgetDeps(m *Machine) {
 }
 
 // recalled gives the dependencies of an entry, if they are in memory.
-func (m *Machine) recalled(entry clock.Row) (clock.Vector, bool) {
+func recalled(m *Machine, entry clock.Row) (clock.Vector, bool) {
 	o := m.known(entry.Origin)
 	if o == nil {
 		return nil, false
@@ -104,8 +104,8 @@ func (m *Machine) recalled(entry clock.Row) (clock.Vector, bool) {
 }
 
 // seenBy gives the dependencies of an entry that is applied here.
-func (m *Machine) seenBy(entry clock.Row) (clock.Vector, bool) {
-	if deps, ok := m.recalled(entry); ok {
+func seenBy(m *Machine, entry clock.Row) (clock.Vector, bool) {
+	if deps, ok := recalled(m, entry); ok {
 		return deps, true
 	}
 	if m.now.Mono-m.lookupsAt >= 1000 {
@@ -148,7 +148,7 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 			remember(m, o, e)
 		}
 	}
-	return codec.CompactBatch(&b, past, m.recalled)
+	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return recalled(m, entry) })
 }
 
 // decodeAhead gives waiting entries their dependencies, up to the first one that names generators. False when they cannot be read.
@@ -192,7 +192,7 @@ func expand(m *Machine, o *origin) bool {
 	if l.next < l.decoded {
 		return true
 	}
-	deps, ok := codec.Expand(o.past.Deps, l.head().Deps, m.seenBy)
+	deps, ok := codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return seenBy(m, entry) })
 	if !ok {
 		askAgain(m, o, l)
 		return false

@@ -79,14 +79,14 @@ func (m *Machine) repair() {
 	m.repairAt = m.now.Mono + repairPause(m)
 	m.findWanted()
 	m.suspects = slices.DeleteFunc(m.suspects, func(o *origin) bool {
-		o.suspect = m.repairLog(o)
+		o.suspect = repairLog(m, o)
 		return !o.suspect
 	})
 	m.restless = lacksEntries(m) || slices.ContainsFunc(m.suspects, func(o *origin) bool { return m.now.Mono < o.held })
 }
 
 // repairLog asks for what is missing of one log, when that is due. False when the log needs no further look.
-func (m *Machine) repairLog(o *origin) bool {
+func repairLog(m *Machine, o *origin) bool {
 	if o.id == m.cfg.Self || !counted(o) && !m.founds(o) {
 		o.pull, o.gap = pulling{}, false
 		return false
