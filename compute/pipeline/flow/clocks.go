@@ -6,8 +6,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// mostAhead is how far the time of an event may be ahead of its publication, in milliseconds. More does not count.
+// mostAhead is how far the time of an event may be ahead of its publication, in milliseconds, to count as the present. An event that is further ahead says
+// nothing about the time of the others.
 const mostAhead = 60_000
+
+// unset is the time of an origin that has only had events far ahead. Its clock starts with its next other event, or when it is silent.
+const unset = math.MinInt64
 
 // clocks tell the time of events.
 type clocks struct {
@@ -26,12 +30,17 @@ type origin struct {
 	seen int64 // the time of its events at that time
 }
 
-// saw notes an event.
+// saw notes an event. No clock passes the time of publication: it would stay ahead, and all punctual events would be late.
 func (c *clocks) saw(id clock.Origin, in int, published, at int64) {
-	at = min(at, published+mostAhead)
+	if at > published+mostAhead {
+		at = unset
+	}
+	at = min(at, published)
 	for i := range c.list {
 		if o := &c.list[i]; o.id == id && o.in == in {
-			o.at, o.seen = max(o.at, published), max(o.seen, at)
+			if at != unset {
+				o.at, o.seen = max(o.at, published), max(min(o.seen, o.at), at) // a stored clock may be ahead
+			}
 			return
 		}
 	}
@@ -45,7 +54,10 @@ func (c *clocks) silence(upto int64) {
 	}
 	for i := range c.list {
 		if o := &c.list[i]; upto > o.at {
-			o.seen, o.at = o.seen+upto-o.at, upto
+			if o.seen == unset {
+				o.seen = o.at
+			}
+			o.seen, o.at = min(o.seen, o.at)+upto-o.at, upto
 		}
 	}
 	c.others = max(c.others, upto)

@@ -11,8 +11,9 @@
 //
 // # Time
 //
-// Windows go by the time of events. The clock of an origin is the highest event time seen, counted at most a minute ahead of the publication, and
-// goes on with the time while the origin is silent. The watermark is that of the slowest origin, less the lateness of the program. A window closes
+// Windows go by the time of events. The clock of an origin is the highest event time seen, but never later than the publication, and
+// goes on with the time while the origin is silent. Events more than a minute ahead of their publication, and messages that do not fit their
+// declaration, do not move it. The watermark is that of the slowest origin, less the lateness of the program. A window closes
 // when the watermark reaches its end. Events for it are late then: they are counted and dropped.
 //
 // # Limits

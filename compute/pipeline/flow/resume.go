@@ -292,3 +292,16 @@ func (t *total) read(in *reader, kind string) (size int) {
 	}
 	return size
 }
+
+// WatermarkIn reads the watermark of a state, in Unix milliseconds; 0 when it has none.
+func WatermarkIn(state []byte) int64 {
+	if len(state) < stateHead || state[0] != stateVersion {
+		return 0
+	}
+	in := reader{b: state[stateHead:]}
+	in.counts()
+	if mark := in.int(); mark != math.MinInt64 {
+		return mark
+	}
+	return 0
+}

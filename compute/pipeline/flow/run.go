@@ -180,19 +180,16 @@ func (r *Run) take(e *Event) bool {
 		at, err = timeOf(row[in.Time], at)
 		row[len(row)-1] = value.Int(at)
 	}
-	if in.Time >= 0 && err != nil { // it has no time by which clocks could go
+	if err != nil {
 		r.fail(err)
+	}
+	if err != nil || !there { // only rows move clocks
 		return true
 	}
 	if r.clocks.saw(e.Origin, e.Input, e.At, at); r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose && !r.close() {
 		return false
 	}
-	if err != nil {
-		r.fail(err)
-	}
-	if there && err == nil {
-		r.share(r.plan.first[e.Input], row, moment{at, e.Depth})
-	}
+	r.share(r.plan.first[e.Input], row, moment{at, e.Depth})
 	return true
 }
 
