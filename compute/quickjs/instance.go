@@ -48,7 +48,7 @@ type Instance struct {
 	ctx    context.Context // has the instance as its value, for functions of the host
 
 	// Functions of the module. The runtime needs others for calls during calls.
-	call, exception, release                    api.Function
+	call, exception, release, jobPending        api.Function
 	newString, text, freeText                   api.Function
 	newStringWithin, textWithin, freeTextWithin api.Function
 	runtime, context, undefined, run, buffer    uint32 // addresses
@@ -132,6 +132,7 @@ func (i *Instance) once(name string, arguments ...uint64) (uint32, error) {
 func (i *Instance) prepare() (err error) {
 	f := i.module.ExportedFunction
 	i.call, i.exception, i.release = f("QTS_Call"), f("QTS_ResolveException"), f("QTS_FreeValuePointer")
+	i.jobPending = f("QTS_IsJobPending")
 	i.newString, i.text, i.freeText = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
 	i.newStringWithin, i.textWithin, i.freeTextWithin = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
 	if i.runtime, err = i.once("QTS_NewRuntime"); err != nil {
@@ -299,7 +300,10 @@ func (i *Instance) read(text, free api.Function, value uint32) ([]byte, error) {
 	all, _ := memory.Read(at, memory.Size()-at)
 	end := bytes.IndexByte(all, 0)
 	if end < 0 || end > i.limits.Result {
-		err = &Error{Reason: TooMuch, Message: fmt.Sprintf("the function gives %d bytes at once: at most %d are possible", max(end, len(all)), i.limits.Result)}
+		if end < 0 {
+			end = len(all)
+		}
+		err = &Error{Reason: TooMuch, Message: fmt.Sprintf("the function gives %d bytes at once: at most %d are possible", end, i.limits.Result)}
 		end = 0
 	}
 	out := bytes.Clone(all[:end])
@@ -327,22 +331,31 @@ func (i *Instance) Apply(ctx context.Context, name string, arguments []byte, hos
 func (i *Instance) turnOf(ctx context.Context, what string, given []byte, host Host) (Result, error) {
 	i.begin(ctx, host)
 	out, err := i.answer(what, given)
+	if err != nil && !i.broken && i.hasJobs() { // they must not run in the transaction of another call
+		i.broken = true
+	}
 	i.pause()
 	r := Result{Value: out, Logs: i.turn.logs.lines, Time: i.turn.used}
 	i.turn.caller, i.turn.host = nil, nil
 	return r, err
 }
 
+// hasJobs tells whether reactions to promises wait to be run.
+func (i *Instance) hasJobs() bool {
+	pending, err := i.quick(i.jobPending, uint64(i.runtime))
+	return err != nil || pending != 0
+}
+
+// answer calls the function, and then runs all reactions to promises, also those that the result does not wait for.
 func (i *Instance) answer(what string, text []byte) ([]byte, error) {
 	given, err := i.string(text)
 	if err != nil {
 		return nil, err
 	}
 	out, err := i.do(what, given)
-	if err != nil || len(out) > 0 {
+	if err != nil || len(out) > 0 && !i.hasJobs() {
 		return out, err
 	}
-	// The function is asynchronous: what waits for promises runs now.
 	if err := i.put(make([]byte, 4)); err != nil {
 		return nil, err
 	}
@@ -357,5 +370,14 @@ func (i *Instance) answer(what string, text []byte) ([]byte, error) {
 	if given, err = i.string(nil); err != nil {
 		return nil, err
 	}
-	return i.do("settle", given)
+	switch {
+	case i.turn.stopped:
+		return i.do("stop", given)
+	case len(out) == 0: // the function is asynchronous
+		return i.do("settle", given)
+	}
+	if _, err := i.do("check", given); err != nil {
+		return nil, err
+	}
+	return out, nil
 }

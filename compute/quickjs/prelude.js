@@ -53,6 +53,21 @@
     debug: logger('log debug'), log: logger('log info'), info: logger('log info'), warn: logger('log warn'), error: logger('log error'),
   })
 
+  // The engine does not report unhandled rejections. forEach discards the promises of an async callback, so their rejections are certain to be unhandled.
+  let lost = [] // the reasons of those in this call
+  const { getPrototypeOf } = Object
+  const asyncPrototype = getPrototypeOf(async () => {})
+  for (const { prototype } of [Array, Map, Set]) {
+    const plain = prototype.forEach
+    prototype.forEach = {
+      forEach(callback, self = undefined) {
+        if (typeof callback !== 'function' || getPrototypeOf(callback) !== asyncPrototype) return apply(plain, this, [callback, self])
+        const reasons = lost
+        return apply(plain, this, [(...list) => { apply(then, apply(callback, self, list), [undefined, reason => { reasons[reasons.length] = reason }]) }])
+      },
+    }.forEach
+  }
+
   let exported
   let main
   let promised // what an asynchronous call came to
@@ -73,15 +88,23 @@
         return ''
       case 'call':
         if (!isFunction(main)) throw new TypeError('the module has functions for queries only: for calls write export default function (event, db) { ... }')
+        lost = []
         return answer(main(parse(given), db, others))
       case 'apply': {
         const [name, list] = parse(given)
         const called = exported[name]
         if (!isFunction(called)) throw new TypeError(`the module exports no function ${name}: it exports ${keys(exported).join(', ')}`)
+        lost = []
         return answer(apply(called, undefined, list))
       }
+      case 'stop':
+        throw new Error('stopped')
+      case 'check':
+        if (lost.length > 0) throw lost[0]
+        return ''
       case 'settle':
         if (promised.failed) throw promised.error
+        if (lost.length > 0) throw lost[0]
         if (!promised.done) throw new Error('the promise that the function returned is never settled: there are no timers and no network to wait for')
         return result(promised.value)
       case 'describe':
