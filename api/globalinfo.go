@@ -21,6 +21,8 @@ type SliceInfo struct {
 
 	Counts flow.Counts // of a pipeline
 	State  int         // bytes that a pipeline keeps, such as its open windows
+
+	Watermark int64 // of a pipeline after its last stored step, in Unix milliseconds; 0 when it has none
 }
 
 // withGlobal adds the global subscriptions to those of this location.
@@ -84,7 +86,7 @@ func (s globalVerbs) describeGlobal(c *Call, v *fabric.View, in *fabric.Collecti
 			if err != nil {
 				return out, err
 			}
-			info.Counts, info.State = flow.CountsIn(state), len(state)
+			info.Counts, info.State, info.Watermark = flow.CountsIn(state), len(state), flow.WatermarkIn(state)
 		}
 		out.Slices = append(out.Slices, info)
 	}

@@ -203,6 +203,9 @@ func messageValue(m *streaming.Message) value.Value {
 	if len(m.Key) > 0 {
 		out = append(out, value.Member{Name: "key", Value: value.String(string(m.Key))})
 	}
+	if m.EventTime != 0 {
+		out = append(out, value.Member{Name: "eventTime", Value: value.Int(m.EventTime)})
+	}
 	if content, err := value.Parse(m.Payload, value.DefaultLimits); m.JSON && err == nil {
 		out = append(out, value.Member{Name: "value", Value: content})
 	} else {

@@ -185,6 +185,9 @@ type SubscriptionSlice struct {
 	Home    string `json:"home"`            // the location that handles it
 	Backlog int64  `json:"backlog"`         // messages that are not acknowledged
 	Waits   string `json:"waits,omitempty"` // why no location can handle it now
+
+	// Watermark is set for pipelines: windows that end up to this time, in Unix milliseconds, are closed.
+	Watermark int64 `json:"watermark,omitempty"`
 }
 
 // Subscriptions lists the subscriptions of the location, and the global ones.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,7 +39,7 @@ func (a *app) pipelineListCommand() *cobra.Command {
 				return fmt.Errorf("pipelines: %w", err)
 			}
 			return a.print(list, func(w io.Writer) {
-				t := &table{head: []string{"PIPELINE", "READS", "WRITES", "EVENTS", "ROWS", "LATE", "FAULTS", "BACKLOG", "WAITS"}}
+				t := &table{head: []string{"PIPELINE", "READS", "WRITES", "EVENTS", "ROWS", "LATE", "FAULTS", "BACKLOG", "WATERMARK", "WAITS"}}
 				for i := range list {
 					p := &list[i]
 					t.add(p.Name, p.Reads, strings.Join(p.Writes, ", "), number(p.Events), number(p.Rows), number(p.Late), number(p.Faults), number(p.Backlog), p.Waits)
@@ -147,6 +148,9 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
 	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, p.Faults, p.FaultsTo)
+	if p.Late > 0 {
+		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
+	}
 	fmt.Fprintf(w, "It runs at %s.\n", placesText(p.Locations))
 	if p.Waits != "" {
 		fmt.Fprintf(w, "It waits: %s\n", p.Waits)
@@ -156,7 +160,11 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	}
 	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WAITS"}}
 	for _, s := range p.Slices {
-		t.add(s.Name, s.Home, number(s.Backlog), s.Waits)
+		mark := ""
+		if s.Watermark != 0 {
+			mark = time.UnixMilli(s.Watermark).UTC().Format("2006-01-02T15:04:05.000Z")
+		}
+		t.add(s.Name, s.Home, number(s.Backlog), mark, s.Waits)
 	}
 	fmt.Fprintln(w)
 	t.print(w)

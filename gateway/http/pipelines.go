@@ -14,7 +14,7 @@ func pipelineValue(p *api.PipelineInfo) value.Value {
 	count := func(name string, n int64) value.Member { return member(name, value.Int(n)) }
 	at := each(p.Slices, func(s *api.SliceInfo) value.Value {
 		return value.Object(str("name", s.Name), str("home", s.Home), count("backlog", s.Backlog), str("waits", s.Waits),
-			count("events", int64(s.Counts.Events)), count("rows", int64(s.Counts.Rows)), count("faults", int64(s.Counts.Faults)), count("bytes", int64(s.State)))
+			count("events", int64(s.Counts.Events)), count("rows", int64(s.Counts.Rows)), count("faults", int64(s.Counts.Faults)), count("bytes", int64(s.State)), count("watermark", s.Watermark))
 	})
 	return value.Object(str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
 		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.Waits),
