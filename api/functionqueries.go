@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -62,7 +63,7 @@ func (s *scripts) find(ctx context.Context, name string) (*script, error) {
 		err = s.exported(ctx, name, found)
 	}
 	if errors.Is(err, function.ErrNotFound) {
-		return nil, s.unknown(name)
+		return nil, s.unknown(ctx, name)
 	}
 	if err != nil {
 		return nil, functionError(err, name)
@@ -73,7 +74,7 @@ func (s *scripts) find(ctx context.Context, name string) (*script, error) {
 }
 
 // unknown is the error of a name that no function has. It names what the caller could have meant.
-func (s *scripts) unknown(name string) error {
+func (s *scripts) unknown(ctx context.Context, name string) error {
 	all, err := function.All(s.call.Fabric)
 	if err != nil {
 		return AsError(err)
@@ -87,12 +88,39 @@ func (s *scripts) unknown(name string) error {
 	space, export, _ := strings.Cut(name, "::")
 	switch near := parse.Nearest(space, names); {
 	case near != "":
+		if export = s.nearestExport(ctx, near, export); export == "" {
+			return Fail(FunctionNotFound, "%s; did you mean the function %s?", quote(name), near)
+		}
 		return Fail(FunctionNotFound, "%s; did you mean %s::%s?", quote(name), near, export)
 	case len(names) == 0:
 		return Fail(FunctionNotFound, "%s; no function is deployed here", quote(name))
 	}
 	const most = 5
 	return Fail(FunctionNotFound, "%s; deployed are %s", quote(name), strings.Join(names[:min(len(names), most)], ", "))
+}
+
+// exportPattern finds the usual forms of exports: a declaration, or a list of names.
+var exportPattern = regexp.MustCompile(`\bexport\s*(?:(?:async\s+)?(?:function|const|let|var)[\s*]+([\w$]+)|\{([^}]*)\})`)
+
+// nearestExport gives the export of a function that has a name but for its case; empty when the code shows none.
+func (s *scripts) nearestExport(ctx context.Context, name, export string) string {
+	fn, err := function.Find(ctx, s.call.Fabric, name)
+	if err != nil {
+		return ""
+	}
+	code, err := fn.Code(ctx, s.call.Fabric)
+	if err != nil {
+		return ""
+	}
+	nearest := ""
+	for _, found := range exportPattern.FindAllStringSubmatch(code.Source, -1) {
+		for one := range strings.SplitSeq(found[1]+found[2], ",") {
+			if words := strings.Fields(one); len(words) > 0 && nearest != export && strings.EqualFold(words[len(words)-1], export) {
+				nearest = words[len(words)-1]
+			}
+		}
+	}
+	return nearest
 }
 
 // registered looks for one that is for queries only.

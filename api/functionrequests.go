@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"net/http"
 	"strings"
 	"unicode/utf8"
@@ -22,6 +23,9 @@ const (
 	sendersAtOnce = 4           // for each function at a location
 	sendAttempts  = 100         // while the receiver does not answer: about an hour and a half
 )
+
+// errRequestRefused is the cause of the error of a request that its receiver has refused for good. It is a fault without further attempts.
+var errRequestRefused = errors.New("the receiver refuses the request")
 
 func (f Functions) newMessenger(in *FunctionFabric, fn *Deployment) *trigger {
 	t := f.triggerOn(in, fn, fn.Name+requestsEnd, fn.Created)
@@ -90,7 +94,7 @@ func (h *functionHost) readRequest(address string, options value.Value) (request
 		return r, Fail(BadParameter, "db.request: %v", err)
 	}
 	if !r.Granted(h.function.Hosts) {
-		return r, Fail(Forbidden, "the function may send no requests to %s: deploy it with that in `hosts`", quote(r.Host()))
+		return r, Fail(Forbidden, "the function may send no requests to %s: deploy it with that in `hosts` (--host on the command line)", quote(r.Host()))
 	}
 	if h.requests++; h.requests > requestsMost {
 		return r, Fail(ResourceLimit, "a transaction sends at most %d requests", requestsMost)
@@ -130,7 +134,10 @@ func (t *trigger) send(ctx context.Context, fn *Deployment, m *StreamMessage) er
 		return e
 	}
 	if r.Reply == "" && answer.Status >= http.StatusBadRequest {
-		t.unsent(fn, Fail(FunctionFailed, "%s: %s %s was answered with %d, which is not tried again", fn.Name, r.Method, r.URL, answer.Status))
+		e := Fail(FunctionFailed, "%s: %s %s was answered with %d, which is not tried again", fn.Name, r.Method, r.URL, answer.Status)
+		e.cause = errRequestRefused
+		t.unsent(fn, e)
+		return e
 	}
 	return unavailable(t.commit(ctx, []StreamMessage{*m}, func(ctx context.Context, c *Call, done handled) error {
 		_, err := t.functions.transact(ctx, c, fn, done, func(*functionHost) error {

@@ -172,7 +172,10 @@ func (f Functions) checkStream(c *Call, d *DeployRequest) error {
 	}
 	if d.Stream != "" && d.Schedule == "" && !StreamsOf(f.service).Exists(c, d.Stream) {
 		if of, changes := rows.PublisherOf(d.Stream); changes && c.known(of) == nil {
-			return Fail(BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true, then deploy again", quote(of))
+			return Fail(BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", quote(of), of)
+		}
+		if c.known(d.Stream) == nil {
+			return Fail(CollectionNotFound, "there is no stream %s, but a collection: its changes are the stream %s", quote(d.Stream), quote(d.Stream+":events"))
 		}
 		return Fail(CollectionNotFound, "there is no stream %s", quote(d.Stream))
 	}
@@ -274,6 +277,9 @@ func (f Functions) Return(ctx context.Context, c *Call, name, version string) (D
 		return Deployment{}, err
 	}
 	found, seen, err := function.Return(ctx, c.Fabric, name, version, f.service.Now())
+	if errors.Is(err, function.ErrVersion) && version != "" {
+		return found, versionNotFound("%s has no version %s", quote(name), quote(version))
+	}
 	if err != nil {
 		return found, functionError(err, name)
 	}
@@ -295,6 +301,13 @@ func (f Functions) Drop(ctx context.Context, c *Call, name string) error {
 	return nil
 }
 
+// versionNotFound is the error of a missing version of a function that exists. Its code is that of a missing function, which clients rely on.
+func versionNotFound(format string, args ...any) error {
+	e := Fail(FunctionNotFound, "")
+	e.Message, e.help = fmt.Sprintf(format, args...), "GET /functions/NAME lists the versions."
+	return e
+}
+
 // functionError gives the error of the catalogue for one of functions.
 func functionError(err error, name string) error {
 	var thrown *quickjs.Error
@@ -302,11 +315,9 @@ func functionError(err error, name string) error {
 	case errors.Is(err, function.ErrNotFound):
 		return Fail(FunctionNotFound, "%s", quote(name))
 	case errors.Is(err, function.ErrFirst):
-		e := Fail(FunctionNotFound, "")
-		e.Message = quote(name) + " has no version before the one in use: GET /functions/NAME lists them"
-		return e
+		return versionNotFound("%s has no version before the one in use", quote(name))
 	case errors.Is(err, function.ErrVersion):
-		return Fail(FunctionNotFound, "%s does not have this version", quote(name))
+		return versionNotFound("%s has no version of this name", quote(name))
 	case errors.Is(err, function.ErrFull):
 		return Fail(BadParameter, "%v", err)
 	case errors.Is(err, sandbox.ErrLost), errors.Is(err, sandbox.ErrStart):

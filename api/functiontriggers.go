@@ -31,6 +31,7 @@ const (
 	triggerPace    = time.Second     // between two looks at which functions there are
 	triggerBatch   = 100             // messages that share a transaction at most
 	triggerRest    = 5 * time.Second // after an error that is not the function's
+	removalsSilent = 30              // failed attempts to remove a subscription until the log tells of it
 	functionPrefix = "function:"     // of the names of subscriptions
 	functionFaults = "-faults"       // behind the names of functions, for the streams of messages that they cannot handle
 )
@@ -41,6 +42,7 @@ type trigger struct {
 	functions Functions
 	function  string
 	sends     bool // the stream has requests to be sent
+	removals  int  // failed attempts to remove the subscription
 	log       *slog.Logger
 	end       context.CancelFunc
 	ended     chan struct{}
@@ -109,6 +111,7 @@ func (f Functions) Work(ctx context.Context, fabrics func() []FunctionFabric) {
 type triggers struct {
 	Functions
 	running []*trigger
+	stopped []*trigger                // whose subscriptions are still to be removed
 	seen    map[*fabric.Fabric]uint64 // the commit up to which the functions of a fabric were looked at
 
 	reported map[*fabric.Fabric]*reports
@@ -140,6 +143,22 @@ func (w *triggers) arrange(ctx context.Context, fabrics []FunctionFabric) {
 		}
 	}
 	w.running = left
+	w.stopped = slices.DeleteFunc(w.stopped, func(t *trigger) bool {
+		return !there[t.fabric] || slices.ContainsFunc(w.of(t.fabric), t.same) || t.unsubscribe(ctx)
+	})
+}
+
+// unsubscribe tries to remove the subscription of a stopped trigger, and tells whether it is gone. It is in use until the last consumer has stored its position.
+func (t *trigger) unsubscribe(ctx context.Context) bool {
+	err := t.remove(ctx)
+	if err == nil {
+		return true
+	}
+	if t.removals++; t.removals == removalsSilent {
+		t.log.Warn("a subscription that a function no longer needs cannot be removed yet, and keeps the messages of its stream; the location keeps trying: disconnect other consumers of it",
+			"subscription", t.subscription, "error", err)
+	}
+	return false
 }
 
 // look lists the functions of a fabric, if there may be others than before.
@@ -182,9 +201,7 @@ func (w *triggers) adjust(ctx context.Context, running []*trigger, in *FunctionF
 			continue
 		}
 		t.stop()
-		if err := t.remove(ctx); err != nil {
-			t.log.Warn("the subscription of a function is left over: remove it", "subscription", t.subscription, "error", err)
-		}
+		w.stopped = append(w.stopped, t)
 	}
 	for _, t := range needed {
 		if !slices.ContainsFunc(out, t.same) {
@@ -319,7 +336,8 @@ func (t *trigger) Failed(ctx context.Context, m StreamMessage, why error) error 
 	if err != nil {
 		return err
 	}
-	if attempts := fn.Attempts; m.Failed+1 < attempts || t.sends && errors.Is(why, requests.ErrLater) && m.Failed+1 < sendAttempts {
+	again := m.Failed+1 < fn.Attempts || t.sends && errors.Is(why, requests.ErrLater) && m.Failed+1 < sendAttempts
+	if again && !errors.Is(why, errRequestRefused) {
 		return t.fail(&m)
 	}
 	t.log.Warn("a function cannot handle a message", "message", m.ID, "error", why)
