@@ -124,6 +124,8 @@ func (a *app) functionDeployCommand() *cobra.Command {
 		Short: "Deploy a function",
 		Long: "Deploy a function: a file in JavaScript (.js) or TypeScript (.ts) that exports a function, or a program in WebAssembly (.wasm). From then on calls use this version, at every location of\n" +
 			"the fabric as soon as it is there. With --stream it also handles the messages of a stream, with --schedule it runs by itself.\n" +
+			"A version has only the settings that its own command names: without --stream or --schedule the function loses the trigger of the version\n" +
+			"before, and does not handle the events in between later. The command lists what is removed; fn rollback brings it back.\n" +
 			"With --try nothing is deployed or written: the function runs for an event, and the command prints what it does.",
 		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
 		Args:    cobra.ExactArgs(1),
@@ -139,7 +141,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			if event != "" {
 				return a.tryFunction(cmd.Context(), c, f, event)
 			}
-			made, err := c.DeployFunction(cmd.Context(), f)
+			made, err := a.deployFunction(cmd.Context(), c, f)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -175,7 +177,7 @@ func (a *app) functionCallCommand() *cobra.Command {
 			}
 			var result any
 			if err := c.CallFunction(cmd.Context(), args[0], event, &result); err != nil {
-				return fmt.Errorf("function %s: %w", args[0], err)
+				return functionFailure(args[0], err)
 			}
 			return a.print(result, func(w io.Writer) {
 				text, _ := json.MarshalIndent(result, "", "  ") // it was JSON
@@ -218,7 +220,7 @@ func (a *app) tail(ctx context.Context, c *client.Client, name string, limit int
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("function %s: %w", name, err)
+			return functionFailure(name, err)
 		}
 		if len(lines) > 0 {
 			after = lines[len(lines)-1].Number
@@ -250,7 +252,7 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 			}
 			now, err := c.RollBackFunction(cmd.Context(), args[0], strings.Join(args[1:], ""))
 			if err != nil {
-				return fmt.Errorf("function %s: %w", args[0], err)
+				return functionFailure(args[0], err)
 			}
 			return a.done(map[string]any{"function": now.Name, "version": now.Version}, "%s uses version %s of %s", now.Name, now.Version, now.Deployed)
 		},
@@ -274,7 +276,7 @@ func (a *app) functionDropCommand() *cobra.Command {
 				return fmt.Errorf("function %s: %w", args[0], err)
 			}
 			if err := c.DropFunction(cmd.Context(), args[0]); err != nil {
-				return fmt.Errorf("function %s: %w", args[0], err)
+				return functionFailure(args[0], err)
 			}
 			return a.done(map[string]any{"dropped": args[0]}, "function %s is dropped", args[0])
 		},
@@ -287,7 +289,7 @@ func (a *app) functionDevCommand() *cobra.Command {
 		Use:   "dev FILE",
 		Short: "Deploy a function whenever its file changes, and show its log",
 		Long: "Deploy a function, and again whenever its file is saved, until it is interrupted. What the function logs is printed. A version\n" +
-			"that cannot be loaded is reported and not used.",
+			"that cannot be loaded is reported and not used. As with fn deploy, the function has only the trigger and settings that this command names.",
 		Example: "  selvedge fn dev greet.js",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -314,7 +316,7 @@ func (a *app) develop(ctx context.Context, c *client.Client, o *functionFlags, f
 	for before := ""; ; {
 		if f.Code != before {
 			before = f.Code
-			made, err := c.DeployFunction(ctx, f)
+			made, err := a.deployFunction(ctx, c, f)
 			switch refused := (*client.Error)(nil); {
 			case errors.As(err, &refused):
 				fmt.Fprintf(a.err, "%s: %v\n", file, err)

@@ -41,7 +41,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 					return fmt.Errorf("collection %s: %w", o.collection, err)
 				}
 			}
-			made, err := c.DeployFunction(cmd.Context(), f)
+			made, err := a.deployFunction(cmd.Context(), c, f)
 			if err != nil {
 				return fmt.Errorf("webhook %s: %w", f.Name, err)
 			}
