@@ -111,7 +111,7 @@ plain('each sample works when it is deployed as it is', async () => {
   ])
   await until(() => received.length > 0, 'the webhook')
   assert.deepEqual(received, [{ order: 17 }])
-  await until(async () => (await api('GET', '/document/balances/ada', undefined, { fail: false })).sum === 35, 'the balance')
+  await until(async () => (await api('GET', '/collection/receipts/count')).count === 2, 'the receipts')
   await until(async () => (await api('GET', '/collection/sessions/count')).count === 1, 'old sessions are removed')
 })
 

@@ -48,15 +48,16 @@ export const samples = [
     try: { value: { scheduledAt: 1767225600000 } },
   },
   {
-    id: 'changes', kind: 'function', name: 'balance', title: 'React to changed documents',
-    about: 'Keeps the balance of each customer in step with the payments, in the transaction that handles the change.',
-    trigger: { on: 'changes', of: 'payments' }, needs: ['payments', 'balances'],
+    id: 'changes', kind: 'function', name: 'receipt', title: 'React to changed documents',
+    about: 'Writes a receipt for each payment, in the transaction that handles the change.',
+    trigger: { on: 'changes', of: 'payments' }, needs: ['payments', 'receipts'],
     code: script(`
+      // Each location handles its own changes. To add up in one document, declare the field a counter:
+      // in a plain field, locations overwrite each other's sums.
       export default function (event, db) {
-        const { type, after } = event.value
+        const { type, key, after } = event.value
         if (type !== 'insert') return
-        const before = db.get('balances', after.customer)?.sum ?? 0
-        db.upsert('balances', { _key: after.customer, sum: before + after.sum })
+        db.upsert('receipts', { _key: key, customer: after.customer, sum: after.sum })
       }
     `),
     try: { value: { type: 'insert', key: 'p1', after: { _key: 'p1', customer: 'ada', sum: 30 } } },
