@@ -34,7 +34,7 @@ func TestSuggestedExport(t *testing.T) {
 	w := newWorld(t)
 	w.deploy("fares", "// PRICE\nexport function price() {}\nconst a = () => 1\nexport { a as netPrice }")
 	for name, want := range map[string]string{"FARES::PRICE": "fares::price?", "FARES::NETPRICE": "fares::netPrice?", "FARES::TAX": "mean the function fares?"} {
-		if got := w.bad(404, 30070, "POST", base+"/cursor", `{"query":"RETURN `+name+`(1, 2)"}`).String(); !strings.Contains(got, want) {
+		if got := w.bad(400, 1540, "POST", base+"/cursor", `{"query":"RETURN `+name+`(1, 2)"}`).String(); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
