@@ -39,7 +39,7 @@ func (a *app) pipelineListCommand() *cobra.Command {
 				return fmt.Errorf("pipelines: %w", err)
 			}
 			return a.print(list, func(w io.Writer) {
-				t := &table{head: []string{"PIPELINE", "READS", "WRITES", "EVENTS", "ROWS", "LATE", "FAULTS", "BACKLOG", "WATERMARK", "WAITS"}}
+				t := &table{head: []string{"PIPELINE", "READS", "WRITES", "EVENTS", "ROWS", "LATE", "FAULTS", "BACKLOG", "WAITS"}}
 				for i := range list {
 					p := &list[i]
 					t.add(p.Name, p.Reads, strings.Join(p.Writes, ", "), number(p.Events), number(p.Rows), number(p.Late), number(p.Faults), number(p.Backlog), p.Waits)
@@ -158,7 +158,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if len(p.Slices) == 0 {
 		return
 	}
-	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WAITS"}}
+	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WATERMARK", "WAITS"}}
 	for _, s := range p.Slices {
 		mark := ""
 		if s.Watermark != 0 {
