@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -147,6 +148,9 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
 	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, p.Faults, p.FaultsTo)
+	if p.Late > 0 {
+		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
+	}
 	fmt.Fprintf(w, "It runs at %s.\n", placesText(p.Locations))
 	if p.Waits != "" {
 		fmt.Fprintf(w, "It waits: %s\n", p.Waits)
@@ -154,9 +158,13 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if len(p.Slices) == 0 {
 		return
 	}
-	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WAITS"}}
+	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WATERMARK", "WAITS"}}
 	for _, s := range p.Slices {
-		t.add(s.Name, s.Home, number(s.Backlog), s.Waits)
+		mark := ""
+		if s.Watermark != 0 {
+			mark = time.UnixMilli(s.Watermark).UTC().Format("2006-01-02T15:04:05.000Z")
+		}
+		t.add(s.Name, s.Home, number(s.Backlog), mark, s.Waits)
 	}
 	fmt.Fprintln(w)
 	t.print(w)
