@@ -28,9 +28,10 @@ type kept struct {
 // line is one kept connection. The lock of kept guards its counts.
 type line struct {
 	conn    *grpc.ClientConn
-	calls   int  // under way
-	used    bool // since the last look for idle lines
-	retired bool // no new call takes it, and the last one closes it
+	unwatch context.CancelFunc // ends closeIdle
+	calls   int                // under way
+	used    bool               // since the last look for idle lines
+	retired bool               // no new call takes it, and the last one closes it
 }
 
 // CallKept is Call for frequent calls: it keeps the connection, which saves two round trips and a handshake each time. ctx needs a deadline.
@@ -96,17 +97,19 @@ func (t *Transport) takeLine(address string) (*line, error) {
 			k.lines = map[string]*line{}
 		}
 		k.lines[address] = l
-		t.wg.Go(func() { t.closeIdle(address, l) })
+		var watched context.Context
+		watched, l.unwatch = context.WithCancel(t.ctx)
+		t.wg.Go(func() { t.closeIdle(watched, address, l) })
 	}
 	l.calls, l.used = l.calls+1, true
 	return l, nil
 }
 
-// closeIdle retires a line when it has not been used for a while, or the transport closes.
-func (t *Transport) closeIdle(address string, l *line) {
-	for used := true; used && env.Sleep(t.ctx, t.cfg.Env.Clock, keptIdle) == nil; {
+// closeIdle retires a line when it has not been used for a while, or ctx ends.
+func (t *Transport) closeIdle(ctx context.Context, address string, l *line) {
+	for used := true; used && env.Sleep(ctx, t.cfg.Env.Clock, keptIdle) == nil; {
 		t.kept.mu.Lock()
-		used, l.used = l.used && !l.retired, false
+		used, l.used = l.used, false
 		t.kept.mu.Unlock()
 	}
 	t.kept.release(address, l, 0, true)
@@ -118,6 +121,7 @@ func (k *kept) release(address string, l *line, calls int, retire bool) {
 	l.calls, l.retired = l.calls-calls, l.retired || retire
 	if l.retired && k.lines[address] == l {
 		delete(k.lines, address)
+		l.unwatch()
 	}
 	last := l.retired && l.calls == 0
 	k.mu.Unlock()

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
@@ -38,5 +41,53 @@ func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
 	}
 	if _, err := a.CallKept(t.Context(), to, "address", nil); !errors.Is(err, ErrUnsent) {
 		t.Errorf("a call to a location that is gone: %v", err)
+	}
+}
+
+// idleClock reports when the wait for an idle line ends.
+type idleClock struct {
+	env.Clock
+	stopped chan struct{}
+}
+
+type reportingTimer struct {
+	env.Timer
+	stopped chan struct{}
+}
+
+func (c idleClock) Timer(d time.Duration) env.Timer {
+	if d != keptIdle {
+		return c.Clock.Timer(d)
+	}
+	return reportingTimer{c.Clock.Timer(time.Hour), c.stopped}
+}
+
+func (t reportingTimer) Stop() bool {
+	close(t.stopped)
+	return t.Timer.Stop()
+}
+
+// Each call to a location that is gone makes a new line.
+func TestFailedKeptCallLeavesNoGoroutine(t *testing.T) {
+	t.Parallel()
+	b := newTransport(t, Config{Name: "b", Handler: newRecorder(t)})
+	to := Peer{Name: "b", Address: listen(t, b)}
+	closeTransport(t, b)
+	machine, stopped := env.Real(), make(chan struct{})
+	machine.Clock = idleClock{machine.Clock, stopped}
+	a, err := New(Config{Name: "b", Identity: b.cfg.Identity, Env: machine, Handler: newRecorder(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeTransport(t, a)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if _, err := a.CallKept(ctx, to, "address", nil); err == nil {
+		t.Fatal("a location that is gone has answered")
+	}
+	select {
+	case <-stopped:
+	case <-ctx.Done():
+		t.Error("the line is closed, and its goroutine still waits")
 	}
 }
