@@ -23,7 +23,12 @@ func (h *hosted) startForwarding() {
 	if h.reg.ID == systemID || system == nil {
 		return
 	}
-	h.forwarder.Store(forwarding.New(forwarding.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock, Holders: h.nearestHolders,
+	if f := h.forwarder.Load(); f != nil {
+		f.Restart()
+		return
+	}
+	h.forwarder.Store(forwarding.New(forwarding.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
+		Holders: func() []mesh.Peer { return h.nearestHolders(system.fabric) },
 		Call: func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
 			return n.transport.CallKept(ctx, to, forwarding.Method, body)
 		},
@@ -51,11 +56,11 @@ func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
 }
 
 // nearestHolders lists the fabric's other locations that are up and not known to be copying it, the nearest first.
-func (h *hosted) nearestHolders() (out []mesh.Peer) {
+func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 	n := h.node
 	near, _ := holders(n, h.reg.Tenant, h.reg.Name) // none when the fabric was dropped
 	slices.SortStableFunc(near, func(a, b api.Near) int { return cmp.Compare(a.Milliseconds, b.Milliseconds) })
-	_, members := n.fabricByID(systemID).fabric.Known()
+	_, members := system.Known()
 	for _, l := range near {
 		if m, ok := members.ByName(l.Name); ok && l.State == "up" && !l.Local && !l.Copying {
 			out = append(out, mesh.Peer{Name: l.Name, Address: n.addressOf(m)})

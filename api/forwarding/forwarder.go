@@ -42,23 +42,22 @@ type Config struct {
 
 // Forwarder decides, for one fabric that is being copied to this location, where requests run. It is safe for concurrent use.
 type Forwarder struct {
-	cfg       Config
+	cfg  Config
+	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
+
+	mu        sync.Mutex
 	began     time.Duration // monotonic, as all times here
 	installed chan struct{} // closed when the snapshot is in place
-	install   sync.Once
-	idle      atomic.Bool // the local copy serves everything, and there is nothing to wait for
-
-	mu       sync.Mutex
-	local    bool         // the switch has happened
-	answered clock.Vector // covers all forwarded replies; nil once the local copy does
-	mark     clock.Vector // answered as it was at markedAt
-	markedAt time.Duration
-	pins     map[uint64]pin // by the hash of a lease or an idempotency key
-	sweptAt  time.Duration
-	holders  []mesh.Peer // a cache of Config.Holders, without those that have failed since
-	listedAt time.Duration
-	current  mesh.Peer // the holder that answered last; zero when it has failed since
-	probing  bool
+	local     bool          // the switch has happened
+	answered  clock.Vector  // covers all forwarded replies; nil once the local copy does
+	mark      clock.Vector  // answered as it was at markedAt
+	markedAt  time.Duration
+	pins      map[uint64]pin // by the hash of a lease or an idempotency key
+	sweptAt   time.Duration
+	holders   []mesh.Peer // a cache of Config.Holders, without those that have failed since
+	listedAt  time.Duration
+	current   mesh.Peer // the holder that answered last; zero when it has failed since
+	probing   bool
 }
 
 // pin binds requests to the holder that has their state.
@@ -79,12 +78,31 @@ func keyHash(key string) uint64  { return xxhash.Sum64String("key " + key) }
 
 // New makes the forwarder of a copy that begins now.
 func New(cfg Config) *Forwarder {
-	now := cfg.Clock.Monotonic()
-	return &Forwarder{cfg: cfg, began: now, markedAt: now - switchLag, listedAt: now - listLife, installed: make(chan struct{}), pins: map[uint64]pin{}}
+	f := &Forwarder{cfg: cfg, installed: make(chan struct{}), pins: map[uint64]pin{}}
+	f.Restart()
+	return f
+}
+
+// Restart tells that a new copy of the fabric begins now. What holders have answered so far still binds later requests.
+func (f *Forwarder) Restart() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.isInstalled() {
+		f.installed = make(chan struct{})
+	}
+	now := f.cfg.Clock.Monotonic()
+	f.began, f.local, f.mark, f.markedAt, f.listedAt = now, false, nil, now-switchLag, now-listLife
+	f.idle.Store(false)
 }
 
 // Installed tells that the snapshot is in place, and the fabric takes writes.
-func (f *Forwarder) Installed() { f.install.Do(func() { close(f.installed) }) }
+func (f *Forwarder) Installed() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.isInstalled() {
+		close(f.installed)
+	}
+}
 
 // Idle says that every request runs here without waiting. It is cheap, and true for a nil f.
 func (f *Forwarder) Idle() bool { return f == nil || f.idle.Load() }
@@ -101,19 +119,22 @@ func (f *Forwarder) Local() bool {
 
 // Remote says whether a request has to run at a holder. Early in the copy it waits for the copy, until ctx ends at most.
 func (f *Forwarder) Remote(ctx context.Context, a Affinity) bool {
-	if left := f.began + grace - f.cfg.Clock.Monotonic(); left > 0 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if left, installed := f.began+grace-f.cfg.Clock.Monotonic(), f.installed; left > 0 && !f.isInstalled() {
+		f.mu.Unlock()
 		timer := f.cfg.Clock.Timer(left)
-		defer timer.Stop()
 		select {
-		case <-f.installed:
+		case <-installed:
 		case <-timer.C():
 		case <-ctx.Done():
 		}
+		timer.Stop()
+		f.mu.Lock()
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	local := f.trySwitch()
 	_, pinned := f.pinned(a)
-	return !f.trySwitch() || pinned
+	return !local || pinned
 }
 
 // AwaitAnswered waits until the local copy has all that forwarded replies have shown. A request does so before it runs here.
@@ -133,7 +154,7 @@ func (f *Forwarder) trySwitch() bool {
 	}
 	switch {
 	case !f.isInstalled():
-	case f.covers(f.answered):
+	case len(f.answered) == 0 || f.covers(f.answered):
 		f.local, f.answered = true, nil
 		if len(f.pins) == 0 {
 			f.pins = map[uint64]pin{} // frees the buckets
@@ -148,6 +169,7 @@ func (f *Forwarder) trySwitch() bool {
 	return f.local
 }
 
+// isInstalled says that the snapshot is in place. It needs the lock.
 func (f *Forwarder) isInstalled() bool {
 	select {
 	case <-f.installed:
@@ -182,15 +204,20 @@ func (f *Forwarder) pin(hash uint64, holder mesh.Peer, life time.Duration) {
 var errPinsFull = errors.New("too many idempotency keys were forwarded in the last ten minutes")
 
 // claim binds the idempotency key of a request to a holder before it is sent, so that a concurrent repeat goes the same way. It gives the
-// holder that the request is bound to, and whether that was so before.
+// holder that the request is bound to, and whether that was so before. After the switch an unbound request gets ErrLocal, because its
+// repeat may already have run here.
 func (f *Forwarder) claim(a Affinity, wanted mesh.Peer) (holder mesh.Peer, before bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p, ok := f.pins[keyHash(a.Key)]; ok {
-		f.pins[keyHash(a.Key)] = pin{holder: p.holder, until: max(p.until, f.cfg.Clock.Monotonic()+keyLife), repeated: true}
+		p.repeated = true
+		f.pins[keyHash(a.Key)] = p
 	}
 	if holder, ok := f.pinned(a); ok {
 		return holder, true, nil
+	}
+	if f.local {
+		return wanted, false, ErrLocal
 	}
 	if a.Key != "" && len(f.pins) >= maxPins {
 		return wanted, false, errPinsFull
@@ -210,6 +237,21 @@ func (f *Forwarder) release(a Affinity) bool {
 	}
 	delete(f.pins, keyHash(a.Key))
 	return true
+}
+
+// keepKey renews the claim of a request that a holder may have run: the holder remembers the key from the commit on.
+func (f *Forwarder) keepKey(a Affinity, holder mesh.Peer) {
+	if a.Key == "" {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if p, ok := f.pins[keyHash(a.Key)]; ok {
+		p.until = f.cfg.Clock.Monotonic() + keyLife
+		f.pins[keyHash(a.Key)] = p
+	} else if a.Lease == "" { // the claim has expired while the request ran
+		f.pin(keyHash(a.Key), holder, keyLife)
+	}
 }
 
 // record notes what a reply has shown and opened, before the client gets it.

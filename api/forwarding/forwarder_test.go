@@ -216,3 +216,59 @@ func TestHolderDeclines(t *testing.T) {
 		t.Errorf("a malformed call: %v", err)
 	}
 }
+
+// A request is routed before its body is read. If the switch comes meanwhile, its repeat runs here and knows nothing of a holder.
+func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
+	t.Parallel()
+	r, a := newRig(t), Affinity{Key: "k"}
+	if !r.Remote(t.Context(), a) {
+		t.Fatal("the request runs here before the copy")
+	}
+	r.Installed()
+	if r.Remote(t.Context(), a) {
+		t.Fatal("the repeat is forwarded after the copy")
+	}
+	if asked, err := r.send(a, false); asked != "" || !errors.Is(err, ErrLocal) {
+		t.Errorf("the request went to %q, and its repeat ran here: %v", asked, err)
+	}
+}
+
+func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
+	t.Parallel()
+	r, a := newRig(t), Affinity{Key: "k"}
+	r.fails["near"] = errLost
+	if _, err := r.send(a, false); !errors.Is(err, ErrInDoubt) {
+		t.Fatal(err)
+	}
+	r.Installed()
+	r.fails["near"] = mesh.ErrUnsent
+	r.clock.now += keyLife - time.Minute
+	if _, err := r.send(a, false); err == nil || errors.Is(err, ErrLocal) {
+		t.Fatalf("a repeat within the key's life: %v", err)
+	}
+	r.clock.now += 2 * time.Minute
+	if r.Remote(t.Context(), a) {
+		t.Error("the key is still bound to a holder that has forgotten it")
+	}
+}
+
+// The holder remembers a key from the commit on, which may be long after the request was sent.
+func TestKeyOfASlowWriteLastsFromItsReply(t *testing.T) {
+	t.Parallel()
+	for _, failure := range []error{nil, errLost} {
+		r, a := newRig(t), Affinity{Key: "k"}
+		r.fails["near"] = failure
+		r.cfg.Call = func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
+			r.clock.now += keyLife / 2
+			return r.call(ctx, to, body)
+		}
+		if _, err := r.send(a, false); err != nil && !errors.Is(err, ErrInDoubt) {
+			t.Fatal(err)
+		}
+		r.Installed()
+		r.clock.now += keyLife - time.Minute
+		if r.Local(); !r.Remote(t.Context(), a) {
+			t.Errorf("after %v: the repeat runs here, while the holder remembers the key", failure)
+		}
+	}
+}

@@ -21,7 +21,7 @@ const (
 var (
 	// ErrInDoubt says that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
-	// ErrLocal says that no holder answers and the snapshot is in place: the request is to run here after all.
+	// ErrLocal says that the request is to run here after all: the switch has happened, or the snapshot is in place and no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
 )
 
@@ -43,9 +43,11 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (*Reply
 		reply, err := f.ask(ctx, holder, r)
 		switch {
 		case err == nil:
+			f.keepKey(a, holder)
 			f.record(holder, a, reply)
 			return reply, nil
 		case !r.ReadOnly && !unserved(err):
+			f.keepKey(a, holder)
 			return nil, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
 		case pinned || !f.release(a):
 			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, reason(err))
@@ -55,11 +57,11 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (*Reply
 			return nil, failure
 		}
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if !f.isInstalled() {
 		return nil, failure
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	f.local = true
 	return nil, ErrLocal
 }
@@ -137,11 +139,14 @@ func (f *Forwarder) candidates() []mesh.Peer {
 
 // Serving says whether requests are answered, here or by a holder. While no holder is known to, it looks for one in the background.
 func (f *Forwarder) Serving() bool {
-	if f.Idle() || f.isInstalled() {
+	if f.Idle() {
 		return true
 	}
-	if f.cfg.Clock.Monotonic() < f.began+grace {
-		return false
+	f.mu.Lock()
+	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.began+grace
+	f.mu.Unlock()
+	if installed || early {
+		return installed
 	}
 	holders := f.candidates()
 	f.mu.Lock()
