@@ -48,11 +48,16 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	if e.Routing.Forwardable && e.Idempotency != "" {
 		a.Key = c.Identity.Bearer() + "/" + e.Idempotency
 	}
-	if f.Remote(ctx, a) {
+	for f.Remote(ctx, a) {
 		if e.Routing.Forwardable && ctx.Err() == nil {
 			c.remote = &remote{f, a}
 		}
-		return stillCopying(c, "this request cannot be forwarded")
+		if c.remote != nil || c.FabricName != SystemFabric {
+			return stillCopying(c, "this request cannot be forwarded")
+		}
+		if err := pauseForSystem(ctx, s, c.Tenant); err != nil {
+			return err
+		}
 	}
 	if l, err := parseLevel(e.Consistency); err == nil && !l.session {
 		return nil
@@ -91,7 +96,8 @@ func Forward(ctx context.Context, c *Call, r *forwarding.Request) (*forwarding.R
 // Report tells the location that has forwarded a call what the call has seen and opened.
 func Report(c *Call, to *forwarding.Reply) { to.Seen, to.Lease = c.seen, c.opened }
 
-// sharedRights takes this location's local collections out of the rights of a forwarded call: they do not exist where the client asked.
+// sharedRights takes this location's local collections, and the materialized queries over them, out of the rights of a forwarded call:
+// their documents do not exist where the client asked.
 func sharedRights(c *Call, rights *policy.Rights) *policy.Rights {
 	if !c.forwarded || c.Fabric == nil {
 		return rights
@@ -103,6 +109,9 @@ func sharedRights(c *Call, rights *policy.Rights) *policy.Rights {
 		if onlyHere(&in) && !hidden(in.Name) {
 			local = append(local, in.Name)
 		}
+	}
+	if len(local) > 0 {
+		local = append(local, readers(c.Fabric, local...)...)
 	}
 	return rights.Without(local)
 }

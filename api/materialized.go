@@ -170,10 +170,11 @@ func readsAll(c *Call, text string) bool {
 // unseen stands for a text that the caller may not see.
 const unseen = "(shown to those who may read all that the query reads)"
 
-// readers lists the materialized queries that read a collection.
-func readers(f *fabric.Fabric, collection string) (names []string) {
+// readers lists the materialized queries that read any of the collections.
+func readers(f *fabric.Fabric, collections ...string) (names []string) {
+	listed := func(name string) bool { return slices.Contains(collections, name) }
 	for name, d := range maintaining.Definitions(f) {
-		if plan, err := materialized.Analyse(d.Query); err == nil && slices.Contains(plan.Reads, collection) {
+		if plan, err := materialized.Analyse(d.Query); err == nil && slices.ContainsFunc(plan.Reads, listed) {
 			names = append(names, name)
 		}
 	}

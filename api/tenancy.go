@@ -152,8 +152,16 @@ func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fa
 		if _, unknown := s.tenancy().Get(tenant); unknown != nil {
 			return nil, cmp.Or(err, unknown)
 		}
-		if env.Sleep(ctx, s.clock, arriveEvery) != nil {
-			return nil, Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
+		if err := pauseForSystem(ctx, s, tenant); err != nil {
+			return nil, err
 		}
 	}
+}
+
+// pauseForSystem waits between two checks for a tenant's fabric _system. It fails when ctx ends.
+func pauseForSystem(ctx context.Context, s *Service, tenant string) error {
+	if env.Sleep(ctx, s.clock, arriveEvery) != nil {
+		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
+	}
+	return nil
 }

@@ -139,6 +139,8 @@ func TestForwardedRequestsHaveTheCallersRights(t *testing.T) {
 	fra := caller{t, s.nodes["fra"]}
 	fra.wants(200, "seats", "POST", "collection", `{"name":"seats","isLocal":true}`)
 	fra.wants(201, "a", "POST", "document/seats?waitForSync=true", `{"_key":"a"}`)
+	fra.wants(200, "taken", "POST", "collection", `{"name":"taken","materialized":"FOR s IN seats RETURN {seat: s._key}"}`)
+	tok.wants(404, "taken", "POST", "cursor", `{"query":"FOR s IN taken RETURN s"}`)
 	tok.wants(404, "collection", "GET", "document/seats/a", "")
 	tok.wants(404, "collection", "POST", "document/seats", `{}`)
 	tok.wants(404, "seats", "POST", "cursor", `{"query":"FOR s IN seats RETURN s"}`)
@@ -178,6 +180,11 @@ func TestSystemFabricOfATenantIsForwarded(t *testing.T) {
 		t.Fatal(err)
 	}
 	tok.from("fra", 200, "orders", "GET", acme+"collection/orders", "")
+
+	// What cannot be forwarded waits for this fabric until its deadline.
+	tok.from("tok", 503, "still on the way", "GET", acme+"conflicts", "", "Selvedge-Deadline", "100ms")
+	tok.to.Deafen("acme", "_system", false)
+	tok.from("tok", 200, "", "GET", acme+"conflicts", "")
 }
 
 // The snapshot is older than a forwarded write, and nothing else arrives.
@@ -194,6 +201,8 @@ func TestOwnWritesAreReadAcrossTheSwitch(t *testing.T) {
 	installed := node.CopyAgain(tok.to, "demo", "shop")
 	tok.from("fra", 201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
 	installed()
+	tok.from("fra", 200, "new", "GET", "document/c/new", "")
+	node.CopyAgain(tok.to, "demo", "shop")() // as after a rejoin
 	tok.from("fra", 200, "new", "GET", "document/c/new", "")
 
 	s.stop("fra")
