@@ -43,7 +43,7 @@ func (t *Transport) Call(ctx context.Context, to, method string, body []byte) ([
 	}
 	ctx, stop := t.whileOpen(ctx)
 	defer stop()
-	reply, err := t.callOnce(ctx, name, address, method, body)
+	reply, err := callOnce(ctx, t, name, address, method, body)
 	if err != nil {
 		if t.ctx.Err() != nil {
 			err = ErrClosed
@@ -89,7 +89,7 @@ func (t *Transport) resolve(to string) (name, address string, err error) {
 	return "", to, nil
 }
 
-func (t *Transport) callOnce(ctx context.Context, name, address, method string, body []byte) ([]byte, error) {
+func callOnce(ctx context.Context, t *Transport, name, address, method string, body []byte) ([]byte, error) {
 	if err := t.travel(ctx, t.cfg.Name, name); err != nil {
 		return nil, err
 	}
@@ -98,11 +98,11 @@ func (t *Transport) callOnce(ctx context.Context, name, address, method string, 
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	return t.invoke(ctx, conn, name, method, body)
+	return invoke(ctx, t, conn, name, method, body)
 }
 
 // invoke sends a call over a connection to the named peer, and waits for the reply.
-func (t *Transport) invoke(ctx context.Context, conn *grpc.ClientConn, name, method string, body []byte) ([]byte, error) {
+func invoke(ctx context.Context, t *Transport, conn *grpc.ClientConn, name, method string, body []byte) ([]byte, error) {
 	head := binary.AppendUvarint(nil, ProtocolVersion)
 	head = appendString(appendString(head, t.cfg.Name), method)
 	var reply incoming

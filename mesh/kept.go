@@ -44,13 +44,13 @@ func (t *Transport) CallKept(ctx context.Context, to Peer, method string, body [
 	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	l, err := t.takeLine(to.Address)
+	l, err := takeLine(t, to.Address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	var reply []byte
 	if err = connected(ctx, l.conn); err == nil {
-		reply, err = t.invoke(ctx, l.conn, to.Name, method, body)
+		reply, err = invoke(ctx, t, l.conn, to.Name, method, body)
 	}
 	var refused *CallError
 	broken := err != nil && !errors.As(err, &refused) && !errors.Is(ctx.Err(), context.Canceled)
@@ -77,7 +77,7 @@ func connected(ctx context.Context, conn *grpc.ClientConn) error {
 }
 
 // takeLine finds or makes the connection to an address, for one call.
-func (t *Transport) takeLine(address string) (*line, error) {
+func takeLine(t *Transport, address string) (*line, error) {
 	k := &t.kept
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -99,14 +99,14 @@ func (t *Transport) takeLine(address string) (*line, error) {
 		k.lines[address] = l
 		var watched context.Context
 		watched, l.unwatch = context.WithCancel(t.ctx)
-		t.wg.Go(func() { t.closeIdle(watched, address, l) })
+		t.wg.Go(func() { closeIdle(watched, t, address, l) })
 	}
 	l.calls, l.used = l.calls+1, true
 	return l, nil
 }
 
 // closeIdle retires a line when it has not been used for a while, or ctx ends.
-func (t *Transport) closeIdle(ctx context.Context, address string, l *line) {
+func closeIdle(ctx context.Context, t *Transport, address string, l *line) {
 	for used := true; used && env.Sleep(ctx, t.cfg.Env.Clock, keptIdle) == nil; {
 		t.kept.mu.Lock()
 		used, l.used = l.used, false
