@@ -28,9 +28,10 @@ type kept struct {
 // line is one kept connection. The lock of kept guards its counts.
 type line struct {
 	conn    *grpc.ClientConn
-	calls   int  // under way
-	used    bool // since the last look for idle lines
-	retired bool // no new call takes it, and the last one closes it
+	unwatch context.CancelFunc // ends closeIdle
+	calls   int                // under way
+	used    bool               // since the last look for idle lines
+	retired bool               // no new call takes it, and the last one closes it
 }
 
 // CallKept is Call for frequent calls: it keeps the connection, which saves two round trips and a handshake each time. ctx needs a deadline.
@@ -43,13 +44,13 @@ func (t *Transport) CallKept(ctx context.Context, to Peer, method string, body [
 	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	l, err := t.takeLine(to.Address)
+	l, err := takeLine(t, to.Address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	var reply []byte
 	if err = connected(ctx, l.conn); err == nil {
-		reply, err = t.invoke(ctx, l.conn, to.Name, method, body)
+		reply, err = invoke(ctx, t, l.conn, to.Name, method, body)
 	}
 	var refused *CallError
 	broken := err != nil && !errors.As(err, &refused) && !errors.Is(ctx.Err(), context.Canceled)
@@ -76,7 +77,7 @@ func connected(ctx context.Context, conn *grpc.ClientConn) error {
 }
 
 // takeLine finds or makes the connection to an address, for one call.
-func (t *Transport) takeLine(address string) (*line, error) {
+func takeLine(t *Transport, address string) (*line, error) {
 	k := &t.kept
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -96,17 +97,19 @@ func (t *Transport) takeLine(address string) (*line, error) {
 			k.lines = map[string]*line{}
 		}
 		k.lines[address] = l
-		t.wg.Go(func() { t.closeIdle(address, l) })
+		var watched context.Context
+		watched, l.unwatch = context.WithCancel(t.ctx)
+		t.wg.Go(func() { closeIdle(watched, t, address, l) })
 	}
 	l.calls, l.used = l.calls+1, true
 	return l, nil
 }
 
-// closeIdle retires a line when it has not been used for a while, or the transport closes.
-func (t *Transport) closeIdle(address string, l *line) {
-	for used := true; used && env.Sleep(t.ctx, t.cfg.Env.Clock, keptIdle) == nil; {
+// closeIdle retires a line when it has not been used for a while, or ctx ends.
+func closeIdle(ctx context.Context, t *Transport, address string, l *line) {
+	for used := true; used && env.Sleep(ctx, t.cfg.Env.Clock, keptIdle) == nil; {
 		t.kept.mu.Lock()
-		used, l.used = l.used && !l.retired, false
+		used, l.used = l.used, false
 		t.kept.mu.Unlock()
 	}
 	t.kept.release(address, l, 0, true)
@@ -118,6 +121,7 @@ func (k *kept) release(address string, l *line, calls int, retire bool) {
 	l.calls, l.retired = l.calls-calls, l.retired || retire
 	if l.retired && k.lines[address] == l {
 		delete(k.lines, address)
+		l.unwatch()
 	}
 	last := l.retired && l.calls == 0
 	k.mu.Unlock()
