@@ -114,7 +114,7 @@ func TestFaultsOfWindowsHaveTheirDepth(t *testing.T) {
 		result := x.run.Do(&flow.Step{Upto: 10_000})
 		out := x.outcome(&result, nil).streams
 		if len(result.Faults) != 1 || len(out) > 0 != published || published && !bytes.Contains(out[0].data, deeper(depth)) {
-			t.Errorf("at the depth %d: faults %v, messages %q", depth, result.Faults, out)
+			t.Errorf("at the depth %d: faults %v, messages %v", depth, result.Faults, out)
 		}
 	}
 }
