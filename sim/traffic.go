@@ -86,7 +86,8 @@ type meter struct {
 
 // counts are those of one part of a run, by index of the location.
 type counts struct {
-	sent, got, beats []int
+	sent, got, fresh []int // entries; fresh ones were applied
+	beats            []int // bytes
 	children         []map[int]bool
 	metadata         int
 	extra            []time.Duration
@@ -95,7 +96,7 @@ type counts struct {
 
 func (m *meter) begin() {
 	n := len(m.w.sites)
-	m.w.meter, m.counts = m, counts{sent: make([]int, n), got: make([]int, n), beats: make([]int, n), children: make([]map[int]bool, n)}
+	m.w.meter, m.counts = m, counts{sent: make([]int, n), got: make([]int, n), fresh: make([]int, n), beats: make([]int, n), children: make([]map[int]bool, n)}
 }
 
 // write has a location commit again and again, with a mean pause.
@@ -160,7 +161,6 @@ func (m *meter) settle(lost []*site) float64 {
 	w.healed = true
 	w.until(w.now+healStep, w.stop)
 	m.begin()
-	applied := w.ledger.Applied
 	w.heal()
 	why := w.unsettled()
 	for steps := 0; why != "" && steps < healSteps; steps++ {
@@ -170,11 +170,11 @@ func (m *meter) settle(lost []*site) float64 {
 	if why != "" {
 		w.fail(check.Convergence, w.anchor(), "no agreement after everything has healed: %s", why)
 	}
-	got := 0
+	got, lacked := 0, 0
 	for _, s := range lost {
-		got += m.got[s.index]
+		got, lacked = got+m.got[s.index], lacked+m.fresh[s.index]
 	}
-	return float64(got) / float64(max(w.ledger.Applied-applied, 1))
+	return float64(got) / float64(max(lacked, 1))
 }
 
 // message counts one that is sent.
@@ -206,6 +206,7 @@ func (m *meter) message(from, to *site, msg replication.Message) {
 
 // applied counts an entry that a location applies.
 func (m *meter) applied(s *site, stamp clock.Stamp) {
+	m.fresh[s.index]++
 	if at, ok := m.durable[stamp]; ok {
 		direct := m.w.net.link(int(stamp.Origin)-1, s.index).delay
 		m.extra = append(m.extra, time.Duration(m.w.now-at-direct)*time.Microsecond)
