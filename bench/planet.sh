@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the figures of planets with many locations and writes their table in docs/benchmarks.md; a quarter of an hour on a machine that does
+# Takes the figures of planets with many locations and writes their table in docs/benchmarks.md; about ten minutes on a machine that does
 # nothing else and has 16 GiB. usage: bench/planet.sh [RESULTS]
 #
 # BENCH_DIR: a folder on a disk.
