@@ -30,7 +30,7 @@ func PipelinesOf(s *Service) Pipelines { return Pipelines{s} }
 // stopped is there only while it is, locations while they limit it, earlier once it had another program, and sends while sinks that it had may have rows to
 // send. MAIN is the stream of the subscription, ID another one each time that the pipeline is made, and STARTS where it began in its other streams
 // (appendTails in base64). Pipelines that read one stream have none of the three.
-// states is missing in deployments of earlier versions, whose states do not name their queries; PRINT identifies the last program that one of them deployed.
+// Earlier versions omit states and store state without query names; PRINT is the fingerprint of the last program that such a version deployed.
 // Everything else about a pipeline is its global subscription, whose slices keep what it has come to (fabric.SlicesCollection).
 const PipelinesCollection = "_pipelines"
 

@@ -142,7 +142,7 @@ const arriveEvery = 20 * time.Millisecond
 func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
 	tenant := c.Tenant
 	for {
-		if err := route(ctx, s, c, e); err != nil { // the copy may have begun meanwhile
+		if err := route(ctx, s, c, e); err != nil { // this location may have started to copy the fabric since the first check
 			return nil, err
 		}
 		f, err := s.planet.Fabric(tenant, SystemFabric)

@@ -18,8 +18,8 @@ import (
 // previousRelease is the commit that planets are upgraded from. packaging/check.sh names it too.
 const previousRelease = "601b33a"
 
-// buildPrevious builds the previous release from the repository's history. The flags are those of packaging/check.sh, so that one
-// build fills Go's cache for the other.
+// buildPrevious builds the previous release from the repository's history. It uses the same flags as packaging/check.sh, so
+// both builds share Go's build cache.
 func buildPrevious(t *testing.T) (binary string) {
 	t.Helper()
 	if out, err := exec.Command("git", "cat-file", "-e", previousRelease+"^{commit}").CombinedOutput(); err != nil {

@@ -228,7 +228,7 @@ func (f *Forwarder) claim(a Affinity, wanted mesh.Peer) (holder mesh.Peer, befor
 	return wanted, false, nil
 }
 
-// release takes back a claim, after the holder has certainly not run the request. It is false when a repeat may have run there meanwhile.
+// release drops the claim on a request that the holder did not run. It returns false if the holder may have run a retry of it.
 func (f *Forwarder) release(a Affinity) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

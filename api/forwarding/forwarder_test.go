@@ -217,7 +217,7 @@ func TestHolderDeclines(t *testing.T) {
 	}
 }
 
-// A request is routed before its body is read. If the switch comes meanwhile, its repeat runs here and knows nothing of a holder.
+// The gateway routes a request before it reads the body. If the switch happens in between, a retry runs locally, so the original must not be forwarded.
 func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}

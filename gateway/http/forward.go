@@ -58,7 +58,7 @@ func (q *request) forward() (done bool, err error) {
 	return true, nil
 }
 
-// onlyReads says that the operation changes nothing, whatever its method.
+// onlyReads reports whether the operation is read-only, regardless of its HTTP method.
 func (r *route) onlyReads() bool {
 	return r.Right == openapi.Read && (r.Limit == openapi.Reads || r.Limit == openapi.Queries)
 }

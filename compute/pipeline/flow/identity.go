@@ -13,7 +13,7 @@ import (
 // A state lists what the queries hold by their position, behind a print of the program. The print names the owner of each position, so that Resume
 // refuses the state of a program whose queries, inputs or triggers stand in another order. Adopt then gives each part to its owner.
 
-// identity tells a query from others, whatever its position in the program.
+// identity identifies a query independently of its position in the program.
 type identity struct {
 	role    string // the streams that it reads and writes, and the layout of its state
 	columns string // with filters, these tell queries of one role apart
