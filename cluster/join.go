@@ -32,6 +32,8 @@ type JoinReply struct {
 	Anchor   string      `json:"anchor"`
 	Address  string      `json:"address"` // of the anchor
 	Members  []mesh.Peer `json:"members"`
+	// Directory is set for a former member that the fabric's list does not name: it is what the anchor has seen of the system fabric.
+	Directory []Stamp `json:"directory,omitempty"`
 }
 
 // Stamp is a stamp as calls and the registry of a location have it.

@@ -73,6 +73,31 @@ func (h *hosted) keepToList(l listing.Listing) (stays bool) {
 	return false
 }
 
+// unlistedGate is closed at a location that joined again by a directory that was out of date.
+const unlistedGate = "unlisted"
+
+// refuseUntilListed refuses writes until the directory here is as new as the anchor's and lists this location. Otherwise the location
+// would commit its old transactions again just before it leaves, and the conflicts of the refused ones would be deleted with the fabric.
+func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
+	if len(directory) == 0 {
+		return
+	}
+	var seen clock.Vector
+	for _, row := range directory {
+		seen.Raise(row.Origin, row.Time)
+	}
+	n := h.node
+	h.fabric.RefuseWrites(unlistedGate, delistedText)
+	n.go_(func(context.Context) {
+		for n.fabricByID(systemID).fabric.Await(h.lasts, seen) != nil || !n.listings()[h.reg.ID].Locations[n.cfg.Location.Name] {
+			if env.Sleep(h.lasts, n.env.Clock, recommitRetry) != nil {
+				return
+			}
+		}
+		h.fabric.AllowWrites(unlistedGate)
+	})
+}
+
 // depart hands everything over and lets the anchor end this location's membership. Once that is asked for there is no way
 // back: the location takes no writes until it is out, and joins again if it is on the list again.
 func (h *hosted) depart(ctx context.Context) error {

@@ -277,6 +277,11 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: fabric.NeededLevel(h.fabric),
 		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding}}
+	if !a.Listed {
+		for _, row := range n.fabricByID(systemID).fabric.Seen() {
+			a.Reply.Directory = append(a.Reply.Directory, cluster.Stamp{Time: row.Time, Origin: row.Origin})
+		}
+	}
 	reply, err := h.run(ctx, a.Next)
 	if err != nil || a.Reply.Origin == 0 {
 		return reply, h.orGone(err)

@@ -110,6 +110,9 @@ func (h *hosted) entryAgain(ctx context.Context, again *fabric.Recommit, key, va
 	case !known || was.Incarnation != joined:
 		return fabric.Needless, true, nil // the fabric was dropped, and this is another one of its name
 	}
+	if err := h.fabric.WritesRefused(); err != nil {
+		return fate, true, err // also for one that would only be listed among the conflicts: the fabric may be about to leave
+	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
 	fate, err = again.Entry(ctx, stamp, record)

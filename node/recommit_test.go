@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -17,6 +18,30 @@ import (
 // its transactions are at all locations; the one that clashes with a unique value is among the conflicts, whole.
 func TestEvictedLocationCommitsAgainWhatItHadWritten(t *testing.T) {
 	t.Parallel()
+	commitsAgain(t, func(d *node.Dev) { d.Links().HealAll() })
+}
+
+// TestEvictedLocationWithAnOldDirectoryWaits has the location join again before it learns that it is off the fabric's list.
+func TestEvictedLocationWithAnOldDirectoryWaits(t *testing.T) {
+	t.Parallel()
+	commitsAgain(t, func(d *node.Dev) {
+		syd := d.Node("syd")
+		f, err := syd.Fabric("demo", "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		syd.Deafen("demo", "_system", true)
+		d.Links().HealAll()
+		eventually(t, "syd has the fabric again and refuses writes", func() bool {
+			err := f.WritesRefused()
+			return err != nil && strings.Contains(err.Error(), "off the list") && has(t, f, "users", "frankfurt")
+		})
+		syd.Deafen("demo", "_system", false)
+	})
+}
+
+// commitsAgain evicts syd while it is cut off and writes, calls heal, and puts syd on the list again.
+func commitsAgain(t *testing.T, heal func(*node.Dev)) {
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
 	fra := d.Node("fra")
@@ -49,7 +74,7 @@ func TestEvictedLocationCommitsAgainWhatItHadWritten(t *testing.T) {
 	eventually(t, "syd is out", func() bool { return len(home.Status().Members.Counted()) == 1 })
 	write(t, home, fabric.NewWrite(fabric.Update, "c", "both", parsed(`{"b":2}`)))
 	write(t, home, insert("users", "frankfurt", `{"email":"x@example.org"}`))
-	d.Links().HealAll()
+	heal(d)
 	eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
 	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
 		t.Fatal(err)
