@@ -3,6 +3,8 @@ package memory
 import (
 	"bytes"
 
+	"github.com/RaduBerinde/btreemap"
+
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -15,185 +17,133 @@ const (
 	after
 )
 
-// iterator keeps the path from the root to its key, so both directions cost
-// amortised constant time.
+// iterator reads a few entries ahead in the direction in which it moves, since the tree has no cursors.
 type iterator struct {
-	root         *node
-	lower, upper []byte
-	path         []*node
-	place        place
-	fresh        bool // not moved yet: Prev then starts at the end
-	err          error
-	closed       bool
+	db       *DB
+	version  *version // nil once closed
+	lower    btreemap.LowerBound[entry]
+	upper    btreemap.UpperBound[entry]
+	least    []byte  // the lower bound
+	read     []entry // in the order of reading
+	at       int     // in read, while on a key
+	backward bool    // the order of reading
+	more     bool    // the range may go on after read
+	place    place
+	fresh    bool // not moved yet: Prev then starts at the end
+	err      error
 }
 
-func newIterator(root *node, lower, upper []byte) *iterator {
-	return &iterator{root: root, lower: bytes.Clone(lower), upper: bytes.Clone(upper), fresh: true}
+// firstRead and mostRead are how many entries are read at once: few at first, as most callers want one.
+const firstRead, mostRead = 2, 32
+
+// newIterator is called with the lock of the store held.
+func newIterator(db *DB, v *version, lower, upper []byte) *iterator {
+	v.readers++
+	lower = bytes.Clone(lower)
+	return &iterator{db: db, version: v, lower: from(lower), upper: below(bytes.Clone(upper)), least: lower, fresh: true}
 }
 
 func (it *iterator) usable() bool {
-	if it.closed {
+	if it.version == nil {
 		it.err = kv.ErrClosed
 	}
 	return it.err == nil
 }
 
 func (it *iterator) Next() bool {
-	if !it.usable() {
+	switch {
+	case !it.usable() || it.place == after:
 		return false
+	case it.place == before:
+		return it.ascend(it.lower, firstRead)
+	case !it.backward && (it.at+1 < len(it.read) || !it.more):
+		return it.moveTo(it.at+1, after)
 	}
-	if it.place == on {
-		it.forward()
-	} else if it.place == before {
-		it.fresh = false
-		it.seek(it.lower)
-	}
-	return it.settle(after)
+	return it.ascend(btreemap.GT(it.read[it.at]), min(4*len(it.read), mostRead))
 }
 
 func (it *iterator) Prev() bool {
-	if !it.usable() {
+	switch {
+	case !it.usable() || it.place == before && !it.fresh:
 		return false
-	}
-	if it.place == on {
-		it.backward()
-		return it.settle(before)
-	}
-	if it.place == after || it.fresh {
+	case it.place != on:
 		return it.Last()
+	case it.backward && (it.at+1 < len(it.read) || !it.more):
+		return it.moveTo(it.at+1, before)
 	}
-	return false
+	return it.descend(btreemap.LT(it.read[it.at]), min(4*len(it.read), mostRead))
 }
 
 func (it *iterator) SeekGE(key []byte) bool {
-	if !it.usable() {
-		return false
+	if bytes.Compare(key, it.least) < 0 {
+		key = it.least
 	}
-	it.fresh = false
-	if it.lower != nil && bytes.Compare(key, it.lower) < 0 {
-		key = it.lower
-	}
-	it.seek(key)
-	return it.settle(after)
+	return it.usable() && it.ascend(from(key), firstRead)
 }
 
-func (it *iterator) Last() bool {
-	if !it.usable() {
-		return false
-	}
-	it.fresh = false
-	if it.upper == nil {
-		it.path = it.path[:0]
-		for n := it.root; n != nil; n = n.right {
-			it.path = append(it.path, n)
-		}
-	} else {
-		it.seekBelow(it.upper)
-	}
-	return it.settle(before)
+func (it *iterator) Last() bool { return it.usable() && it.descend(it.upper, firstRead) }
+
+// ascend and descend read up to n entries, and go to the first one.
+func (it *iterator) ascend(start btreemap.LowerBound[entry], n int) bool {
+	it.db.mu.Lock()
+	defer it.db.mu.Unlock()
+	it.begin(false)
+	it.version.entries.AscendFunc(start, it.upper, func(e entry, _ struct{}) bool { return it.take(e, n) })
+	return it.moveTo(0, after)
 }
 
-// settle checks the bounds after a movement; off is where the iterator is when
-// it left them.
-func (it *iterator) settle(off place) bool {
-	if len(it.path) > 0 {
-		key := it.path[len(it.path)-1].key
-		if (it.lower == nil || bytes.Compare(key, it.lower) >= 0) &&
-			(it.upper == nil || bytes.Compare(key, it.upper) < 0) {
-			it.place = on
-			return true
-		}
-	}
-	it.path, it.place = it.path[:0], off
-	return false
+func (it *iterator) descend(start btreemap.UpperBound[entry], n int) bool {
+	it.db.mu.Lock()
+	defer it.db.mu.Unlock()
+	it.begin(true)
+	it.version.entries.DescendFunc(start, it.lower, func(e entry, _ struct{}) bool { return it.take(e, n) })
+	return it.moveTo(0, before)
 }
 
-// seek builds the path to the first key at or above key, nil being the first.
-func (it *iterator) seek(key []byte) {
-	it.path = it.path[:0]
-	keep := 0
-	for n := it.root; n != nil; {
-		it.path = append(it.path, n)
-		if bytes.Compare(n.key, key) >= 0 {
-			keep = len(it.path)
-			n = n.left
-		} else {
-			n = n.right
-		}
-	}
-	it.path = it.path[:keep]
+func (it *iterator) begin(backward bool) {
+	it.read, it.backward, it.more, it.fresh = it.read[:0], backward, false, false
 }
 
-// seekBelow builds the path to the last key below key.
-func (it *iterator) seekBelow(key []byte) {
-	it.path = it.path[:0]
-	keep := 0
-	for n := it.root; n != nil; {
-		it.path = append(it.path, n)
-		if bytes.Compare(n.key, key) < 0 {
-			keep = len(it.path)
-			n = n.right
-		} else {
-			n = n.left
-		}
+func (it *iterator) take(e entry, n int) bool {
+	if len(it.read) == 0 && cap(it.read) < n {
+		it.read = make([]entry, 0, n)
 	}
-	it.path = it.path[:keep]
+	it.read = append(it.read, e)
+	it.more = len(it.read) == n
+	return !it.more
 }
 
-func (it *iterator) forward() {
-	n := it.path[len(it.path)-1]
-	if n.right != nil {
-		for n = n.right; n != nil; n = n.left {
-			it.path = append(it.path, n)
-		}
-		return
+// moveTo goes to an entry that was read; off is where the iterator is without one.
+func (it *iterator) moveTo(i int, off place) bool {
+	if it.at, it.place = i, on; i >= len(it.read) {
+		it.place = off
 	}
-	for {
-		it.path = it.path[:len(it.path)-1]
-		if len(it.path) == 0 || it.path[len(it.path)-1].left == n {
-			return
-		}
-		n = it.path[len(it.path)-1]
-	}
-}
-
-func (it *iterator) backward() {
-	n := it.path[len(it.path)-1]
-	if n.left != nil {
-		for n = n.left; n != nil; n = n.right {
-			it.path = append(it.path, n)
-		}
-		return
-	}
-	for {
-		it.path = it.path[:len(it.path)-1]
-		if len(it.path) == 0 || it.path[len(it.path)-1].right == n {
-			return
-		}
-		n = it.path[len(it.path)-1]
-	}
+	return it.place == on
 }
 
 func (it *iterator) Key() []byte {
 	if it.place != on {
 		return nil
 	}
-	return it.path[len(it.path)-1].key
+	return it.read[it.at].key()
 }
 
 func (it *iterator) Value() []byte {
 	if it.place != on {
 		return nil
 	}
-	return it.path[len(it.path)-1].value
+	return it.read[it.at].value()
 }
 
 func (it *iterator) Err() error { return it.err }
 
 func (it *iterator) Close() error {
-	if it.closed {
+	if it.version == nil {
 		return nil
 	}
-	it.closed, it.place, it.root, it.path = true, after, nil, nil
+	it.db.mu.Lock()
+	defer it.db.mu.Unlock()
+	it.version.readers--
+	it.place, it.version, it.read = after, nil, nil
 	return it.err
 }

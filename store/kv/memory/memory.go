@@ -5,8 +5,7 @@
 //
 // It keeps the contract of package kv and is deterministic: the same calls in
 // the same order give the same answers, there is no goroutine, clock or
-// randomness inside. Snapshots, clones and crashes cost a pointer copy,
-// because the tree is never changed in place.
+// randomness inside. Snapshots, clones and crashes copy no entries.
 //
 // # Durability
 //
@@ -26,14 +25,12 @@
 // # Errors
 //
 // Marks of package kv, and ErrNotSynced.
-//
-// The tree is the treap of Seidel and Aragon, with path copying.
 package memory
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -62,8 +59,8 @@ const (
 type DB struct {
 	mu struct {
 		sync.Mutex
-		root    *node
-		durable *node
+		now     *version
+		durable int64 // bytes
 		pending []*pending
 		dead    error
 		closed  bool
@@ -81,31 +78,41 @@ var (
 	_ kv.Sizer = (*DB)(nil)
 )
 
+// version is a state of the store. Apply changes it in place unless it has readers.
+type version struct {
+	tree
+	readers int // open snapshots and iterators
+}
+
 // Size implements kv.Sizer, exactly.
-func (db *DB) Size(lower, upper []byte) (int64, error) {
-	root, err := db.reader()
-	if err != nil {
+func (db *DB) Size(lower, upper []byte) (size int64, err error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if err := db.alive(); err != nil {
 		return 0, err
 	}
-	return max(below(root, upper)-below(root, lower), 0), nil
+	for e := range db.mu.now.entries.Ascend(from(lower), below(upper)) {
+		size += e.size()
+	}
+	return size, nil
 }
 
 // New returns an empty store.
-func New(o Options) *DB { return restore(nil, o.Manual) }
+func New(o Options) *DB { return restore(newTree(), o.Manual) }
 
-func restore(root *node, manual bool) *DB {
+func restore(t tree, manual bool) *DB {
 	db := &DB{manual: manual}
-	db.mu.root, db.mu.durable = root, root
+	db.mu.now, db.mu.durable = &version{tree: t}, t.bytes
 	return db
 }
 
-// pending is one applied batch; root is the store with it applied. Its fields
-// are guarded by the lock of the store.
+// pending is one applied batch. Its fields are guarded by the lock of the store.
 type pending struct {
-	db   *DB
-	root *node
-	done bool
-	err  error
+	db    *DB
+	undo  []op
+	bytes int64 // of the store with it applied
+	done  bool
+	err   error
 }
 
 func (p *pending) Wait() error {
@@ -128,54 +135,52 @@ func (db *DB) alive() error {
 	return nil
 }
 
-// reader returns the present state.
-func (db *DB) reader() (*node, error) {
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	return db.mu.root, db.alive()
-}
+// present returns the version that reads see. The lock is held.
+func (db *DB) present() (*version, error) { return db.mu.now, db.alive() }
 
 // Get implements kv.Reader.
-func (db *DB) Get(key []byte) ([]byte, bool, error) {
-	root, err := db.reader()
-	if err != nil {
-		return nil, false, err
-	}
-	return get(root, key)
-}
-
-func get(root *node, key []byte) ([]byte, bool, error) {
-	n := find(root, key)
-	if n == nil {
-		return nil, false, nil
-	}
-	return append([]byte{}, n.value...), true, nil
-}
+func (db *DB) Get(key []byte) ([]byte, bool, error) { return copied(db.find(db.present, key)) }
 
 // View implements kv.Reader.
 func (db *DB) View(key []byte, read func([]byte) error) (bool, error) {
-	root, err := db.reader()
-	if err != nil {
+	value, found, err := db.find(db.present, key)
+	if !found {
 		return false, err
 	}
-	return view(root, key, read)
-}
-
-func view(root *node, key []byte, read func([]byte) error) (bool, error) {
-	n := find(root, key)
-	if n == nil {
-		return false, nil
-	}
-	return true, read(n.value)
+	return true, read(value)
 }
 
 // Scan implements kv.Reader.
 func (db *DB) Scan(lower, upper []byte) (kv.Iterator, error) {
-	root, err := db.reader()
+	return db.scan(db.present, lower, upper)
+}
+
+func (db *DB) find(in func() (*version, error), key []byte) (value []byte, found bool, err error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	v, err := in()
+	if err != nil {
+		return nil, false, err
+	}
+	value, found = v.find(key)
+	return value, found, nil
+}
+
+func copied(value []byte, found bool, err error) ([]byte, bool, error) {
+	if !found {
+		return nil, false, err
+	}
+	return append([]byte{}, value...), true, nil
+}
+
+func (db *DB) scan(in func() (*version, error), lower, upper []byte) (kv.Iterator, error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	v, err := in()
 	if err != nil {
 		return nil, err
 	}
-	return newIterator(root, lower, upper), nil
+	return newIterator(db, v, lower, upper), nil
 }
 
 // NewBatch implements kv.DB.
@@ -202,14 +207,16 @@ func (db *DB) Apply(b kv.Batch) (kv.Pending, error) {
 		return nil, fmt.Errorf("apply of %d bytes: %w", own.Len(), kv.ErrFull)
 	}
 	own.applied = true
-	root := db.mu.root
-	for _, o := range own.ops {
-		root = o.apply(root)
+	if db.mu.now.readers > 0 {
+		db.mu.now = &version{tree: db.mu.now.clone()}
 	}
-	db.mu.root = root
+	p := &pending{db: db, undo: make([]op, 0, len(own.ops))}
+	for _, o := range own.ops {
+		p.undo = db.mu.now.apply(o, p.undo)
+	}
+	p.bytes = db.mu.now.bytes
 	db.mu.metrics.Batches++
 	db.mu.metrics.WrittenBytes += int64(own.Len())
-	p := &pending{db: db, root: root}
 	db.mu.pending = append(db.mu.pending, p)
 	if !db.manual {
 		db.sync(len(db.mu.pending))
@@ -281,12 +288,9 @@ func (db *DB) sync(n int) error {
 		return db.mu.dead
 	}
 	for _, p := range db.mu.pending[:n] {
-		p.done = true
-		db.mu.durable = p.root
-		p.root = nil
+		p.done, p.undo, db.mu.durable = true, nil, p.bytes
 	}
-	// A fresh slice lets the synced roots go.
-	db.mu.pending = append([]*pending(nil), db.mu.pending[n:]...)
+	db.mu.pending = slices.Delete(db.mu.pending, 0, n)
 	db.mu.metrics.Syncs++
 	return nil
 }
@@ -297,12 +301,9 @@ func (db *DB) sync(n int) error {
 func (db *DB) Crash(keep func(pending int) int) *DB {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	root, n := db.mu.durable, 0
+	n := 0
 	if keep != nil {
 		n = min(max(keep(len(db.mu.pending)), 0), len(db.mu.pending))
-	}
-	if n > 0 {
-		root = db.mu.pending[n-1].root
 	}
 	if db.mu.dead == nil {
 		db.mu.dead = fmt.Errorf("store has crashed: %w", kv.ErrSync)
@@ -310,7 +311,18 @@ func (db *DB) Crash(keep func(pending int) int) *DB {
 			p.done, p.err = true, db.mu.dead
 		}
 	}
-	return restore(root, db.manual)
+	return db.keeping(n)
+}
+
+// keeping returns a copy of the store with the oldest n of the pending batches. The lock is held.
+func (db *DB) keeping(n int) *DB {
+	t := db.mu.now.clone()
+	for _, p := range slices.Backward(db.mu.pending[n:]) {
+		for _, o := range slices.Backward(p.undo) {
+			t.apply(o, nil)
+		}
+	}
+	return restore(t, db.manual)
 }
 
 // Clone returns an independent store with the durable state: an old copy of
@@ -318,7 +330,7 @@ func (db *DB) Crash(keep func(pending int) int) *DB {
 func (db *DB) Clone() *DB {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	return restore(db.mu.durable, db.manual)
+	return db.keeping(0)
 }
 
 // Metrics implements kv.DB.
@@ -326,12 +338,7 @@ func (db *DB) Metrics() kv.Metrics {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	m := db.mu.metrics
-	if db.mu.root != nil {
-		m.MemtableBytes = db.mu.root.bytes
-	}
-	if db.mu.durable != nil {
-		m.DiskBytes = db.mu.durable.bytes
-	}
+	m.MemtableBytes, m.DiskBytes = db.mu.now.bytes, db.mu.durable
 	m.SnapshotsOpened = db.mu.snapshots
 	return m
 }
@@ -355,61 +362,48 @@ func (db *DB) Reopen() *DB { return db.Clone() }
 func (db *DB) Snapshot() kv.Snapshot {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	s := &snapshot{db: db, err: db.alive()}
-	s.root = db.mu.root
+	db.mu.now.readers++
 	db.mu.snapshots++
-	return s
+	return &snapshot{db: db, version: db.mu.now, err: db.alive()}
 }
 
 // snapshot is guarded by the lock of its store.
 type snapshot struct {
-	db     *DB
-	root   *node
-	err    error
-	closed bool
+	db      *DB
+	version *version // nil once closed
+	err     error
 }
 
-func (s *snapshot) reader() (*node, error) {
-	s.db.mu.Lock()
-	defer s.db.mu.Unlock()
+func (s *snapshot) held() (*version, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	if s.closed {
+	if s.version == nil {
 		return nil, kv.ErrClosed
 	}
-	return s.root, s.db.alive()
+	return s.version, s.db.alive()
 }
 
-func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
-	root, err := s.reader()
-	if err != nil {
-		return nil, false, err
-	}
-	return get(root, key)
-}
+func (s *snapshot) Get(key []byte) ([]byte, bool, error) { return copied(s.db.find(s.held, key)) }
 
 func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {
-	root, err := s.reader()
-	if err != nil {
+	value, found, err := s.db.find(s.held, key)
+	if !found {
 		return false, err
 	}
-	return view(root, key, read)
+	return true, read(value)
 }
 
 func (s *snapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
-	root, err := s.reader()
-	if err != nil {
-		return nil, err
-	}
-	return newIterator(root, lower, upper), nil
+	return s.db.scan(s.held, lower, upper)
 }
 
 func (s *snapshot) Close() error {
 	s.db.mu.Lock()
 	defer s.db.mu.Unlock()
-	if !s.closed {
-		s.closed, s.root = true, nil
+	if s.version != nil {
+		s.version.readers--
+		s.version = nil
 		s.db.mu.snapshots--
 	}
 	return nil
@@ -423,30 +417,14 @@ type batch struct {
 	applied bool
 }
 
-type op struct {
-	kind       byte
-	key, value []byte // value is the upper bound of a range
-}
-
-const (
-	opSet byte = iota
-	opDelete
-	opRange
-)
-
-func (o op) apply(root *node) *node {
-	switch o.kind {
-	case opSet:
-		return insert(root, newNode(o.key, o.value))
-	case opDelete:
-		return remove(root, o.key)
-	default:
-		return removeRange(root, o.key, o.value)
-	}
-}
+// usualOps is how many operations the group of one transaction has, about.
+const usualOps = 8
 
 func (b *batch) add(kind byte, key, value []byte) {
-	b.ops = append(b.ops, op{kind: kind, key: bytes.Clone(key), value: bytes.Clone(value)})
+	if b.ops == nil {
+		b.ops = make([]op, 0, usualOps)
+	}
+	b.ops = append(b.ops, op{kind, newEntry(key, value)})
 	b.bytes += len(key) + len(value) + 4
 }
 

@@ -1,176 +1,123 @@
 package memory
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
 
-// node is one key of a treap: a search tree by key and a heap by weight, where
-// the weight is a hash of the key. So the same keys always give the same tree,
-// whatever the order in which they came. Nodes never change once they are
-// linked: a change copies the path to the root, which makes every old root a
-// free snapshot.
-type node struct {
-	key, value  []byte
-	weight      uint64
-	left, right *node
-	bytes       int64 // bytes of keys and values in this subtree
+	"github.com/RaduBerinde/btreemap"
+)
+
+// entry is a key with its value. A simulation has hundreds of stores, of which little is in a processor's cache: so most comparisons need the
+// head alone, and an entry has one pointer for the collector to follow.
+type entry struct {
+	head  [headBytes / 8]uint64 // the key's first bytes, filled up with zeros
+	bytes []byte                // the key; the value follows it, up to the capacity. Never changed
 }
 
-func newNode(key, value []byte) *node {
-	n := &node{key: key, value: value, weight: weigh(key)}
-	n.sum()
-	return n
-}
+const headBytes = 24
 
-// weigh is FNV-1a followed by the finaliser of splitmix64, because the low
-// entropy of FNV in its upper bits would make deep trees.
-func weigh(key []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, b := range key {
-		h = (h ^ uint64(b)) * 1099511628211
+// probe is an entry to search with. It shares the key.
+func probe(key []byte) entry {
+	var head [headBytes]byte
+	copy(head[:], key)
+	e := entry{bytes: key[:len(key):len(key)]}
+	for i := range e.head {
+		e.head[i] = binary.BigEndian.Uint64(head[8*i:])
 	}
-	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
-	h = (h ^ h>>27) * 0x94d049bb133111eb
-	return h ^ h>>31
+	return e
 }
 
-func (n *node) sum() { n.bytes = int64(len(n.key)+len(n.value)) + n.left.size() + n.right.size() }
-
-// with returns a copy of n that has other children.
-func (n *node) with(left, right *node) *node {
-	c := *n
-	c.left, c.right = left, right
-	c.sum()
-	return &c
+// newEntry copies a key and a value.
+func newEntry(key, value []byte) entry {
+	e := probe(key)
+	e.bytes = make([]byte, len(key)+len(value))
+	copy(e.bytes[copy(e.bytes, key):], value)
+	e.bytes = e.bytes[:len(key)]
+	return e
 }
 
-// withLeft and withRight are with for one child. They leave the other one unread: in a simulation of many stores it is not in a cache.
-func (n *node) withLeft(left *node) *node {
-	c := *n
-	c.left, c.bytes = left, n.bytes-n.left.size()+left.size()
-	return &c
-}
+func (e *entry) key() []byte   { return e.bytes[:len(e.bytes):len(e.bytes)] }
+func (e *entry) value() []byte { return e.bytes[len(e.bytes):cap(e.bytes)] }
+func (e *entry) size() int64   { return int64(cap(e.bytes)) }
 
-func (n *node) withRight(right *node) *node {
-	c := *n
-	c.right, c.bytes = right, n.bytes-n.right.size()+right.size()
-	return &c
-}
-
-func (n *node) size() int64 {
-	if n == nil {
-		return 0
-	}
-	return n.bytes
-}
-
-// above tells whether n belongs above m. Equal hashes fall back to the keys,
-// so that the shape stays a function of the set of keys.
-func (n *node) above(m *node) bool {
-	if n.weight != m.weight {
-		return n.weight > m.weight
-	}
-	return bytes.Compare(n.key, m.key) < 0
-}
-
-func find(n *node, key []byte) *node {
-	for n != nil {
-		switch c := bytes.Compare(key, n.key); {
-		case c == 0:
-			return n
-		case c < 0:
-			n = n.left
-		default:
-			n = n.right
+func compare(a, b entry) int {
+	for i := range a.head {
+		if a.head[i] != b.head[i] {
+			return cmp.Compare(a.head[i], b.head[i])
 		}
 	}
-	return nil
+	if len(a.bytes) <= headBytes || len(b.bytes) <= headBytes {
+		return cmp.Compare(len(a.bytes), len(b.bytes))
+	}
+	return bytes.Compare(a.bytes[headBytes:], b.bytes[headBytes:])
 }
 
-// below is how many bytes lie below a key.
-func below(n *node, key []byte) (size int64) {
-	for n != nil {
-		if bytes.Compare(n.key, key) >= 0 {
-			n = n.left
-			continue
+// tree is a set of entries. A clone shares its nodes until one of the two changes them.
+type tree struct {
+	entries *btreemap.BTreeMap[entry, struct{}]
+	bytes   int64 // of all keys and values
+}
+
+const degree = 12
+
+func newTree() tree { return tree{entries: btreemap.New[entry, struct{}](degree, compare)} }
+
+func (t *tree) clone() tree { return tree{t.entries.Clone(), t.bytes} }
+
+func (t *tree) find(key []byte) (value []byte, found bool) {
+	e, _, found := t.entries.Get(probe(key))
+	return e.value(), found
+}
+
+// from and below are the ends of a range of keys; nil is open.
+func from(lower []byte) btreemap.LowerBound[entry] { return btreemap.GE(probe(lower)) }
+
+func below(upper []byte) btreemap.UpperBound[entry] {
+	if upper == nil {
+		return btreemap.Max[entry]()
+	}
+	return btreemap.LT(probe(upper))
+}
+
+// op is a change of a tree.
+type op struct {
+	kind  byte
+	entry // of a range: the lower bound as key, the upper one as value
+}
+
+const (
+	opSet byte = iota
+	opDelete
+	opRange
+)
+
+// apply makes a change, and appends to undo what takes it back when done in reverse order.
+func (t *tree) apply(o op, undo []op) []op {
+	switch o.kind {
+	case opSet:
+		old, _, had := t.entries.ReplaceOrInsert(o.entry, struct{}{})
+		t.bytes += o.size() - old.size()
+		if !had {
+			return append(undo, op{opDelete, o.entry})
 		}
-		size += n.bytes
-		if n.right != nil {
-			size -= n.right.bytes
+		return append(undo, op{opSet, old})
+	case opDelete:
+		old, _, had := t.entries.Delete(o.entry)
+		if !had {
+			return undo
 		}
-		n = n.right
+		t.bytes -= old.size()
+		return append(undo, op{opSet, old})
 	}
-	return size
-}
-
-// split returns the keys below key and the keys at or above it.
-func split(n *node, key []byte) (low, high *node) {
-	if n == nil {
-		return nil, nil
+	first := len(undo)
+	t.entries.AscendFunc(from(o.key()), below(o.value()), func(e entry, _ struct{}) bool {
+		undo = append(undo, op{opSet, e})
+		return true
+	})
+	for _, gone := range undo[first:] {
+		t.entries.Delete(gone.entry)
+		t.bytes -= gone.size()
 	}
-	if bytes.Compare(n.key, key) < 0 {
-		low, high = split(n.right, key)
-		return n.with(n.left, low), high
-	}
-	low, high = split(n.left, key)
-	return low, n.with(high, n.right)
-}
-
-// join puts two trees together; every key of low is below every key of high.
-func join(low, high *node) *node {
-	switch {
-	case low == nil:
-		return high
-	case high == nil:
-		return low
-	case low.above(high):
-		return low.with(low.left, join(low.right, high))
-	default:
-		return high.with(join(low, high.left), high.right)
-	}
-}
-
-func insert(n, fresh *node) *node {
-	if n == nil {
-		return fresh
-	}
-	c := bytes.Compare(fresh.key, n.key)
-	switch {
-	case c == 0:
-		fresh.left, fresh.right = n.left, n.right
-	case fresh.above(n):
-		fresh.left, fresh.right = split(n, fresh.key)
-	case c < 0:
-		return n.withLeft(insert(n.left, fresh))
-	default:
-		return n.withRight(insert(n.right, fresh))
-	}
-	fresh.sum()
-	return fresh
-}
-
-func remove(n *node, key []byte) *node {
-	if n == nil {
-		return nil
-	}
-	switch c := bytes.Compare(key, n.key); {
-	case c == 0:
-		return join(n.left, n.right)
-	case c < 0:
-		if left := remove(n.left, key); left != n.left {
-			return n.withLeft(left)
-		}
-	default:
-		if right := remove(n.right, key); right != n.right {
-			return n.withRight(right)
-		}
-	}
-	return n
-}
-
-func removeRange(n *node, lower, upper []byte) *node {
-	if bytes.Compare(lower, upper) >= 0 {
-		return n
-	}
-	low, rest := split(n, lower)
-	_, high := split(rest, upper)
-	return join(low, high)
+	return undo
 }
