@@ -3,20 +3,27 @@ package api
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"math/bits"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
 const (
-	sessionVersion  = 1
-	sessionFabrics  = 8
-	sessionRowsMost = 256
-	sessionTextMost = 16 << 10
-	// sessionRowsPlain is how many rows a token has before it names only what nothing else had seen: about 400 characters.
+	sessionVersion    = 1
+	sessionPacked     = 2 // the version in which a row takes about 3 bytes in place of 11
+	sessionFabrics    = 8
+	sessionRowsMost   = 256  // of a section of version 1
+	sessionRowsPacked = 1024 // of a packed one
+	sessionTextMost   = 16 << 10
+	// sessionRowsPlain is how many rows a token has before it names only what nothing else had seen, and before it is packed: about 400 characters.
 	sessionRowsPlain = 24
 )
+
+// PackedSessionsLevel is the feature level since which a location reads packed session tokens.
+const PackedSessionsLevel = 16
 
 // section is what a session has seen of one fabric.
 type section struct {
@@ -48,52 +55,76 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 	if c.Fabric == nil {
 		return dst
 	}
-	var ownBuf, rawBuf [256]byte
-	own, rows := appendUnstable(ownBuf[:0], c, c.seen)
-	if rows > sessionRowsPlain {
-		own, rows = appendUnstable(own[:0], c, fabric.Frontier(c.Fabric.Core(), c.seen))
+	var rowsBuf [sessionRowsPlain + 1]clock.Row
+	var sectionsBuf [sessionFabrics]section
+	rows := appendUnstable(rowsBuf[:0], c, c.seen)
+	if len(rows) > sessionRowsPlain {
+		rows = appendUnstable(rows[:0], c, fabric.Frontier(c.Fabric.Core(), c.seen))
 	}
-	count := len(c.tokens)
-	if rows > 0 {
-		count++
+	all := append(sectionsBuf[:0], c.tokens...)
+	if len(rows) > 0 {
+		all = append(all, section{fabricHash(c.Tenant, c.FabricName), rows})
 	}
-	if count == 0 && len(c.lost) == 0 {
+	if len(all) == 0 && len(c.lost) == 0 {
 		return dst
 	}
-	raw := append(rawBuf[:0], sessionVersion)
-	raw = binary.AppendUvarint(raw, uint64(count))
-	for _, t := range c.tokens {
-		raw = appendSection(raw, t)
+	if long(all) && s.readsPacked() {
+		return appendToken(dst, sessionPacked, all)
 	}
-	if rows > 0 {
-		raw = binary.BigEndian.AppendUint64(raw, fabricHash(c.Tenant, c.FabricName))
-		raw = binary.AppendUvarint(raw, uint64(rows))
-		raw = append(raw, own...)
-	}
-	return base64.RawURLEncoding.AppendEncode(dst, raw)
+	return appendToken(dst, sessionVersion, all)
 }
 
-// appendUnstable appends the rows of what was seen that some location may lack, and counts them.
-func appendUnstable(dst []byte, c *Call, seen clock.Vector) (out []byte, rows int) {
+// SessionToken is the token of a session that has seen some entries of one fabric, on a planet whose locations all run this version.
+func SessionToken(tenant, name string, rows clock.Vector) string {
+	all := []section{{fabricHash(tenant, name), rows}}
+	if long(all) {
+		return string(appendToken(nil, sessionPacked, all))
+	}
+	return string(appendToken(nil, sessionVersion, all))
+}
+
+func long(all []section) bool {
+	rows := 0
+	for i := range all {
+		rows += len(all[i].rows)
+	}
+	return rows > sessionRowsPlain
+}
+
+// readsPacked tells whether every location reads packed tokens: a client may take its token to any of them.
+func (s *Service) readsPacked() bool {
+	system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
+	return err == nil && fabric.AllKnow(system, PackedSessionsLevel)
+}
+
+// appendUnstable appends the rows of what was seen that some location may lack.
+func appendUnstable(dst clock.Vector, c *Call, seen clock.Vector) clock.Vector {
 	stable := c.Fabric.Core().Stable()
 	for _, r := range seen {
-		if r.Time > stable.At(r.Origin) && rows < sessionRowsMost {
-			dst = binary.AppendUvarint(dst, uint64(r.Origin))
-			dst = binary.AppendUvarint(dst, uint64(r.Time))
-			rows++
+		if r.Time > stable.At(r.Origin) {
+			dst = append(dst, r)
 		}
 	}
-	return dst, rows
+	return dst
 }
 
-func appendSection(dst []byte, t section) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, t.fabric)
-	dst = binary.AppendUvarint(dst, uint64(len(t.rows)))
-	for _, r := range t.rows {
-		dst = binary.AppendUvarint(dst, uint64(r.Origin))
-		dst = binary.AppendUvarint(dst, uint64(r.Time))
+// appendToken appends the text of a token: its version, the number of sections, and of each the fabric and the rows.
+func appendToken(dst []byte, version byte, all []section) []byte {
+	var buf [320]byte
+	raw := binary.AppendUvarint(append(buf[:0], version), uint64(len(all)))
+	for _, t := range all {
+		raw = binary.BigEndian.AppendUint64(raw, t.fabric)
+		if version == sessionPacked {
+			raw = codec.AppendVector(raw, t.rows[:min(len(t.rows), sessionRowsPacked)])
+			continue
+		}
+		rows := t.rows[:min(len(t.rows), sessionRowsMost)]
+		raw = binary.AppendUvarint(raw, uint64(len(rows)))
+		for _, r := range rows {
+			raw = binary.AppendUvarint(binary.AppendUvarint(raw, uint64(r.Origin)), uint64(r.Time))
+		}
 	}
-	return dst
+	return base64.RawURLEncoding.AppendEncode(dst, raw)
 }
 
 // parseSession reads a token; what it accepts is bounded, as anybody can make
@@ -142,48 +173,47 @@ func parseToken(text string) ([]section, error) {
 	if err != nil {
 		return bad("not base64url")
 	}
-	if len(raw) < 2 || raw[0] != sessionVersion {
+	if len(raw) < 2 || raw[0] != sessionVersion && raw[0] != sessionPacked {
 		return bad("unknown version")
 	}
-	raw = raw[1:]
-	ok := true
-	next := func() uint64 {
-		v, n := binary.Uvarint(raw)
-		if n <= 0 {
-			ok, raw = false, nil
-			return 0
-		}
-		raw = raw[n:]
-		return v
-	}
-	count := next()
+	r := codec.NewReader("session token", raw[1:])
+	count := r.Uvarint()
 	if count > sessionFabrics+1 {
 		return bad("too many fabrics")
 	}
-	out := make([]section, 0, count)
-	for range count {
-		if len(raw) < 8 {
-			return bad("cut short")
+	out := make([]section, count)
+	for i := range out {
+		out[i].fabric = bits.ReverseBytes64(r.Uint64()) // written high byte first
+		if raw[0] == sessionPacked {
+			out[i].rows = r.Vector()
+		} else {
+			out[i].rows = plainRows(&r)
 		}
-		t := section{fabric: binary.BigEndian.Uint64(raw)}
-		raw = raw[8:]
-		rows := next()
-		if rows > sessionRowsMost {
+		if len(out[i].rows) > sessionRowsPacked {
 			return bad("too many rows")
 		}
-		for range rows {
-			origin, at := next(), next()
-			if origin == 0 || origin > 1<<32-1 {
-				return bad("bad origin")
-			}
-			t.rows.Raise(clock.Origin(origin), clock.Time(at))
-		}
-		out = append(out, t)
 	}
-	if !ok || len(raw) > 0 {
-		return bad("malformed")
+	if r.Done() != nil {
+		return bad("malformed or cut short")
 	}
 	return out, nil
+}
+
+// plainRows reads the rows of a section of version 1.
+func plainRows(r *codec.Reader) (rows clock.Vector) {
+	n := r.Count(2)
+	if n > sessionRowsMost {
+		r.Fail("too many rows")
+		return nil
+	}
+	for range n {
+		origin, at := r.Uvarint32(), r.Uvarint()
+		if origin == 0 {
+			r.Fail("bad origin")
+		}
+		rows.Raise(clock.Origin(origin), clock.Time(at))
+	}
+	return rows
 }
 
 // splitSession parts the rows of one fabric from the sections of others, of

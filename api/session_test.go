@@ -1,8 +1,6 @@
 package api
 
 import (
-	"encoding/base64"
-	"encoding/binary"
 	"reflect"
 	"testing"
 
@@ -14,14 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// token encodes sections as AppendSession does for those of other fabrics.
-func token(all []section) string {
-	raw := binary.AppendUvarint([]byte{sessionVersion}, uint64(len(all)))
-	for _, s := range all {
-		raw = appendSection(raw, s)
-	}
-	return base64.RawURLEncoding.EncodeToString(raw)
-}
+func token(all []section) string { return string(appendToken(nil, sessionVersion, all)) }
+
+func packed(all []section) string { return string(appendToken(nil, sessionPacked, all)) }
 
 func TestSessionRoundTrip(t *testing.T) {
 	t.Parallel()
@@ -34,7 +27,11 @@ func TestSessionRoundTrip(t *testing.T) {
 			}
 			all = append(all, s)
 		}
-		got, err := parseSession(token(all))
+		encode := token
+		if rapid.Bool().Draw(t, "packed") {
+			encode = packed
+		}
+		got, err := parseSession(encode(all))
 		if err != nil {
 			t.Fatalf("%v: %v", all, err)
 		}
@@ -47,6 +44,36 @@ func TestSessionRoundTrip(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestTokensOfBothVersionsStayReadable has a sample of each version.
+func TestTokensOfBothVersionsStayReadable(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]clock.Vector{
+		"AQEAAAAAAAAABwEBAg":                   {{Origin: 1, Time: 2}},
+		"AgEAAAAAAAAABwIAAAEAAAAAAAGBgIAQAggA": {{Origin: 1, Time: 2}, {Origin: 9, Time: 1 << 40}},
+	} {
+		if got, err := parseSession(text); err != nil || !reflect.DeepEqual(got, []section{{7, want}}) {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
+	}
+}
+
+// TestTokensOfManyLocations has entries of up to a second ago, from every fourth location or from all 300.
+func TestTokensOfManyLocations(t *testing.T) {
+	t.Parallel()
+	const now = 1_780_000_000_000
+	for step, most := range map[int]int{4: 400, 1: 1300} {
+		var rows clock.Vector
+		for o := 1; o <= 300; o += step {
+			rows.Raise(clock.Origin(o), clock.TimeOf(now-int64(o*3)))
+		}
+		text := SessionToken("demo", "shop", rows)
+		got, err := parseSession(text)
+		if err != nil || len(got) != 1 || !got[0].rows.Equal(rows) || len(text) > most {
+			t.Errorf("%d rows take %d characters, at most %d wanted, and come back as %v, %v", len(rows), len(text), most, got, err)
+		}
+	}
 }
 
 func TestSplitSessionKeepsTheNewest(t *testing.T) {
@@ -82,6 +109,7 @@ func TestLostIsForgotten(t *testing.T) {
 func FuzzSession(f *testing.F) {
 	f.Add("")
 	f.Add(token([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2})}}))
+	f.Add(packed([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2}, clock.Row{Origin: 9, Time: 1 << 40})}}))
 	f.Add("AQEAAAAAAAAAAAE")
 	f.Fuzz(func(t *testing.T, text string) {
 		all, err := parseSession(text)
@@ -91,7 +119,7 @@ func FuzzSession(f *testing.F) {
 			}
 			return
 		}
-		again, err := parseSession(token(all))
+		again, err := parseSession(packed(all))
 		if err != nil || !reflect.DeepEqual(all, again) {
 			t.Errorf("%q: %v, then %v (%v)", text, all, again, err)
 		}

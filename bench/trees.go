@@ -1,15 +1,11 @@
 package bench
 
 import (
-	"encoding/base64"
 	"fmt"
 	"time"
 
 	"github.com/selvedge-db/selvedge/sim"
 )
-
-// Bytes of a session token of one fabric before it is made text: of its head, and of a row at most.
-const tokenHead, tokenRow = 11, 11
 
 // trees measures replication in a simulated planet, two thirds of whose locations write five times a second. A fifteenth of them is lost then.
 func trees(o Options) (r Result, err error) {
@@ -27,7 +23,7 @@ func trees(o Options) (r Result, err error) {
 	r.set("busiest_over_mean", t.Busiest)
 	r.set("beats_kb_per_second", t.Beats/1000)
 	r.set("token_rows", float64(t.TokenRows))
-	r.set("token_bytes", float64(base64.RawURLEncoding.EncodedLen(tokenHead+tokenRow*t.TokenRows)))
+	r.set("token_bytes", float64(t.TokenBytes))
 	r.set("transferred_over_lacked", t.Transferred)
 	for name, d := range map[string]sim.Delays{"extra": t.Extra, "extra_after_loss": t.ExtraLost} {
 		r.set(name+"_p50_ms", d.P50.Seconds()*1000)

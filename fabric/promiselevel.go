@@ -146,3 +146,6 @@ func AllowRoles(f *Fabric) error {
 	}
 	return nil
 }
+
+// AllKnow tells whether every member of the fabric was heard to have a feature level.
+func AllKnow(f *Fabric, level uint32) bool { return f.cfg.Feature == nil || f.cfg.Feature() >= level }

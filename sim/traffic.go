@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -33,6 +34,7 @@ type Traffic struct {
 	Busiest     float64 // entries that the busiest location sent, over the mean
 	Beats       float64 // bytes a second of heartbeats and claims that one location sent, at most
 	TokenRows   int     // the most entries that a session token named
+	TokenBytes  int     // the length of the longest one
 	Extra       Delays
 	ExtraLost   Delays  // at the remaining locations, from the loss on
 	Transferred float64 // entries that lost locations got when they were back, over those that they lacked
@@ -125,7 +127,8 @@ func (m *meter) steady(d time.Duration) (t Traffic) {
 	for i, s := range w.sites {
 		all += m.sent[i]
 		t.Copies = max(t.Copies, len(m.children[i]))
-		t.TokenRows = max(t.TokenRows, len(fabric.Frontier(s.core, (store{s}).Progress().Vector)))
+		rows := fabric.Frontier(s.core, (store{s}).Progress().Vector)
+		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(rows)), max(t.TokenBytes, len(api.SessionToken("", fabricName, rows)))
 		t.Beats = max(t.Beats, float64(m.beats[i])/d.Seconds()+wholeVectors(s))
 	}
 	t.Metadata = float64(m.metadata) / float64(all)
