@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/sim"
 )
 
@@ -36,8 +37,10 @@ func trees(o Options) (r Result, err error) {
 // simulator measures how fast a run with all faults goes.
 func simulator(o Options) (r Result, err error) {
 	r.Name = "simulator"
+	cfg := sim.Config{Seed: 1, Locations: o.Locations, Duration: o.Duration}
 	began, used := time.Now(), cpu()
-	run, err := sim.Run(sim.Config{Seed: 1, Locations: o.Locations, Duration: o.Duration})
+	env.PreferHugePages(cfg.Memory())
+	run, err := sim.Run(cfg)
 	if err != nil {
 		return r, err
 	}

@@ -32,6 +32,9 @@ const nearRows = 8
 
 // find gives the place of o, or where it would be inserted.
 func (v Vector) find(o Origin) (int, bool) {
+	if i := int(o) - 1; i >= 0 && i < len(v) && v[i].Origin == o {
+		return i, true
+	}
 	lo, hi := 0, len(v)
 	if hi > nearRows {
 		// Origins are mostly 1, 2, 3 and so on with few left out, so a row stands at or just before the place with its number.

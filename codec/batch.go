@@ -137,7 +137,7 @@ func DecodeBatch(data []byte, past Past) (Batch, error) {
 		if err := b.Coded[i].Decode(&b.Entries[i], past); err != nil {
 			return Batch{}, err
 		}
-		past = b.Entries[i].Past()
+		past, b.Entries[i].Rows = b.Entries[i].Past(), nil
 	}
 	b.Coded = nil
 	return b, nil
@@ -220,7 +220,7 @@ func (c *Coded) MostAdded() int {
 // Generators tells whether Decode gives only a part of the dependencies, which Expand completes.
 func (c *Coded) Generators() bool { return c.flags&entryGenerators != 0 }
 
-// Decode sets Deps and System of the entry; past is that of the entry before it.
+// Decode sets Deps, Rows and System of the entry; past is that of the entry before it.
 func (c *Coded) Decode(e *Entry, past Past) error {
 	e.Deps, e.System = past.Deps, past.System
 	if c.flags&flagSystem != 0 {
@@ -231,6 +231,9 @@ func (c *Coded) Decode(e *Entry, past Past) error {
 	}
 	r := NewReader("batch: dependencies", c.rows)
 	e.Deps = r.readRows(past.Deps, rowsFrame{e.Prev, e.Stamp.Time})
+	if !c.Generators() {
+		e.Rows = c.rows
+	}
 	return r.err
 }
 

@@ -15,11 +15,10 @@ type bitWriter struct {
 // put appends the low n bits of v, n at most 32.
 func (w *bitWriter) put(v uint64, n uint) {
 	w.acc |= (v & (1<<n - 1)) << w.n
-	w.n += n
-	for w.n >= 8 {
-		w.dst = append(w.dst, byte(w.acc))
-		w.acc >>= 8
-		w.n -= 8
+	if w.n += n; w.n >= 32 {
+		w.dst = binary.LittleEndian.AppendUint32(w.dst, uint32(w.acc))
+		w.acc >>= 32
+		w.n -= 32
 	}
 }
 
@@ -41,8 +40,8 @@ func (w *bitWriter) zeros(n uint) {
 
 // close fills the last byte with zeros and gives the bytes.
 func (w *bitWriter) close() []byte {
-	if w.n > 0 {
-		w.put(0, 8-w.n)
+	for ; w.n > 0; w.n -= min(w.n, 8) {
+		w.dst, w.acc = append(w.dst, byte(w.acc)), w.acc>>8
 	}
 	return w.dst
 }
@@ -53,7 +52,7 @@ func gammaBits(v uint64) int { return 2*bits.Len64(v) - 1 }
 // riceEscape is the quotient from which on Rice codes carry the number whole.
 const riceEscape = 16
 
-// rice appends v as its quotient by 2^k in ones, a zero, and k bits.
+// rice appends v as its quotient by 2^k in ones, a zero, and k bits; k is at most 16.
 func (w *bitWriter) rice(v uint64, k uint) {
 	q := v >> k
 	if q >= riceEscape {
@@ -62,8 +61,7 @@ func (w *bitWriter) rice(v uint64, k uint) {
 		w.put(v>>32, 32)
 		return
 	}
-	w.put(1<<q-1, uint(q)+1)
-	w.put(v, k)
+	w.put(1<<q-1|v<<(q+1), uint(q)+1+k)
 }
 
 // riceBits is how many bits rice takes.
@@ -119,6 +117,13 @@ func (r *bitReader) gamma() uint64 {
 }
 
 func (r *bitReader) rice(k uint) uint64 {
+	if at := r.pos >> 3; at+8 <= len(r.data) && !r.over {
+		word := binary.LittleEndian.Uint64(r.data[at:]) >> uint(r.pos&7)
+		if q := uint(bits.TrailingZeros64(^word)); q < riceEscape {
+			r.pos += int(q + 1 + k)
+			return uint64(q)<<k | word>>(q+1)&(1<<k-1)
+		}
+	}
 	q := uint64(0)
 	for q < riceEscape && r.get(1) == 1 {
 		q++

@@ -17,6 +17,8 @@ type Entry struct {
 	System clock.Time   // how far its location's own log in the system fabric had come
 	Body   []byte       // encoded changes: what peers get
 	Local  []byte       // encoded changes of local collections: stored, never sent
+	// Rows is Deps as a batch had them, coded against the entry before; nil when they are to be coded anew.
+	Rows []byte
 	// Strippable says that the chain hash covers the payloads in Body by their hashes, so that they can leave the log.
 	Strippable bool
 }
@@ -91,7 +93,9 @@ func AppendLogRecord(dst []byte, e *Entry, past Past, whole bool) []byte {
 	if flags&flagSystem != 0 {
 		dst = appendApart(dst, t, e.System, true)
 	}
-	if flags&flagDeps != 0 {
+	if flags&flagDeps != 0 && e.Rows != nil {
+		dst = AppendBytes(dst, e.Rows)
+	} else if flags&flagDeps != 0 {
 		dst = appendRows(dst, past.Deps, e.Deps, e.Prev, t)
 	}
 	if flags&(flagWhole|flagLocal) == 0 {

@@ -78,18 +78,19 @@ func generators(was, now clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
 	return few, named < len(risen) && rebuilt.Equal(now)
 }
 
-// Expand gives the dependencies of a compact entry: few is what Coded.Decode gave, was those of the entry before it. False when seenBy does not
-// know a generator.
-func Expand(was, few clock.Vector, seenBy SeenBy) (all clock.Vector, ok bool) {
-	all, ok = few.Clone(), true
-	eachRisen(was, few, func(i int, _ clock.Time) {
-		if ok {
-			var seen clock.Vector
-			seen, ok = seenBy(few[i])
-			raiseRows(all, seen)
+// Expand completes the dependencies of a compact entry in place: few is what Coded.Decode gave, was those of the entry before it. False when
+// seenBy does not know a generator; few is of no use then.
+func Expand(was, few clock.Vector, seenBy SeenBy) bool {
+	named := make([]clock.Row, 0, mostGenerators)
+	eachRisen(was, few, func(i int, _ clock.Time) { named = append(named, few[i]) })
+	for _, entry := range named {
+		seen, ok := seenBy(entry)
+		if !ok {
+			return false
 		}
-	})
-	return all, ok
+		raiseRows(few, seen)
+	}
+	return true
 }
 
 // eachRisen visits the rows of now that was has, too, with an earlier time.

@@ -60,8 +60,7 @@ func expanded(data []byte, past codec.Past, seenBy codec.SeenBy) ([]codec.Entry,
 	for i := 0; err == nil && i < len(b.Entries); i++ {
 		e := &b.Entries[i]
 		if err = b.Coded[i].Decode(e, past); err == nil && b.Coded[i].Generators() {
-			var known bool
-			if e.Deps, known = codec.Expand(past.Deps, e.Deps, seenBy); !known {
+			if !codec.Expand(past.Deps, e.Deps, seenBy) {
 				err = errUnknown
 			}
 		}

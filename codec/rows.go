@@ -29,18 +29,16 @@ type moved struct {
 	old, now clock.Time
 }
 
-// rowsChange is a difference of two vectors, sorted by kind.
-type rowsChange struct {
+// reshaping is which rows come and go between two vectors.
+type reshaping struct {
 	gone  []int // indexes in the older vector
 	fresh []clock.Row
-	moved []moved
-	kept  int
 }
 
-// compareRows sorts out what has to be written. A row that goes down, which
+// compareRows sorts out what has to be written, and appends the rows that moved to room. A row that goes down, which
 // dependencies never do, counts as gone and fresh.
-func compareRows(was, now clock.Vector, room []moved) rowsChange {
-	c := rowsChange{moved: room}
+func compareRows(was, now clock.Vector, room []moved) (rows []moved, kept int, c reshaping) {
+	rows = room
 	i, j := 0, 0
 	for i < len(was) || j < len(now) {
 		switch {
@@ -56,13 +54,13 @@ func compareRows(was, now clock.Vector, room []moved) rowsChange {
 			i, j = i+1, j+1
 		default:
 			if now[j].Time != was[i].Time {
-				c.moved = append(c.moved, moved{c.kept, was[i].Time, now[j].Time})
+				rows = append(rows, moved{kept, was[i].Time, now[j].Time})
 			}
-			c.kept++
+			kept++
 			i, j = i+1, j+1
 		}
 	}
-	return c
+	return rows, kept, c
 }
 
 // rowsFrame is what times are coded against: the entry's and the one before.
@@ -130,16 +128,17 @@ const fewRows, manyRows = 32, 320
 
 // appendRows appends, with its length before it, what turns was into now.
 func appendRows(dst []byte, was, now clock.Vector, prev, t clock.Time) []byte {
-	var c rowsChange
+	var room []moved
 	if len(now) <= fewRows {
-		c = compareRows(was, now, make([]moved, 0, fewRows))
+		room = make([]moved, 0, fewRows)
 	} else {
-		c = compareRows(was, now, make([]moved, 0, manyRows))
+		room = make([]moved, 0, manyRows)
 	}
+	rows, kept, c := compareRows(was, now, room)
 	f := rowsFrame{prev, t}
-	mode, k := f.choose(c.moved)
+	mode, k := f.choose(rows)
 	head := byte(mode) | byte(k<<rowsK)
-	sparse := listBits(c.moved) < c.kept
+	sparse := listBits(rows) < kept
 	if sparse {
 		head |= rowsSparse
 	}
@@ -152,8 +151,8 @@ func appendRows(dst []byte, was, now clock.Vector, prev, t clock.Time) []byte {
 		dst = appendReshape(dst, c, t)
 	}
 	w := bitWriter{dst: dst}
-	w.which(c, sparse)
-	for _, m := range c.moved {
+	w.which(rows, kept, sparse)
+	for _, m := range rows {
 		v, _ := f.number(mode, m)
 		w.rice(v, k)
 		if n := uint64(m.now.Count()); n > 0 {
@@ -182,7 +181,7 @@ func setLength(dst []byte, start int) []byte {
 	return dst
 }
 
-func appendReshape(dst []byte, c rowsChange, t clock.Time) []byte {
+func appendReshape(dst []byte, c reshaping, t clock.Time) []byte {
 	dst = AppendUvarint(dst, uint64(len(c.gone)))
 	next := 0
 	for _, i := range c.gone {
@@ -210,22 +209,22 @@ func listBits(rows []moved) int {
 }
 
 // which says which of the kept rows changed.
-func (w *bitWriter) which(c rowsChange, sparse bool) {
+func (w *bitWriter) which(rows []moved, kept int, sparse bool) {
 	next := 0
 	if sparse {
-		w.gamma(uint64(len(c.moved) + 1))
-		for _, m := range c.moved {
+		w.gamma(uint64(len(rows) + 1))
+		for _, m := range rows {
 			w.gamma(uint64(m.index - next + 1))
 			next = m.index + 1
 		}
 		return
 	}
-	for _, m := range c.moved {
+	for _, m := range rows {
 		w.zeros(uint(m.index - next))
 		w.put(1, 1)
 		next = m.index + 1
 	}
-	w.zeros(uint(c.kept - next))
+	w.zeros(uint(kept - next))
 }
 
 // rows reads what appendRows wrote, for the same was, prev and t.
@@ -291,9 +290,9 @@ func (r *Reader) readRows(was clock.Vector, f rowsFrame) clock.Vector {
 // the caller.
 func (r *bitReader) changed(out []uint16, n int, sparse bool) []uint16 {
 	if !sparse {
-		for i := range n {
-			if r.get(1) == 1 {
-				out = append(out, uint16(i))
+		for i := 0; i < n; i += 32 {
+			for word := r.get(uint(min(32, n-i))); word != 0; word &= word - 1 {
+				out = append(out, uint16(i+bits.TrailingZeros64(word)))
 			}
 		}
 		return out
@@ -311,9 +310,9 @@ func (r *bitReader) changed(out []uint16, n int, sparse bool) []uint16 {
 	return out
 }
 
-// reshape reads which rows went and which came.
+// reshape reads which rows went and which came. kept has room for these.
 func (r *Reader) reshape(was clock.Vector, t clock.Time) (kept clock.Vector, fresh []clock.Row) {
-	kept = make(clock.Vector, 0, len(was))
+	var gone []int
 	next := 0
 	for range r.Count(1) {
 		gap := r.Uvarint()
@@ -321,10 +320,8 @@ func (r *Reader) reshape(was clock.Vector, t clock.Time) (kept clock.Vector, fre
 			r.Fail("a row goes that is not there")
 			return nil, nil
 		}
-		kept = append(kept, was[next:next+int(gap)]...)
-		next += int(gap) + 1
+		gone, next = append(gone, next+int(gap)), next+int(gap)+1
 	}
-	kept = append(kept, was[next:]...)
 	n := r.Count(2)
 	if n > MaxRows {
 		r.Fail(fmt.Sprintf("%d rows come, at most %d are read", n, MaxRows))
@@ -343,24 +340,28 @@ func (r *Reader) reshape(was clock.Vector, t clock.Time) (kept clock.Vector, fre
 		fresh = append(fresh, row)
 		before = row.Origin
 	}
-	return kept, fresh
+	kept, next = make(clock.Vector, 0, len(was)-len(gone)+n), 0
+	for _, i := range gone {
+		kept, next = append(kept, was[next:i]...), i+1
+	}
+	return append(kept, was[next:]...), fresh
 }
 
-// joinRows merges rows of different origins into one vector.
+// joinRows merges rows of other origins into kept, which has room for them.
 func joinRows(r *Reader, kept clock.Vector, fresh []clock.Row) clock.Vector {
 	if len(fresh) == 0 {
 		return kept
 	}
-	out := make(clock.Vector, 0, len(kept)+len(fresh))
-	for len(kept) > 0 || len(fresh) > 0 {
+	out := kept[:len(kept)+len(fresh)]
+	for i, j := len(kept)-1, len(fresh)-1; j >= 0; {
 		switch {
-		case len(fresh) == 0 || len(kept) > 0 && kept[0].Origin < fresh[0].Origin:
-			out, kept = append(out, kept[0]), kept[1:]
-		case len(kept) > 0 && kept[0].Origin == fresh[0].Origin:
-			r.Fail(fmt.Sprintf("the row of origin %s comes twice", fresh[0].Origin))
+		case i >= 0 && kept[i].Origin > fresh[j].Origin:
+			out[i+j+1], i = kept[i], i-1
+		case i >= 0 && kept[i].Origin == fresh[j].Origin:
+			r.Fail(fmt.Sprintf("the row of origin %s comes twice", fresh[j].Origin))
 			return nil
 		default:
-			out, fresh = append(out, fresh[0]), fresh[1:]
+			out[i+j+1], j = fresh[j], j-1
 		}
 	}
 	if len(out) > MaxRows {

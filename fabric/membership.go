@@ -61,7 +61,8 @@ func (c *Core) AppendMember(change member.Change, wallMs int64) (clock.Stamp, er
 func (c *Core) storeMembers() {
 	if c.membersChanged {
 		c.membersChanged = false
-		c.seq.Set(c.keys.State(layout.StateMembers), c.members.Append(nil))
+		c.encodedMembers = c.members.Append(c.encodedMembers[:0])
+		c.seq.Set(c.keys.State(layout.StateMembers), c.encodedMembers)
 	}
 }
 

@@ -36,7 +36,8 @@ type routes struct {
 	at         int64       // when it was made
 	since      int64       // since when there are trees
 	dirty      bool        // logs may have to be followed elsewhere
-	telling    bool        // a neighbour may have to be told, or told again, which logs are followed there
+	telling    bool        // a neighbour may have to be told which logs are followed there
+	tellAt     int64       // when one is to be told again, zero while all have confirmed it
 	alive      []neighbour // as of the last look
 	heardAgain bool        // one that was silent has spoken since
 	aliveAt    int64       // when neighbours were last looked at
@@ -105,7 +106,8 @@ func steer(m *Machine) {
 	if !sparse(m) || m.joining() || m.sink.active {
 		return
 	}
-	if r := &m.routes; r.dirty || r.heardAgain || m.now.Mono-r.aliveAt >= aliveEvery {
+	r := &m.routes
+	if r.dirty || r.heardAgain || m.now.Mono-r.aliveAt >= aliveEvery {
 		r.aliveAt, r.heardAgain = m.now.Mono, false
 		changed := lookAround(m) || r.dirty
 		if changed || r.lonely {
@@ -120,14 +122,21 @@ func steer(m *Machine) {
 			r.dirty = false
 		}
 	}
-	if !m.routes.telling {
+	if !r.telling && (r.tellAt == 0 || m.now.Mono < r.tellAt) {
 		return
 	}
-	m.routes.telling = false
+	r.telling, r.tellAt = false, 0
 	for _, p := range m.peers {
-		tellFollows(m, p)
-		m.routes.telling = m.routes.telling || p.ready && p.follows.taken != p.follows.version
+		if tellFollows(m, p); p.ready && p.follows.taken != p.follows.version {
+			at := max(followsDue(m, p), m.now.Mono+aliveEvery)
+			r.tellAt = min(cmp.Or(r.tellAt, at), at)
+		}
 	}
+}
+
+// followsDue is when a list of logs is sent again that the neighbour has not confirmed.
+func followsDue(m *Machine, p *peer) int64 {
+	return p.follows.at + patient(m, max(followRetry, 2*p.rtt()))
 }
 
 // changeFollows begins another version of the list of logs that are followed at a neighbour.
@@ -268,7 +277,7 @@ func fed(m *Machine, o *origin, p *peer, last clock.Time) {
 // confirmed it.
 func tellFollows(m *Machine, p *peer) {
 	f := &p.follows
-	if !p.ready || p.joining || p.feature < TreesLevel || f.taken == f.version || f.sent == f.version && m.now.Mono-f.at < patient(m, max(followRetry, 2*p.rtt())) {
+	if !p.ready || p.joining || p.feature < TreesLevel || f.taken == f.version || f.sent == f.version && m.now.Mono < followsDue(m, p) {
 		return
 	}
 	if f.taken > f.version {

@@ -192,12 +192,10 @@ func expand(m *Machine, o *origin) bool {
 	if l.next < l.decoded {
 		return true
 	}
-	deps, ok := codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return seenBy(m, entry) })
-	if !ok {
+	if !codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return seenBy(m, entry) }) {
 		askAgain(m, o, l)
 		return false
 	}
-	l.head().Deps = deps
 	o.markDecoded(l)
 	m.count.Expanded++
 	return true

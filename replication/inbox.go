@@ -89,7 +89,7 @@ type origin struct {
 	suspect   bool     // it is in Machine.suspects
 	feeders   []feeder // where this log is followed, in a fabric with planned links
 	route     route
-	followers []*peer // all that get this log from here, and perhaps some that no longer do
+	followers []follower // all that get this log from here, and perhaps some that no longer do
 	recent    recentDeps
 	beyond    beyond
 	steps     steps
@@ -196,7 +196,7 @@ func (m *Machine) accept(o *origin, p *peer, msg Entries, after clock.Time) bool
 // bytes there are a row per location here, unless they are those of the entry
 // before.
 func fits(entries []codec.Coded, rows, origins, room, least int) (n, size int) {
-	const perEntry = 168
+	const perEntry = 192
 	for i := range entries {
 		more := perEntry
 		if entries[i].Moved() {

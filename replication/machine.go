@@ -409,7 +409,7 @@ func (m *Machine) origin(id clock.Origin) *origin {
 	m.origins, m.ids = slices.Insert(m.origins, i, o), slices.Insert(m.ids, i, id)
 	for _, p := range m.peers {
 		if p.out.feed(id) != nil {
-			o.followers = append(o.followers, p)
+			o.followers = append(o.followers, follower{peer: p})
 		}
 	}
 	return o

@@ -60,21 +60,38 @@ func rewind(m *Machine, p *peer, log clock.Origin, to clock.Time) {
 
 // beginFeed makes the feed of a log that a peer gets from now on.
 func beginFeed(m *Machine, p *peer, log clock.Origin) feed {
-	if o := m.known(log); o != nil && !slices.Contains(o.followers, p) {
-		o.followers = append(o.followers, p)
+	if o := m.known(log); o != nil && !slices.ContainsFunc(o.followers, func(f follower) bool { return f.peer == p }) {
+		o.followers = append(o.followers, follower{peer: p})
 	}
 	return feed{log: log, due: true, claim: true}
 }
 
+// follower is a peer that gets a log from here.
+type follower struct {
+	peer *peer
+	at   int // where the log was last found among its feeds
+}
+
 // eachFollower visits the peers that get a log from here.
 func eachFollower(o *origin, visit func(*peer, *feed)) {
-	o.followers = slices.DeleteFunc(o.followers, func(p *peer) bool {
-		f := p.out.feed(o.id)
-		if f != nil {
-			visit(p, f)
+	n := 0
+	for _, f := range o.followers {
+		out := &f.peer.out
+		if f.at >= len(out.feeds) || out.feeds[f.at].log != o.id {
+			var found bool
+			if f.at, found = out.find(o.id); !found {
+				continue
+			}
 		}
-		return f == nil
-	})
+		visit(f.peer, &out.feeds[f.at])
+		if f != o.followers[n] {
+			o.followers[n] = f
+		}
+		n++
+	}
+	if n < len(o.followers) {
+		o.followers = o.followers[:n]
+	}
 }
 
 func (o *outgoing) find(log clock.Origin) (int, bool) {

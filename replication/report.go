@@ -434,6 +434,9 @@ func (m *Machine) NextWake() int64 {
 	if m.assess.dirty {
 		next = min(next, m.assess.at+assessPause(m))
 	}
+	if at := m.routes.tellAt; at != 0 && !m.joining() && !m.sink.active {
+		next = min(next, at)
+	}
 	if m.unsettled() {
 		next = min(next, m.now.Mono+repairPause(m))
 	}

@@ -36,6 +36,9 @@ type Config struct {
 	inbox            int                         // bytes that may wait at one location; when zero a share of inboxes
 }
 
+// Memory is about how many bytes a run with all faults takes at its peak: each location keeps something of each other one.
+func (c Config) Memory() int { return 64<<20 + c.Locations*c.Locations*(96<<10) }
+
 // Result is what came of a run.
 type Result struct {
 	Seed       uint64

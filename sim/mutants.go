@@ -305,7 +305,7 @@ func (w *world) tamperRead(s *site, origin clock.Origin, after clock.Time, batch
 	var records []codec.LogRecord
 	for i := range b.Entries {
 		e := &b.Entries[i]
-		e.Deps = w.tamperDeps(e.Deps)
+		e.Deps, e.Rows = w.tamperDeps(e.Deps), nil
 		records = append(records, codec.LogRecord{Time: e.Stamp.Time, Data: codec.AppendLogRecord(nil, e, past, false)})
 		past = e.Past()
 	}

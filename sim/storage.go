@@ -100,7 +100,7 @@ func (s *site) durable(n int) {
 	s.flight = append([]inFlight(nil), s.flight[len(done):]...)
 	for _, f := range done {
 		s.core.Durable(f.group)
-		s.w.ledger.Durable(s.book(), s.w.ledger.Holding(f.group.Vector))
+		s.w.ledger.Durable(s.book(), f.group.Vector)
 	}
 	s.machine.Progressed(s.instant(), store{s}.Progress())
 	s.settle()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/bench"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/sim"
 )
 
@@ -149,7 +150,7 @@ func (a *app) simCommand() *cobra.Command {
 		Long: "Run a planet in virtual time in one goroutine: real code, a made-up network, disks and clocks with faults. The same\n" +
 			"seed gives the same run. Ends with 1 when a promise was broken, or when a fault that was asked for never happened.\n" +
 			"The last two lines are what happened, counted, and a hash over every event. With --seeds the runs of that many seeds,\n" +
-			"beginning at --seed, as many at a time as there are cores, are told as one.",
+			"beginning at --seed, as many at a time as cores and memory allow, are told as one.",
 		Example: "  selvedge sim\n  selvedge sim --seed 7 --locations 25 --duration 60s\n  selvedge sim --seeds 200 --locations 25\n" +
 			"  selvedge sim --faults loss,cut,crash --commits-per-second 5",
 		Args: cobra.NoArgs,
@@ -268,13 +269,20 @@ type simulated struct {
 	err error
 }
 
-// runSeeds runs as many seeds at a time as there are cores, and begins no more when ctx has ended. The channel has room for all results, so that nobody need
+// runSeeds runs as many seeds at a time as there are cores and memory for, and begins no more when ctx has ended. The channel has room for all results, so that nobody need
 // read them to the end. Runs that take long say how far they are.
 func runSeeds(ctx context.Context, cfg sim.Config, seeds int, report io.Writer) <-chan simulated {
 	results := make(chan simulated, seeds)
 	var next atomic.Int64
 	var group sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
+	runs := min(seeds, runtime.GOMAXPROCS(0))
+	if cfg.Locations > mostWithGarbage {
+		if memory := env.Memory(); memory > 0 {
+			runs = min(runs, max(memory/cfg.Memory(), 1))
+		}
+		env.PreferHugePages(runs * cfg.Memory())
+	}
+	for range runs {
 		group.Go(func() {
 			for i := next.Add(1) - 1; i < int64(seeds) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				one := cfg

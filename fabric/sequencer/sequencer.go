@@ -280,6 +280,7 @@ func (m *Machine) log(p *Prepared, stamp clock.Stamp) {
 	entry := codec.Entry{Stamp: stamp, Prev: head.End, Body: p.Body, Local: p.Local, Strippable: p.Strippable}
 	if p.Remote != nil {
 		entry.Chain, entry.Deps, entry.System, entry.Strippable = p.Remote.Chain, p.Remote.Deps, p.Remote.System, p.Remote.Strippable
+		entry.Rows = p.Remote.Rows
 	} else {
 		entry.Chain, entry.Deps = codec.ChainNext(head.Chain, stamp.Time, p.BodyHash), m.dependencies(head)
 		if m.witness.system != nil {

@@ -47,6 +47,7 @@ type Ledger struct {
 	bounds    []bounded
 	heirs     []succession
 	all       clock.Vector // what every member has on its disk, as of the last look, nil when that may not hold any more
+	scratch   clock.Vector
 	Applied   uint64
 }
 
@@ -234,13 +235,14 @@ func namesAll(l *Ledger, seen clock.Vector, e *codec.Entry) bool {
 	return i == len(e.Deps)
 }
 
-// Durable is told that everything up to v is on a location's disk. It keeps v.
+// Durable is told that everything up to a location's vector is on its disk.
 func (l *Ledger) Durable(site string, v clock.Vector) {
 	h := l.site(site)
-	if !v.Dominates(h.durable) {
-		v = h.durable.Max(v)
+	l.scratch = l.addClosed(append(l.scratch[:0], v...))
+	if v = l.scratch; !v.Dominates(h.durable) {
+		v = v.Max(h.durable).Clone()
 	}
-	h.durable = v
+	h.durable = append(h.durable[:0], v...)
 }
 
 // Acknowledged is told that a client was answered.
@@ -313,7 +315,10 @@ func (l *Ledger) lose(origin clock.Origin, after clock.Time) {
 func (l *Ledger) Holding(v clock.Vector) clock.Vector { return l.withClosed(v) }
 
 // withClosed adds the final ends of closed incarnations, which vectors leave out once they are applied.
-func (l *Ledger) withClosed(v clock.Vector) clock.Vector {
+func (l *Ledger) withClosed(v clock.Vector) clock.Vector { return l.addClosed(v.Clone()) }
+
+// addClosed is withClosed in place.
+func (l *Ledger) addClosed(v clock.Vector) clock.Vector {
 	origins := make([]clock.Origin, 0, len(l.ends))
 	for o := range l.ends {
 		origins = append(origins, o)
@@ -323,7 +328,8 @@ func (l *Ledger) withClosed(v clock.Vector) clock.Vector {
 		more = false
 		for _, o := range origins {
 			if l.ends[o] != 0 && v.At(o) == 0 && l.endKnown(v, o) {
-				v, more = v.With(o, l.ends[o]), true
+				v.Raise(o, l.ends[o])
+				more = true
 			}
 		}
 	}
