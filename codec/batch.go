@@ -222,19 +222,24 @@ func (c *Coded) Generators() bool { return c.flags&entryGenerators != 0 }
 
 // Decode sets Deps, Rows and System of the entry; past is that of the entry before it.
 func (c *Coded) Decode(e *Entry, past Past) error {
-	e.Deps, e.System = past.Deps, past.System
-	if c.flags&flagSystem != 0 {
-		e.System = c.system
-	}
 	if !c.Moved() {
+		c.Assume(e, past, past.Deps)
 		return nil
 	}
 	r := NewReader("batch: dependencies", c.rows)
-	e.Deps = r.readRows(past.Deps, rowsFrame{e.Prev, e.Stamp.Time})
+	c.Assume(e, past, r.readRows(past.Deps, rowsFrame{e.Prev, e.Stamp.Time}))
+	return r.err
+}
+
+// Assume is Decode for a caller that has the dependencies already.
+func (c *Coded) Assume(e *Entry, past Past, deps clock.Vector) {
+	e.Deps, e.System = deps, past.System
+	if c.flags&flagSystem != 0 {
+		e.System = c.system
+	}
 	if !c.Generators() {
 		e.Rows = c.rows
 	}
-	return r.err
 }
 
 // bodyHash is the part of the chain hash that comes from an entry's body.

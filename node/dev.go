@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -45,13 +44,9 @@ type Dev struct {
 const (
 	devCacheBytes    = 64 << 20
 	devMemtableBytes = 4 << 20
+	devOpenFiles     = 8 // for each location
 	devMeshKey       = "selvedge-dev-planet-key"
-	rarePings        = 5 * time.Second // of locations that are very many
 )
-
-// manyGarbage is how much garbage may lie in a process with very many locations, in percent of what is kept: each collection walks the stacks
-// of thousands of goroutines.
-const manyGarbage = 250
 
 // StartDev starts the planet and returns when every location serves, writes included.
 func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
@@ -113,16 +108,15 @@ func (d *Dev) share() error {
 		return err
 	}
 	e := machine("")
-	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, cache: pebble.NewShared(devCacheBytes, openFiles), links: mesh.NewLinks(), authority: authority,
+	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, links: mesh.NewLinks(), authority: authority,
 		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages),
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
-		d.shared.ping = rarePings // neighbours hear each other often enough, and thousands of streams are in one process
-		d.shared.exchange = mesh.NewExchange(e.Clock)
-		if os.Getenv("GOGC") == "" {
-			d.garbage = debug.SetGCPercent(manyGarbage)
-		}
+		d.crowd()
 	}
+	// A store takes the room of its memtables, the one in use and the one before it, out of the cache.
+	stores := len(d.cfg.Places)
+	d.shared.cache = pebble.NewShared(devCacheBytes+2*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {
 		return fmt.Errorf("development certificate: %w", err)
@@ -162,7 +156,7 @@ func (d *Dev) config(i int) Config {
 	p := d.cfg.Places[i]
 	c := DefaultConfig()
 	c.Limits = d.cfg.Limits
-	c.Limits.Memtable = devMemtableBytes
+	c.Limits.Memtable = d.memtableBytes()
 	c.Location = LocationConfig{Name: p.ID, Latitude: p.Latitude, Longitude: p.Longitude, City: p.City, Country: p.Country}
 	c.Data = filepath.Join(d.cfg.Data, p.ID)
 	c.HTTP.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(d.cfg.Port+i))

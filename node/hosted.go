@@ -77,7 +77,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.rooms.Begun = n.nudge
 	var err error
 	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
-		Options:   fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck},
+		Options:   fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes},
 		OnDurable: h.durable, OnFailure: n.storeFailed})
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
@@ -147,7 +147,7 @@ func (h *hosted) drive() {
 	config := replication.RunnerConfig{
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.transport.Start(),
 			Join: clock.Stamp(reg.Join), Feature: featureLevel, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
-			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil},
+			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.transport.Send,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.ReadOnly = n.db.ReadOnly() != nil

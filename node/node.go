@@ -51,7 +51,10 @@ type shared struct {
 	links     *mesh.Links    // emulated, nil in serve
 	exchange  *mesh.Exchange // of very many locations, else nil
 	plans     *replication.Plans
-	ping      time.Duration // between two pings of a stream, 0 for the usual time
+	ping      time.Duration        // between two pings of a stream, 0 for the usual time
+	decoded   *replication.Decoded // nil unless very many locations share the process
+	tailBytes int                  // of the changelog in memory, for each fabric; zero for the default
+	compares  time.Duration        // least mean time between comparisons with a directory that changes
 	pages     func() (map[string]http.Handler, error)
 	authority *mesh.KeyAuthority
 	addresses func(location string) string // of the mesh, when the process knows them; nil in serve

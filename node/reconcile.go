@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
@@ -15,11 +16,17 @@ import (
 // evict, peers to dial.
 func (n *Node) reconcile(ctx context.Context) {
 	n.go_(n.watchStanding)
+	var last time.Duration // when the comparison before this one began
 	for {
-		before := judgedNow(n)
+		before, began := judgedNow(n), n.env.Clock.Monotonic()
 		settled := n.reconcileOnce(ctx)
 		looks := looksBetween(len(n.all()), settled, n.env.Rand.Uint64())
-		if !awaitChange(ctx, n.env.Clock, looks, n.hint, func() bool { return !judgedNow(n).same(before) }) {
+		due := last + 2*n.shared.compares // so that two in a row are not held up
+		changed := func() bool {
+			now := judgedNow(n)
+			return now.fabrics != before.fabrics || !now.same(before) && n.env.Clock.Monotonic() >= due
+		}
+		if last = began; !awaitChange(ctx, n.env.Clock, looks, n.hint, changed) {
 			return
 		}
 	}

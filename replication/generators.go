@@ -156,7 +156,7 @@ func decodeAhead(m *Machine, o *origin) bool {
 	for o.coded > 0 && !o.partial {
 		l := o.queue[len(o.queue)-o.coded]
 		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
-		if err := coded.Decode(e, o.past); err != nil {
+		if err := m.cfg.Decoded.decode(m.cfg.Fabric, coded, e, o.past); err != nil {
 			m.alarm(AlarmMalformed, l.from, o.id, "batch: "+err.Error())
 			askAgain(m, o, l)
 			return false

@@ -63,7 +63,8 @@ type Runner struct {
 	done    sync.WaitGroup
 	waits   atomic.Uint64            // ids of wants given
 	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
-	encoded []byte                   // the last small message
+	load    load
+	encoded []byte // the last small message
 }
 
 // input is one event for the machine.
@@ -165,6 +166,7 @@ func (r *Runner) run() {
 			r.machine.Progressed(r.now(), r.progress()) // which is a tick, too
 		}
 		r.carryOut()
+		r.pauseUnderLoad()
 		wait := r.untilWake()
 		if now, every := r.cfg.Clock.Monotonic(), untilStatus(&r.shown.status); now-shown >= every || now < shown {
 			shown = now
@@ -200,7 +202,7 @@ func (r *Runner) show() {
 }
 
 // mostAtOnce is how many events are taken before their effects are carried out.
-const mostAtOnce = 64
+const mostAtOnce = 512
 
 // takeWaiting takes the next event, and while events are messages of a steady stream, those that wait behind them. A location that is behind then applies many
 // entries in one group, and catches up.
@@ -211,7 +213,7 @@ func (r *Runner) takeWaiting() {
 			return
 		}
 		switch in.message.(type) {
-		case Entries, Beat, Heartbeat, Credit, Follow:
+		case Entries, Beat, Heartbeat, Credit, Follow, Pull:
 			r.take(in)
 		default:
 			r.carryOut()

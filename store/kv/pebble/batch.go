@@ -12,13 +12,21 @@ import (
 // batch remembers the first misuse, which Apply reports.
 type batch struct {
 	db   *DB
-	b    *pebble.Batch
-	most int // bytes
+	b    *pebble.Batch // nil until there is an operation, see made
+	most int           // bytes
 	err  error
 }
 
 // maxBatchBytes stays well below the 4 GiB at which the library panics.
 const maxBatchBytes = 3 << 30
+
+// made gives the batch of the library. It comes from a pool, with its memory, and only Apply gives it back: so one that stays empty takes none.
+func (b *batch) made() *pebble.Batch {
+	if b.b == nil {
+		b.b = b.db.db.NewBatch()
+	}
+	return b.b
+}
 
 // usable tells whether an operation may be added.
 func (b *batch) usable(key []byte, more int) bool {
@@ -30,7 +38,7 @@ func (b *batch) usable(key []byte, more int) bool {
 
 // fits tells whether an operation of so many bytes still finds room.
 func (b *batch) fits(n int) bool {
-	if have := b.b.Len(); b.err == nil && (n > b.most || have > b.most-n) {
+	if have := b.made().Len(); b.err == nil && (n > b.most || have > b.most-n) {
 		b.err = fmt.Errorf("%d bytes and %d more: at most %d are possible: %w", have, n, b.most, kv.ErrBatchTooLarge)
 	}
 	return b.err == nil
@@ -67,11 +75,11 @@ func (b *batch) Len() int {
 	if b.err != nil {
 		return 0
 	}
-	return b.b.Len()
+	return b.made().Len()
 }
 
 func (b *batch) Count() int {
-	if b.err != nil {
+	if b.err != nil || b.b == nil {
 		return 0
 	}
 	return int(b.b.Count())

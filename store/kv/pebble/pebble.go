@@ -141,7 +141,7 @@ func (d *DB) Scan(lower, upper []byte) (kv.Iterator, error) {
 }
 
 // NewBatch implements kv.DB.
-func (d *DB) NewBatch() kv.Batch { return &batch{db: d, b: d.db.NewBatch(), most: maxBatchBytes} }
+func (d *DB) NewBatch() kv.Batch { return &batch{db: d, most: maxBatchBytes} }
 
 // Apply implements kv.DB.
 func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
@@ -164,7 +164,7 @@ func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
 	}
 	own.err = errApplied
 	d.batches.Add(1)
-	d.bytes.Add(int64(own.b.Len()))
+	d.bytes.Add(int64(own.made().Len()))
 	if own.b.Empty() {
 		// Without a record there would be no sync to wait for.
 		if err := own.b.LogData(nil, nil); err != nil {

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/replication"
+)
+
+// What differs in a dev planet with more locations than a full mesh has. All of them share the memory and the cores of one process.
+const (
+	crowdPings         = 5 * time.Second // neighbours hear each other often enough
+	crowdCompares      = 5 * time.Second // between comparisons with the directory while the system fabric is written to all the time
+	crowdMemtableBytes = 2 << 20
+	crowdTailBytes     = 512 << 10
+	crowdHeapBytes     = 20 << 20 // that each location adds to the heap, at most
+	crowdGarbage       = 100      // percent of what is kept: each collection walks the stacks of thousands of goroutines
+)
+
+// crowd prepares the process for very many locations.
+func (d *Dev) crowd() {
+	d.shared.ping, d.shared.tailBytes, d.shared.compares = crowdPings, crowdTailBytes, crowdCompares
+	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.Decoded{}
+	env.PreferHugePages(len(d.cfg.Places) * crowdHeapBytes)
+	if os.Getenv("GOGC") == "" {
+		d.garbage = debug.SetGCPercent(crowdGarbage)
+	}
+}
+
+func (d *Dev) memtableBytes() int64 {
+	if d.shared.exchange != nil {
+		return crowdMemtableBytes
+	}
+	return devMemtableBytes
+}

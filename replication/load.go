@@ -1,0 +1,48 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Locations that share one process (Config.OneProcess) each apply every entry on the same few cores. A group of ten entries costs little more
+// than a group of one, so under steady writes a runner pauses between groups. Single writes pass without delay.
+
+const (
+	loadedFrom = 20               // entries in a second
+	pauseEach  = time.Millisecond // for each member
+)
+
+// load is how many entries a runner has applied of late.
+type load struct {
+	since   time.Duration // monotonic
+	before  uint64        // entries applied until then
+	applied uint64        // until the last look
+	heavy   bool          // in the second before
+}
+
+// pause tells how long to wait after a step, given how many entries were applied in all.
+func (l *load) pause(now time.Duration, applied uint64, members int) time.Duration {
+	if applied == l.applied {
+		return 0
+	}
+	if passed := now - l.since; passed >= time.Second {
+		l.heavy = passed < 2*time.Second && l.applied-l.before >= loadedFrom
+		l.since, l.before = now, l.applied
+	}
+	if l.applied = applied; !l.heavy && applied-l.before < loadedFrom {
+		return 0
+	}
+	return time.Duration(members) * pauseEach
+}
+
+func (r *Runner) pauseUnderLoad() {
+	m := r.machine
+	if !m.cfg.OneProcess || !sparse(m) {
+		return
+	}
+	if pause := r.load.pause(r.cfg.Clock.Monotonic(), m.count.EntriesApplied, len(m.origins)); pause > 0 {
+		_ = env.Sleep(r.ctx, r.cfg.Clock, pause) // the caller sees the end of the context
+	}
+}
