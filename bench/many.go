@@ -16,6 +16,9 @@ import (
 // restAfter is how long a planet is left alone before it counts as idle: fabrics rest 10 s after their last commit.
 const restAfter = 20 * time.Second
 
+// idleFor is how long an idle planet is measured at most.
+const idleFor = 10 * time.Second
+
 // catchUpWithin bounds the wait for the last writes.
 const catchUpWithin = 2 * time.Minute
 
@@ -39,7 +42,7 @@ func manyLocations(o Options) (r Result, err error) {
 	}
 	time.Sleep(restAfter)
 	began, used = time.Now(), cpu()
-	time.Sleep(o.Duration)
+	time.Sleep(min(o.Duration, idleFor))
 	r.set("idle_cores", (cpu()-used)/time.Since(began).Seconds())
 	if err := p.writeEverywhere(o, &r); err != nil {
 		return r, err

@@ -14,7 +14,7 @@ machine | sed 's/"PostgreSQL".*"Selvedge"/"Selvedge"/' | tee "$results"
 folder=$(mktemp -d -p "${BENCH_DIR:-/var/tmp}" selvedge-bench-XXXXXX) # for the data of the workloads
 trap 'rm -rf "$folder"' EXIT
 bench() { (cd "$folder" && "$program" bench "$@") | tee -a "$results"; }
-bench many-locations --locations 200 --rate 100 --duration 10s
+bench many-locations --locations 200 --rate 110 --duration 60s
 bench born --documents 1790000
 bench simulator --locations 200 --duration 60s
 bench trees --locations 300 --duration 1s

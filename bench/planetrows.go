@@ -16,6 +16,7 @@ func planetRows() []row {
 		most("Memory at its peak", "MiB", 4096, "many-locations", "peak_mib"),
 		most("Processor while idle", "cores", 0.5, "many-locations", "idle_cores"),
 		{what: "Writes that become durable everywhere", unit: "/s", target: 100, value: one("many-locations", "writes_per_second")},
+		{what: "Simulator with 200 locations and no faults against real time", unit: "x", target: 1, value: one("simulator", "virtual_over_real_without_faults")},
 		{what: "Simulator with 200 locations and all faults against real time", unit: "x", target: 1, value: one("simulator", "virtual_over_real")},
 		most("From the start of a location to its first read and write, 1 GiB", "s", 10, "born", "first_write_seconds"),
 	}

@@ -34,22 +34,25 @@ func trees(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// simulator measures how fast a run with all faults goes.
+// simulator measures how fast simulations run, until all is judged: one with all faults and one without.
 func simulator(o Options) (r Result, err error) {
 	r.Name = "simulator"
 	cfg := sim.Config{Seed: 1, Locations: o.Locations, Duration: o.Duration}
-	began, used := time.Now(), cpu()
 	env.PreferHugePages(cfg.Memory())
-	run, err := sim.Run(cfg)
-	if err != nil {
-		return r, err
-	}
-	if run.Count > 0 {
-		return r, fmt.Errorf("the run broke a promise: %v", run.Violations[0])
-	}
 	r.set("locations", float64(o.Locations))
-	r.set("virtual_seconds", run.Lasted.Seconds())
-	r.set("virtual_over_real", run.Lasted.Seconds()/time.Since(began).Seconds())
-	r.set("cpu_seconds", cpu()-used)
+	for _, faults := range []struct{ name, suffix string }{{"none", "_without_faults"}, {"all", ""}} {
+		cfg.Faults = faults.name
+		began, used := time.Now(), cpu()
+		run, err := sim.Run(cfg)
+		if err != nil {
+			return r, err
+		}
+		if run.Count > 0 {
+			return r, fmt.Errorf("the run broke a promise: %v", run.Violations[0])
+		}
+		r.set("virtual_seconds"+faults.suffix, run.Lasted.Seconds())
+		r.set("virtual_over_real"+faults.suffix, run.Lasted.Seconds()/time.Since(began).Seconds())
+		r.set("cpu_seconds"+faults.suffix, cpu()-used)
+	}
 	return r, nil
 }

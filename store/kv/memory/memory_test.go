@@ -3,8 +3,13 @@ package memory_test
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
@@ -133,8 +138,6 @@ func TestFailedSyncKills(t *testing.T) {
 	}
 }
 
-// TestShape checks that the order of insertion does not show, and that the
-// tree stays shallow for keys that come sorted.
 func TestOrderDoesNotShow(t *testing.T) {
 	t.Parallel()
 	up, down := memory.New(memory.Options{}), memory.New(memory.Options{})
@@ -170,4 +173,52 @@ func TestSizes(t *testing.T) {
 			t.Errorf("between %q and %q there are %d bytes (%v), want %d", c.lower, c.upper, n, err, c.want)
 		}
 	}
+}
+
+// TestCrashUndoesEveryKindOfChange applies random batches, none synced, and compares each prefix with what the store showed at that time. Keys
+// share beginnings of any length and end in zeros, which the comparison of their heads must tell apart.
+func TestCrashUndoesEveryKindOfChange(t *testing.T) {
+	t.Parallel()
+	key := rapid.Custom(func(t *rapid.T) []byte {
+		common := strings.Repeat("k", rapid.SampledFrom([]int{1, 22, 23, 24, 30}).Draw(t, "common"))
+		return append([]byte(common), rapid.SliceOfN(rapid.ByteMax(1), 0, 3).Draw(t, "end")...)
+	})
+	rapid.Check(t, func(r *rapid.T) {
+		db, model := memory.New(memory.Options{Manual: true}), map[string]string{}
+		shown := []map[string]string{{}}
+		for n := range rapid.IntRange(1, 6).Draw(r, "batches") {
+			b := db.NewBatch()
+			for range rapid.IntRange(0, 40).Draw(r, "operations") {
+				switch k, other := key.Draw(r, "key"), key.Draw(r, "other"); rapid.IntRange(0, 9).Draw(r, "kind") {
+				case 0:
+					b.DeleteRange(k, other)
+					maps.DeleteFunc(model, func(have, _ string) bool { return string(k) <= have && have < string(other) })
+				case 1, 2:
+					b.Delete(k)
+					delete(model, string(k))
+				default:
+					model[string(k)] = strconv.Itoa(n)
+					b.Set(k, []byte(model[string(k)]))
+				}
+			}
+			if _, err := db.Apply(b); err != nil {
+				r.Fatal(err)
+			}
+			shown = append(shown, maps.Clone(model))
+		}
+		for keep, want := range shown {
+			it, err := db.Crash(func(int) int { return keep }).Scan(nil, nil)
+			if err != nil {
+				r.Fatal(err)
+			}
+			for _, k := range slices.Sorted(maps.Keys(want)) {
+				if !it.Next() || string(it.Key()) != k || string(it.Value()) != want[k] {
+					r.Fatalf("keeping %d batches: %q is %q, want %q to be %q", keep, it.Key(), it.Value(), k, want[k])
+				}
+			}
+			if it.Next() {
+				r.Fatalf("keeping %d batches leaves %q", keep, it.Key())
+			}
+		}
+	})
 }
