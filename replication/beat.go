@@ -124,7 +124,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	}
 	p.heard.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
 	p.beats.within, p.follows.taken = max(int64(b.Within), beatSteady), b.Follows
-	m.routes.telling = m.routes.telling || p.follows.taken != p.follows.version && (m.routes.tellAt == 0 || m.now.Mono >= followsDue(m, p))
+	m.routes.telling = m.routes.telling || p.follows.taken != p.follows.version && !b.Joining && (m.routes.tellAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
 	m.routes.heardAgain = m.routes.heardAgain || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)

@@ -41,6 +41,7 @@ type routes struct {
 	alive      []neighbour // as of the last look
 	heardAgain bool        // one that was silent has spoken since
 	aliveAt    int64       // when neighbours were last looked at
+	soughtAt   int64       // when members were last looked at for missing claims
 	wake       int64       // when the machine wanted to be called at the latest
 	dialling
 }
@@ -56,6 +57,7 @@ type route struct {
 	plan    *plan.Plan     // that says so
 	planned clock.Origin   // the feeder
 	others  []clock.Origin // all that can take its place, the best first; nil until they are needed
+	best    *peer          // the best feeder that was alive at the last look
 	by      *peer          // the planned feeder, while the log is followed there
 }
 
@@ -122,12 +124,13 @@ func steer(m *Machine) {
 			r.dirty = false
 		}
 	}
+	seekClaims(m)
 	if !r.telling && (r.tellAt == 0 || m.now.Mono < r.tellAt) {
 		return
 	}
 	r.telling, r.tellAt = false, 0
 	for _, p := range m.peers {
-		if tellFollows(m, p); p.ready && p.follows.taken != p.follows.version {
+		if tellFollows(m, p); mayFeed(p) && p.follows.taken != p.follows.version {
 			at := max(followsDue(m, p), m.now.Mono+aliveEvery)
 			r.tellAt = min(cmp.Or(r.tellAt, at), at)
 		}
@@ -196,6 +199,9 @@ func reroute(m *Machine, o *origin) {
 		return
 	}
 	best := bestFeeder(m, o)
+	if best != o.route.best {
+		o.route.best, o.seek = best, seeking{since: m.now.Mono}
+	}
 	if best != nil && !o.fedBy(best) {
 		follow(m, o, best)
 	}

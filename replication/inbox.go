@@ -89,6 +89,7 @@ type origin struct {
 	suspect   bool     // it is in Machine.suspects
 	feeders   []feeder // where this log is followed, in a fabric with planned links
 	route     route
+	seek      seeking
 	followers []follower // all that get this log from here, and perhaps some that no longer do
 	recent    recentDeps
 	beyond    beyond

@@ -72,7 +72,7 @@ func placeLeaves(m *Machine) {
 		case silent && !all[i].Leaf && 4*(leaves+1) <= len(all):
 			m.emit(placed(o.id, member.Leaf))
 			return
-		case !silent && all[i].Leaf:
+		case !silent && all[i].Leaf && o.said.at != 0:
 			m.emit(placed(o.id, member.Relay))
 			return
 		}

@@ -150,3 +150,13 @@ func TestReportsWhenItCannotMark(t *testing.T) {
 		t.Errorf("%d reports after the mark", n)
 	}
 }
+
+// TestLeafStaysAfterTheAnchorStarts has a member that was not heard since then.
+func TestLeafStaysAfterTheAnchorStarts(t *testing.T) {
+	t.Parallel()
+	table := tableOf(t, longAgo(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Leaf, Origin: 5})
+	s := newSeer(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
+	if relays := s.sees(table, member.Relay); len(relays) > 0 {
+		t.Errorf("%+v", relays)
+	}
+}

@@ -162,6 +162,7 @@ func (m *Machine) passOn(p *peer, o *origin) {
 // hear takes a claim. One that speaks of less than an earlier one does not count: the disk of its author was set back, and entries that he
 // does not know any more may be on their way, with stamps below what he vouches for now.
 func (m *Machine) hear(o *origin, c claim) {
+	o.seek = seeking{since: m.now.Mono}
 	if c.end < o.said.newest.end {
 		return
 	}

@@ -187,14 +187,15 @@ func (m *Machine) featureLevel() uint32 { return levelOf(m, counted) }
 // levelOf is the least feature level of this location and some others, zero while one was never heard.
 func levelOf(m *Machine, some func(*origin) bool) uint32 {
 	level := m.cfg.Feature
+	met := make(map[clock.Origin]bool, len(m.peers))
 	for _, p := range m.peers {
-		if o := m.known(p.origin); o != nil && o.id != m.cfg.Self && some(o) {
-			level = min(level, p.feature)
+		// A former neighbour may have been upgraded since: its claims say so.
+		if o := m.known(p.origin); o != nil && o.id != m.cfg.Self && some(o) && (p.ready || o.said.passing.Author == 0 || o.said.at <= p.lastAt) {
+			level, met[o.id] = min(level, p.feature), true
 		}
 	}
 	for _, o := range m.origins {
-		claimed := o.said.passing.Feature
-		if claimed < level && o.id != m.cfg.Self && some(o) && !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id }) {
+		if claimed := o.said.passing.Feature; claimed < level && o.id != m.cfg.Self && some(o) && !met[o.id] {
 			level = claimed
 		}
 	}

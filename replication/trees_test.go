@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -210,6 +211,68 @@ func TestClocksOverSlowLinks(t *testing.T) {
 		m.Receive(replication.Instant{Mono: sent + 800, Wall: wallStart + sent + 800}, "b", replication.Heartbeat{Mono: sent, Wall: wallStart + sent + ahead, Echo: sent - 800})
 		if got := m.Status().Peers[0].Offset; got != ahead {
 			t.Errorf("the clock is off by %d ms, want %d", got, ahead)
+		}
+	}
+}
+
+// TestClaimsGetIntoALoop cuts an origin's links to two neighbours that then follow its log at each other. It writes nothing, so no entry is missed.
+func TestClaimsGetIntoALoop(t *testing.T) {
+	t.Parallel()
+	var names []string
+	for i := range 34 {
+		names = append(names, fmt.Sprintf("l%02d", i))
+	}
+	plans := replication.NewPlans(plan.Default())
+	w := newWorldOf(t, 1, network{delay: 20}, plans, names...)
+	w.run(21_000)
+	w.writeAll(3)
+	w.quiesce()
+	origin, a, b := childrenThatLoop(t, w, plans.Of(w.sites[0].fake.durable.members))
+	w.setCut(origin.name, a.name, true)
+	w.setCut(origin.name, b.name, true)
+	w.run(60_000)
+	for _, s := range w.sites {
+		if lag := w.now + wallStart - s.machine.Status().Watermark.Millis(); lag > 15_000 { // a fabric at rest makes claims each 5 s
+			t.Errorf("the watermark of %s is %d ms behind", s.name, lag)
+		}
+	}
+}
+
+// childrenThatLoop finds two children of an origin whose next best feeders lie below each other.
+func childrenThatLoop(t *testing.T, w *world, p *plan.Plan) (origin, a, b *site) {
+	below := func(log, of, other clock.Origin) bool {
+		next := slices.DeleteFunc(p.Feeders(log, of), func(f clock.Origin) bool { return f == log })
+		return p.Feeder(log, of) == log && len(next) > 0 && (next[0] == other || p.Through(log, next[0], other))
+	}
+	for _, origin := range w.sites {
+		for _, a := range w.sites {
+			for _, b := range w.sites {
+				if log := origin.fake.self; a != b && below(log, a.fake.self, b.fake.self) && below(log, b.fake.self, a.fake.self) {
+					return origin, a, b
+				}
+			}
+		}
+	}
+	t.Fatal("no two children would form a loop")
+	return nil, nil, nil
+}
+
+// TestUpgradeOfAFormerNeighbour has a location learn of it from claims alone.
+func TestUpgradeOfAFormerNeighbour(t *testing.T) {
+	t.Parallel()
+	w := sevenOverFewLinks(t)
+	for _, old := range w.sites {
+		if old.config.Feature == replication.TreesLevel {
+			i := slices.IndexFunc(w.sites, func(s *site) bool { return s != old && w.linked(s.name, old.name) })
+			w.setCut(old.name, w.sites[i].name, true)
+			old.config.Feature = replication.GeneratorsLevel
+			w.crash(old)
+		}
+	}
+	w.run(60_000)
+	for _, s := range w.sites {
+		if level := s.machine.Status().Feature; level != replication.GeneratorsLevel {
+			t.Errorf("%s takes %d for the level of all", s.name, level)
 		}
 	}
 }
