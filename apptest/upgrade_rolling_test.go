@@ -2,8 +2,11 @@ package apptest
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -154,6 +157,33 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	return m, writers
 }
 
+// longToken is a session token of version 1 that names 60 locations of a fabric which no request is about.
+func longToken() string {
+	const rows, someTime = 60, 1_780_000_000_000 << 16
+	raw := append(binary.BigEndian.AppendUint64([]byte{1, 1}, 7), rows)
+	for origin := range byte(rows) {
+		raw = binary.AppendUvarint(append(raw, origin+1), someTime)
+	}
+	return base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// nextToken makes a request with a session token, and gives that of the answer.
+func nextToken(t *testing.T, port int, token string) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url(port)+"/_api/collection", nil)
+	must(t, err)
+	request.Header.Set("Authorization", "apikey "+apiKey)
+	request.Header.Set("Selvedge-Session", token)
+	reply, err := http.DefaultClient.Do(request)
+	must(t, err)
+	must(t, reply.Body.Close())
+	next := reply.Header.Get("Selvedge-Session")
+	if reply.StatusCode != http.StatusOK || next == "" {
+		t.Fatalf("the token %s is answered with %s and the token %q", token, reply.Status, next)
+	}
+	return next
+}
+
 // TestRollingUpgrade follows docs/operate/upgrade.md on a planet of the previous release that is written to at every location.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
@@ -177,7 +207,14 @@ func TestRollingUpgrade(t *testing.T) {
 		m.launch(i)
 		m.processes[i].waitReady()
 		awaitReplicated(t, writers, "after the upgrade of "+m.names[i])
+		nextToken(t, m.port, nextToken(t, m.port+i, longToken())) // the anchor reads what the upgraded location gives out
 	}
+	until(t, "packed tokens", func() string {
+		if token := nextToken(t, m.port, longToken()); len(token) > len(longToken())/2 {
+			return token
+		}
+		return ""
+	})
 	stop()
 	writing.Wait()
 

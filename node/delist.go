@@ -82,14 +82,21 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
 	}
+	n := h.node
+	if key, _, err := firstUnsent(n.db, h.reg.ID); err == nil && key == nil {
+		return // there are no old transactions
+	}
 	var seen clock.Vector
 	for _, row := range directory {
 		seen.Raise(row.Origin, row.Time)
 	}
-	n := h.node
+	listed := func() bool {
+		system := n.fabricByID(systemID)
+		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name]
+	}
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
 	n.go_(func(context.Context) {
-		for n.fabricByID(systemID).fabric.Await(h.lasts, seen) != nil || !n.listings()[h.reg.ID].Locations[n.cfg.Location.Name] {
+		for !listed() {
 			if env.Sleep(h.lasts, n.env.Clock, recommitRetry) != nil {
 				return
 			}

@@ -103,6 +103,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.views = maintaining.New(upkeepConfig(h))
 	h.lookAtViews()
 	h.lasts, h.end = context.WithCancel(n.ctx)
+	h.refuseUntilListed(reg.Directory)
 	_, h.members = h.fabric.Known()
 	h.drive()
 	n.mu.Lock()

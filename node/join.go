@@ -182,7 +182,7 @@ func (n *Node) joined(reg registration, reply cluster.JoinReply) error {
 // admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
 func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []string, err error) {
 	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
-	reg.Founding = reply.Founding
+	reg.Founding, reg.Directory = reply.Founding, reply.Directory
 	if err := n.registry.set(*reg); err != nil {
 		return nil, err
 	}

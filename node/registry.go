@@ -34,6 +34,8 @@ type registration struct {
 	// Founders are the creations of the fabric that stood when this location asked to join: until its data is here, nothing
 	// else tells whether it is still the same fabric.
 	Founders []clock.Origin `json:"founders,omitempty"`
+	// Directory is what the anchor had seen of the system fabric when it let this location in without having it on the list.
+	Directory []cluster.Stamp `json:"directory,omitempty"`
 	// Alone says that a restored location goes on without the others, which are gone for good.
 	Alone bool `json:"alone"`
 }

@@ -57,7 +57,7 @@ func (x *replacing) rejoin() error {
 	if err != nil {
 		return err
 	}
-	h.refuseUntilListed(x.join.Reply.Directory)
+	h.refuseUntilListed(x.reg.Directory)
 	h.startForwarding()
 	h.mu.Lock()
 	h.departure.sent.Store(false) // that was the incarnation before

@@ -41,7 +41,7 @@ var ErrNotSynced = errors.New("batch is not synced yet")
 
 // Options chooses how a store behaves.
 type Options struct {
-	// Manual leaves batches pending until Sync or SyncOne.
+	// Manual leaves batches pending until Sync or SyncFirst.
 	Manual bool
 }
 

@@ -72,10 +72,10 @@ func (b *batch) DeleteRange(lower, upper []byte) {
 // Len and Count answer only before Apply: afterwards the memory belongs to the
 // library.
 func (b *batch) Len() int {
-	if b.err != nil {
+	if b.err != nil || b.b == nil {
 		return 0
 	}
-	return b.made().Len()
+	return b.b.Len()
 }
 
 func (b *batch) Count() int {
