@@ -2,6 +2,7 @@ package placement
 
 import (
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/placement/cover"
 )
@@ -111,6 +112,30 @@ func (n *nearest) better(choice *cover.Choice, at int) int {
 		}
 		if sum < least {
 			best, least = city, sum
+		}
+	}
+	return best
+}
+
+// nearestLike finds, of the cities that would bring the same users within the limit as one city, the nearest to these users.
+func (w *world) nearestLike(choice *cover.Choice, city int) (best int) {
+	var gained []int
+	for point := range w.points {
+		if choice.Sets[city].Has(point) && !slices.ContainsFunc(choice.Chosen, func(c int) bool { return choice.Sets[c].Has(point) }) {
+			gained = append(gained, point)
+		}
+	}
+	least := math.Inf(1)
+	for other := range w.cities {
+		if slices.ContainsFunc(gained, func(point int) bool { return !choice.Sets[other].Has(point) }) {
+			continue
+		}
+		sum := 0.0
+		for _, point := range gained {
+			sum += w.weights[point] * math.Sqrt(apart(&w.cities[other], &w.points[point]))
+		}
+		if sum < least {
+			best, least = other, sum
 		}
 	}
 	return best

@@ -154,7 +154,7 @@ func (w *world) plan(r Request, choice *cover.Choice, near *nearest) *Plan {
 	slices.SortFunc(trips, func(a, b trip) int { return cmp.Compare(a.time, b.time) })
 	p.Typical, p.Slow = quantile(trips, w.total/2), quantile(trips, w.total*0.99)
 	if city, gain := choice.Next(); city >= 0 {
-		p.Next, p.Gain = &r.Cities[city], gain
+		p.Next, p.Gain = &r.Cities[w.nearestLike(choice, city)], gain
 	}
 	return p
 }

@@ -98,7 +98,7 @@ func TestLocationsStandNearUsers(t *testing.T) {
 		t.Errorf("%v serve %v, median %s, next %v", names, p.Near, p.Typical, p.Next)
 	}
 	r.Budget, r.Keep = 1, []int{4}
-	if p := mustMake(t, r); len(p.Locations) != 1 || !p.Locations[0].Kept || p.Next == nil || p.Next.City != "Sydney" && p.Next.City != "Melbourne" || p.Gain != 5 || len(p.Far) != 1 {
+	if p := mustMake(t, r); len(p.Locations) != 1 || !p.Locations[0].Kept || p.Next == nil || p.Next.City != "Sydney" || p.Gain != 5 || len(p.Far) != 1 {
 		t.Errorf("with Paris to keep: %+v", p)
 	}
 }

@@ -49,6 +49,9 @@ type controls struct {
 }
 
 func (c *controls) run(cfg Config) (Result, error) {
+	if cfg.Mutant == "forgotten-dependencies" {
+		cfg.inbox = forgetful // which alone must do no harm
+	}
 	cfg.Mutant = ""
 	id := fmt.Sprintf("%+v", cfg)
 	c.mu.Lock()

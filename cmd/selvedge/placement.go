@@ -160,7 +160,7 @@ func keepCities(r *placement.Request, names []string, known *cities.Cities) erro
 		if at < 0 {
 			city, found := known.Find(name, "", "")
 			if !found {
-				return usagef("--keep %s: there is no such city; name it as the list of --cities does", name)
+				return usagef("--keep %s: there is no such city; check the spelling, or give it with its coordinates in a list of --cities", name)
 			}
 			at = len(r.Cities)
 			r.Cities = append(r.Cities, placement.Place{City: city.Name, Country: city.Country, Latitude: city.Latitude, Longitude: city.Longitude})

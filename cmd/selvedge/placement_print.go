@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/userfile"
@@ -105,6 +106,14 @@ func countLocations(n int) string {
 // people writes a number of users. Shares of a country's users are no whole numbers.
 func people(n float64) string { return strconv.FormatFloat(n, 'f', 0, 64) }
 
+func quotedList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return strings.Join(quoted, ", ")
+}
+
 // percent rounds down, so that it says 100 % of all alone.
 func percent(share float64) string { return fmt.Sprintf("%g %%", math.Floor(share*1000)/10) }
 
@@ -124,10 +133,10 @@ func (r *placementResult) print(w io.Writer) {
 	}
 	t.print(w)
 	if len(r.Far) > 0 {
-		fmt.Fprintf(w, "\n%s users are farther away. The slowest:\n\n", people(r.Users-r.Near))
+		fmt.Fprintf(w, "\nUsers who are farther away: %s. The slowest:\n\n", people(r.Users-r.Near))
 		t := &table{head: []string{"CITY", "COUNTRY", "USERS", "NEAREST", "MS"}}
 		for _, f := range r.Far {
-			t.add(f.City, f.Country, people(f.Users), f.Nearest, fmt.Sprintf("%.0f", f.Milliseconds))
+			t.add(f.City, f.Country, cmp.Or(strings.TrimLeft(people(f.Users), "0"), "<1"), f.Nearest, fmt.Sprintf("%.0f", f.Milliseconds))
 		}
 		t.print(w)
 		if more := r.FarPlaces - len(r.Far); more > 0 {
@@ -144,12 +153,12 @@ func (r *placementResult) print(w io.Writer) {
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: everybody is.")
 	}
 	if r.Unknown > 0 {
-		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %q. Give these rows a latitude and a longitude.\n", people(r.Unknown), r.Names)
+		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", people(r.Unknown), quotedList(r.Names))
 	}
 	if r.ByCountry > 0 {
 		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", people(r.ByCountry))
 	}
 	if len(r.Unlisted) > 0 {
-		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %q. Give these rows a latitude and a longitude.\n", r.Unlisted)
+		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))
 	}
 }

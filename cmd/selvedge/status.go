@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -52,7 +53,7 @@ func (a *app) statusCommand() *cobra.Command {
 				}
 				if a.flags.output == outputTable {
 					fmt.Fprintf(a.out, "%s: all have every write that was committed before this command; waited %s\n",
-						strings.Join(names, ", "), milliseconds(float64(time.Since(began).Microseconds())/1000))
+						namesOrCount(names), milliseconds(float64(time.Since(began).Microseconds())/1000))
 					if !allLinks {
 						return nil
 					}
@@ -157,6 +158,9 @@ func writeStatus(w io.Writer, mesh client.Mesh, allLinks bool) {
 		locations.add(l.Name, stateText(mesh, l), l.URL, signedMilliseconds(l.ClockOffsetMs), rtt, out, in)
 	}
 	locations.print(w)
+	if len(mesh.Locations) > fewLocations {
+		defer fmt.Fprintf(w, "\n%s\n", statesText(mesh)) // last, where it stays on the screen
+	}
 	links := slices.Clone(mesh.Links)
 	if len(links) > fewLinks && !allLinks {
 		links = slices.DeleteFunc(links, func(l client.Link) bool { return l.State == "up" && l.Lag.Entries == 0 })
@@ -182,6 +186,30 @@ func writeStatus(w io.Writer, mesh client.Mesh, allLinks bool) {
 	case hidden > 1:
 		fmt.Fprintf(w, "%d more links are up with nothing under way (--all-links shows them)\n", hidden)
 	}
+}
+
+// fewLocations are named in one line; more are counted.
+const fewLocations = 32
+
+func namesOrCount(names []string) string {
+	if len(names) > fewLocations {
+		return fmt.Sprintf("%d locations", len(names))
+	}
+	return strings.Join(names, ", ")
+}
+
+// statesText counts the locations that are up, and names the others.
+func statesText(mesh client.Mesh) string {
+	names := map[string][]string{}
+	for _, l := range mesh.Locations {
+		names[stateText(mesh, l)] = append(names[stateText(mesh, l)], l.Name)
+	}
+	text := fmt.Sprintf("%d of %d locations are up", len(names["up"]), len(mesh.Locations))
+	delete(names, "up")
+	for _, state := range slices.Sorted(maps.Keys(names)) {
+		text += fmt.Sprintf("; %s: %s", state, namesOrCount(slices.Sorted(slices.Values(names[state]))))
+	}
+	return text
 }
 
 // stateText is the state of a location in words: one that is not heard of because its link is cut is not called down.
@@ -276,7 +304,9 @@ func waitForAll(ctx context.Context, c *client.Client, patience time.Duration) (
 	target := map[string]client.Text{}
 	for i := range all {
 		names = append(names, all[i].name)
-		if err := all[i].look(ctx); err != nil {
+		if err := all[i].look(ctx); errors.Is(err, context.DeadlineExceeded) && len(all) > fewLocations {
+			return nil, late(fmt.Sprintf("only %d of %d locations were asked, one after the other; the last was %s", i+1, len(all), all[i].name))
+		} else if err != nil {
 			return nil, err
 		}
 		for origin, t := range all[i].vector {
@@ -392,8 +422,12 @@ func lookAgain(ctx context.Context, all []waited, target map[string]client.Text)
 			}
 		}
 		if slices.Sort(lacks); len(lacks) > 0 {
-			texts = append(texts, fmt.Sprintf("%s lacks entries of %s", all[i].name, strings.Join(lacks, ", ")))
+			texts = append(texts, fmt.Sprintf("%s lacks entries of %s", all[i].name, namesOrCount(lacks)))
 		}
+	}
+	if len(texts) > fewLocations {
+		const shown = 5
+		texts = append(texts[:shown], fmt.Sprintf("%d more locations lack entries", len(texts)-shown))
 	}
 	return strings.Join(texts, "; "), err
 }

@@ -97,12 +97,26 @@ func recognize(text []byte) (rowsource.Options, columns, error) {
 	case begin[0] == '[':
 		return rowsource.Options{Format: rowsource.JSON}, nil, nil
 	}
+	options, found, err := recognizeCSV(text, nil)
+	for above := 1; err != nil && above <= mostTitles; above++ { // a title with a delimiter in it looks like a header
+		if below, found, again := recognizeCSV(text, &above); again == nil {
+			return below, found, nil
+		}
+	}
+	return options, found, err
+}
+
+// mostTitles is how many lines above the header are skipped one by one.
+const mostTitles = 10
+
+// recognizeCSV finds the delimiter and the columns; above is as in rowsource.Options.
+func recognizeCSV(text []byte, above *int) (rowsource.Options, columns, error) {
 	var best columns
 	var names []string
 	options := rowsource.Options{Format: rowsource.CSV}
 	var failed error
 	for _, delimiter := range []byte(",;\t|") {
-		o := rowsource.Options{Format: rowsource.CSV, Delimiter: delimiter}
+		o := rowsource.Options{Format: rowsource.CSV, Delimiter: delimiter, Above: above}
 		if bytes.Contains(text, []byte(`\"`)) {
 			o.Escape = '\\'
 		}

@@ -32,6 +32,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 		"decimal commas":      {"Breite;Länge;Kunden\n52,52;13,4;7\n-33,87;151,21;1\n", " 7,  1"},
 		"tabs and UTF-16":     {"\xff\xfec\x00i\x00t\x00y\x00\t\x00u\x00s\x00e\x00r\x00s\x00\n\x00R\x00o\x00m\x00a\x00\t\x005\x00", "Rome 5"},
 		"title above":         {"Users by city\n\ncity,users\nTokyo,\"1,234,567\"\n", "Tokyo 1234567"},
+		"title with a comma":  {"Our users, December\ncity,country,users\nParis,FR,100\n", "Paris 100"},
 		"Google Analytics":    {"# ----\n# Demographic details: City\n# ----\n\nCity,Active users,New users\nLondon,50,4\n(not set),20,3\nGrand total,70,7\n", "London 50, ?(not set) 20"},
 		"state in one field":  {"location,visitors\n\"Portland, OR\",4\n\"Portland, Maine\",2\nPortland,1\n", "Portland 4, Portland 2, Portland 1"},
 		"spaces in numbers":   {"ville;pays;utilisateurs\nLyon;France;12 345\nMarseille;France;1 000\n", "Lyon 12345, Marseille 1000"},
