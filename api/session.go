@@ -68,7 +68,7 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 	if len(all) == 0 && len(c.lost) == 0 {
 		return dst
 	}
-	if long(all) && s.readsPacked() {
+	if long(all) && readsPacked(s) {
 		return appendToken(dst, sessionPacked, all)
 	}
 	return appendToken(dst, sessionVersion, all)
@@ -92,7 +92,7 @@ func long(all []section) bool {
 }
 
 // readsPacked tells whether every location reads packed tokens: a client may take its token to any of them.
-func (s *Service) readsPacked() bool {
+func readsPacked(s *Service) bool {
 	system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
 	return err == nil && fabric.AllKnow(system, PackedSessionsLevel)
 }

@@ -238,7 +238,7 @@ func namesAll(l *Ledger, seen clock.Vector, e *codec.Entry) bool {
 // Durable is told that everything up to a location's vector is on its disk.
 func (l *Ledger) Durable(site string, v clock.Vector) {
 	h := l.site(site)
-	l.scratch = l.addClosed(append(l.scratch[:0], v...))
+	l.scratch = addClosed(l, append(l.scratch[:0], v...))
 	if v = l.scratch; !v.Dominates(h.durable) {
 		v = v.Max(h.durable).Clone()
 	}
@@ -315,10 +315,10 @@ func (l *Ledger) lose(origin clock.Origin, after clock.Time) {
 func (l *Ledger) Holding(v clock.Vector) clock.Vector { return l.withClosed(v) }
 
 // withClosed adds the final ends of closed incarnations, which vectors leave out once they are applied.
-func (l *Ledger) withClosed(v clock.Vector) clock.Vector { return l.addClosed(v.Clone()) }
+func (l *Ledger) withClosed(v clock.Vector) clock.Vector { return addClosed(l, v.Clone()) }
 
 // addClosed is withClosed in place.
-func (l *Ledger) addClosed(v clock.Vector) clock.Vector {
+func addClosed(l *Ledger, v clock.Vector) clock.Vector {
 	origins := make([]clock.Origin, 0, len(l.ends))
 	for o := range l.ends {
 		origins = append(origins, o)
