@@ -11,7 +11,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/slicing"
-	"github.com/selvedge-db/selvedge/compute/streaming"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
@@ -281,8 +280,9 @@ func eachGlobal(at *storedStream, visit func(g *global, name string) error) erro
 // removeGlobal removes a global subscription. Consumers at other locations end when they hear of it.
 func (s globalVerbs) removeGlobal(ctx context.Context, c *Call, g *global) error {
 	for _, one := range g.all() {
-		if s.service.streams.Running(g.named(c, one.Name)) {
-			return Fail(SubscriptionInUse, "%v", streaming.ErrBusy)
+		// Alone also waits for a slice whose last consumer has just left.
+		if err := s.service.streams.Alone(ctx, g.named(c, one.Name), func() error { return nil }); err != nil {
+			return streamError(err)
 		}
 	}
 	w := fabric.NewWrite(fabric.Remove, fabric.SlicesCollection, g.key, value.Value{})
