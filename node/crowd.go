@@ -16,8 +16,8 @@ const (
 	crowdCompares      = 5 * time.Second // between comparisons with the directory while the system fabric is written to all the time
 	crowdMemtableBytes = 2 << 20
 	crowdTailBytes     = 512 << 10
-	crowdHeapBytes     = 20 << 20 // that each location adds to the heap, at most
-	crowdGarbage       = 100      // percent of what is kept: each collection walks the stacks of thousands of goroutines
+	crowdHeapBytes     = 35 << 19 // that each location adds to the heap under steady writes
+	crowdLeast         = 200      // locations for which there is room in any case: a smaller planet may run demos and functions
 )
 
 // crowd prepares the process for very many locations.
@@ -25,8 +25,8 @@ func (d *Dev) crowd() {
 	d.shared.ping, d.shared.tailBytes, d.shared.compares = crowdPings, crowdTailBytes, crowdCompares
 	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.Decoded{}
 	env.PreferHugePages(len(d.cfg.Places) * crowdHeapBytes)
-	if os.Getenv("GOGC") == "" {
-		d.garbage = debug.SetGCPercent(crowdGarbage)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		d.memoryLimit = debug.SetMemoryLimit(int64(max(len(d.cfg.Places), crowdLeast)) * crowdHeapBytes)
 	}
 }
 

@@ -22,13 +22,13 @@ import (
 
 // Dev is a planet of several locations in one process, with emulated delays between them.
 type Dev struct {
-	cfg     DevConfig
-	shared  shared
-	made    string // generated root password
-	key     string
-	temp    string // data folder to be removed at the end
-	failed  chan error
-	garbage int // the percent of the collector before, when it was changed
+	cfg         DevConfig
+	shared      shared
+	made        string // generated root password
+	key         string
+	temp        string // data folder to be removed at the end
+	failed      chan error
+	memoryLimit int64 // of the runtime before the planet set its own; zero when it did not
 	// taken are the addresses for clients, taken before anything is made.
 	taken   map[string]net.Listener
 	watches sync.WaitGroup
@@ -114,9 +114,10 @@ func (d *Dev) share() error {
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.crowd()
 	}
-	// A store takes the room of its memtables, the one in use and the one before it, out of the cache.
+	// A store takes the room of its memtables out of the cache: the one in use, one to be used again, and those that are flushed or still read.
+	const memtables = 5
 	stores := len(d.cfg.Places)
-	d.shared.cache = pebble.NewShared(devCacheBytes+2*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
+	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {
 		return fmt.Errorf("development certificate: %w", err)
@@ -393,8 +394,8 @@ func (d *Dev) Close(ctx context.Context) error {
 	for _, l := range d.taken {
 		_ = l.Close() // closed already, where a location had it
 	}
-	if d.garbage != 0 {
-		debug.SetGCPercent(d.garbage)
+	if d.memoryLimit != 0 {
+		debug.SetMemoryLimit(d.memoryLimit)
 	}
 	if d.shared.exchange != nil {
 		d.shared.exchange.Close()
