@@ -17,7 +17,7 @@ type Entry struct {
 	System clock.Time   // how far its location's own log in the system fabric had come
 	Body   []byte       // encoded changes: what peers get
 	Local  []byte       // encoded changes of local collections: stored, never sent
-	// Rows is Deps as a batch had them, coded against the entry before; nil when they are to be coded anew.
+	// Rows is the encoded delta from the previous entry's Deps, as received in a batch. AppendLogRecord copies it, or encodes Deps when it is nil.
 	Rows []byte
 	// Strippable says that the chain hash covers the payloads in Body by their hashes, so that they can leave the log.
 	Strippable bool
