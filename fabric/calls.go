@@ -56,10 +56,16 @@ func (f *Fabric) Seen() clock.Vector { return f.Core().durable.Load().vector }
 
 // SchemaUpdate runs a schema change.
 func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
-	_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		return core.prepareSchema(change, wall, inOrder)
-	})
-	return err
+	for {
+		before := SchemaOf(f)
+		_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+			return core.prepareSchema(change, wall, inOrder)
+		})
+		// The store can be ahead of the schema that the change was given. Then its write is refused, and the change itself knows the better answer.
+		if code := CodeOf(err); code != KeyExists && code != NotFound || SchemaOf(f) == before {
+			return err
+		}
+	}
 }
 
 // CreateCollection creates a collection with CRDT declarations by path.
