@@ -251,35 +251,41 @@ func towardsAnchor(m *Machine, p *peer) bool {
 	return !sparse(m) || o == nil || len(o.feeders) == 0 || o.fedBy(p)
 }
 
+// awaited names a member because of which the anchor cannot end the evictions yet: one that remains and has not reported on all that leave, or
+// one that leaves and whose reported entries are not applied here. Zero when there is none.
+func awaited(m *Machine) clock.Origin {
+	last, evicted := m.evict.lastEvict(), m.progress.Members.Evicted()
+	remaining := m.progress.Members.Remaining()
+	for n := range remaining {
+		id := remaining[n].Origin
+		if id == m.cfg.Self || m.progress.Members.Marked(id) == evicted {
+			continue
+		}
+		i := slices.IndexFunc(m.evict.reports, func(e endReport) bool { return e.origin == id })
+		if i < 0 || m.evict.reports[i].after < last {
+			return id
+		}
+		for _, gone := range m.evict.leaving {
+			if _, ok := endOf(m.evict.reports[i].ends, gone.Origin); !ok {
+				return id
+			}
+		}
+	}
+	for _, gone := range m.evict.leaving {
+		if held := m.progress.Vector.At(gone.Origin); held < m.origin(gone.Origin).need || m.handed.At(gone.Origin) > held {
+			return gone.Origin
+		}
+	}
+	return 0
+}
+
 // endEvictions commits the final ends when all that remain have reported on
 // all that leave, and what they reported is applied here.
 func (m *Machine) endEvictions() {
 	if m.progress.Founders != nil {
 		return // a founder that is not known here may hold more, and is to be asked
 	}
-	missing, last, evicted := false, m.evict.lastEvict(), m.progress.Members.Evicted()
-	remaining := m.progress.Members.Remaining()
-	for n := 0; n < len(remaining) && !missing; n++ {
-		mem := &remaining[n]
-		if mem.Origin == m.cfg.Self || m.progress.Members.Marked(mem.Origin) == evicted {
-			continue
-		}
-		i := slices.IndexFunc(m.evict.reports, func(e endReport) bool { return e.origin == mem.Origin })
-		for _, gone := range m.evict.leaving {
-			if i < 0 || m.evict.reports[i].after < last {
-				missing = true
-				break
-			}
-			_, ok := endOf(m.evict.reports[i].ends, gone.Origin)
-			missing = missing || !ok
-		}
-	}
-	for _, gone := range m.evict.leaving {
-		o := m.origin(gone.Origin)
-		held := m.progress.Vector.At(gone.Origin)
-		missing = missing || held < o.need || m.handed.At(gone.Origin) > held
-	}
-	if missing || m.evict.endedAt != 0 && m.now.Mono-m.evict.endedAt < endEvery {
+	if m.evict.endedAt != 0 && m.now.Mono-m.evict.endedAt < endEvery || awaited(m) != 0 {
 		return
 	}
 	m.evict.endedAt = m.now.Mono

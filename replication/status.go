@@ -42,6 +42,7 @@ type Status struct {
 	Waits     []Wait
 	Counters  Counters
 	Members   []MemberStatus // the other ones, with planned links
+	Awaited   clock.Origin   // at the anchor: a member whose report or entries an eviction waits for
 }
 
 // MemberStatus is a member as its claims tell, whether or not there is a link to it.
@@ -119,6 +120,9 @@ func (m *Machine) Status() Status {
 	}
 	if sparse(m) {
 		s.Members = memberStatus(m)
+	}
+	if len(m.evict.leaving) > 0 && m.progress.Members.Anchor() == m.cfg.Self {
+		s.Awaited = awaited(m)
 	}
 	for _, o := range m.queued {
 		if len(o.queue) == 0 {

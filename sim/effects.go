@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -77,7 +78,7 @@ func (s *site) effect(e replication.Effect) {
 	case replication.Dial:
 		s.later(1, func() { s.w.net.dialled(s, e.Locations) })
 	case replication.AppendMember:
-		s.appendMember(e.Change)
+		s.carryMember(e.Change, ceilingAttempts)
 	case replication.NeedSnapshot:
 		s.w.event("need", s.index, 0, 0)
 		s.state.needsSnapshot = true
@@ -118,18 +119,37 @@ func (s *site) apply(entries []codec.Entry) {
 	s.markAtOnce(entries)
 }
 
+// ceilingAttempts is how often a commit is repeated for which the clock's durable ceiling was too low, as in a real location.
+const ceilingAttempts = 4
+
+// carryMember commits a membership change that replication asks for. Like fabric.Fabric.AppendMember it raises the ceiling if it must: among many
+// locations upkeep does that so seldom that each repetition of the request can find it too low.
+func (s *site) carryMember(change member.Change, attempts int) {
+	if _, err := s.appendMember(change); !errors.Is(err, clock.ErrCeiling) || attempts == 0 {
+		return
+	}
+	s.w.trace("%s raises its ceiling for the %s of %s", s, change.Kind, change.Origin)
+	s.renewCeiling()
+	s.whenDurable(func() {
+		s.later(1, func() {
+			s.carryMember(change, attempts-1)
+			s.settle()
+		})
+	})
+}
+
 // appendMember commits a membership change at the anchor.
-func (s *site) appendMember(change member.Change) (clock.Stamp, bool) {
+func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
 	if !s.decides() {
-		return clock.Stamp{}, false
+		return clock.Stamp{}, errBusy
 	}
 	if err := s.core.Members().Check(change, s.core.Self()); err != nil {
-		return clock.Stamp{}, false
+		return clock.Stamp{}, err
 	}
 	s.core.Begin()
 	stamp, err := s.core.AppendMember(change, s.wall())
 	if err != nil {
-		return clock.Stamp{}, false
+		return clock.Stamp{}, err
 	}
 	body := codec.AppendChange(nil, codec.Change{Kind: codec.Member, Data: change.Append(nil)})
 	s.w.event("member", s.index, uint64(change.Kind), uint64(change.Origin))
@@ -139,8 +159,10 @@ func (s *site) appendMember(change member.Change) (clock.Stamp, bool) {
 		s.w.count.Closed++
 	}
 	s.tamperHeirs(change)
-	s.seal()
-	return stamp, s.up // the disk may have failed, and then nothing is durable
+	if s.seal(); !s.up {
+		return clock.Stamp{}, errBusy // the disk has failed, and nothing is durable
+	}
+	return stamp, nil
 }
 
 // install keeps a chunk of a snapshot; after the last one the location opens it.

@@ -112,7 +112,7 @@ func (w *world) unsettled() string {
 			return fmt.Sprintf("%s does not serve (snapshot %v, rejected %s)", s, s.state.needsSnapshot, s.state.rejected)
 		}
 		if n := len(s.core.Members().Leaving()); n > 0 {
-			return fmt.Sprintf("%s: %d evictions are under way", s, n)
+			return fmt.Sprintf("%s: %d evictions are under way%s", s, n, w.awaited())
 		}
 		p := store{s}.Progress()
 		if vector == nil {
@@ -124,6 +124,16 @@ func (w *world) unsettled() string {
 		st := s.machine.Status()
 		if st.Waiting > 0 {
 			return fmt.Sprintf("%s: %d bytes wait", s, st.Waiting)
+		}
+	}
+	return ""
+}
+
+// awaited says for which member the anchor waits, nothing when it waits for none.
+func (w *world) awaited() string {
+	if a := w.anchor(); a.up {
+		if m, ok := a.core.Members().ByOrigin(a.machine.Status().Awaited); ok {
+			return fmt.Sprintf(", and the anchor waits for %s (origin %s)", m.Name, m.Origin)
 		}
 	}
 	return ""

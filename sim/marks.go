@@ -107,6 +107,6 @@ func (s *site) markAtOnce(entries []codec.Entry) {
 	}
 	members := s.core.Members()
 	if self, ok := members.ByOrigin(s.self); ok && self.State == member.Joined && members.Anchor() != s.self && members.Marked(s.self) != members.Evicted() {
-		s.appendMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()})
+		s.carryMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()}, 0)
 	}
 }

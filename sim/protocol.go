@@ -85,8 +85,8 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
 		s.w.member.before = s.disk.Clone()
 	}
-	stamp, ok := s.appendMember(change)
-	if !ok {
+	stamp, err := s.appendMember(change)
+	if err != nil {
 		if s.up {
 			s.renewCeiling()
 		}
