@@ -70,8 +70,9 @@ type Refusal struct {
 }
 
 // ApplyAll merges entries of other locations, in causal order, into the open group. One that cannot be applied holds up
-// its own log and what depends on it, and nothing else. After an error nothing more can be applied.
-func (c *Core) ApplyAll(entries []codec.Entry, wallMs int64) (refused []Refusal, err error) {
+// its own log and what depends on it, and nothing else. It adds to the refusals of the entries before these. After an error
+// nothing more can be applied.
+func (c *Core) ApplyAll(entries []codec.Entry, refused []Refusal, wallMs int64) ([]Refusal, error) {
 	for i := range entries {
 		e := &entries[i]
 		held, behind := false, false

@@ -38,7 +38,7 @@ func TestOneEntryThatCannotBeAppliedHoldsUpItsLogAlone(t *testing.T) {
 			entry(c.self, 0, 3, seen, known),
 			entry(d.self, 0, 4, seen.With(b.self, at+2), known),
 			entry(c.self, at+3, 5, seen, known),
-		}, a.wall)
+		}, nil, a.wall)
 		return err
 	})
 	if len(refused) != 2 || refused[0].Stamp != (clock.Stamp{Time: at + 1, Origin: b.self}) || refused[0].Err == nil || refused[0].Prev != seen.At(b.self) ||

@@ -264,7 +264,7 @@ func (r *Runner) carryOut() {
 	}
 }
 
-// applyOnce joins the entries that several steps want applied. They make one group, after they were passed on, and an entry that is refused
+// applyOnce joins the entries that several steps want applied. They are applied together, after they were passed on, and an entry that is refused
 // holds up all that depend on it. Other effects speak of what is durable, and do not wait for them; but none is applied after the end of the
 // state that it belongs to.
 func applyOnce(effects []Effect) []Effect {

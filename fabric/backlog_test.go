@@ -1,0 +1,72 @@
+package fabric_test
+
+import (
+	"bytes"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// countingDB notes the largest batch that it was given.
+type countingDB struct {
+	kv.DB
+	mu   sync.Mutex
+	most int // guarded by mu
+}
+
+func (db *countingDB) Apply(b kv.Batch) (kv.Pending, error) {
+	db.mu.Lock()
+	db.most = max(db.most, b.Count())
+	db.mu.Unlock()
+	return db.DB.Apply(b)
+}
+
+// TestBacklogIsAppliedInParts: a long backlog does not make one group, which commits and readers would wait for. An entry that is refused in the
+// first part holds up what depends on it in the last.
+func TestBacklogIsAppliedInParts(t *testing.T) {
+	t.Parallel()
+	const backlog = 500
+	db := &countingDB{DB: memory.New(memory.Options{})}
+	f := openOn(t, db, fabric.Limits{})
+	seen := f.Progress().Vector
+	at := seen.Newest().Plus(10)
+	mark := codec.AppendChange(nil, codec.Change{Kind: codec.Mark})
+	long, unknown := bytes.Repeat(mark, (8<<10)/len(mark)), []byte{200, 1, 2, 3}
+	ends := map[clock.Origin]codec.Entry{}
+	var entries []codec.Entry
+	add := func(o clock.Origin, deps clock.Vector, body []byte) clock.Time {
+		at++
+		ends[o] = codec.Entry{Stamp: clock.Stamp{Time: at, Origin: o}, Prev: ends[o].Stamp.Time, Deps: deps, Body: body, Chain: codec.ChainNext(ends[o].Chain, at, codec.BodyHash(body))}
+		entries = append(entries, ends[o])
+		return at
+	}
+	bad := add(3, seen, unknown)
+	for range backlog {
+		add(2, seen, long)
+	}
+	add(3, seen, mark)
+	add(4, seen.With(3, bad), mark)
+
+	refused, err := f.ApplyRemote(entries)
+	if err != nil || len(refused) != 2 || refused[0].Stamp.Time != bad || refused[1].Stamp.Origin != 4 || refused[1].Err != nil {
+		t.Fatalf("refused %+v, %v", refused, err)
+	}
+	v := f.View()
+	defer func() { _ = v.Close() }() // it only frees
+	if err := f.Settle(t.Context(), v.Number()); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.Progress().Vector; got.At(2) != ends[2].Stamp.Time || got.At(3) != 0 || got.At(4) != 0 {
+		t.Errorf("the vector is %s", got)
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.most > backlog/10 {
+		t.Errorf("one group wrote %d keys for a backlog of %d entries", db.most, backlog)
+	}
+}
