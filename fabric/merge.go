@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -298,7 +299,10 @@ func (m *merging) store(d *writing, doc *crdt.Document) error {
 
 // write encodes a merged document and adds its effects and its change.
 func (m *merging) write(d *writing, doc *crdt.Document, shown bool) error {
-	d.record = codec.AppendDocument(nil, doc, d.collection.CRDT)
+	const roomKept = 16 << 10 // bytes
+	if d.record = codec.AppendDocument(m.core.encodedRecord[:0], doc, d.collection.CRDT); cap(d.record) <= roomKept {
+		m.core.encodedRecord, d.record = d.record, bytes.Clone(d.record)
+	}
 	if shown != doc.Exists() {
 		codec.Overrule(d.record)
 	}

@@ -15,6 +15,8 @@ const (
 	crowdPings         = 5 * time.Second // neighbours hear each other often enough
 	crowdCompares      = 5 * time.Second // between comparisons with the directory while the system fabric is written to all the time
 	crowdMemtableBytes = 2 << 20
+	crowdMemtables     = 2 // a flush waits long for its turns on the processor, and all stores would fill as many as they may
+	crowdRecentKeys    = 4096
 	crowdTailBytes     = 512 << 10
 	crowdHeapBytes     = 35 << 19 // that each location adds to the heap under steady writes
 	crowdLeast         = 200      // locations for which there is room in any case: a smaller planet may run demos and functions
@@ -23,6 +25,7 @@ const (
 // crowd prepares the process for very many locations.
 func (d *Dev) crowd() {
 	d.shared.ping, d.shared.tailBytes, d.shared.compares = crowdPings, crowdTailBytes, crowdCompares
+	d.shared.memtables, d.shared.recentKeys = crowdMemtables, crowdRecentKeys
 	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.Decoded{}
 	env.PreferHugePages(len(d.cfg.Places) * crowdHeapBytes)
 	if os.Getenv("GOMEMLIMIT") == "" {

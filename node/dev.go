@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,8 +115,8 @@ func (d *Dev) share() error {
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.crowd()
 	}
-	// A store takes the room of its memtables out of the cache: the one in use, one to be used again, and those that are flushed or still read.
-	const memtables = 5
+	// A store takes the room of its memtables out of the cache: those that it fills and flushes, and one to be used again.
+	memtables := int64(cmp.Or(d.shared.memtables, pebble.DefaultMemtables) + 1)
 	stores := len(d.cfg.Places)
 	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)

@@ -45,25 +45,27 @@ type fabricName struct{ tenant, name string }
 
 // shared is what the locations of one process share. In a process with one location it holds only that one's.
 type shared struct {
-	env       env.Env
-	fs        disk.FS
-	cache     *pebble.Shared
-	links     *mesh.Links    // emulated, nil in serve
-	exchange  *mesh.Exchange // of very many locations, else nil
-	plans     *replication.Plans
-	ping      time.Duration        // between two pings of a stream, 0 for the usual time
-	decoded   *replication.Decoded // nil unless very many locations share the process
-	tailBytes int                  // of the changelog in memory, for each fabric; zero for the default
-	compares  time.Duration        // least mean time between comparisons with a directory that changes
-	pages     func() (map[string]http.Handler, error)
-	authority *mesh.KeyAuthority
-	addresses func(location string) string // of the mesh, when the process knows them; nil in serve
-	tls       *certificates                // of the development certificate authority, nil in serve
-	open      bool                         // requests without credentials are root's
-	node      func(name string) *Node      // finds a location of this process, nil in serve
-	nodes     func() []*Node
-	listener  net.Listener // for clients, when it was taken before the start
-	starting  func(*Node)  // called when the location's mesh address is known, nil in serve
+	env        env.Env
+	fs         disk.FS
+	cache      *pebble.Shared
+	links      *mesh.Links    // emulated, nil in serve
+	exchange   *mesh.Exchange // of very many locations, else nil
+	plans      *replication.Plans
+	ping       time.Duration        // between two pings of a stream, 0 for the usual time
+	decoded    *replication.Decoded // nil unless very many locations share the process
+	tailBytes  int                  // of the changelog in memory, for each fabric; zero for the default
+	recentKeys int                  // that the sequencer of each fabric remembers; zero for the default
+	memtables  int                  // that a store holds at most; zero for the default
+	compares   time.Duration        // least mean time between comparisons with a directory that changes
+	pages      func() (map[string]http.Handler, error)
+	authority  *mesh.KeyAuthority
+	addresses  func(location string) string // of the mesh, when the process knows them; nil in serve
+	tls        *certificates                // of the development certificate authority, nil in serve
+	open       bool                         // requests without credentials are root's
+	node       func(name string) *Node      // finds a location of this process, nil in serve
+	nodes      func() []*Node
+	listener   net.Listener // for clients, when it was taken before the start
+	starting   func(*Node)  // called when the location's mesh address is known, nil in serve
 	// rejoining is called when the location must join the planet again before it can go on, nil where nobody waits.
 	rejoining func()
 	// member is called when the location is a member of its planet, and returns when it may take part; nil where nobody waits for others.
@@ -245,7 +247,7 @@ func (n *Node) go_(work func(context.Context)) {
 }
 
 func (n *Node) openStore() error {
-	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable,
+	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		OnFatal: n.storeFailed, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
 		return fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)

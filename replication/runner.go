@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -269,12 +270,18 @@ func (r *Runner) carryOut() {
 // state that it belongs to.
 func applyOnce(effects []Effect) []Effect {
 	var all Apply
+	entries := 0
+	for _, e := range effects {
+		if e, ok := e.(Apply); ok {
+			entries += len(e.Entries)
+		}
+	}
 	out := effects[:0]
 	for _, e := range effects {
 		switch e := e.(type) {
 		case Apply:
 			if all.Entries != nil {
-				e.Entries = append(all.Entries, e.Entries...)
+				e.Entries = append(slices.Grow(all.Entries, entries-len(all.Entries)), e.Entries...)
 			}
 			all = e
 			continue

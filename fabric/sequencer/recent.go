@@ -11,7 +11,7 @@ type recent struct {
 }
 
 func newRecent(limit int) recent {
-	return recent{young: map[uint64]uint64{}, old: map[uint64]uint64{}, limit: limit}
+	return recent{young: map[uint64]uint64{}, old: map[uint64]uint64{}, limit: limit, written: written{keep: max(limit/chunkKeys, 1)}}
 }
 
 // wrote records that a commit wrote a key.

@@ -21,6 +21,7 @@
 package sequencer
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -80,7 +81,7 @@ type Head struct {
 // wholeEvery is how often a log record carries its dependencies whole, so that reading can begin there.
 const wholeEvery = 64
 
-// recentLimit is how many written keys are remembered at least.
+// recentLimit is how many written keys are remembered at least, unless State says otherwise.
 const recentLimit = 1 << 16
 
 // Group is a sealed group.
@@ -139,12 +140,14 @@ type State struct {
 	System func() clock.Time
 	// Oldest is the number of the commit from which on an open transaction needs to know what was written; nil for none.
 	Oldest func() uint64
+	// RecentKeys is how many written keys are remembered at least, zero for the default. A commit that was prepared before those is stale.
+	RecentKeys int
 }
 
 // New makes the sequencer of a fabric.
 func New(keys layout.Keys, s State) *Machine {
 	m := &Machine{keys: keys, self: s.Self, clock: s.Clock, vector: s.Vector, heads: s.Heads, order: s.Order,
-		logBytes: s.LogBytes, counts: s.Counts, changed: map[uint32]bool{}, recent: newRecent(recentLimit), distort: s.Distort,
+		logBytes: s.LogBytes, counts: s.Counts, changed: map[uint32]bool{}, recent: newRecent(cmp.Or(s.RecentKeys, recentLimit)), distort: s.Distort,
 		number: s.Number, promised: s.Clock.Ceiling(), witness: witness{system: s.System}}
 	m.recent.written.oldest, m.recent.written.floor = s.Oldest, s.Number
 	m.lookBack()

@@ -128,13 +128,15 @@ func TestStaleReadsAreRefusedAndLeaveNoTrace(t *testing.T) {
 // TestForgottenWritesCountAsWritten rotates the table of recent writes: what is too old to know is taken as stale.
 func TestForgottenWritesCountAsWritten(t *testing.T) {
 	t.Parallel()
+	const remembered = 4096
 	r := newRig(t, clock.MaxTime)
+	r.m = sequencer.New(r.keys, sequencer.State{Self: 1, Clock: r.clock, Counts: map[uint32]int64{}, RecentKeys: remembered})
 	old := r.m.Number()
 	guard := uint64(1)
 	round := func() {
 		r.begin()
 		var p sequencer.Prepared
-		for range 1 << 16 {
+		for range remembered {
 			guard++
 			p.Puts = append(p.Puts, put("k", guard))
 		}

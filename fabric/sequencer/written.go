@@ -36,8 +36,7 @@ func (o *Overtaken) Error() string { return "what the transaction read was chang
 
 const (
 	chunkKeys  = 1024
-	keepChunks = 64   // chunks of written keys that are kept in any case
-	mostChunks = 1024 // and as long as an open transaction may ask for them
+	mostChunks = 1024 // chunks of written keys that are kept as long as an open transaction may ask for them
 	// wholeKey is up to which length a key is kept whole. Of longer ones the beginning stands for all that begin so: that
 	// may cost a conflict that was none.
 	wholeKey = 256
@@ -46,6 +45,7 @@ const (
 // written remembers the keys that commits wrote, in their order. What is in a chunk stays as it is.
 type written struct {
 	chunks [][]change
+	keep   int           // chunks that are kept in any case
 	floor  uint64        // commits up to this one are forgotten
 	oldest func() uint64 // number from which on an open transaction needs to know
 	total  uint64        // changes noted
@@ -105,7 +105,7 @@ func (w *written) note(p *Prepared, number uint64) {
 
 // turn forgets what nobody needs.
 func (w *written) turn() {
-	for len(w.chunks) > keepChunks {
+	for len(w.chunks) > w.keep {
 		first := w.chunks[0]
 		last := first[len(first)-1].number
 		if len(w.chunks) <= mostChunks && w.oldest != nil && w.oldest() < last {

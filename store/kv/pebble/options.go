@@ -35,6 +35,8 @@ type Options struct {
 	// MemtableBytes is how much a memtable may grow; 16 MiB when 0. Larger
 	// ones compact less, smaller ones leave more memory to others.
 	MemtableBytes int64
+	// Memtables is at how many full memtables writes wait for a flush: at least 2, DefaultMemtables when 0.
+	Memtables int
 	// OnFatal is called once, on its own goroutine, when the store dies.
 	OnFatal func(error)
 	// OnWarning is called on its own goroutine for failures in the background
@@ -45,7 +47,13 @@ type Options struct {
 	OnRoom func()
 }
 
+// DefaultMemtables lets a burst of writes go on while a flush runs.
+const DefaultMemtables = 4
+
 func (o Options) withDefaults() Options {
+	if o.Memtables <= 0 {
+		o.Memtables = DefaultMemtables
+	}
 	if o.FS == nil {
 		o.FS = disk.Real()
 	}
@@ -106,7 +114,7 @@ func (o Options) engine(d *DB) *pebble.Options {
 		Logger:                      logger{d},
 		FormatMajorVersion:          pebble.FormatNewest,
 		MemTableSize:                uint64(o.MemtableBytes),
-		MemTableStopWritesThreshold: 4,
+		MemTableStopWritesThreshold: o.Memtables,
 		L0CompactionThreshold:       4,
 		L0CompactionFileThreshold:   500,
 		L0StopWritesThreshold:       24,
