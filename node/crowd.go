@@ -2,6 +2,7 @@ package node
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -17,6 +18,7 @@ const (
 	crowdMemtableBytes = 2 << 20
 	crowdMemtables     = 2 // a flush waits long for its turns on the processor, and all stores would fill as many as they may
 	crowdRecentKeys    = 4096
+	crowdThreads       = 4 // at least: with one for each of two cores, a core is idle while its thread is in one of a thousand syncs a second
 	crowdTailBytes     = 512 << 10
 	crowdHeapBytes     = 35 << 19 // that each location adds to the heap under steady writes
 	crowdLeast         = 200      // locations for which there is room in any case: a smaller planet may run demos and functions
@@ -30,6 +32,19 @@ func (d *Dev) crowd() {
 	env.PreferHugePages(len(d.cfg.Places) * crowdHeapBytes)
 	if os.Getenv("GOMEMLIMIT") == "" {
 		d.memoryLimit = debug.SetMemoryLimit(int64(max(len(d.cfg.Places), crowdLeast)) * crowdHeapBytes)
+	}
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < crowdThreads {
+		d.threads = runtime.GOMAXPROCS(crowdThreads)
+	}
+}
+
+// uncrowd gives the process its own settings back.
+func (d *Dev) uncrowd() {
+	if d.memoryLimit != 0 {
+		debug.SetMemoryLimit(d.memoryLimit)
+	}
+	if d.threads != 0 {
+		runtime.GOMAXPROCS(d.threads)
 	}
 }
 

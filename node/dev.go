@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"sync"
@@ -30,6 +29,7 @@ type Dev struct {
 	temp        string // data folder to be removed at the end
 	failed      chan error
 	memoryLimit int64 // of the runtime before the planet set its own; zero when it did not
+	threads     int   // GOMAXPROCS, likewise
 	// taken are the addresses for clients, taken before anything is made.
 	taken   map[string]net.Listener
 	watches sync.WaitGroup
@@ -395,9 +395,7 @@ func (d *Dev) Close(ctx context.Context) error {
 	for _, l := range d.taken {
 		_ = l.Close() // closed already, where a location had it
 	}
-	if d.memoryLimit != 0 {
-		debug.SetMemoryLimit(d.memoryLimit)
-	}
+	d.uncrowd()
 	if d.shared.exchange != nil {
 		d.shared.exchange.Close()
 	}
