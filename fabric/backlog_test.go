@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// countingDB notes the largest batch that it was given.
+// countingDB notes the bytes of the largest batch that it was given.
 type countingDB struct {
 	kv.DB
 	mu   sync.Mutex
@@ -21,7 +21,7 @@ type countingDB struct {
 
 func (db *countingDB) Apply(b kv.Batch) (kv.Pending, error) {
 	db.mu.Lock()
-	db.most = max(db.most, b.Count())
+	db.most = max(db.most, b.Len())
 	db.mu.Unlock()
 	return db.DB.Apply(b)
 }
@@ -66,7 +66,7 @@ func TestBacklogIsAppliedInParts(t *testing.T) {
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.most > backlog/10 {
-		t.Errorf("one group wrote %d keys for a backlog of %d entries", db.most, backlog)
+	if all := backlog * len(long); db.most > all/3 {
+		t.Errorf("one group wrote %d bytes for a backlog of %d", db.most, all)
 	}
 }

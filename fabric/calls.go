@@ -62,7 +62,7 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 			return core.prepareSchema(change, wall, inOrder)
 		})
 		// The store can be ahead of the schema that the change was given. Then its write is refused, and the change itself knows the better answer.
-		if code := CodeOf(err); code != KeyExists && code != NotFound || SchemaOf(f) == before {
+		if code := CodeOf(err); code != KeyExists && code != NotFound || SchemaOf(f) == before || ctx.Err() != nil {
 			return err
 		}
 	}

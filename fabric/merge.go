@@ -70,11 +70,18 @@ type Refusal struct {
 	Err   error      // nil when it only depends on another that was refused
 }
 
-// ApplyAll merges entries of other locations, in causal order, into the open group. One that cannot be applied holds up
-// its own log and what depends on it, and nothing else. It adds to the refusals of the entries before these. After an error
+// remoteBytes is the size of a batch at which a group takes no more entries of other locations. Commits and readers of this location wait
+// while a group is open, and must get their turns while a backlog is applied.
+const remoteBytes = 1 << 20
+
+// ApplySome merges entries of other locations, in causal order, into the open group until that is full, and returns the rest. One that cannot be
+// applied holds up its own log and what depends on it, and nothing else. It adds to the refusals of the entries before these. After an error
 // nothing more can be applied.
-func (c *Core) ApplyAll(entries []codec.Entry, refused []Refusal, wallMs int64) ([]Refusal, error) {
+func (c *Core) ApplySome(entries []codec.Entry, refused []Refusal, wallMs int64) ([]codec.Entry, []Refusal, error) {
 	for i := range entries {
+		if i > 0 && c.seq.OpenBytes() >= remoteBytes {
+			return entries[i:], refused, nil
+		}
 		e := &entries[i]
 		held, behind := false, false
 		for _, r := range refused {
@@ -90,12 +97,12 @@ func (c *Core) ApplyAll(entries []codec.Entry, refused []Refusal, wallMs int64) 
 		}
 		if err := c.Apply(e, wallMs); err != nil {
 			if c.usable() != nil {
-				return refused, err
+				return nil, refused, err
 			}
 			refused = append(refused, Refusal{e.Stamp, e.Prev, err})
 		}
 	}
-	return refused, nil
+	return nil, refused, nil
 }
 
 // seenBy is everything that an entry's transaction had seen: its dependencies, its own log, and the logs of

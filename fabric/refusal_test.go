@@ -32,7 +32,7 @@ func TestOneEntryThatCannotBeAppliedHoldsUpItsLogAlone(t *testing.T) {
 	newer := []byte{200, 1, 2, 3}
 	var refused []fabric.Refusal
 	a.do(func() (err error) {
-		refused, err = a.core.ApplyAll([]codec.Entry{
+		_, refused, err = a.core.ApplySome([]codec.Entry{
 			entry(b.self, 0, 1, seen, newer),
 			entry(b.self, at+1, 2, seen, known),
 			entry(c.self, 0, 3, seen, known),

@@ -106,23 +106,8 @@ func (f *Fabric) upkeepRound(renew bool) (more bool) {
 	return more && err == nil
 }
 
-// A group takes entries of other locations up to these limits. Commits and readers of this location wait while a group is open, so they must
-// get their turns while a backlog is applied.
-const (
-	remoteBytes   = 256 << 10
-	remoteEntries = 4096
-)
-
-// remoteGroup tells how many of the entries make the next group: at least one.
-func remoteGroup(entries []codec.Entry) (n int) {
-	for bytes := 0; n < len(entries) && n < remoteEntries && bytes < remoteBytes; n++ {
-		bytes += len(entries[n].Body)
-	}
-	return n
-}
-
 // ApplyRemote merges entries of other locations, in causal order, and returns when they are sequenced; OnDurable
-// tells when they are durable. See Core.ApplyAll for what is refused.
+// tells when they are durable. See Core.ApplySome for what is refused.
 func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 	if err := f.Failure(); err != nil {
 		return nil, err
@@ -130,21 +115,21 @@ func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 	var refused []Refusal
 	var err error
 	for len(entries) > 0 && err == nil {
-		n := remoteGroup(entries)
+		before := len(refused)
 		closed := f.pipeline.group(func(core *Core, wall int64) []ack {
-			refused, err = core.ApplyAll(entries[:n], refused, wall)
+			entries, refused, err = core.ApplySome(entries, refused, wall)
 			return nil
 		})
 		if closed != nil {
 			return nil, closed
 		}
-		if entries = entries[n:]; err == nil && len(entries) > 0 {
-			err = f.Failure()
+		for i := before; err == nil && i < len(refused); i++ {
+			if latched := f.pipeline.latched(refused[i].Err); f.Failure() != nil {
+				err = latched
+			}
 		}
-	}
-	for i := 0; err == nil && i < len(refused); i++ {
-		if latched := f.pipeline.latched(refused[i].Err); f.Failure() != nil {
-			err = latched
+		if err == nil && len(entries) > 0 {
+			err = f.Failure()
 		}
 	}
 	return refused, f.pipeline.latched(err)

@@ -206,7 +206,7 @@ func (r *Runner) show() {
 const mostAtOnce = 512
 
 // takeWaiting takes the next event, and while events are messages of a steady stream, those that wait behind them. A location that is behind then applies many
-// entries in one group, and catches up.
+// entries in each group, and catches up.
 func (r *Runner) takeWaiting() {
 	for range mostAtOnce {
 		in, ok := r.inbox.take()

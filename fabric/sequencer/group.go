@@ -59,6 +59,9 @@ func (m *Machine) Become(self clock.Origin) { m.self = self }
 // LogBytes is how many bytes of log records were written since the store began.
 func (m *Machine) LogBytes() uint64 { return m.logBytes }
 
+// OpenBytes is the size of the open group's batch.
+func (m *Machine) OpenBytes() int { return m.batch.Len() }
+
 // Set adds a state record to the open group.
 func (m *Machine) Set(key, value []byte) { m.batch.Set(key, value) }
 

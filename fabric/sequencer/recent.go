@@ -19,7 +19,7 @@ func (r *recent) wrote(hash, number uint64) { r.young[hash] = number }
 
 // turn forgets the oldest half once there is enough.
 func (r *recent) turn(number uint64) {
-	r.written.turn()
+	r.written.turn(number)
 	if len(r.young) < r.limit {
 		return
 	}

@@ -49,6 +49,7 @@ type written struct {
 	floor  uint64        // commits up to this one are forgotten
 	oldest func() uint64 // number from which on an open transaction needs to know
 	total  uint64        // changes noted
+	sealed [2]uint64     // numbers of the last commits of the last two groups
 }
 
 // change is one key written, or a number of documents changed.
@@ -103,12 +104,17 @@ func (w *written) note(p *Prepared, number uint64) {
 	}
 }
 
-// turn forgets what nobody needs.
-func (w *written) turn() {
+// turn forgets what nobody needs, at the end of a group whose last commit has a number. A transaction may be just beginning, on a state before
+// this group or the one before it, and oldest does not know it yet.
+func (w *written) turn(number uint64) {
+	begins := w.sealed[0]
+	if number > w.sealed[1] {
+		w.sealed = [2]uint64{w.sealed[1], number}
+	}
 	for len(w.chunks) > w.keep {
 		first := w.chunks[0]
 		last := first[len(first)-1].number
-		if len(w.chunks) <= mostChunks && w.oldest != nil && w.oldest() < last {
+		if len(w.chunks) <= mostChunks && (begins < last || w.oldest != nil && w.oldest() < last) {
 			return
 		}
 		w.floor = last

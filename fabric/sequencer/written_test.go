@@ -124,6 +124,28 @@ func TestOldStatesAreRefused(t *testing.T) {
 	}
 }
 
+// TestTransactionBeginsBesideALargeGroup: a group with more keys than are remembered does not fail a transaction that begins before the group is
+// visible. Later groups do push its keys out.
+func TestTransactionBeginsBesideALargeGroup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, clock.MaxTime)
+	r.m = sequencer.New(r.keys, sequencer.State{Self: 1, Clock: r.clock, Counts: map[uint32]int64{}, RecentKeys: 4096})
+	start := r.m.Number()
+	for i, keys := range []int{6000, 1, 1} {
+		r.begin()
+		var p sequencer.Prepared
+		for k := range keys {
+			p.Puts = append(p.Puts, r.docPut(fmt.Sprint("k", k)))
+		}
+		r.commit(p)
+		r.seal()
+		err := r.m.Look(&sequencer.Scanned{Since: start}).Compare(&sequencer.Scanned{Since: start})
+		if forgotten := err != nil; forgotten != (i == 2) {
+			t.Errorf("after group %d: %v", i+1, err)
+		}
+	}
+}
+
 // TestLongKeysAreNotKept writes keys of which only the beginning is remembered.
 func TestLongKeysAreNotKept(t *testing.T) {
 	t.Parallel()
