@@ -20,7 +20,7 @@ const writeWork = 40 * time.Microsecond
 func newBook(s *Service, cfg *Config) *metering.Book {
 	clock, cores := cfg.Env.Clock, cfg.Cores
 	if cores <= 0 {
-		cores = runtime.GOMAXPROCS(0)
+		cores = min(runtime.GOMAXPROCS(0), runtime.NumCPU())
 	}
 	plans := func() access.Plans { return access.PlansOf(s.access) } // which may be attached later
 	return metering.New(metering.Config{PlanTurn: func() uint64 { return plans().Turn() },

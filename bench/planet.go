@@ -85,7 +85,7 @@ func (p *planet) dev(o Options, dir string) error {
 	if err != nil {
 		return err
 	}
-	d, err := node.StartDev(context.Background(), node.DevConfig{Places: places, Port: o.Port, APIKey: rootKey, Data: dir,
+	d, err := node.StartDev(context.Background(), node.DevConfig{Places: places, Port: o.Port, APIKey: rootKey, Data: dir, OwnsProcess: true,
 		WAN: wan, Limits: node.DefaultConfig().Limits})
 	if err != nil {
 		return err

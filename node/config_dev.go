@@ -38,6 +38,8 @@ type DevConfig struct {
 	Logger *slog.Logger
 	// FunctionCommand is as in Config.
 	FunctionCommand []string
+	// OwnsProcess lets a planet of very many locations change the memory limit and the threads of the whole process.
+	OwnsProcess bool
 }
 
 // WAN is the delay between the locations of a dev planet.

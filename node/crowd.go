@@ -24,27 +24,24 @@ const (
 	crowdLeast         = 200      // locations for which there is room in any case: a smaller planet may run demos and functions
 )
 
-// crowd prepares the process for very many locations.
+// crowd prepares the planet for very many locations.
 func (d *Dev) crowd() {
 	d.shared.ping, d.shared.tailBytes, d.shared.compares = crowdPings, crowdTailBytes, crowdCompares
 	d.shared.memtables, d.shared.recentKeys = crowdMemtables, crowdRecentKeys
 	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.Decoded{}
-	env.PreferHugePages(len(d.cfg.Places) * crowdHeapBytes)
-	if os.Getenv("GOMEMLIMIT") == "" {
-		d.memoryLimit = debug.SetMemoryLimit(int64(max(len(d.cfg.Places), crowdLeast)) * crowdHeapBytes)
-	}
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < crowdThreads {
-		d.threads = runtime.GOMAXPROCS(crowdThreads)
+	if d.cfg.OwnsProcess {
+		tuneProcess(len(d.cfg.Places))
 	}
 }
 
-// uncrowd gives the process its own settings back.
-func (d *Dev) uncrowd() {
-	if d.memoryLimit != 0 {
-		debug.SetMemoryLimit(d.memoryLimit)
+// tuneProcess sets the runtime up for very many locations, for the rest of its life.
+func tuneProcess(locations int) {
+	env.PreferHugePages(locations * crowdHeapBytes)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(int64(max(locations, crowdLeast)) * crowdHeapBytes)
 	}
-	if d.threads != 0 {
-		runtime.GOMAXPROCS(d.threads)
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < crowdThreads {
+		runtime.GOMAXPROCS(crowdThreads)
 	}
 }
 

@@ -22,14 +22,12 @@ import (
 
 // Dev is a planet of several locations in one process, with emulated delays between them.
 type Dev struct {
-	cfg         DevConfig
-	shared      shared
-	made        string // generated root password
-	key         string
-	temp        string // data folder to be removed at the end
-	failed      chan error
-	memoryLimit int64 // of the runtime before the planet set its own; zero when it did not
-	threads     int   // GOMAXPROCS, likewise
+	cfg    DevConfig
+	shared shared
+	made   string // generated root password
+	key    string
+	temp   string // data folder to be removed at the end
+	failed chan error
 	// taken are the addresses for clients, taken before anything is made.
 	taken   map[string]net.Listener
 	watches sync.WaitGroup
@@ -395,7 +393,6 @@ func (d *Dev) Close(ctx context.Context) error {
 	for _, l := range d.taken {
 		_ = l.Close() // closed already, where a location had it
 	}
-	d.uncrowd()
 	if d.shared.exchange != nil {
 		d.shared.exchange.Close()
 	}

@@ -87,7 +87,7 @@ func (a *app) devCommand() *cobra.Command {
 }
 
 func (o *devFlags) config(withPassword bool) (node.DevConfig, error) {
-	var cfg node.DevConfig
+	cfg := node.DevConfig{OwnsProcess: true}
 	var err error
 	if cfg.Places, err = node.DevPlaces(o.locations, o.data); err != nil {
 		return cfg, err

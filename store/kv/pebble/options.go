@@ -54,6 +54,7 @@ func (o Options) withDefaults() Options {
 	if o.Memtables <= 0 {
 		o.Memtables = DefaultMemtables
 	}
+	o.Memtables = max(o.Memtables, 2)
 	if o.FS == nil {
 		o.FS = disk.Real()
 	}
@@ -119,7 +120,7 @@ func (o Options) engine(d *DB) *pebble.Options {
 		L0CompactionFileThreshold:   500,
 		L0StopWritesThreshold:       24,
 		LBaseMaxBytes:               64 << 20,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, max(runtime.GOMAXPROCS(0)/2, 1) },
+		CompactionConcurrencyRange:  func() (int, int) { return 1, max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1) },
 		CacheSize:                   o.CacheBytes,
 		MaxOpenFiles:                o.OpenFiles + 10, // the library keeps ten for itself
 		EventListener:               o.listener(d),
