@@ -87,6 +87,7 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 		}
 		events = append(events, flow.Event{Input: input, At: now, Time: m.EventTime, Payload: changeOf(plan.Inputs[input], m.Payload)})
 	}
+	out.Warnings = append(out.Warnings, absentFields(plan, events)...)
 	for _, upto := range []int64{now, now + trialLater} {
 		for step.Upto = upto; ; {
 			if ctx.Err() != nil {
@@ -103,6 +104,33 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 	out.Late = int64(run.Late)
 	c.saw(c.Fabric.Seen())
 	return out, nil
+}
+
+// absentFields names, for each stream that gets objects, the declared fields that none of them has.
+func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
+	for i, in := range plan.Inputs {
+		if in.Of != "" {
+			continue
+		}
+		absent, tried := slices.Clone(in.Fields), false
+		for _, e := range events {
+			if e.Input != i {
+				continue
+			}
+			if doc, err := value.Parse(e.Payload, value.DefaultLimits); err == nil && doc.Kind() == value.KindObject {
+				tried = true
+				absent = slices.DeleteFunc(absent, func(f pipeline.Field) bool { _, has := doc.Get(f.Name); return has })
+			}
+		}
+		var names []string
+		for _, f := range absent {
+			names = append(names, f.Name)
+		}
+		if tried && len(names) > 0 {
+			warnings = append(warnings, "no message of "+in.Target+" has these fields, so they are null: "+strings.Join(names, ", "))
+		}
+	}
+	return warnings
 }
 
 // changeOf makes the message of a change of a document that was inserted, where the program reads a collection. It may be one already.

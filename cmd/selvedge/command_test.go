@@ -168,6 +168,7 @@ func TestHints(t *testing.T) {
 	f.command(t, "collection", "list", "--api-key", "wrong.a.key").want(t, exitFailed, "credentials, which came from --api-key: they are wrong, taken back,")
 	runWith(t, "", []string{"SELVEDGE_URL=" + f.URL, "SELVEDGE_API_KEY=wrong.a.key"}, "collection", "list").want(t, exitFailed, "which came from $SELVEDGE_API_KEY:")
 	f.command(t, "statsu").want(t, exitUsage, "did you mean status?")
+	f.command(t, "function", "list").want(t, exitUsage, "did you mean fn?")
 	f.command(t, "link", "hael").want(t, exitUsage, "did you mean heal?")
 	f.command(t, "help", "status").want(t, exitDone, "Show the locations of a fabric")
 	f.command(t, "help", "statsu").want(t, exitUsage, `no command and no topic "statsu"; did you mean status?`)

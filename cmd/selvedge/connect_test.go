@@ -378,7 +378,7 @@ func TestNextSteps(t *testing.T) {
 		check(code, step)
 	}
 	for _, code := range []string{"collection-not-found", "fabric-exists", "graph-not-found", "location-not-found", "user-exists", "query-worker-not-found", "api-key-not-found",
-		"index-not-found", "document-not-found"} {
+		"index-not-found", "document-not-found", "pipeline-not-found", "function-not-found"} {
 		step := (&app{}).afterRefusal(&client.Error{Code: code})
 		check(code, step)
 		if step == "" {

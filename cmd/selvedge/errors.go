@@ -144,6 +144,9 @@ func (a *app) afterRefusal(e *client.Error) string {
 		return "the location does not take these credentials, which came from " + a.keyFrom + ": they are wrong, taken back, or of another planet"
 	}
 	if noun := nounOf(e.Code); noun != "" {
+		if noun == "collection" && strings.Contains(e.Message, "there is no stream") { // streams have no code of their own
+			noun = "stream"
+		}
 		next := "selvedge " + noun + " list" + a.inFabric(noun) + " lists what there is"
 		switch e.Code {
 		case "collection-not-found", "graph-not-found":
@@ -200,7 +203,8 @@ func nextSteps() map[string]string {
 		"duplicate-key": "selvedge put COLLECTION/KEY replaces the one that is there", "overloaded": busy, "query-queue-full": busy, "too-many-open": busy,
 		"bad-name":           "a name is a letter and then letters, digits, _ and -, 64 at most",
 		"document-too-large": large, "body-too-large": large, "query-bind-missing": bind, "query-bind-undeclared": bind,
-		"query-not-found": "selvedge query --running lists what runs at this location",
+		"secret-not-found": "selvedge fn secret set NAME stores a secret; selvedge fn secret list lists their names",
+		"query-not-found":  "selvedge query --running lists what runs at this location",
 		"resource-limit": "selvedge query --explain shows what it reads; narrow it, or allow it more with --memory-limit and --max-runtime, " +
 			"up to what selvedge location limits lists",
 		"query-parse":            "docs/reference/c8ql.md has the language; every location shows it at /docs/reference/c8ql",
@@ -218,7 +222,7 @@ func nextSteps() map[string]string {
 // nounOf is the command whose list tells what there is instead of what was not found.
 func nounOf(code string) string {
 	switch code {
-	case "collection-not-found", "fabric-not-found", "graph-not-found", "location-not-found", "user-not-found":
+	case "collection-not-found", "fabric-not-found", "graph-not-found", "location-not-found", "user-not-found", "pipeline-not-found":
 		return strings.TrimSuffix(code, "-not-found")
 	case "collection-exists", "fabric-exists", "graph-exists", "user-exists":
 		return strings.TrimSuffix(code, "-exists")
@@ -226,6 +230,8 @@ func nounOf(code string) string {
 		return "worker"
 	case "api-key-not-found", "api-key-exists":
 		return "key"
+	case "function-not-found":
+		return "fn"
 	}
 	return ""
 }

@@ -23,6 +23,7 @@ func (a *app) functionCommand() *cobra.Command {
 		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionWebhookCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
 		a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
 	c.Long = "Deploy functions in JavaScript or TypeScript, and call them. A function runs at the location that receives the call, on the data of that\nlocation, in one transaction."
+	c.SuggestFor = []string{"function", "functions"}
 	return c
 }
 

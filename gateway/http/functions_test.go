@@ -559,5 +559,9 @@ func TestTryPipeline(t *testing.T) {
 	if did = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`}`), "result"); field(t, did, "reads").Str() != "readings" {
 		t.Errorf("the check is %s", did)
 	}
+	did = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`,"messages":[{"value":{"machine":"press","number":2}}]}`), "result")
+	if !strings.Contains(field(t, did, "warnings").String(), `no message of readings has these fields, so they are null: n"`) {
+		t.Errorf("a misspelled field gives %s", did)
+	}
 	w.bad(400, 30081, "POST", base+"/pipelines/try", `{"text":"CREATE STREAM readings"}`)
 }

@@ -122,9 +122,11 @@ func (r *reader) locate(row *textRow, region, country string) {
 // finish reads the numbers.
 func (r *reader) finish() error {
 	r.Counted = r.columns[countColumn] != ""
+	var uncounted []int // lines
 	for _, row := range r.rows {
 		row.Count = 1
 		if r.Counted && row.count == "" {
+			uncounted = append(uncounted, row.Line)
 			continue
 		}
 		if r.Counted {
@@ -147,6 +149,9 @@ func (r *reader) finish() error {
 		default:
 			r.Rows = append(r.Rows, row.Row)
 		}
+	}
+	if len(uncounted) > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("rows with nothing in the column %q are left out: %d, the first in line %d", r.columns[countColumn], len(uncounted), uncounted[0]))
 	}
 	r.spread()
 	return nil

@@ -74,6 +74,14 @@ func TestCountryAlone(t *testing.T) {
 	}
 }
 
+func TestRowsWithoutACountAreNoted(t *testing.T) {
+	t.Parallel()
+	f, err := Read(strings.NewReader("City;Country;Users\nBerlin;Germany;100\nChicago;USA;\n"), cities.Load())
+	if err != nil || summary(f) != "Berlin 100" || len(f.Notes) != 1 || !strings.HasSuffix(f.Notes[0], "left out: 1, the first in line 3") {
+		t.Fatalf("%+v, %v", f, err)
+	}
+}
+
 // Each error names the line, and says what to do.
 func TestErrorsNameLineAndCure(t *testing.T) {
 	t.Parallel()
