@@ -53,7 +53,8 @@ func (s *site) learns(now member.Table) member.Table {
 	if k.learnAt == 0 {
 		k.learnAt = s.w.now + learnsAfter
 	}
-	if s.w.now >= k.learnAt || k.before.IsZero() {
+	// A join is never hidden: the watermark relies on the table having all joins that the vector has.
+	if s.w.now >= k.learnAt || k.before.IsZero() || len(now.Members()) != len(k.before.Members()) {
 		k.before, k.learnAt = now, 0
 	}
 	return k.before
