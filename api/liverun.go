@@ -176,6 +176,9 @@ func (r *liveRun) lead(ctx context.Context, l *LiveQuery) error {
 	if err != nil { // others may be luckier
 		r.due = true
 		r.ask()
+		if !r.key.strong && l.life.Err() == nil && fabric.CodeOf(err) == fabric.Timeout {
+			return nil // the run has only waited for its snapshot to be durable; the caller leads another one
+		}
 		return err
 	}
 	ended := l.service.clock.Monotonic()

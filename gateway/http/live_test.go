@@ -9,7 +9,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -198,4 +200,33 @@ func TestLiveQueriesShareAndSpareRuns(t *testing.T) {
 	if ran := w.server.service.Figures().Started - before; ran != 2 {
 		t.Errorf("%d live queries ran %d times for two writes", 2*each, ran)
 	}
+}
+
+// A disk that stalls for longer than a run may take delays the next result, and does not end the query.
+func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	address := w.listen()
+	w.good(200, "POST", base+"/collection", `{"name":"a"}`)
+	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
+	defer resume()
+	var write sync.WaitGroup
+	write.Go(func() { w.call("POST", base+"/document/a", `{"_key":"one"}`) })
+	for w.call("GET", base+"/document/a/one", "", "Selvedge-Deadline", "5ms").status != 504 {
+		continue // it is not applied yet
+	}
+	write.Go(func() {
+		for w.server.service.Figures().Failed == 0 && t.Context().Err() == nil {
+			<-time.After(50 * time.Millisecond)
+		}
+		resume()
+	})
+	feed, status := live(t, address, rootKey, "query="+url.QueryEscape("FOR d IN a RETURN d._key"))
+	if status != 200 {
+		t.Fatalf("status %d", status)
+	}
+	if _, got := event(t, feed); got != `{"result":["one"]}` {
+		t.Errorf("told %s", got)
+	}
+	write.Wait()
 }
