@@ -10,7 +10,7 @@ func planetRows() []row {
 		most("Copies that an origin sends", "copies", 4, "trees", "copies"),
 		most("Busiest relay against the mean", "x", 2, "trees", "busiest_over_mean"),
 		most("Extra delay, p99", "ms", 25, "trees", "extra_p99_ms"),
-		most("Heartbeats and claims that one location sends, at most", "KB/s", 20, "trees", "beats_kb_per_second"),
+		most("Heartbeat traffic of the busiest location, with relayed progress reports", "KB/s", 20, "trees", "beats_kb_per_second"),
 		most("Session token, at most", "bytes", 400, "trees", "token_bytes"),
 		most("200 locations in one process: all ready", "s", 30, "many-locations", "ready_seconds"),
 		most("Memory at its peak", "MiB", 4096, "many-locations", "peak_mib"),
