@@ -65,8 +65,9 @@ type world struct {
 
 const rootKey = "demo.root.secret"
 
-// functions runs the functions of all worlds, as to make an engine takes long.
-var functions = sync.OnceValue(func() *sandbox.Pool { return sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits()) })
+// functions runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
+// created in a synctest bubble cannot be used outside of it.
+var functions = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
@@ -95,7 +96,7 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions(),
+	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
 		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}})
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {
 		t.Fatal(err)
