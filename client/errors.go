@@ -167,3 +167,12 @@ func errorFrom(status int, body []byte) *Error {
 	}
 	return &Error{Status: status, Message: text, Index: -1}
 }
+
+// errorOfEvent reads the event that ends a stream. The response began with status 200, so the event carries the status of the error.
+func errorOfEvent(data []byte) *Error {
+	var e envelope
+	if json.Unmarshal(data, &e) == nil && e.Status >= 400 {
+		return e.asError(e.Status)
+	}
+	return errorFrom(http.StatusInternalServerError, data)
+}

@@ -148,7 +148,7 @@ func (f *Feed) next(ctx context.Context) (Message, error) {
 		}
 		var message Message
 		if event.name == "error" {
-			return Message{}, errorFrom(http.StatusInternalServerError, event.data)
+			return Message{}, errorOfEvent(event.data)
 		}
 		if err := json.Unmarshal(event.data, &message); err != nil {
 			return Message{}, &brokenMessageError{err}

@@ -95,7 +95,11 @@ func TestFeedEnds(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	text, status = "data: {\"error\":true,\"code\":410,\"errorNum\":30010,\"errorMessage\":\"gone\"}\nevent: error\n\n", 200
-	if _, err := feed.Next(t.Context()); NumOf(err) != 30010 {
+	if _, err := feed.Next(t.Context()); NumOf(err) != 30010 || StatusOf(err) != 410 {
+		t.Errorf("got %v", err)
+	}
+	text = "data: out of order\nevent: error\n\n"
+	if _, err := feed.Next(t.Context()); StatusOf(err) != 500 || !strings.Contains(err.Error(), "out of order") {
 		t.Errorf("got %v", err)
 	}
 	text = "data: nonsense\n\n"

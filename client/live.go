@@ -52,7 +52,7 @@ func (c *Client) WatchMesh(ctx context.Context, each func(Mesh)) error {
 			}
 			each(m)
 		case "error":
-			return errorFrom(http.StatusInternalServerError, e.data)
+			return errorOfEvent(e.data)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestWatchMesh(t *testing.T) {
 		t.Errorf("nonsense is taken: %v", err)
 	}
 	c, _ = served(t, "event: error\ndata: {\"error\":true,\"code\":401,\"errorNum\":11,\"errorMessage\":\"ended\"}\n\n")
-	if err := c.WatchMesh(t.Context(), func(Mesh) {}); NumOf(err) != 11 {
+	if err := c.WatchMesh(t.Context(), func(Mesh) {}); NumOf(err) != 11 || StatusOf(err) != 401 {
 		t.Errorf("ended with %v", err)
 	}
 }

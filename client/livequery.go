@@ -57,7 +57,7 @@ func (l *LiveQuery) next(ctx context.Context) error {
 			return err
 		}
 		if event.name == "error" {
-			return errorFrom(http.StatusInternalServerError, event.data)
+			return errorOfEvent(event.data)
 		}
 		if len(event.data) == 0 {
 			continue

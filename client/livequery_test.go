@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A live query keeps its rows through changes, and begins anew when its connection breaks.
+// A live query keeps its rows through changes, and begins anew when its connection breaks or the location is overloaded.
 func TestLiveQuery(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32
@@ -18,7 +18,10 @@ func TestLiveQuery(t *testing.T) {
 			t.Errorf("asked %s?%s for %q, %v", r.URL.Path, r.URL.RawQuery, body.Query, err)
 		}
 		text := "data: {\"result\":[1,2]}\n\n: heartbeat\n\ndata: {\"changes\":[{\"at\":0,\"remove\":1,\"insert\":[]},{\"at\":1,\"remove\":0,\"insert\":[3,4]}]}\n\n"
-		if connections.Add(1) > 1 {
+		switch connections.Add(1) {
+		case 2:
+			text = "event: error\ndata: {\"error\":true,\"code\":503,\"errorNum\":30001,\"errorMessage\":\"overloaded\"}\n\n"
+		case 3:
 			text = "data: {\"result\":[9]}\n\nevent: error\ndata: {\"error\":true,\"code\":403,\"errorNum\":11,\"errorMessage\":\"no\"}\n\n"
 		}
 		_, _ = w.Write([]byte(text))
@@ -31,7 +34,7 @@ func TestLiveQuery(t *testing.T) {
 			t.Errorf("rows %s, %v; want %s", got, err, want)
 		}
 	}
-	if _, err := live.Next(t.Context()); err == nil || !strings.Contains(err.Error(), "no") {
+	if _, err := live.Next(t.Context()); StatusOf(err) != 403 || !strings.Contains(err.Error(), "no") {
 		t.Errorf("the end of the rights is told as %v", err)
 	}
 }
