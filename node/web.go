@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -189,11 +190,13 @@ var (
 	metricRewrite = prometheus.NewDesc("selvedge_encryption_left_bytes", "Bytes of files that are still to be encrypted with the present key, or to be in plain text again.", nil, nil)
 	metricEnds    = prometheus.NewDesc("selvedge_certificate_ends_seconds", "When the certificate that is shown to these ends, in Unix seconds.", []string{"of"}, nil)
 	metricSyncs   = prometheus.NewDesc("selvedge_store_syncs_total", "Syncs of the store's log.", nil, nil)
+	metricSyncing = prometheus.NewDesc("selvedge_store_sync_seconds_total", "Total duration of the syncs of the store's log.", nil, nil)
+	metricStalls  = prometheus.NewDesc("selvedge_store_write_stalls_total", "Times that writes had to wait for a flush or a compaction.", nil, nil)
 )
 
 // Describe names the metrics.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricEntries, metricReplica, metricLag, metricStore, metricRefuses, metricSyncs, metricRewrite, metricEnds} {
+	for _, d := range []*prometheus.Desc{metricEntries, metricReplica, metricLag, metricStore, metricRefuses, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
 		to <- d
 	}
 }
@@ -226,6 +229,8 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(metricStore, prometheus.GaugeValue, float64(v), of)
 	}
 	count(metricSyncs, uint64(m.Syncs))
+	to <- prometheus.MustNewConstMetric(metricSyncing, prometheus.CounterValue, time.Duration(m.SyncNanos).Seconds())
+	count(metricStalls, uint64(m.Stalls))
 	_, left := c.node.db.Encryption()
 	to <- prometheus.MustNewConstMetric(metricRewrite, prometheus.GaugeValue, float64(left))
 	for of, end := range c.node.renewal.Ends() {

@@ -170,6 +170,7 @@ type Metrics struct {
 	WrittenBytes    int64 // bytes of applied batches
 	Batches         int64 // applied batches
 	Syncs           int64 // syncs of the write-ahead log
+	SyncNanos       int64 // total duration of those syncs
 	CacheHits       int64
 	CacheMisses     int64
 	Compactions     int64

@@ -52,6 +52,8 @@ type guard struct {
 	full   atomic.Bool // a flush or compaction met a full disk
 	syncs  atomic.Int64
 	memory disk.FS // made when the store dies
+	// syncTime is how many nanoseconds the syncs of the log have taken.
+	syncTime atomic.Int64
 	// unnamed are the tables that were made while the store is being opened and that no manifest can name yet: when
 	// opening fails they go, as they take room.
 	unnamed struct {
@@ -356,18 +358,19 @@ func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-func (f *file) Sync() error {
-	if strings.HasSuffix(f.name, ".log") {
-		f.g.syncs.Add(1)
-	}
-	return f.do("sync", f.File.Sync)
-}
+func (f *file) Sync() error     { return f.sync(f.File.Sync) }
+func (f *file) SyncData() error { return f.sync(f.File.SyncData) }
 
-func (f *file) SyncData() error {
-	if strings.HasSuffix(f.name, ".log") {
-		f.g.syncs.Add(1)
+// sync runs a sync, and counts and times those of the log.
+func (f *file) sync(run func() error) error {
+	if !strings.HasSuffix(f.name, ".log") {
+		return f.do("sync", run)
 	}
-	return f.do("sync", f.File.SyncData)
+	f.g.syncs.Add(1)
+	began := f.g.clock.Monotonic()
+	err := f.do("sync", run)
+	f.g.syncTime.Add(int64(f.g.clock.Monotonic() - began))
+	return err
 }
 
 func (f *file) SyncTo(length int64) (full bool, err error) {

@@ -274,6 +274,7 @@ func (d *DB) Metrics() kv.Metrics {
 		Batches:      d.batches.Load(),
 		Stalls:       d.stalls.Load(),
 		Syncs:        d.guard.syncs.Load(),
+		SyncNanos:    d.guard.syncTime.Load(),
 	}
 	if d.enter() != nil {
 		return m

@@ -1,0 +1,34 @@
+package pebble
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+)
+
+// slowFile takes a second for each sync.
+type slowFile struct{ disk.File }
+
+func (slowFile) Sync() error     { time.Sleep(time.Second); return nil }
+func (slowFile) SyncData() error { time.Sleep(time.Second); return nil }
+
+// TestSyncsOfTheLogAreTimed: commits wait for the log, so syncs of other files do not count.
+func TestSyncsOfTheLogAreTimed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuard(disk.Memory(), "store", env.RealClock(), nil)
+		for _, name := range []string{"store/000001.log", "store/000002.sst"} {
+			f := &file{File: slowFile{}, g: g, name: name}
+			if err := errors.Join(f.Sync(), f.SyncData()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n, took := g.syncs.Load(), time.Duration(g.syncTime.Load()); n != 2 || took != 2*time.Second {
+			t.Errorf("%d syncs in %v, want 2 in 2s", n, took)
+		}
+	})
+}
