@@ -312,8 +312,9 @@ func (g *guard) Unwrap() vfs.FS { return g.FS }
 // file is a file or directory that was opened on the disk below.
 type file struct {
 	vfs.File
-	g    *guard
-	name string
+	g     *guard
+	name  string
+	pacer pacer // of a table, which one goroutine at a time writes
 }
 
 // do runs a writing operation, or what a dead store does in its place.
@@ -330,9 +331,7 @@ func (f *file) do(op string, run func() error) error {
 func (f *file) Write(p []byte) (n int, err error) {
 	size := len(p)
 	if isTable(f.name) {
-		// Flushes and compactions run for long. Where there are few processors commits would wait for the runtime to
-		// take one away from them, at each of the goroutines that a commit goes through.
-		runtime.Gosched()
+		f.pacer.pace(f.g.clock, runtime.Gosched)
 	} else {
 		f.g.opening(f.name)
 	}

@@ -2,9 +2,11 @@ package pebble_test
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -16,6 +18,42 @@ func BenchmarkCommit(b *testing.B) {
 		b.Run(fmt.Sprintf("writers=%d", writers), func(b *testing.B) { benchmarkCommit(b, writers, pebble.Options{}) })
 	}
 	b.Run("encrypted", func(b *testing.B) { benchmarkCommit(b, 64, pebble.Options{Keys: locked(nil).Keys, Groups: byFirst}) })
+}
+
+// BenchmarkWriteWhileBusy writes so much that the store has to flush, while other goroutines want all processors.
+func BenchmarkWriteWhileBusy(b *testing.B) {
+	db := open(b, b.TempDir(), pebble.Options{MemtableBytes: 4 << 20})
+	var done atomic.Bool
+	var busy sync.WaitGroup
+	for range 2 * runtime.GOMAXPROCS(0) {
+		busy.Go(func() {
+			for !done.Load() {
+			}
+		})
+	}
+	var longest time.Duration
+	b.SetBytes(1 << 20)
+	for i := 0; b.Loop(); i++ {
+		batch := db.NewBatch()
+		for k := range 1024 {
+			batch.Set(key(i*1024+k), bulk[:1024])
+		}
+		began := time.Now()
+		p, err := db.Apply(batch)
+		if err == nil {
+			err = p.Wait()
+		}
+		if err != nil {
+			b.Error(err)
+		}
+		longest = max(longest, time.Since(began))
+	}
+	done.Store(true)
+	busy.Wait()
+	b.ReportMetric(longest.Seconds(), "s/longest")
+	if err := db.Close(); err != nil {
+		b.Error(err)
+	}
 }
 
 func benchmarkCommit(b *testing.B, writers int, o pebble.Options) {
