@@ -66,7 +66,7 @@ type world struct {
 const rootKey = "demo.root.secret"
 
 // functions runs the functions of all worlds, as to make an engine takes long. It exists before any test begins: a pool that is
-// created in a synctest bubble cannot be used outside of it.
+// created in a synctest bubble cannot be used outside of it. For the same reason no test in a bubble may call a function.
 var functions = sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
 
 func newWorld(t testing.TB) *world {

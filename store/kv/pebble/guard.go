@@ -360,15 +360,15 @@ func (f *file) WriteAt(p []byte, off int64) (n int, err error) {
 func (f *file) Sync() error     { return f.sync(f.File.Sync) }
 func (f *file) SyncData() error { return f.sync(f.File.SyncData) }
 
-// sync runs a sync, and counts and times those of the log.
+// sync runs a sync, and counts and times those of the log when they end.
 func (f *file) sync(run func() error) error {
 	if !strings.HasSuffix(f.name, ".log") {
 		return f.do("sync", run)
 	}
-	f.g.syncs.Add(1)
 	began := f.g.clock.Monotonic()
 	err := f.do("sync", run)
 	f.g.syncTime.Add(int64(f.g.clock.Monotonic() - began))
+	f.g.syncs.Add(1)
 	return err
 }
 

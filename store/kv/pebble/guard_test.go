@@ -13,8 +13,9 @@ import (
 // slowFile takes a second for each sync.
 type slowFile struct{ disk.File }
 
-func (slowFile) Sync() error     { time.Sleep(time.Second); return nil }
-func (slowFile) SyncData() error { time.Sleep(time.Second); return nil }
+func (slowFile) Write(p []byte) (int, error) { return len(p), nil }
+func (slowFile) Sync() error                 { time.Sleep(time.Second); return nil }
+func (slowFile) SyncData() error             { time.Sleep(time.Second); return nil }
 
 // TestSyncsOfTheLogAreTimed: commits wait for the log, so syncs of other files do not count.
 func TestSyncsOfTheLogAreTimed(t *testing.T) {
@@ -29,6 +30,21 @@ func TestSyncsOfTheLogAreTimed(t *testing.T) {
 		}
 		if n, took := g.syncs.Load(), time.Duration(g.syncTime.Load()); n != 2 || took != 2*time.Second {
 			t.Errorf("%d syncs in %v, want 2 in 2s", n, took)
+		}
+	})
+}
+
+// TestTablesArePaced: writers of tables yield, and that of the log, which commits wait for, does not.
+func TestTablesArePaced(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuard(disk.Memory(), "store", env.RealClock(), nil)
+		time.Sleep(time.Second)
+		for name, want := range map[string]time.Duration{"store/000001.log": 0, "store/000002.sst": time.Second} {
+			f := &file{File: slowFile{}, g: g, name: name}
+			if _, err := f.Write([]byte("block")); err != nil || f.pacer.next != want {
+				t.Errorf("%s: next yield at %v, want %v; %v", name, f.pacer.next, want, err)
+			}
 		}
 	})
 }

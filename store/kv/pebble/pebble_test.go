@@ -104,6 +104,9 @@ func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	db := open(t, dir, small(nil))
 	kvtest.Put(t, db, "a", "1")
+	if m := db.Metrics(); m.SyncNanos == 0 {
+		t.Errorf("%d syncs were not timed", m.Syncs)
+	}
 	if _, err := pebble.Open(dir, small(nil)); !errors.Is(err, kv.ErrLocked) {
 		t.Errorf("second open: %v, want ErrLocked", err)
 	}
