@@ -64,6 +64,10 @@ type Config struct {
 	Retries int
 	// Pause waits between two tries; nil waits by the real clock.
 	Pause func(ctx context.Context, d time.Duration) error
+	// Outage is called by Next of a change feed or a live query: once with the
+	// cause when it cannot connect and keeps trying, and with nil when it has
+	// connected again. It may be nil.
+	Outage func(cause error)
 }
 
 const defaultRetries = 4

@@ -26,6 +26,7 @@ type events struct {
 	failed  int  // tries since the last message
 	moves   int  // to other locations since then
 	moved   bool // the last try failed so that the next goes to another location
+	down    bool // Config.Outage was given a cause, and no connection has been made since
 
 	body   io.ReadCloser // nil while not connected
 	lines  *bufio.Reader
@@ -45,6 +46,7 @@ func (e *events) insist(ctx context.Context, try func() error) error {
 			e.failed, e.moves = 0, 0
 			return nil
 		}
+		connected := e.body != nil
 		e.disconnect()
 		var refusal *Error
 		if errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable {
@@ -59,10 +61,21 @@ func (e *events) insist(ctx context.Context, try func() error) error {
 			e.moves++
 			continue
 		}
+		if !connected && ctx.Err() == nil { // a connection that breaks is no outage yet
+			e.report(err)
+		}
 		if err := e.client.pause(ctx, e.client.backoff(e.failed)); err != nil {
 			return err
 		}
 		e.failed++
+	}
+}
+
+// report calls Config.Outage when an outage begins or, without a cause, ends.
+func (e *events) report(cause error) {
+	if outage := e.client.cfg.Outage; outage != nil && e.down != (cause != nil) {
+		e.down = cause != nil
+		outage(cause)
 	}
 }
 
@@ -92,6 +105,7 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 		e.moved = e.client.failed(k, err)
 		return nil, documented(err)
 	}
+	e.report(nil)
 	e.body, e.cancel = response.Body, cancel
 	e.lines = bufio.NewReaderSize(response.Body, 64<<10)
 	e.alive = make(chan struct{}, 1)

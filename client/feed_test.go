@@ -111,6 +111,30 @@ func TestFeedEnds(t *testing.T) {
 	}
 }
 
+// An outage is reported once, from the first failed connection to the next good one. A stream that ends with 503 is none yet.
+func TestFeedReportsOutages(t *testing.T) {
+	t.Parallel()
+	const refusal = `{"error":true,"code":503,"errorNum":30,"errorMessage":"shutting down"}`
+	var connections atomic.Int32
+	var reports []string
+	outage := func(cause error) { reports = append(reports, fmt.Sprint(connections.Load(), ":", StatusOf(cause))) }
+	c, _ := serve(t, Config{Outage: outage}, func(w http.ResponseWriter, _ *http.Request) {
+		switch connections.Add(1) {
+		case 1:
+			_, _ = io.WriteString(w, "event: error\ndata: "+refusal+"\n\n")
+		case 2, 3:
+			answer(w, 503, refusal)
+		default:
+			_, _ = fmt.Fprintf(w, "id: p1\ndata: "+oneChange+"\n\n", 1)
+		}
+	})
+	feed := c.Changes(FeedConfig{})
+	defer func() { _ = feed.Close() }()
+	if message, err := feed.Next(t.Context()); err != nil || message.Token != "p1" || !slices.Equal(reports, []string{"2:503", "4:0"}) {
+		t.Errorf("%+v, %v, reported %q", message, err, reports)
+	}
+}
+
 // Ending a call ends the waiting but not the feed.
 func TestFeedWaitsNoLongerThanItsContext(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,8 @@ func (l *LiveQuery) Close() error {
 }
 
 // Next waits for the first result, and then until the result has changed. It
-// gives all rows; the next call changes the list.
+// gives all rows; the next call changes the list. While no location answers,
+// or one answers 503, it keeps trying for as long as ctx lasts.
 func (l *LiveQuery) Next(ctx context.Context) ([]json.RawMessage, error) {
 	err := l.insist(ctx, func() error { return l.next(ctx) })
 	return l.rows, err

@@ -221,7 +221,7 @@ func (a *app) connectWith(how client.Config) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Sessionless, cfg.Retries = how.Sessionless, how.Retries
+	cfg.Sessionless, cfg.Retries, cfg.Outage = how.Sessionless, how.Retries, a.outage
 	cfg.SessionLost = func(locations []string) {
 		fmt.Fprintf(a.err, "warning: writes that were seen here before are gone for good: no other location had the last ones of %s\n",
 			strings.Join(locations, ", "))

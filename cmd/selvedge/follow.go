@@ -59,6 +59,15 @@ func (a *app) waitsFor(locations []string) {
 	fmt.Fprintf(a.err, "waiting for %s, as all changes are told in one order\n", plain([]string{strings.Join(locations, ", ")})[0])
 }
 
+// outage warns that what a command follows may be out of date, and says when it is current again.
+func (a *app) outage(cause error) {
+	if cause == nil {
+		fmt.Fprintln(a.err, "connected again")
+		return
+	}
+	fmt.Fprintf(a.err, "not connected, retrying: %s\n", plain([]string{cause.Error()})[0])
+}
+
 // toldTransaction is a transaction as json and yaml show it.
 type toldTransaction struct {
 	Token       string              `json:"token"`
@@ -267,6 +276,9 @@ func (a *app) metricsCommand() *cobra.Command {
 				return fmt.Errorf("metrics: %w", err)
 			}
 			lines := metricLines(string(text), filter)
+			if len(lines) == 0 && filter != "" {
+				fmt.Fprintf(a.err, "no metric begins with %q: --filter takes a prefix, such as selvedge_store\n", filter)
+			}
 			return a.print(samples(lines), func(w io.Writer) {
 				for _, line := range lines {
 					fmt.Fprintln(w, line)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -254,4 +255,20 @@ func TestLiveQueryOfTime(t *testing.T) {
 	}
 	f.command(t, "query", "RETURN 1", "--every", "5s").want(t, exitUsage, "--every belongs to --live")
 	f.command(t, "query", "--live", "RETURN 1", "--every", "5ms").want(t, exitUsage, "1s or more")
+}
+
+// A live query warns while its result may be out of date.
+func TestLiveQueryWarnsOfOutages(t *testing.T) {
+	t.Parallel()
+	var connections atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if connections.Add(1) == 1 {
+			http.Error(w, `{"error":true,"code":503,"errorNum":30,"errorMessage":"shutting down"}`, 503)
+			return
+		}
+		_, _ = w.Write([]byte("event: error\ndata: {\"error\":true,\"code\":400,\"errorMessage\":\"the end\"}\n\n"))
+	}))
+	defer server.Close()
+	r := runWith(t, "", []string{"SELVEDGE_API_KEY=demo.root.secret"}, "query", "--live", "RETURN 1", "--url", server.URL)
+	r.want(t, exitFailed, "not connected, retrying: shutting down", "\nconnected again\n", "the end")
 }
