@@ -115,7 +115,7 @@ func (f *Feed) Open(ctx context.Context) error {
 // Next waits for the next message. Broken connections are made anew from the
 // last token for as long as ctx lasts, also after a 503. An *Error that Next
 // returns is final: with status 410 the token is older than what the server
-// keeps, and the reader must start anew from the documents themselves.
+// keeps, and the reader must reload the documents and open a new feed.
 func (f *Feed) Next(ctx context.Context) (Message, error) {
 	var message Message
 	err := f.insist(ctx, func() (err error) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A live query keeps its rows through changes, and begins anew when its connection breaks or the location is overloaded.
+// A live query keeps its rows through changes, and reconnects when its connection breaks or the location is overloaded.
 func TestLiveQuery(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32
