@@ -117,21 +117,14 @@ func (p *puller) join(ctx context.Context) error {
 
 // handles tells whether this location handles a slice. The first request of a location waits until it handles what was published here.
 func (p *puller) handles(ctx context.Context, one slicing.Slice) (bool, error) {
-	g, key := p.global, fabric.SliceKey(p.global.id, one.Name)
-	self, _ := fabric.Standing(g.at.fabric)
-	home, err := fabric.HomeOf(g.at.core, fabric.SlicesCollection, key)
+	here, err := p.global.handledHere(one)
 	if err != nil {
-		return false, AsError(err)
+		return false, err
 	}
-	v, _, err := g.at.open()
-	if err != nil {
-		return false, streamError(err)
+	if here { // the home arrives before the term of its claim
+		return true, orNil(p.known.awaitClaim(ctx, one))
 	}
-	term, _, err := termOf(v, key)
-	shut(v)
-	if err != nil || home == self && term != "" {
-		return err == nil, orNil(err)
-	}
+	self, _ := fabric.Standing(p.global.at.fabric)
 	p.known.mu.Lock()
 	first := one.Origin == self && !p.known.fetched
 	p.known.fetched = p.known.fetched || first
@@ -139,7 +132,7 @@ func (p *puller) handles(ctx context.Context, one slicing.Slice) (bool, error) {
 	if !first {
 		return false, nil
 	}
-	return p.claim(ctx, g, joinWithin, one) == nil, nil // otherwise look asks again
+	return p.claim(ctx, p.global, p.known, joinWithin, one) == nil, nil // otherwise look asks again
 }
 
 // take takes the messages that are ready, and tells whether all slices were looked at.

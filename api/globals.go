@@ -180,7 +180,7 @@ func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, f
 // begunHere lets this location handle the slices that are not of an origin, until another one has consumers and this one has none.
 func (s globalVerbs) begunHere(ctx context.Context, g *global) {
 	if g.slices > 0 {
-		_ = s.claim(ctx, g, 0, g.all()...) // otherwise the first location with consumers does
+		_ = s.claim(ctx, g, s.service.globals.of(g.id), 0, g.all()...) // otherwise the first location with consumers does
 	}
 }
 
@@ -349,7 +349,7 @@ func (b *globals) of(id string) *sharing {
 		if len(b.open) >= mostSharing {
 			clear(b.open) // positions are read from the store again
 		}
-		one = &sharing{slices: map[string]*slice{}, elsewhere: map[string]*waiting{}}
+		one = &sharing{slices: map[string]*slice{}, elsewhere: map[string]*waiting{}, claims: map[string]chan struct{}{}}
 		b.open[id] = one
 	}
 	return one

@@ -1,11 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -45,8 +45,25 @@ func (x *slice) here() error {
 	return nil
 }
 
+// errFenced ends the consumers of a slice that has a later term than theirs. They can commit nothing, even if the home is here again.
+var errFenced = fmt.Errorf("the slice has another term: %w", streaming.ErrMoved)
+
 // after is for transactions that acknowledge messages.
 func (x *slice) after(p *subscription.Position) ([]fabric.PositionWrite, func(), error) {
+	v, _, err := x.open()
+	if err != nil {
+		return nil, nil, err
+	}
+	term, _, err := termOf(v, x.key)
+	shut(v)
+	if err != nil || term != x.term {
+		return nil, nil, cmp.Or(err, errFenced)
+	}
+	return x.advance(p)
+}
+
+// advance gives the writes that store a position, and what to call when they are committed.
+func (x *slice) advance(p *subscription.Position) ([]fabric.PositionWrite, func(), error) {
 	v, in, err := x.open()
 	if err != nil {
 		return nil, nil, err
@@ -63,7 +80,7 @@ func (x *slice) Store(ctx context.Context, position []byte, dead []streaming.Mes
 	if err != nil {
 		return err
 	}
-	positions, stored, err := x.after(&p)
+	positions, stored, err := x.advance(&p)
 	if err != nil {
 		return err
 	}
@@ -95,10 +112,11 @@ type sharing struct {
 	next      uint64            // number of the first batch that is not in newest
 	newest    clock.Vector      // the last message of each origin
 	elsewhere map[string]*waiting
-	looked    time.Duration // when it looked at those last
-	claiming  bool
-	fetched   bool     // a request has waited for the slice of this location
-	placing   *placing // of a pipeline with a list of locations
+	looked    time.Duration            // when it looked at those last
+	claims    map[string]chan struct{} // in flight, by name of the slice; closed when they end
+	claiming  bool                     // look has one in flight
+	fetched   bool                     // a request has waited for the slice of this location
+	placing   *placing                 // of a pipeline with a list of locations
 }
 
 // waiting is a slice with messages whose home is at another location.
@@ -185,24 +203,6 @@ func termOf(v *fabric.View, key string) (term string, doc value.Value, err error
 	return at.Str(), doc, err
 }
 
-// claim brings the homes of slices here, and begins a new term. They stay for the time that consumers take to join.
-func (s globalVerbs) claim(ctx context.Context, g *global, join time.Duration, list ...slicing.Slice) error {
-	clock, until := s.service.clock, &atomic.Int64{}
-	until.Store(int64(clock.Monotonic() + claimWithin))
-	var writes []fabric.Write
-	for _, one := range list {
-		key := fabric.SliceKey(g.id, one.Name)
-		fabric.KeepHome(g.at.core, fabric.SlicesCollection, key, one.Origin, func() bool { return int64(clock.Monotonic()) < until.Load() })
-		term := value.Object(value.Member{Name: "term", Value: value.String(s.service.globals.unique())})
-		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, fabric.SlicesCollection, key, term))
-	}
-	ctx, cancel := context.WithTimeout(ctx, claimWithin)
-	defer cancel()
-	_, err := g.at.fabric.Commit(ctx, fabric.Transaction{Writes: writes})
-	until.Store(int64(clock.Monotonic() + join))
-	return err
-}
-
 // look finds slices that wait at other locations, and asks for one of them beside the request: its messages were published here, or nobody
 // handles them.
 func (s globalVerbs) look(g *global, known *sharing, ready chan struct{}) error {
@@ -255,7 +255,7 @@ func (s globalVerbs) look(g *global, known *sharing, ready chan struct{}) error 
 	}
 	known.claiming = true
 	s.service.globals.background(claimWithin, func(ctx context.Context) {
-		_ = s.claim(ctx, g, joinWithin, wanted...) // they are asked for again later
+		_ = s.claim(ctx, g, known, joinWithin, wanted...) // they are asked for again later
 		known.mu.Lock()
 		known.claiming = false
 		known.mu.Unlock()

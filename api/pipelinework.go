@@ -411,9 +411,9 @@ func (w *piping) ask(one slicing.Slice, ready chan struct{}) {
 	if !w.asking.CompareAndSwap(false, true) {
 		return
 	}
-	global := w.global
+	global, known := w.global, w.known
 	w.service.globals.background(claimWithin, func(ctx context.Context) {
-		_ = w.claim(ctx, global, joinWithin, one) // it is asked for again later
+		_ = w.claim(ctx, global, known, joinWithin, one) // it is asked for again later
 		w.asking.Store(false)
 		select {
 		case ready <- struct{}{}:

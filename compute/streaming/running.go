@@ -30,6 +30,7 @@ type running struct {
 	consumers map[uint64]*Consumer
 	over      error // why no consumer can join any more; nil while the subscription runs
 	replaced  bool  // the subscription ends at the next turn, so that it can be changed
+	moved     bool  // the subscription ends at the next turn, because it can store no position
 	waiters   []flush
 	dead      []Message // done in the position, and not yet in the dead-letter stream
 	saved     time.Duration
@@ -200,6 +201,9 @@ func hashOf(key []byte) uint64 {
 func (s *running) deliver() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.moved {
+		return ErrMoved
+	}
 	for {
 		d, ok := s.machine.Next()
 		if !ok {

@@ -98,3 +98,11 @@ func (x *Settlement) End(committed bool) {
 	<-s.storing
 	s.wake()
 }
+
+// Moved is End for a position that can never be stored. The consumers of the subscription end with ErrMoved, and receive no further message.
+func (x *Settlement) Moved() {
+	x.of.mu.Lock()
+	x.of.moved = true
+	x.of.mu.Unlock()
+	x.End(false)
+}

@@ -117,10 +117,11 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	return w
 }
 
-// disk is a store whose syncs can be held up.
+// disk is a store whose writes and syncs can be held up.
 type disk struct {
 	*memory.DB
 	stalled atomic.Pointer[chan struct{}]
+	blocked atomic.Pointer[chan struct{}]
 }
 
 // stall holds syncs up until resume is called.
@@ -130,7 +131,17 @@ func (d *disk) stall() (resume func()) {
 	return func() { d.stalled.Store(nil); close(gate) }
 }
 
+// block holds writes up until resume is called. Unlike after stall, no view shows them meanwhile.
+func (d *disk) block() (resume func()) {
+	gate := make(chan struct{})
+	d.blocked.Store(&gate)
+	return func() { d.blocked.Store(nil); close(gate) }
+}
+
 func (d *disk) Apply(b kv.Batch) (kv.Pending, error) {
+	if gate := d.blocked.Load(); gate != nil {
+		<-*gate
+	}
 	p, err := d.DB.Apply(b)
 	if gate := d.stalled.Load(); gate != nil && err == nil {
 		return held{p, *gate}, nil
