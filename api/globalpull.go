@@ -122,7 +122,7 @@ func (p *puller) handles(ctx context.Context, one slicing.Slice) (bool, error) {
 		return false, err
 	}
 	if here { // the home arrives before the term of its claim
-		return true, orNil(p.known.awaitClaim(ctx, one))
+		return p.service.globals.claimOf(p.global, one).wait(ctx) == nil, nil
 	}
 	self, _ := fabric.Standing(p.global.at.fabric)
 	p.known.mu.Lock()
@@ -132,7 +132,7 @@ func (p *puller) handles(ctx context.Context, one slicing.Slice) (bool, error) {
 	if !first {
 		return false, nil
 	}
-	return p.claim(ctx, p.global, p.known, joinWithin, one) == nil, nil // otherwise look asks again
+	return p.claim(ctx, p.global, joinWithin, one) == nil, nil // otherwise look asks again
 }
 
 // take takes the messages that are ready, and tells whether all slices were looked at.
@@ -159,7 +159,14 @@ func (p *puller) take() (looked bool, err error) {
 			p.got, p.bytes, one.has = append(p.got, m), p.bytes-len(m.Payload), true
 		}
 	}
-	p.parts = slices.DeleteFunc(p.parts, func(one joinedSlice) bool { return one.lost && !one.has })
+	joined := len(p.parts)
+	if p.parts = slices.DeleteFunc(p.parts, func(one joinedSlice) bool { return one.lost && !one.has }); len(p.parts) < joined {
+		looked = false // a lost slice may be here in a later term
+		select {
+		case p.ready <- struct{}{}:
+		default:
+		}
+	}
 	return looked || len(p.got) == p.most, nil
 }
 

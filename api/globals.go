@@ -180,7 +180,7 @@ func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, f
 // begunHere lets this location handle the slices that are not of an origin, until another one has consumers and this one has none.
 func (s globalVerbs) begunHere(ctx context.Context, g *global) {
 	if g.slices > 0 {
-		_ = s.claim(ctx, g, s.service.globals.of(g.id), 0, g.all()...) // otherwise the first location with consumers does
+		_ = s.claim(ctx, g, 0, g.all()...) // otherwise the first location with consumers does
 	}
 }
 
@@ -318,14 +318,15 @@ type globals struct {
 
 	rand env.Rand
 
-	mu   sync.Mutex
-	open map[string]*sharing // by id of the subscription
+	mu     sync.Mutex
+	open   map[string]*sharing    // by id of the subscription
+	claims map[string]*sliceClaim // in flight, by fabric.SliceKey
 }
 
 const mostSharing = 4096 // global subscriptions that a location remembers between requests
 
 func (b *globals) init(rand env.Rand) {
-	b.rand, b.open = rand, map[string]*sharing{}
+	b.rand, b.open, b.claims = rand, map[string]*sharing{}, map[string]*sliceClaim{}
 	b.ctx, b.stop = context.WithCancel(context.Background())
 }
 
@@ -349,7 +350,7 @@ func (b *globals) of(id string) *sharing {
 		if len(b.open) >= mostSharing {
 			clear(b.open) // positions are read from the store again
 		}
-		one = &sharing{slices: map[string]*slice{}, elsewhere: map[string]*waiting{}, claims: map[string]chan struct{}{}}
+		one = &sharing{slices: map[string]*slice{}, elsewhere: map[string]*waiting{}}
 		b.open[id] = one
 	}
 	return one

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,33 +36,20 @@ func (x *slice) Read(from uint64, visit func(number uint64, messages []streaming
 	return x.storedStream.Read(from, visit)
 }
 
-// here fails when another location has the home of the slice.
+// here fails with ErrMoved when another location has the home of the slice, or the slice has a later term: the home has left and come back.
 func (x *slice) here() error {
 	if home, err := fabric.HomeOf(x.core, fabric.SlicesCollection, x.key); err != nil || home != x.self {
 		return errors.Join(streaming.ErrMoved, err)
 	}
-	return nil
+	term, err := storedTerm(x.storedStream, x.key)
+	if err == nil && term != x.term {
+		err = streaming.ErrMoved
+	}
+	return err
 }
-
-// errFenced ends the consumers of a slice that has a later term than theirs. They can commit nothing, even if the home is here again.
-var errFenced = fmt.Errorf("the slice has another term: %w", streaming.ErrMoved)
 
 // after is for transactions that acknowledge messages.
 func (x *slice) after(p *subscription.Position) ([]fabric.PositionWrite, func(), error) {
-	v, _, err := x.open()
-	if err != nil {
-		return nil, nil, err
-	}
-	term, _, err := termOf(v, x.key)
-	shut(v)
-	if err != nil || term != x.term {
-		return nil, nil, cmp.Or(err, errFenced)
-	}
-	return x.advance(p)
-}
-
-// advance gives the writes that store a position, and what to call when they are committed.
-func (x *slice) advance(p *subscription.Position) ([]fabric.PositionWrite, func(), error) {
 	v, in, err := x.open()
 	if err != nil {
 		return nil, nil, err
@@ -80,7 +66,7 @@ func (x *slice) Store(ctx context.Context, position []byte, dead []streaming.Mes
 	if err != nil {
 		return err
 	}
-	positions, stored, err := x.advance(&p)
+	positions, stored, err := x.after(&p)
 	if err != nil {
 		return err
 	}
@@ -112,11 +98,10 @@ type sharing struct {
 	next      uint64            // number of the first batch that is not in newest
 	newest    clock.Vector      // the last message of each origin
 	elsewhere map[string]*waiting
-	looked    time.Duration            // when it looked at those last
-	claims    map[string]chan struct{} // in flight, by name of the slice; closed when they end
-	claiming  bool                     // look has one in flight
-	fetched   bool                     // a request has waited for the slice of this location
-	placing   *placing                 // of a pipeline with a list of locations
+	looked    time.Duration // when it looked at those last
+	claiming  bool
+	fetched   bool     // a request has waited for the slice of this location
+	placing   *placing // of a pipeline with a list of locations
 }
 
 // waiting is a slice with messages whose home is at another location.
@@ -144,6 +129,7 @@ func (s globalVerbs) begin(c *Call, g *global, known *sharing, one slicing.Slice
 	}
 	begin.Stream, begin.Position, begin.Failed = x, x.position, failed
 	begin.Config.Wanted = func(m *streaming.Message) bool { return x.begun.Wanted(m.Stamp, m.ID.Index, m.Key) }
+	begin.Config.Moved = func() bool { return errors.Is(x.here(), streaming.ErrMoved) }
 	begin.Config.Ended = func() { fabric.HomesFree(x.core) }
 	return begin, nil
 }
@@ -255,7 +241,7 @@ func (s globalVerbs) look(g *global, known *sharing, ready chan struct{}) error 
 	}
 	known.claiming = true
 	s.service.globals.background(claimWithin, func(ctx context.Context) {
-		_ = s.claim(ctx, g, known, joinWithin, wanted...) // they are asked for again later
+		_ = s.claim(ctx, g, joinWithin, wanted...) // they are asked for again later
 		known.mu.Lock()
 		known.claiming = false
 		known.mu.Unlock()

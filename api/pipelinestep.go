@@ -120,7 +120,7 @@ func (x *pipedSlice) commit(ctx context.Context, t *fabric.Transaction, out *out
 		for x.tails[i].now != nil {
 			i++
 		}
-		if t.Positions, stored, err = x.slice.advance(&subscription.Position{Upto: x.tails[i].done}); err != nil {
+		if t.Positions, stored, err = x.slice.after(&subscription.Position{Upto: x.tails[i].done}); err != nil {
 			return err
 		}
 	}

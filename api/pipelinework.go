@@ -411,9 +411,9 @@ func (w *piping) ask(one slicing.Slice, ready chan struct{}) {
 	if !w.asking.CompareAndSwap(false, true) {
 		return
 	}
-	global, known := w.global, w.known
+	global := w.global
 	w.service.globals.background(claimWithin, func(ctx context.Context) {
-		_ = w.claim(ctx, global, known, joinWithin, one) // it is asked for again later
+		_ = w.claim(ctx, global, joinWithin, one) // it is asked for again later
 		w.asking.Store(false)
 		select {
 		case ready <- struct{}{}:

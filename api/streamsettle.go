@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 
@@ -120,10 +119,6 @@ func settle(ctx context.Context, book *streaming.Book, one *acknowledged) (*sett
 		return nil, nil, err
 	}
 	positions, stored, err := held.Stream.(positioned).after(&held.Position)
-	if errors.Is(err, errFenced) {
-		held.Moved()
-		return nil, nil, streaming.ErrNotHeld
-	}
 	if err != nil {
 		held.End(false)
 		return nil, nil, err

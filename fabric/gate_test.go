@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -129,4 +130,33 @@ func TestWhatIsQueuedWhenWritesAreRefusedIsRefused(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestCertainCommitsOutliveTheirContext ends the context of two commits that wait for the disk. Only the certain one waits on, and is told its outcome.
+func TestCertainCommitsOutliveTheirContext(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		db := &slowDB{DB: memory.New(memory.Options{})}
+		f := openOver(t, db, env.Real())
+		defer func() { _ = f.Close() }()
+		create(t, f, "c", nil)
+		hold := make(chan struct{})
+		db.set(hold)
+		ctx, cancel := context.WithCancel(t.Context())
+		plain, certain := queued(ctx, f, "plain")[0], make(chan error, 1)
+		go func() {
+			_, err := f.Commit(ctx, fabric.Transaction{Certain: true, Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", "certain", value.Object())}})
+			certain <- err
+		}()
+		synctest.Wait()
+		cancel()
+		if <-plain == nil {
+			t.Error("a commit has succeeded before it was on disk")
+		}
+		synctest.Wait()
+		close(hold)
+		if err := <-certain; err != nil {
+			t.Errorf("the certain commit: %v", err)
+		}
+	})
 }

@@ -110,7 +110,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if len(t.Positions) > mostPositions {
 		return failure(TooLarge, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), mostPositions)
 	}
-	if p.certain = len(t.Positions) > 0; p.certain {
+	if p.certain = t.Certain || len(t.Positions) > 0; p.certain {
 		p.lasting = true // what is done is told to nobody before it is on disk
 	}
 	for i := range t.Positions {

@@ -80,7 +80,7 @@ func (b *Book) JoinWith(ctx context.Context, ready chan struct{}, name string, w
 			s.machine = subscription.New(begin.Config.Config, begin.Position)
 			s.machine.Delay(b.retriesOf(name))
 			s.machine.Tried(begin.Failed)
-		} else if len(s.consumers) == 0 { // the last one has just left: this one may have another Start
+		} else if len(s.consumers) == 0 || s.hasMoved() { // the others have just left, or will: this one may have another Start
 			return errEnding
 		}
 		if s.config.Mode != mode {

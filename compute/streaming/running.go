@@ -30,7 +30,7 @@ type running struct {
 	consumers map[uint64]*Consumer
 	over      error // why no consumer can join any more; nil while the subscription runs
 	replaced  bool  // the subscription ends at the next turn, so that it can be changed
-	moved     bool  // the subscription ends at the next turn, because it can store no position
+	moved     bool  // the subscription ends at the next turn, because Config.Moved said so
 	waiters   []flush
 	dead      []Message // done in the position, and not yet in the dead-letter stream
 	saved     time.Duration
@@ -57,6 +57,15 @@ func (s *running) wake() {
 	case s.kick <- struct{}{}:
 	default:
 	}
+}
+
+// hasMoved asks Config.Moved, and has the goroutine end the subscription if so. The caller holds mu.
+func (s *running) hasMoved() bool {
+	if !s.moved && s.config.Moved != nil && s.config.Moved() {
+		s.moved = true
+		s.wake()
+	}
+	return s.moved
 }
 
 // run is the goroutine of a subscription.

@@ -56,7 +56,7 @@ func (b *Book) Settle(ctx context.Context, name string, claims []Claim) (*Settle
 func (s *running) settle(claims []Claim) (*Settlement, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.over != nil {
+	if s.over != nil || s.hasMoved() {
 		return nil, ErrNotHeld
 	}
 	if len(s.dead) > 0 {
@@ -97,12 +97,4 @@ func (x *Settlement) End(committed bool) {
 	s.mu.Unlock()
 	<-s.storing
 	s.wake()
-}
-
-// Moved is End for a position that can never be stored. The consumers of the subscription end with ErrMoved, and receive no further message.
-func (x *Settlement) Moved() {
-	x.of.mu.Lock()
-	x.of.moved = true
-	x.of.mu.Unlock()
-	x.End(false)
 }

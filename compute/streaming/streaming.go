@@ -75,6 +75,9 @@ type Config struct {
 	Pace time.Duration
 	// Wanted tells which messages go to consumers; the others are done. Nil for all.
 	Wanted func(m *Message) bool
+	// Moved, unless nil, tells that the Stream can store no position any more. The Book asks before a consumer joins others and before a Settlement,
+	// and then ends the consumers with ErrMoved.
+	Moved func() bool
 	// Ended, unless nil, is called when the subscription has no consumers any more and its position is stored.
 	Ended func()
 }

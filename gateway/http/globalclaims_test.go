@@ -1,25 +1,61 @@
 package http
 
 import (
-	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// atomicAck is the body of a transaction that acknowledges one message of the subscription crew.
-func atomicAck(t *testing.T, lease string, message value.Value) string {
-	return `{"operations":[{"op":"ack","stream":"orders","subscription":"crew","lease":"` + lease + `","ids":["` + field(t, message, "id").Str() + `"]}]}`
+// crewWaits starts a pull of one message, and returns when it waits.
+func (w *world) crewWaits() <-chan value.Value {
+	pulled := make(chan value.Value, 1)
+	go func() {
+		got, _ := value.Parse([]byte(w.call("POST", crew+"/pull?limit=1&wait=20", "").body), value.DefaultLimits) // atomicAck checks it
+		pulled <- got
+	}()
+	synctest.Wait()
+	return pulled
 }
 
-// TestFirstConsumersShareOneClaim starts consumers while the first claim of a slice waits for the disk. A second claim would fence off the first consumer.
+// atomicAck is the body of a transaction that acknowledges the first message of a pull.
+func atomicAck(t *testing.T, pulled value.Value) string {
+	t.Helper()
+	got := field(t, pulled, "result").Items()
+	if len(got) == 0 {
+		t.Fatalf("pulled no message: %s", pulled)
+	}
+	return `{"operations":[{"op":"ack","stream":"orders","subscription":"crew","lease":` + field(t, pulled, "lease").String() + `,"ids":[` + field(t, got[0], "id").String() + `]}]}`
+}
+
+// laterTerm gives all slices a new term, as when their homes leave and come back.
+func (w *world) laterTerm(t *testing.T) {
+	t.Helper()
+	f := w.fabrics["demo/_system"]
+	var terms fabric.Transaction
+	v := f.View()
+	err := v.Each(fabric.SlicesCollection, "s:", false, func(d fabric.Document) bool {
+		terms.Writes = append(terms.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.SlicesCollection, d.Key, value.Object(value.Member{Name: "term", Value: value.String("later")})))
+		return true
+	})
+	if _ = v.Close(); err == nil {
+		_, err = f.Commit(t.Context(), terms)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestFirstConsumersShareOneClaim starts consumers while the first claim of a slice waits for the disk. A second claim would fence off the first
+// consumer.
 func TestFirstConsumersShareOneClaim(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := crewWorld(t, `"type":"shared"`)
-		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2},{"value":3}]`)
+		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 		commits := func() uint64 {
 			synctest.Wait()
 			v := w.fabrics["demo/_system"].View()
@@ -27,53 +63,50 @@ func TestFirstConsumersShareOneClaim(t *testing.T) {
 			return v.Number()
 		}
 		before, resume := commits(), w.disks["demo/_system"].block()
-		var pulls sync.WaitGroup
-		acks := make([]string, 3)
-		for i := range acks {
-			pulls.Go(func() {
-				lease, got := w.crewPull(t, 1, "?limit=1&wait=20")
-				acks[i] = atomicAck(t, lease, got[0])
-			})
-			synctest.Wait()
-		}
+		first, second := w.crewWaits(), w.crewWaits()
 		resume()
-		pulls.Wait()
+		pulls := []value.Value{<-first, <-second}
 		if n := commits() - before; n != 1 {
 			t.Errorf("the consumers began with %d commits, want one claim", n)
 		}
-		for _, ack := range acks {
-			w.good(202, "POST", base+"/batch/atomic", ack)
+		for _, pulled := range pulls {
+			w.good(202, "POST", base+"/batch/atomic", atomicAck(t, pulled))
 		}
 	})
 }
 
-// TestFencedConsumersEnd gives a slice a new term while consumers hold leases, as when its home leaves and comes back. The next consumer commits,
-// although one of the old term has not left.
-func TestFencedConsumersEnd(t *testing.T) {
+// TestConsumersOfAnEarlierTerm has a consumer hold a lease while its slice gets a new term. Its acknowledgement is refused. The next consumer receives
+// the message at once and commits, whether it waited already or joins before that refusal. With a full window the subscription does not read the
+// stream, and so cannot learn of the term there.
+func TestConsumersOfAnEarlierTerm(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := crewWorld(t, `"type":"shared"`)
-		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
-		lease, got := w.crewPull(t, 1, "?limit=1")
-		w.crewPull(t, 1, "?limit=1")
-		f := w.fabrics["demo/_system"]
-		var terms fabric.Transaction
-		v := f.View()
-		err := v.Each(fabric.SlicesCollection, "s:", false, func(d fabric.Document) bool {
-			terms.Writes = append(terms.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.SlicesCollection, d.Key, value.Object(value.Member{Name: "term", Value: value.String("later")})))
-			return true
+	for _, c := range []struct {
+		window int
+		waited bool
+	}{{1, true}, {1, false}, {100, true}, {100, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Window: c.window}})
+			w.good(202, "POST", base+"/streams/orders", "")
+			w.good(200, "PUT", crew, `{"scope":"global","type":"shared"}`)
+			w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1}]`)
+			refused := atomicAck(t, w.good(200, "POST", crew+"/pull?limit=1", ""))
+			began := time.Now()
+			var next value.Value
+			if c.waited {
+				waits := w.crewWaits()
+				w.laterTerm(t)
+				w.bad(409, 30063, "POST", base+"/batch/atomic", refused)
+				next = <-waits
+			} else {
+				synctest.Wait()
+				w.laterTerm(t)
+				next = w.good(200, "POST", crew+"/pull?limit=1", "")
+				w.bad(409, 30063, "POST", base+"/batch/atomic", refused)
+			}
+			if took := time.Since(began); took >= 100*time.Millisecond { // virtual time
+				t.Errorf("%+v: the message came after %v", c, took)
+			}
+			w.good(202, "POST", base+"/batch/atomic", atomicAck(t, next))
 		})
-		if _ = v.Close(); err == nil {
-			_, err = f.Commit(t.Context(), terms)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.bad(409, 30063, "POST", base+"/batch/atomic", atomicAck(t, lease, got[0]))
-		synctest.Wait()
-		lease, got = w.crewPull(t, 2, "")
-		for _, m := range got {
-			w.good(202, "POST", base+"/batch/atomic", atomicAck(t, lease, m))
-		}
-	})
+	}
 }

@@ -131,7 +131,8 @@ func (d *disk) stall() (resume func()) {
 	return func() { d.stalled.Store(nil); close(gate) }
 }
 
-// block holds writes up until resume is called. Unlike after stall, no view shows them meanwhile.
+// block holds writes up until resume is called. Unlike after stall, no view shows them meanwhile. The writer holds a lock, so virtual
+// time must not pass.
 func (d *disk) block() (resume func()) {
 	gate := make(chan struct{})
 	d.blocked.Store(&gate)
