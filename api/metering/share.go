@@ -42,10 +42,12 @@ type several struct {
 }
 
 func (s *several) now(t *Tenant, now time.Duration) bool {
+	if s.last.Load() == nil {
+		s.last.CompareAndSwap(nil, t)
+	}
 	if s.last.Load() != t {
-		if other := s.last.Swap(t); other != nil && other != t {
-			s.since.Store(int64(now))
-		}
+		s.since.Store(int64(now)) // first, because the next request of t looks no further than last
+		s.last.Store(t)
 	}
 	since := s.since.Load()
 	return since != 0 && int64(now)-since < int64(absent)
@@ -59,8 +61,11 @@ type share struct {
 
 // take waits for a turn. After an error the caller has one, too, so that it can end.
 func (b *Book) take(ctx context.Context, t *Tenant, now time.Duration) (waited bool, err error) {
-	if !b.several.now(t, now) || b.queued.Load() == 0 && b.running.Load() < int64(b.Cores) {
+	alone := !b.several.now(t, now)
+	if alone {
 		b.running.Add(1)
+	}
+	if alone || b.queued.Load() == 0 && b.reserve(int64(b.Cores)) {
 		if b.unbroken.Load() != 0 {
 			b.unbroken.Store(0)
 		}
@@ -85,7 +90,9 @@ func (b *Book) take(ctx context.Context, t *Tenant, now time.Duration) (waited b
 			return true, nil
 		case <-ctx.Done():
 			b.mu.Lock()
-			b.admit(t, turn)
+			if b.dequeue(t, turn) {
+				b.running.Add(1)
+			}
 			b.mu.Unlock()
 			return true, ctx.Err()
 		case <-timer.C():
@@ -99,6 +106,16 @@ func (b *Book) take(ctx context.Context, t *Tenant, now time.Duration) (waited b
 			timer.Reset(stalled)
 		}
 	}
+}
+
+// reserve takes a turn if fewer than most are taken.
+func (b *Book) reserve(most int64) bool {
+	for n := b.running.Load(); n < most; n = b.running.Load() {
+		if b.running.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
 }
 
 // give ends a turn.
@@ -116,12 +133,12 @@ func (b *Book) next() {
 	if b.more > 0 && b.Now() > b.until {
 		b.more = 0
 	}
-	for len(b.waiting) > 0 && b.running.Load() < int64(b.Cores)+b.more {
+	for len(b.waiting) > 0 && b.reserve(int64(b.Cores)+b.more) {
 		b.admitNext()
 	}
 }
 
-// admitNext gives a turn to who waited longest of the tenant that used least.
+// admitNext gives a reserved turn to who waited longest of the tenant that used least.
 func (b *Book) admitNext() {
 	t := b.waiting[0]
 	for _, other := range b.waiting[1:] {
@@ -131,16 +148,16 @@ func (b *Book) admitNext() {
 	}
 	b.turns.used = t.used.Load()
 	turn := t.queue[0]
-	b.admit(t, turn)
+	b.dequeue(t, turn)
 	close(turn)
 }
 
-// admit takes a request out of the queue, as it has a turn now; it does nothing for one that has one already.
-func (b *Book) admit(t *Tenant, turn chan struct{}) {
+// dequeue takes a request out of the queue, and tells whether it was there. Otherwise it has a turn already.
+func (b *Book) dequeue(t *Tenant, turn chan struct{}) bool {
 	at := slices.Index(t.queue, turn)
 	switch {
 	case at < 0:
-		return
+		return false
 	case at == 0:
 		t.queue = t.queue[1:] // a long queue is not copied
 	default:
@@ -151,8 +168,8 @@ func (b *Book) admit(t *Tenant, turn chan struct{}) {
 		b.waiting = slices.DeleteFunc(b.waiting, func(other *Tenant) bool { return other == t })
 	}
 	b.queued.Add(-1)
-	b.running.Add(1)
 	b.changes++
+	return true
 }
 
 // pollNetwork leaves a core idle for a moment when it has worked without a break: while all cores are busy, the Go runtime looks
