@@ -72,6 +72,12 @@ func (s *session) fail(err error) {
 	})
 }
 
+// broke is fail for an error of the stream. If the link is cut, that is the reason: the other end may have learned of the cut first.
+func (s *session) broke(err error) {
+	s.refresh()
+	s.fail(err)
+}
+
 func (s *session) isFailed() bool {
 	select {
 	case <-s.failed:
@@ -119,10 +125,10 @@ func (s *session) carry() {
 	written := make(chan struct{})
 	s.t.wg.Go(func() {
 		defer close(written)
-		s.fail(s.write())
+		s.broke(s.write())
 	})
 	s.tick(s.t.now())
-	s.fail(s.receive())
+	s.broke(s.receive())
 	<-written
 }
 
