@@ -139,8 +139,8 @@ type Weather struct {
 // DefaultWeather cuts a link for some seconds about twice a minute.
 func DefaultWeather() Weather { return Weather{Every: 25 * time.Second, Cut: 6 * time.Second} }
 
-// healWithin bounds the healing of a link when all ends.
-const healWithin = 2 * time.Second
+// bendWithin bounds a request that cuts or heals a link.
+const bendWithin = 5 * time.Second
 
 // Unsettle cuts a link between two places now and then and lets both write meanwhile, then heals it. It returns when the
 // context ends, or when links cannot be bent here. A planet of one place has no links.
@@ -169,14 +169,10 @@ func cutAndHeal(ctx context.Context, a, b Place, w Weather, say Say, meanwhile f
 	if cut, err := anyCut(ctx, a, b); cut || err != nil {
 		return err
 	}
-	defer func() {
-		// Also when all ends: nobody should find a planet with links that stay cut.
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), healWithin)
-		defer cancel()
-		_, _ = a.HealLink(end, a.Name, b.Name), a.HealLink(end, b.Name, a.Name)
-	}()
-	for _, link := range [][2]string{{a.Name, b.Name}, {b.Name, a.Name}} {
-		if err := a.CutLink(ctx, link[0], link[1]); err != nil {
+	// Also when all ends: nobody should find a planet with links that stay cut.
+	defer func() { _, _ = bend(ctx, a.HealLink, a, b), bend(ctx, a.HealLink, b, a) }()
+	for _, link := range [][2]Place{{a, b}, {b, a}} {
+		if err := bend(ctx, a.CutLink, link[0], link[1]); err != nil {
 			return err
 		}
 	}
@@ -189,6 +185,13 @@ func cutAndHeal(ctx context.Context, a, b Place, w Weather, say Say, meanwhile f
 		say("the link between %s and %s heals; what both wrote merges", a.Name, b.Name)
 	}
 	return nil
+}
+
+// bend cuts or heals a link, and waits for the answer even if the context ends: the server could apply an abandoned cut after the healing.
+func bend(ctx context.Context, change func(ctx context.Context, from, to string) error, from, to Place) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bendWithin)
+	defer cancel()
+	return change(ctx, from.Name, to.Name)
 }
 
 // anyCut tells whether a direction between two places is cut.

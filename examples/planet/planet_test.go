@@ -87,3 +87,17 @@ func TestWeatherLeavesAloneWhatOthersCut(t *testing.T) {
 		}
 	}
 }
+
+// The weather ends while the server works on a cut. It waits for the answer, so that the healing comes after the cut.
+func TestWeatherAbandonsNoCut(t *testing.T) {
+	t.Parallel()
+	ctx, end := context.WithCancel(t.Context())
+	a, b := Place{Name: "a"}, Place{Name: "b"}
+	err := bend(ctx, func(request context.Context, _, _ string) error {
+		end()
+		return request.Err()
+	}, a, b)
+	if err != nil {
+		t.Errorf("the request was abandoned: %v", err)
+	}
+}
