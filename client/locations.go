@@ -148,10 +148,11 @@ func (c *Client) place(k *call) string {
 	case k.held != "":
 		return k.held
 	}
+	at := l.now() // a check decides on later calls only, however fast it is
 	if l.due(c.machine.Clock.Monotonic()) {
 		c.ask(l.list[0], l.returns)
 	}
-	return l.now()
+	return at
 }
 
 // ask checks a location beside the calls.
