@@ -2,6 +2,7 @@ package fabric_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -54,12 +55,12 @@ func TestViewsMissNothingAcknowledged(t *testing.T) {
 				}
 				go func() {
 					v := f.View()
-					defer func() { _ = v.Close() }()
 					d, _, err := v.Get("c", key)
-					if err != nil {
+					read := string(d.Text)
+					if err := errors.Join(err, v.Close()); err != nil {
 						t.Error(err)
 					}
-					done <- string(d.Text)
+					done <- read
 				}()
 				if got := <-done; got != text {
 					t.Errorf("%s was read after %s had been written", got, text)
