@@ -34,6 +34,9 @@ func TestPipesKeepOrderAndDelay(t *testing.T) {
 	_ = links.Set("a", "b", LinkSettings{OneWay: delay, Jitter: delay, LossPercent: 5})
 	p := newExchanged(t, links, "a", "b")
 	p.awaitUp("a", "b")
+	a := p.record["a"]
+	p.send("b", "a", numbered(Entries, 0, 8)) // a sends its first ping before it receives anything
+	a.await("a first frame", func() bool { return len(a.frames["b"]) == 1 })
 	for n := range frames {
 		p.send("a", "b", numbered(Entries, n, 100))
 	}
@@ -43,9 +46,8 @@ func TestPipesKeepOrderAndDelay(t *testing.T) {
 	if link := links.Link("a", "b"); link.Frames != frames || link.Bytes != frames*100 {
 		t.Errorf("counted %+v", link)
 	}
-	p.send("b", "a", numbered(Entries, 0, 8)) // behind the first pong
-	a := p.record["a"]
-	a.await("the frame back", func() bool { return len(a.frames["b"]) == 1 })
+	p.send("b", "a", numbered(Entries, 1, 8)) // behind the first pong
+	a.await("the frame back", func() bool { return len(a.frames["b"]) == 2 })
 	if got := links.Link("a", "b").RoundTrip; got < delay {
 		t.Errorf("a ping took %v over a link with a delay of %v", got, delay)
 	}

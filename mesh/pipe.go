@@ -92,8 +92,8 @@ func acceptPipe(t *Transport, s *session) error {
 // carryPiped lets frames come until the session fails, and returns when the handler has the last one.
 func (s *session) carryPiped() {
 	in := s.pipe.to.pipe
-	close(in.open)
 	s.tick(s.t.now())
+	close(in.open)
 	<-s.failed
 	in.handing.Lock()
 	defer in.handing.Unlock()

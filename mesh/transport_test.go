@@ -132,6 +132,10 @@ func TestDelayAsSet(t *testing.T) {
 	_ = links.Set("b", "a", LinkSettings{OneWay: back})
 	p := newPlanet(t, links, "a", "b")
 	p.awaitUp("a", "b")
+	// a sends its first ping before it receives anything.
+	q := p.record["a"]
+	p.send("b", "a", numbered(Entries, 0, 10))
+	q.await("a first frame", func() bool { return len(q.frames["b"]) == 1 })
 	clock := env.RealClock()
 	began := clock.Monotonic()
 	for i := range 50 {
@@ -144,9 +148,8 @@ func TestDelayAsSet(t *testing.T) {
 	}
 	checkNumbered(t, r.framesFrom("a"), Control, 50)
 	began = clock.Monotonic()
-	p.send("b", "a", numbered(Entries, 0, 10))
-	q := p.record["a"]
-	q.await("the answer", func() bool { return len(q.frames["b"]) == 1 })
+	p.send("b", "a", numbered(Entries, 1, 10))
+	q.await("the answer", func() bool { return len(q.frames["b"]) == 2 })
 	if took := clock.Monotonic() - began; took < back {
 		t.Errorf("the way back took %v, want at least %v", took, back)
 	}
