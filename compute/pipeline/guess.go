@@ -152,7 +152,7 @@ func (p *Program) Warnings(there []string) (out []string) {
 		if !reads && near == "" {
 			continue
 		}
-		text := "the " + kind + " " + name + " does not exist and is created"
+		text := "the " + kind + " " + name + " does not exist yet, so deploying creates it"
 		if near != "" {
 			text += ": did you mean " + near + "?"
 		}
