@@ -250,7 +250,7 @@ func (t *trigger) follow(ctx context.Context, most int) {
 		if ctx.Err() != nil {
 			return
 		}
-		if why := err.Error(); why != said {
+		if why := err.Error(); why != said && AsError(err).Code != ShuttingDown {
 			said = why
 			t.log.Warn("a function waits with the messages of its stream, and goes on later", "error", err)
 		}

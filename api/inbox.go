@@ -56,14 +56,22 @@ func (b *inbox) open(ctx context.Context, from string) error {
 	return err
 }
 
-// Receive is for package worker.
+// Receive is for package worker. It waits while the location takes no writes: a request that was sent then could not be acknowledged, and would
+// be sent again.
 func (b *inbox) Receive(ctx context.Context, most int) ([]StreamMessage, error) {
 	for {
+		for b.fabric.WritesRefused() != nil {
+			if err := env.Sleep(ctx, b.service.clock, joinEvery); err != nil {
+				return nil, err
+			}
+		}
 		got, err := StreamsOf(b.service).Pull(ctx, b.call(), PullRequest{Stream: b.stream, Subscription: b.subscription, Most: most, Lease: inboxLease, Wait: inboxWait})
 		switch {
 		case err == nil && len(got.Messages) > 0:
-			b.held = got.Messages
-			return got.Messages, nil
+			if b.held = got.Messages; b.fabric.WritesRefused() == nil {
+				return got.Messages, nil
+			}
+			b.release()
 		case err == nil:
 			err = ctx.Err() // a pull that ends early gives no messages
 		case AsError(err).Code != SubscriptionNotFound:

@@ -116,7 +116,7 @@ func (w *piping) sendRequests(ctx context.Context) {
 	m.sends = append(sendsOf(w.plan), w.formerSends()...)
 	for ctx.Err() == nil {
 		err := worker.Run(ctx, m, 1)
-		if m.release(); ctx.Err() != nil {
+		if m.release(); ctx.Err() != nil || AsError(err).Code == ShuttingDown {
 			return
 		}
 		w.service.pipelines.log.Warn("a pipeline sends no requests, and goes on later", "pipeline", w.name, "fabric", w.call.FabricName, "error", err)
