@@ -152,7 +152,7 @@ func (p *Program) Warnings(there []string) (out []string) {
 		if !reads && near == "" {
 			continue
 		}
-		text := "the " + kind + " " + name + " does not exist yet, so deploying creates it"
+		text := "the " + kind + " " + name + " is new and empty"
 		if near != "" {
 			text += ": did you mean " + near + "?"
 		}

@@ -211,10 +211,10 @@ INSERT INTO alarm SELECT m FROM readngs; INSERT INTO log SELECT m FROM doors; IN
 		t.Fatal(err)
 	}
 	got := strings.Join(p.Warnings([]string{"readings", "doors", "alarms", "sales", "logs", "known"}), "\n")
-	if want := `the stream readngs does not exist yet, so deploying creates it: did you mean readings?
-the collection sale does not exist yet, so deploying creates it: did you mean sales?
-the collection machines does not exist yet, so deploying creates it
-the stream alarm does not exist yet, so deploying creates it: did you mean alarms?`; got != want {
+	if want := `the stream readngs is new and empty: did you mean readings?
+the collection sale is new and empty: did you mean sales?
+the collection machines is new and empty
+the stream alarm is new and empty: did you mean alarms?`; got != want {
 		t.Errorf("%s", got)
 	}
 }

@@ -85,7 +85,7 @@ func TestPipelinesWarnOfNames(t *testing.T) {
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/readings", "")
 	const program = `{"text":"CREATE STREAM readngs (x LONG); INSERT INTO out SELECT x FROM readngs;"}`
-	const warning = "the stream readngs does not exist yet, so deploying creates it: did you mean readings?"
+	const warning = "the stream readngs is new and empty: did you mean readings?"
 	for _, request := range [][2]string{{"POST", "/pipelines/try"}, {"PUT", "/pipelines/p"}} {
 		if got := w.good(200, request[0], base+request[1], program).String(); !strings.Contains(got, warning) {
 			t.Errorf("%s %s: %s", request[0], request[1], got)
