@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/testport"
@@ -89,4 +90,36 @@ func callsWebhooks(t *testing.T, folder string, environment []string) {
 			t.Errorf("it sends %s, want %s", request, step.want)
 		}
 	}
+}
+
+// TestWebhookWaitsForAllLocations writes at a distant location as soon as the command has ended. With a cut link the command warns instead.
+func TestWebhookWaitsForAllLocations(t *testing.T) {
+	t.Parallel()
+	folder, port := t.TempDir(), testport.Take(t, 2)
+	dev(t, folder, port, "--locations", "fra,syd", "--api-key", apiKey, "--data", "planet")
+	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
+	var called atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { called.Store(true) }))
+	defer server.Close()
+	run := func(line, want string) {
+		t.Helper()
+		if code, said := command(t, folder, environment, strings.Fields(line)...); code != 0 || !strings.Contains(said, want) {
+			t.Fatalf("%s ends with %d: %s; want %q", line, code, said, want)
+		}
+	}
+	run("collection create orders", "")
+	run("collection create refunds", "")
+	run("status --wait", "")
+	run("link set fra syd --delay 1s", "")
+	run("fn webhook hook "+server.URL+" --collection orders", "is deployed")
+	run("put orders/a {} --url "+url(port+1), "")
+	until(t, "the webhook is called", func() string {
+		if !called.Load() {
+			return "no request"
+		}
+		return ""
+	})
+	run("link cut fra syd", "")
+	run("fn webhook other "+server.URL+" --collection refunds", "may not publish the changes of refunds yet")
+	run("fn webhook hook "+server.URL+"/new --collection orders", "replaces the code of the function hook")
 }

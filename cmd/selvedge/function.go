@@ -90,7 +90,7 @@ func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
 	f.StringVar(&o.schedule, "schedule", "", "call the function again and again: 'every 10m', or five fields as in cron, in UTC")
 	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, how often a call is tried before its event goes to the stream FUNCTION-faults; 0 for 5")
-	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org; can be repeated")
+	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org or localhost:8080; can be repeated")
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
 	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret, which selvedge fn secret set has set; can be repeated")
 	f.StringArrayVar(&o.roles, "role", nil, "let the function do what this role may, and no more; can be repeated")

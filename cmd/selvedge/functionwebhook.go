@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -37,13 +39,17 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 				return err
 			}
 			if o.collection != "" {
-				if _, err := c.SetProperties(cmd.Context(), o.collection, map[string]any{"events": true}); err != nil {
+				if err := a.publishEvents(cmd.Context(), c, o.collection); err != nil {
 					return fmt.Errorf("collection %s: %w", o.collection, err)
 				}
 			}
+			before, unknown := c.Deployment(cmd.Context(), f.Name)
 			made, err := a.deployFunction(cmd.Context(), c, f)
 			if err != nil {
 				return fmt.Errorf("webhook %s: %w", f.Name, err)
+			}
+			if unknown == nil && before.Version != made.Version {
+				fmt.Fprintf(a.err, "note: the webhook replaces the code of the function %s; to undo that: selvedge fn rollback %s %s\n", made.Name, made.Name, before.Version)
 			}
 			return a.done(map[string]any{"function": made.Name, "version": made.Version}, "%s is deployed, and calls %s for the messages of %s", made.Name, f.Hosts[0], f.Stream)
 		},
@@ -54,6 +60,23 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 	f.StringSliceVar(&o.on, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
 	f.StringVar(&o.secret, "secret", "", "sign the body with this secret: the header Selvedge-Signature has its HMAC-SHA-256 in hexadecimal digits")
 	return c
+}
+
+// eventsWithin is how long a webhook waits until all locations publish the changes of its collection.
+const eventsWithin = 10 * time.Second
+
+// publishEvents gives a collection the property events, and waits for the other locations: each publishes only what it commits after it has the property.
+func (a *app) publishEvents(ctx context.Context, c *client.Client, collection string) error {
+	if was, err := c.Properties(ctx, collection); err != nil || was.Events {
+		return err
+	}
+	if _, err := c.SetProperties(ctx, collection, map[string]any{"events": true}); err != nil {
+		return err
+	}
+	if _, err := waitForAll(ctx, c, eventsWithin); err != nil && ctx.Err() == nil {
+		fmt.Fprintf(a.err, "warning: some locations may not publish the changes of %s yet, and the webhook misses what they commit until then; selvedge status --wait tells when all do\n", collection)
+	}
+	return ctx.Err()
 }
 
 func changeTypes() []string { return []string{"insert", "update", "remove", "expire"} }
