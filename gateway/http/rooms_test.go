@@ -2,6 +2,7 @@ package http
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -77,8 +78,8 @@ func TestRoomRefuses(t *testing.T) {
 	w.bad(400, 10, "GET", base+"/streams/boards/rooms/a/enter", "")
 	w.bad(400, 10, "POST", base+"/streams/boards/rooms/"+strings.Repeat("a", 300), "1")
 	w.bad(413, 413, "POST", base+"/streams/boards/rooms/a", `"`+strings.Repeat("a", 70_000)+`"`)
-	for _, said := range []string{`hello`, `{}`, `{"data":"` + strings.Repeat("a", 5000) + `"}`} {
-		s := guest(t, address, "boards/rooms/a/enter")
+	for i, said := range []string{`hello`, `{}`, `{"data":"` + strings.Repeat("a", 5000) + `"}`} {
+		s := guest(t, address, "boards/rooms/"+strconv.Itoa(i)+"/enter") // the guest before may not have left its room yet
 		told(t, s, `"guests"`)
 		tell(t, s, said)
 		if _, text, err := s.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusInternalError || !strings.Contains(err.Error(), "want") && !strings.Contains(err.Error(), "bytes") && !strings.Contains(err.Error(), "JSON") {
