@@ -225,3 +225,24 @@ func TestRowsOutliveHistory(t *testing.T) {
 		p.same(all, "a long absence")
 	})
 }
+
+// TestReadsWaitAfterADrop has more rows than one step removes.
+func TestReadsWaitAfterADrop(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		for batch := range 5 {
+			var writes []fabric.Write
+			for i := range 500 {
+				writes = append(writes, fabric.NewWrite(fabric.Insert, "orders", fmt.Sprint(batch, "-", i), value.Object()))
+			}
+			p.commit(writes...)
+		}
+		p.define("copy", `FOR o IN orders RETURN o`)
+		settled()
+		p.check(p.fabric.SchemaUpdate(p.Context(), fabric.DropCollection("orders")))
+		p.check(p.views.Load().Await(p.Context(), []string{"copy"}))
+		if rows, _ := p.rows("copy"); len(rows) > 0 {
+			p.Errorf("%d rows are left", len(rows))
+		}
+	})
+}

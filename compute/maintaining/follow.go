@@ -92,6 +92,7 @@ func (v *view) follow(ctx context.Context) error {
 		}
 		switch {
 		case dropped:
+			v.tell(func(s *State) { v.emptied = v.emptied || s.Complete })
 			p.building, p.after, p.sweep, v.built = reading, "", true, 0
 			err = v.take(ctx, nil, &p)
 			if _, same := v.way(); err == nil && same != "" {

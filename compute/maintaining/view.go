@@ -53,6 +53,7 @@ type view struct {
 	mu      sync.Mutex
 	state   State
 	order   uint64          // all that this location has applied up to this number is in the rows
+	emptied bool            // the rows were complete, and are rebuilt because the source was dropped: readers wait for that
 	watch   *dispatch.Watch // tells of changes that can concern an incremental query; nil before the first
 	wake    chan struct{}
 	indexes []fabric.IndexSpec
@@ -127,7 +128,7 @@ func (v *view) tell(change func(*State)) {
 func (v *view) caughtUp(order uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if order <= v.order && v.state.Complete {
+	if v.emptied = false; order <= v.order && v.state.Complete {
 		return
 	}
 	v.order, v.state.Complete, v.state.Progress = max(v.order, order), true, 100
@@ -199,7 +200,7 @@ func (v *view) await(ctx context.Context, holds func() bool) error {
 
 // lacks says whether a reader who wants everything up to a number has to wait for the rows. It is asked under the lock.
 func (v *view) lacks(order uint64) bool {
-	return v.order < order && v.state.Complete && v.state.Incremental && v.state.Fault == "" && (v.watch == nil || v.watch.Lacks(v.order, order))
+	return v.order < order && (v.state.Complete || v.emptied) && v.state.Incremental && v.state.Fault == "" && (v.watch == nil || v.watch.Lacks(v.order, order))
 }
 
 // awaitAll returns when everything up to a number is in the rows, or when lacks gives another reason not to wait.

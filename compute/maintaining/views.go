@@ -258,7 +258,7 @@ func (v *Views) Behind(name string) bool {
 }
 
 // Await returns when all that was durable here at the time of the call is in the rows of some materialized queries. It does not wait for those that
-// are still being built, that run again as a whole, or that cannot go on.
+// are being built for the first time, that run again as a whole, or that cannot go on.
 func (v *Views) Await(ctx context.Context, names []string) error {
 	newest := fabric.NewestOrder(v.cfg.Fabric)
 	for _, name := range names {
