@@ -260,17 +260,31 @@ func caughtUp(ctx context.Context, s *Service, c *Call, names []string) error {
 	return orNil(err)
 }
 
-// behind lists the materialized queries among some collections whose rows lack something that is here, unless the caller does not care.
-func behind(s *Service, c *Call, names []string) (out []string) {
-	if !c.level.session || c.joined != nil {
+// awaitsRows tells whether the caller waits for the rows of materialized queries.
+func awaitsRows(c *Call) bool { return c.level.session && c.joined == nil }
+
+// behind lists a collection if it is a materialized query whose rows lack something that is here, unless the caller does not care.
+func behind(s *Service, c *Call, name string) []string {
+	if !awaitsRows(c) {
 		return nil
 	}
-	for _, name := range names {
-		if in, ok := c.Fabric.Collection(name); ok && in.Derived {
-			if views := viewsOf(s, c); views != nil && views.Behind(name) {
-				out = append(out, name)
-			}
+	if in, ok := c.Fabric.Collection(name); ok && in.Derived {
+		if views := viewsOf(s, c); views != nil && views.Behind(name) {
+			return []string{name}
 		}
 	}
-	return out
+	return nil
+}
+
+// allBehind is behind for all materialized queries of the fabric.
+func allBehind(s *Service, c *Call) []string {
+	if !awaitsRows(c) {
+		return nil
+	}
+	if _, some := c.Fabric.Collection(maintaining.Catalogue); some {
+		if views := viewsOf(s, c); views != nil {
+			return views.AllBehind()
+		}
+	}
+	return nil
 }

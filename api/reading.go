@@ -49,7 +49,7 @@ func (d *demand) within(other *demand) bool {
 // showing waits until this location may show documents of a collection at the level of the request: those with the keys, or
 // all when there are none. Every verb that reads documents calls it before it opens the state that it reads.
 func (s *Service) showing(ctx context.Context, c *Call, collection string, keys ...string) error {
-	if err := caughtUp(ctx, s, c, behind(s, c, []string{collection})); err != nil {
+	if err := caughtUp(ctx, s, c, behind(s, c, collection)); err != nil {
 		return err
 	}
 	if c.level.said && !c.level.strong {
@@ -200,7 +200,7 @@ func (s *Service) began(ctx context.Context, c *Call, t *transaction, most int) 
 		return nil, Fail(BadParameter, "Selvedge-Consistency: strong; a transaction at this level names the collections that it reads and writes when it begins")
 	}
 	t.newest = c.level.strong
-	for q := (querying{service: s, call: c}); ; {
+	for q := newQuerying(s, c); ; {
 		state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: most, Strong: t.newest})
 		if err != nil {
 			return nil, AsError(err)
@@ -222,10 +222,15 @@ func (s *Service) began(ctx context.Context, c *Call, t *transaction, most int) 
 // querying finds out what a query reads, and what it has to wait for.
 type querying struct {
 	service *Service
-	caught  []string // materialized queries whose rows have what the session has seen
+	behind  []string // materialized queries that lagged when the request came, and that it has not waited for
 	call    *Call
 	names   []string // collections that it reads
 	met     demand
+}
+
+// newQuerying must precede the first snapshot: a materialized query that catches up afterwards is still behind in that snapshot.
+func newQuerying(s *Service, c *Call) *querying {
+	return &querying{service: s, call: c, behind: allBehind(s, c)}
 }
 
 // lateError ends a query whose snapshot was opened before it was known what it must show. The query is started again after
@@ -243,7 +248,12 @@ func (e *lateError) Error() string {
 // reads is told which collections a query reads.
 func (q *querying) reads(names []string) error {
 	c := q.call
-	views := slices.DeleteFunc(behind(q.service, c, names), func(name string) bool { return slices.Contains(q.caught, name) })
+	var views []string
+	for _, name := range q.behind {
+		if slices.Contains(names, name) {
+			views = append(views, name)
+		}
+	}
 	if len(views) > 0 {
 		return &lateError{name: quote(views[0]), views: views}
 	}
@@ -278,7 +288,7 @@ func (q *querying) reads(names []string) error {
 // meet waits for what a query that was started too early has to show.
 func (q *querying) meet(ctx context.Context, late *lateError) error {
 	if len(late.views) > 0 {
-		q.caught = append(q.caught, late.views...)
+		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return slices.Contains(late.views, name) })
 		return caughtUp(ctx, q.service, q.call, late.views)
 	}
 	q.met = late.demand
@@ -331,9 +341,13 @@ func (c *Call) demandsOfAll(names []string) (demand, error) {
 
 // run starts a query, after the wait for what it has to show.
 func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
-	q := querying{service: s, call: c}
+	q := newQuerying(s, c)
 	var mu sync.Mutex // of q while the query runs, on several goroutines
-	r.Reads = q.reads
+	planned := false  // what is read from then on was not known to the plan
+	r.Reads = func(names []string) error {
+		planned = true
+		return q.reads(names)
+	}
 	if reach := r.Access; reach != nil {
 		r.Access = func(collection string, write bool) error {
 			err := reach(collection, write)
@@ -342,13 +356,14 @@ func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Exe
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || write || q.names == nil || slices.Contains(q.names, collection) {
+			if err != nil || write || !planned || slices.Contains(q.names, collection) {
 				return err
 			}
 			return q.reads([]string{collection}) // it is known only while the query runs
 		}
 	}
 	for {
+		planned = false
 		run, err := s.queries.Start(ctx, r)
 		var late *lateError
 		if !errors.As(err, &late) {

@@ -257,6 +257,21 @@ func (v *Views) Behind(name string) bool {
 	return one.lacks(fabric.NewestOrder(v.cfg.Fabric))
 }
 
+// AllBehind lists the materialized queries that Await would wait for.
+func (v *Views) AllBehind() (names []string) {
+	newest := fabric.NewestOrder(v.cfg.Fabric)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for name, one := range v.open {
+		one.mu.Lock()
+		if one.lacks(newest) {
+			names = append(names, name)
+		}
+		one.mu.Unlock()
+	}
+	return names
+}
+
 // Await returns when all that was durable here at the time of the call is in the rows of some materialized queries. It does not wait for those that
 // are being built for the first time, that run again as a whole, or that cannot go on.
 func (v *Views) Await(ctx context.Context, names []string) error {

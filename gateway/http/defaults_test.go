@@ -38,6 +38,7 @@ func TestDefaultConsistency(t *testing.T) {
 		{"POST", "/cursor", queryOf("FOR d IN plain RETURN d"), 0},
 		{"POST", "/cursor", queryOf("FOR d IN c FOR p IN pairs RETURN d"), 500},
 		{"POST", "/cursor", queryOf("FOR p IN plain RETURN DOCUMENT(CONCAT('c/', p._key))"), 500},
+		{"POST", "/cursor", queryOf("FOR n IN 1..2 RETURN DOCUMENT(CONCAT('c/', n))"), 500},
 		{"POST", "/cursor", queryOf("FOR d IN c INSERT {} INTO plain"), 500},
 	} {
 		w.awaited.Store(nil)

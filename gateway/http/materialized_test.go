@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -59,6 +61,23 @@ func TestMaterializedQueriesFollow(t *testing.T) {
 	w.good(200, "DELETE", base+"/collection/sums", "")
 	w.bad(404, 1203, "GET", base+"/collection/sums", "")
 	w.good(200, "DELETE", base+"/collection/orders", "")
+}
+
+// The rows catch up after a query has opened its snapshot, and before it is known to read them. It shows the write before it all the same.
+func TestMaterializedQueriesCatchUpDuringAQuery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := shop(t)
+		w.materialize("sums", `FOR o IN orders COLLECT owner = o.owner AGGREGATE sum = SUM(o.sum) RETURN {owner, sum}`)
+		synctest.Wait()
+		gate := make(chan struct{})
+		w.upkeep.Store(&gate)
+		w.good(202, "POST", base+"/document/orders", `{"owner":"ann","sum":1}`)
+		time.AfterFunc(time.Second, func() { close(gate) })
+		if got := w.rowsOf(`LET pause = SLEEP(2) RETURN DOCUMENT(CONCAT(pause, "sums"), "ann").sum`); got != "[31]" {
+			t.Errorf("it shows %s", got)
+		}
+	})
 }
 
 func TestMaterializedQueriesRefuse(t *testing.T) {

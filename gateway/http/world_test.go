@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
@@ -34,6 +35,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
+	rowstore "github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -41,6 +43,7 @@ import (
 
 // world is a planet of one location whose fabrics are real and in memory.
 type world struct {
+	upkeep  atomic.Pointer[chan struct{}]
 	t       testing.TB
 	server  *Server
 	access  *access.Access
@@ -233,10 +236,18 @@ func (w *world) viewsOf(tenant, name string) (*maintaining.Views, error) {
 	f := w.fabrics[tenant+"/"+name]
 	if w.views[f] == nil && f != nil {
 		machine := env.Real()
-		w.views[f] = maintaining.New(maintaining.Config{Fabric: f, Area: tenant + "/" + name, Hidden: api.Hidden, Clock: machine.Clock,
+		w.views[f] = maintaining.New(maintaining.Config{Fabric: f, Area: tenant + "/" + name, Hidden: api.Hidden, Clock: machine.Clock, Turn: w.upkeepTurn,
 			Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand})})
 	}
 	return w.views[f], nil
+}
+
+// upkeepTurn holds materialized queries up while upkeep has an open channel.
+func (w *world) upkeepTurn(context.Context) (rowstore.Turn, func(time.Duration)) {
+	if gate := w.upkeep.Load(); gate != nil {
+		<-*gate
+	}
+	return nil, func(time.Duration) {}
 }
 
 // Await has it that there is no other location to wait for, unless a test says which is away.
