@@ -26,6 +26,8 @@ func (c *sliceClaim) wait(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, claimWithin) // a claim that waits for the disk has no deadline
+	defer cancel()
 	select {
 	case <-c.done:
 		return c.err
