@@ -111,7 +111,7 @@ func TestWebhookWaitsForAllLocations(t *testing.T) {
 	run("collection create refunds", "")
 	run("status --wait", "")
 	run("link set fra syd --delay 1s", "")
-	run("fn webhook hook "+server.URL+" --collection orders", "is deployed")
+	run("fn webhook hook "+server.URL+" --collection orders --timeout 5m", "is deployed")
 	run("put orders/a {} --url "+url(port+1), "")
 	until(t, "the webhook is called", func() string {
 		if !called.Load() {
@@ -120,6 +120,6 @@ func TestWebhookWaitsForAllLocations(t *testing.T) {
 		return ""
 	})
 	run("link cut fra syd", "")
-	run("fn webhook other "+server.URL+" --collection refunds", "may not publish the changes of refunds yet")
-	run("fn webhook hook "+server.URL+"/new --collection orders", "replaces the code of the function hook")
+	run("fn webhook other "+server.URL+" --collection refunds --timeout 1s", "may not publish the changes of refunds yet")
+	run("fn webhook hook "+server.URL+"/new --collection orders --timeout 1s", "replaces the code of the function hook")
 }

@@ -18,6 +18,7 @@ import (
 type webhookFlags struct {
 	stream, collection, secret string
 	on                         []string
+	timeout                    time.Duration
 }
 
 func (a *app) functionWebhookCommand() *cobra.Command {
@@ -39,7 +40,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 				return err
 			}
 			if o.collection != "" {
-				if err := a.publishEvents(cmd.Context(), c, o.collection); err != nil {
+				if err := a.publishEvents(cmd.Context(), c, o.collection, o.timeout); err != nil {
 					return fmt.Errorf("collection %s: %w", o.collection, err)
 				}
 			}
@@ -58,23 +59,18 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 	f.StringVar(&o.stream, "stream", "", "post the messages of this stream")
 	f.StringVar(&o.collection, "collection", "", "post the changes of this collection")
 	f.StringSliceVar(&o.on, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
+	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "with --collection, how long to wait until all locations publish its changes")
 	f.StringVar(&o.secret, "secret", "", "sign the body with this secret: the header Selvedge-Signature has its HMAC-SHA-256 in hexadecimal digits")
 	return c
 }
 
-// eventsWithin is how long a webhook waits until all locations publish the changes of its collection.
-const eventsWithin = 10 * time.Second
-
 // publishEvents gives a collection the property events, and waits for the other locations: each publishes only what it commits after it has the property.
-func (a *app) publishEvents(ctx context.Context, c *client.Client, collection string) error {
-	if was, err := c.Properties(ctx, collection); err != nil || was.Events {
-		return err
-	}
+func (a *app) publishEvents(ctx context.Context, c *client.Client, collection string, timeout time.Duration) error {
 	if _, err := c.SetProperties(ctx, collection, map[string]any{"events": true}); err != nil {
 		return err
 	}
-	if _, err := waitForAll(ctx, c, eventsWithin); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(a.err, "warning: some locations may not publish the changes of %s yet, and the webhook misses what they commit until then; selvedge status --wait tells when all do\n", collection)
+	if _, err := waitForAll(ctx, c, timeout); err != nil && ctx.Err() == nil {
+		fmt.Fprintf(a.err, "warning: some locations may not publish the changes of %s yet, and the webhook misses what they commit until then: %v\n", collection, err)
 	}
 	return ctx.Err()
 }
