@@ -285,6 +285,18 @@ func (q *querying) reads(names []string) error {
 	return nil
 }
 
+// finds is told of a collection that a query reads while it runs. A streamed query cannot start again, so a wait ends it. The check is therefore
+// skipped for streamed and strong queries whose plan names no collection, which it would mostly refuse.
+func (q *querying) finds(collection string, streamed bool) error {
+	if slices.Contains(q.names, collection) || q.names == nil && (streamed || q.call.level.strong) {
+		return nil
+	}
+	if streamed && behind(q.service, q.call, collection) == nil {
+		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return name == collection })
+	}
+	return q.reads([]string{collection})
+}
+
 // meet waits for what a query that was started too early has to show.
 func (q *querying) meet(ctx context.Context, late *lateError) error {
 	if len(late.views) > 0 {
@@ -356,10 +368,10 @@ func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Exe
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || write || !planned || slices.Contains(q.names, collection) {
+			if err != nil || write || !planned {
 				return err
 			}
-			return q.reads([]string{collection}) // it is known only while the query runs
+			return q.finds(collection, r.Options.Stream)
 		}
 	}
 	for {

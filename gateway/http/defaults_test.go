@@ -53,6 +53,10 @@ func TestDefaultConsistency(t *testing.T) {
 			t.Errorf("%s %s %s waits though the request says session", c.method, c.path, c.body)
 		}
 	}
+	if got := w.good(201, "POST", base+"/cursor", `{"query":"RETURN DOCUMENT('c/k').n","options":{"stream":true}}`); field(t, got, "result").String() != "[0]" {
+		t.Errorf("a streamed query that names no collection: %s", got)
+	}
+	w.good(201, "POST", base+"/cursor", queryOf("RETURN DOCUMENT('plain/k')"), "Selvedge-Consistency", "strong")
 	came := func(replication.Want) { w.good(202, "PATCH", base+"/document/c/k", `{"n":1}`) }
 	w.arrives.Store(&came)
 	if got := w.good(201, "POST", base+"/cursor", queryOf("FOR d IN c FILTER d._key == 'k' RETURN d.n")); field(t, got, "result").Items()[0].Digits() != "1" {
