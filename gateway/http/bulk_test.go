@@ -1,9 +1,11 @@
 package http
 
 import (
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -14,6 +16,25 @@ func (w *world) stalled(method, path, body, key string) answer {
 	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
 	defer resume()
 	return w.call(method, path, body, "Idempotency-Key", key, "Selvedge-Deadline", "100ms")
+}
+
+// stalledInsert starts an insert, and returns when it is applied. It is not durable until resume is called.
+func (w *world) stalledInsert(write *sync.WaitGroup, collection, key string) (resume func()) {
+	w.t.Helper()
+	w.good(200, "GET", base+"/audit?limit=1", "") // flushes the audit log, whose commits could stall first and keep the insert out
+	resume = sync.OnceFunc(w.disks["demo/_system"].stall())
+	write.Go(func() { w.call("POST", base+"/document/"+collection, `{"_key":"`+key+`"}`) })
+	for began := time.Now(); ; runtime.Gosched() {
+		v := w.fabrics["demo/_system"].View()
+		_, found, err := v.Get(collection, key)
+		if _ = v.Close(); found {
+			return resume
+		}
+		if err != nil || time.Since(began) > time.Minute {
+			resume()
+			w.t.Fatalf("the insert is not applied: %v", err)
+		}
+	}
 }
 
 func (w *world) count(collection, want string) {

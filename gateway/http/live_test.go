@@ -208,13 +208,9 @@ func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"a"}`)
-	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
-	defer resume()
 	var write sync.WaitGroup
-	write.Go(func() { w.call("POST", base+"/document/a", `{"_key":"one"}`) })
-	for w.call("GET", base+"/document/a/one", "", "Selvedge-Deadline", "5ms").status != 504 {
-		continue // it is not applied yet
-	}
+	resume := w.stalledInsert(&write, "a", "one")
+	defer resume()
 	write.Go(func() {
 		for w.server.service.Figures().Failed == 0 && t.Context().Err() == nil {
 			<-time.After(50 * time.Millisecond)

@@ -239,13 +239,9 @@ func TestTransactionsShowWhatIsDurable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
-	defer resume()
 	var write sync.WaitGroup
-	write.Go(func() { w.call("POST", base+"/document/c", `{"_key":"a"}`) })
-	for w.call("GET", base+"/document/c/a", "", "Selvedge-Deadline", "5ms").status != 504 {
-		continue // it was not even applied
-	}
+	resume := w.stalledInsert(&write, "c", "a")
+	defer resume()
 	w.bad(504, 30004, "POST", base+"/transaction/begin", `{}`, "Selvedge-Deadline", "20ms")
 	resume()
 	write.Wait()
