@@ -34,7 +34,7 @@ func TestWorkersWaitForWrites(t *testing.T) {
 			}()
 			synctest.Wait()
 			f.RefuseWrites("test", "not now")
-			if time.Sleep(time.Minute); len(received) > 0 {
+			if time.Sleep(time.Minute); len(received) > 0 { // virtual time
 				t.Fatalf("waiting %v: the worker has a message that it cannot acknowledge: %v", waiting, <-received)
 			}
 			if f.AllowWrites("test"); <-received != nil || len(b.held) != 1 {

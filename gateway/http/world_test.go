@@ -134,8 +134,8 @@ func (d *disk) stall() (resume func()) {
 	return func() { d.stalled.Store(nil); close(gate) }
 }
 
-// block holds writes up until resume is called. Unlike after stall, no view shows them meanwhile. The writer holds a lock, so virtual
-// time must not pass.
+// block makes Apply wait until the test calls resume, so readers do not see the write; stall delays only the sync. The blocked committer holds a
+// mutex, so a synctest test must not sleep before resume.
 func (d *disk) block() (resume func()) {
 	gate := make(chan struct{})
 	d.blocked.Store(&gate)
