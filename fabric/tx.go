@@ -59,6 +59,7 @@ type Tx struct {
 	ending  *txEnding // once it is being committed
 	stamp   clock.Stamp
 	depth   int // Write.Depth of the next writes
+	checks  txChecks
 }
 
 // txPlace is where a transaction runs.
@@ -263,6 +264,9 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 			now.expiry = index.ExpiresAt(d.collection, d.value)
 			now.visible = now.expiry > t.view.wallMs
 		}
+	}
+	if err := t.checkPromises(d, was); err != nil {
+		return out, err
 	}
 	if err := t.fits(d, now, was); err != nil {
 		return out, err

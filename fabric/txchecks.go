@@ -1,0 +1,150 @@
+package fabric
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// txChecks is the state of the immediate checks of a transaction.
+type txChecks struct {
+	immediate bool
+	// outOfBounds is the first change of a replicated counter that was refused by the local copy alone.
+	outOfBounds *shortage
+}
+
+// CheckEachWrite makes the following writes of a transaction fail at once when they break a promise, as if each were committed alone. Without it
+// promises are checked at the commit only. The checks count as reads, so the commit fails with Conflict when their result may have changed.
+// A caller that continues after a refusal calls ConfirmRefusals before the commit.
+func CheckEachWrite(t *Tx) { t.checks.immediate = true }
+
+// ConfirmRefusals waits until the commits of other locations are applied here, if a bounded counter has refused a write: one of them may have made
+// room. The commit then detects that as a conflict. The error is RightsUnreachable when a location does not answer.
+func ConfirmRefusals(ctx context.Context, t *Tx) error {
+	s := t.checks.outOfBounds
+	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil {
+		return nil
+	}
+	refused := &Prepared{needs: needs{short: []shortage{*s}}}
+	return t.fabric.pipeline.rights(refused, &committing{})(ctx)
+}
+
+// Constrained reports whether a collection can refuse a write because of other documents, earlier values or other locations.
+func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() }
+
+// checkPromises refuses a write that breaks a promise. d is the document after the write, was the document before it.
+func (t *Tx) checkPromises(d *writing, was *inTx) error {
+	short := t.state.needs.short
+	t.state.needs.short = nil // the commit computes them again
+	if !t.checks.immediate || d.exists && was.visible && value.Identical(was.value, d.value) {
+		return nil
+	}
+	for i := range short {
+		if s := &short[i]; s.beyond() {
+			if t.checks.outOfBounds == nil && !d.collection.Local {
+				t.checks.outOfBounds = s
+			}
+			return s.refusal()
+		}
+	}
+	if !d.exists {
+		return t.checkUnreferenced(d)
+	}
+	change := *d
+	change.oldValue, change.existed = was.value, was.visible
+	if was.visible && len(d.collection.Promises.Increasing) > 0 {
+		if _, err := crdt.Difference(was.value, true, d.value, true, d.collection.CRDT); err != nil {
+			return change.inexpressible(err)
+		}
+	}
+	if err := t.core.checks.keep(d); err != nil {
+		return err
+	}
+	if err := t.checkUnique(&change); err != nil || len(d.collection.References) == 0 {
+		return err
+	}
+	v := newVisibility(t.core, func(dkey []byte) ([]byte, error) { return t.core.get(&t.state, dkey) }, nil, false)
+	v.add(&change, nil)
+	return v.checkParents(v.open[0])
+}
+
+// checkUnique refuses a new value of a unique key that another document has.
+func (t *Tx) checkUnique(d *writing) error {
+	for _, fields := range d.collection.Promises.Unique {
+		now, whole := uniqueValue(fields, d.value)
+		if before, had := uniqueValue(fields, d.oldValue); !whole || had && d.existed && slices.Equal(before, now) {
+			continue
+		}
+		x, ok := d.collection.IndexNamed(schema.UniqueName(fields))
+		if !ok || !x.Ready {
+			continue // the commit reports it
+		}
+		holder := ""
+		err := t.eachIndexed(&x, now, func(key string) (bool, error) {
+			if key != d.key {
+				holder = key
+			}
+			return holder == "", nil
+		})
+		if err != nil {
+			return err
+		}
+		if holder != "" {
+			return uniqueViolated(d, x.Name, holder)
+		}
+	}
+	return nil
+}
+
+// checkUnreferenced refuses the removal of a document that others refer to.
+func (t *Tx) checkUnreferenced(d *writing) error {
+	for _, f := range d.collection.ReferencedBy {
+		first, count := "", 0
+		for _, form := range f.Forms(d.key) {
+			err := t.eachIndexed(f.Index, value.AppendKey(nil, form), func(key string) (bool, error) {
+				if f.From.Number == d.collection.Number && key == d.key {
+					return true, nil
+				}
+				_, found, err := t.view.Get(f.From.Name, key) // an expired document keeps its index entry
+				if found && count < mostCounted {
+					if count++; first == "" {
+						first = key
+					}
+				}
+				return count < mostCounted, err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if count > 0 {
+			return stillReferenced(f, first, count).in(d.collection.Name, d.key)
+		}
+	}
+	return nil
+}
+
+// eachIndexed visits the keys of the documents whose index entries begin with a prefix, as the transaction sees them.
+func (t *Tx) eachIndexed(x *schema.Index, prefix []byte, visit func(key string) (more bool, err error)) error {
+	space := t.core.keys.IndexSpace(nil, x.Number)
+	lower := append(slices.Clone(space), prefix...)
+	it, err := t.reader.Scan(lower, layout.End(lower))
+	if err != nil {
+		return err
+	}
+	for more := true; more && err == nil && it.Next(); {
+		var key string
+		if key, err = index.Key(x, it.Key()[len(space):]); err == nil {
+			more, err = visit(key)
+		}
+	}
+	if closed := it.Close(); err == nil {
+		err = closed
+	}
+	return err
+}
