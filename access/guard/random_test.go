@@ -38,8 +38,15 @@ func field(doc value.Value, name string) (value.Value, bool) {
 }
 
 func rules() []rule {
-	s := func(doc value.Value) (value.Value, bool) { return field(doc, "s") }
-	n := func(doc value.Value) (value.Value, bool) { return field(doc, "n") }
+	// A value of another type than the attribute matches nothing, as a missing one does.
+	s := func(doc value.Value) (value.Value, bool) {
+		v, _ := doc.Get("s")
+		return v, v.Kind() == value.KindString
+	}
+	n := func(doc value.Value) (value.Value, bool) {
+		v, _ := doc.Get("n")
+		return v, v.Kind() == value.KindNumber
+	}
 	oak, five := value.String("oak"), value.Int(5)
 	return []rule{
 		{"d.s == @user", func(doc value.Value) bool { v, ok := s(doc); return ok && value.Equal(v, oak) }},
@@ -51,7 +58,7 @@ func rules() []rule {
 			return ok && value.Equal(v, oak) || there && value.Compare(w, five) < 0
 		}},
 		{"d.n == d.size", func(doc value.Value) bool {
-			v, ok := n(doc)
+			v, ok := field(doc, "n")
 			w, there := field(doc, "size")
 			return ok && there && value.Equal(v, w)
 		}},
@@ -66,12 +73,15 @@ func rules() []rule {
 		}},
 		{"LENGTH(d.subs[* FILTER CURRENT.k != @level].k) > 0", func(doc value.Value) bool {
 			subs, _ := doc.Get("subs")
+			found := false
 			for _, sub := range subs.Items() {
-				if k, ok := field(sub, "k"); ok && !value.Equal(k, five) {
-					return true
+				k, ok := field(sub, "k")
+				if ok && k.Kind() != value.KindNumber {
+					return false
 				}
+				found = found || ok && !value.Equal(k, five)
 			}
-			return false
+			return found
 		}},
 	}
 }

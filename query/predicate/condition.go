@@ -45,6 +45,7 @@ type compiled struct {
 
 // NewCondition reads a condition. It holds when it is true, and never by what is missing: a comparison with a field, a member,
 // an element or a result that is missing or null is neither true nor false, and so is what NOT, AND and OR make of it.
+// The same goes for a comparison between values of different types.
 func NewCondition(text string) (*Condition, error) {
 	e, err := parse.Expression(text, parse.Limits{Bytes: 1 << 16, Depth: 100, Chain: 500, Items: 10_000})
 	if err != nil {
@@ -78,6 +79,7 @@ func NewCondition(text string) (*Condition, error) {
 		})
 		c.parts = append(c.parts, part)
 	}
+	s.typed = true // the parts need no type guards: they may be true of more documents than the condition
 	return c, c.compile(vars[0], s.when(e, true))
 }
 

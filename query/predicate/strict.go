@@ -11,7 +11,10 @@ import (
 // strict writes conditions so that what is missing never matches. A comparison with something missing is neither true nor
 // false, as in SQL, and the logic of three values is written out: a part is asked either whether it is true or whether
 // it is false, and both need all that it names.
-type strict struct{ document *ast.Variable }
+type strict struct {
+	document *ast.Variable
+	typed    bool // a comparison between different types is neither true nor false, too
+}
 
 // when gives an expression that is true when e is true, or with false when e is false, and else false.
 func (s strict) when(e ast.Expr, is bool) ast.Expr {
@@ -31,6 +34,9 @@ func (s strict) when(e ast.Expr, is bool) ast.Expr {
 		if each := oneOf(e); each != nil {
 			return s.when(each, is == (e.Op == ast.OpIn))
 		}
+		if e.Op == ast.OpNotIn && !is { // NOT IN is also false when the right side is no array
+			return s.when(&ast.Binary{Pos: e.Pos, Op: ast.OpIn, L: e.L, R: e.R}, true)
+		}
 	}
 	out := s.within(e)
 	var needs []ast.Expr
@@ -41,6 +47,9 @@ func (s strict) when(e ast.Expr, is bool) ast.Expr {
 	if list := counted(e, is); list != nil {
 		whole := &ast.Quantified{Pos: e.At(), Quant: ast.QuantNone, Op: ast.OpEqual, L: s.within(list), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
 		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: whole, R: out}
+	}
+	if s.typed {
+		out = and(out, s.within(typeGuard(e, is)))
 	}
 	for _, x := range slices.Backward(s.needs(e, needs)) {
 		there := &ast.Binary{Pos: e.At(), Op: ast.OpNotEqual, L: s.within(x), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
@@ -97,6 +106,7 @@ func oneOf(e *ast.Binary) (out ast.Expr) {
 
 // within makes the filters of expansions strict.
 func (s strict) within(e ast.Expr) ast.Expr {
+	s.typed = false // the guard of the whole expansion covers its filter
 	return ast.Rewrite(e, func(x ast.Expr) ast.Expr {
 		of, ok := x.(*ast.Expansion)
 		if !ok || of.Filter == nil {
