@@ -26,6 +26,7 @@
 //   - Refusals and sign-ins that are the same but for their time are one entry for each minute. There are at most Burst entries
 //     of different refusals at once and Refill more for each minute; beyond that they are counted in one entry without a caller.
 //   - A tenant whose fabric takes no entries holds up none of the others, and takes no room from them.
+//   - Entries name definitions and accounts, never data: they reach locations that do not hold the fabric.
 //   - As long as nothing is noted nothing runs.
 //
 // # What is not guaranteed

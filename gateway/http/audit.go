@@ -28,6 +28,17 @@ func (q *request) audited() {
 	q.server.service.Audited(&q.call, e)
 }
 
+// namesDefinition tells whether a parameter of a path may stand in the audit log. The log reaches locations that do not hold the
+// fabric, so it has no document keys, rooms or subscriptions, and no parameter that is missing from this list.
+func namesDefinition(parameter string) bool {
+	switch parameter {
+	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",
+		"{location}", "{from}", "{to}", "{state}":
+		return true
+	}
+	return false
+}
+
 // touched names what a request was about: from its path, else from the member of the body that has the name.
 func (q *request) touched() (collection, name string) {
 	var names []string
@@ -35,13 +46,14 @@ func (q *request) touched() (collection, name string) {
 		switch {
 		case part == "{collection}":
 			collection = q.path.at(i)
-		case strings.HasPrefix(part, "{"):
+		case namesDefinition(part):
 			names = append(names, q.path.at(i))
 		}
 	}
 	if collection == "" && q.operation.Scope == openapi.OfCollection {
 		collection = q.query.get("collection")
 	}
+	collection, _, _ = strings.Cut(collection, "/") // a caller may send the id of a document in its place
 	if q.operation.Names == "" || !q.whole {
 		return collection, strings.Join(names, "/")
 	}
