@@ -21,6 +21,8 @@ type outcome struct {
 	pipeline string
 	writes   []fabric.Write
 	streams  []outgoing
+	maxBytes int        // of one message
+	writer   *rowWriter // has done the writes already; nil when they are committed as one batch
 }
 
 type outgoing struct {
@@ -31,7 +33,7 @@ type outgoing struct {
 
 // outcome makes writes and messages of a result, whose events came of messages.
 func (x *pipedSlice) outcome(r *flow.Result, of []streaming.Message) *outcome {
-	out := &outcome{pipeline: x.pipe.name}
+	out := &outcome{pipeline: x.pipe.name, maxBytes: x.pipe.maxMessage}
 	var properties []byte
 	depth := -1
 	for i := range r.Rows {
@@ -42,9 +44,12 @@ func (x *pipedSlice) outcome(r *flow.Result, of []streaming.Message) *outcome {
 			continue
 		}
 		if row.Into.Table {
-			w := documentWrite(row)
-			w.Depth = int(row.Depth) + 1
-			out.writes = append(out.writes, w)
+			if w := documentWrite(row); row.Refused == nil {
+				out.writes = append(out.writes, w)
+			} else {
+				x.run.Faults++
+				out.fault(row.Depth, AsError(row.Refused).Message, value.Member{Name: "collection", Value: value.String(w.Collection)}, value.Member{Name: "document", Value: w.Document})
+			}
 			continue
 		}
 		if depth != int(row.Depth) {
@@ -55,9 +60,8 @@ func (x *pipedSlice) outcome(r *flow.Result, of []streaming.Message) *outcome {
 			key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
 			m.Key = []byte(plainText(key))
 		}
-		if row.Into.Sink.Kind == "" {
-			out.publish(row.Into.Target, &m)
-		} else if err := x.sink(out, row, &m); err != nil {
+		if err := x.sink(out, row, &m); err != nil {
+			x.run.Faults++
 			out.fault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
 		}
 	}
@@ -79,12 +83,12 @@ func (x *pipedSlice) outcome(r *flow.Result, of []streaming.Message) *outcome {
 // documentWrite makes a write of a row for a table.
 func documentWrite(row *flow.Row) fabric.Write {
 	doc := value.Lazy(row.Text)
-	if row.Change == pipeline.Put {
-		return fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
+	w := fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
+	if w.Depth = int(row.Depth) + 1; row.Change == pipeline.Put {
+		return w
 	}
 	key, _ := doc.Get("_key")
-	w := fabric.NewWrite(fabric.Update, row.Into.Target, plainText(key), doc.Without("_key"))
-	w.MergeObjects = false
+	w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, plainText(key), doc.Without("_key"), false
 	if row.Change == pipeline.Remove {
 		w.Op, w.Document, w.IgnoreAbsent = fabric.Remove, value.Null(), true
 	}
@@ -122,20 +126,22 @@ func (o *outcome) late(stream string, m *streaming.Message) {
 	if at == 0 {
 		at = m.Stamp.Time.Millis()
 	}
-	o.publish(stream, &codec.Message{Key: m.Key, EventTime: at, Properties: deeper(depth), Payload: m.Payload, JSON: m.JSON})
+	if err := o.publish(stream, &codec.Message{Key: m.Key, EventTime: at, Properties: deeper(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
+		o.fault(depth, err.Error(), value.Member{Name: "event", Value: messageValue(m)})
+	}
 }
 
-// sink sends a row to where no stream or collection of the program is.
+// sink publishes a row to its stream, or to the one that stands for its sink.
 func (x *pipedSlice) sink(out *outcome, row *flow.Row, m *codec.Message) error {
 	to, doc := &row.Into.Sink, value.Lazy(row.Text)
 	switch to.Kind {
 	case pipeline.ToLog:
 		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "prefix", Value: value.String(to.To)}, value.Member{Name: "row", Value: doc},
 			value.Member{Name: "sink", Value: value.String(row.Into.Name)}))
-		out.publish(x.pipe.name+pipelineLog, m)
+		return out.publish(x.pipe.name+pipelineLog, m)
 	case pipeline.ToQuery:
 		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(to.To)}))
-		out.publish(x.pipe.name+pipelineRequests, m)
+		return out.publish(x.pipe.name+pipelineRequests, m)
 	case pipeline.ToMQTT:
 		topic, err := filled(to.To, doc, func(text string, _ bool) (string, error) {
 			if text == "" || strings.ContainsAny(text, "/+#\x00") || !utf8.ValidString(text) {
@@ -148,7 +154,7 @@ func (x *pipedSlice) sink(out *outcome, row *flow.Row, m *codec.Message) error {
 		}
 		stream, key := SplitTopic(topic, func(name string) bool { return StreamsOf(x.pipe.service).Exists(x.pipe.call, name) })
 		m.Key = []byte(key)
-		out.publish(stream, m)
+		return out.publish(stream, m)
 	case pipeline.ToHTTP:
 		address, err := filled(to.To, doc, func(text string, query bool) (string, error) {
 			if query {
@@ -172,9 +178,9 @@ func (x *pipedSlice) sink(out *outcome, row *flow.Row, m *codec.Message) error {
 			return err
 		}
 		m.Payload = value.AppendJSON(nil, r.Value())
-		out.publish(x.pipe.name+pipelineRequests, m)
+		return out.publish(x.pipe.name+pipelineRequests, m)
 	}
-	return nil
+	return out.publish(row.Into.Target, m)
 }
 
 // filled puts fields of a row into a text that has {{field}}. plain makes of a value what can stand there, behind a ? or not.
@@ -220,11 +226,25 @@ func (o *outcome) fault(depth uint8, why string, about ...value.Member) {
 	if depth > mostDepth {
 		return
 	}
-	about = append(about, value.Member{Name: "error", Value: value.String(why)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
-	o.publish(o.pipeline+pipelineFaults, &codec.Message{Properties: deeper(depth), Payload: value.AppendJSON(nil, value.Object(about...)), JSON: true})
+	message := func(why string, about []value.Member) *codec.Message {
+		about = append(about, value.Member{Name: "error", Value: value.String(why)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
+		return &codec.Message{Properties: deeper(depth), Payload: value.AppendJSON(nil, value.Object(about...)), JSON: true}
+	}
+	if o.publish(o.pipeline+pipelineFaults, message(why, about)) != nil {
+		o.add(o.pipeline+pipelineFaults, message(fmt.Sprintf("%.300s; the data is too large to be part of this fault", why), nil))
+	}
 }
 
-func (o *outcome) publish(stream string, m *codec.Message) {
+// publish adds a message. It refuses one that is too large, because that would fail the whole step.
+func (o *outcome) publish(stream string, m *codec.Message) error {
+	if size := len(m.Key) + len(m.Properties) + len(m.Payload); size > o.maxBytes {
+		return fmt.Errorf("the message for %s has %d bytes, at most %d are allowed: select shorter fields", quote(stream), size, o.maxBytes)
+	}
+	o.add(stream, m)
+	return nil
+}
+
+func (o *outcome) add(stream string, m *codec.Message) {
 	i := 0
 	for i < len(o.streams) && o.streams[i].name != stream {
 		i++

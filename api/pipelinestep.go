@@ -25,6 +25,7 @@ const (
 	statePace    = 20      // bytes of state that may be written for each microsecond
 	positionMost = 10 * time.Second
 	stepWithin   = 100 * time.Second // for a transaction
+	stepAttempts = 10                // of one step, before the pipeline rests
 	mostDepth    = 16                // pipelines one after the other
 	depthName    = rows.DepthProperty
 )
@@ -34,6 +35,7 @@ type pipedSlice struct {
 	slice   *slice // nil with the placement everywhere: then the location keeps what it has come to in a document of its own
 	pipe    *piping
 	run     *flow.Run
+	state   []byte        // of run, as it was stored last
 	tails   []*tail       // of each stream that it reads
 	stored  time.Duration // when the last transaction was
 	next    time.Duration // the earliest time of the next one
@@ -63,31 +65,93 @@ func (x *pipedSlice) step(ctx context.Context, origin clock.Origin) (more bool, 
 	if more {
 		upto = 0
 	}
-	events := x.events[x.taken:]
-	if len(events) == 0 && x.run.Wait() == 0 {
+	if x.taken == len(x.events) && x.run.Wait() == 0 {
 		if x.took(0); !x.moved() && !x.adopted {
 			return false, pipelineIdle, nil
 		}
 	}
 	turn, end := UpkeepTurn(ctx, s, x.pipe.call.Tenant)
 	defer end(0)
-	tables := joinedTables{view: x.pipe.call.Fabric.View()}
-	result := x.run.Do(&flow.Step{Events: events, Now: s.Now(), Random: s.globals.rand.Uint64, Upto: upto, Find: tables.find})
-	shut(tables.view)
-	first := x.taken
-	x.took(result.Taken)
-	quiet := result.Taken+len(result.Rows)+len(result.Faults) == 0 && !result.Fired && !x.adopted
-	if !quiet || x.moved() && s.clock.Monotonic()-x.stored >= positionMost { // messages of other slices have passed
-		t := fabric.Transaction{Turn: turn}
-		if err := x.commit(ctx, &t, x.outcome(&result, x.of[first:])); err != nil {
-			return false, 0, err
-		}
+	left, err := x.process(ctx, turn, upto)
+	if err != nil {
+		return false, 0, err
 	}
 	wait = pipelineIdle
 	if ms := x.run.Wait(); ms > 0 {
 		wait = min(wait, time.Duration(ms)*time.Millisecond)
 	}
-	return more || result.More, wait, nil
+	return more || left, wait, nil
+}
+
+// process runs the events at hand through the program and commits the outcome. It tells whether the program has more to do.
+//
+// Rows for collections without promises are committed as one batch. When that is refused, and where promises apply, each row is written in an
+// interactive transaction as soon as it is made, so that exactly the refused rows become faults. A failed attempt is undone and repeated.
+func (x *pipedSlice) process(ctx context.Context, turn rows.Turn, upto int64) (more bool, err error) {
+	var writer *rowWriter
+	defer func() { writer.close() }()
+	if constrained := x.pipe.constrainedTables(); len(constrained) > 0 {
+		if writer, err = newRowWriter(x.pipe.call.Fabric, constrained); err != nil {
+			return false, err
+		}
+	}
+	for attempt, limit := 1, len(x.events)-x.taken; ; attempt++ {
+		undo := x.checkpoint()
+		more, err = x.attempt(ctx, turn, upto, limit, writer)
+		if err == nil || ctx.Err() != nil || attempt == stepAttempts || !ofDocument(err) {
+			return more, err
+		}
+		if err := undo(); err != nil {
+			return false, err
+		}
+		if writer == nil {
+			writer, err = newRowWriter(x.pipe.call.Fabric, nil)
+		} else {
+			limit, err = (limit+3)/4, writer.again(ctx) // a shorter step meets fewer concurrent writes
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+}
+
+// checkpoint returns a function that takes the slice back to where it is now, with the windows as they were stored last.
+func (x *pipedSlice) checkpoint() (undo func() error) {
+	taken, done := x.taken, make([]subscription.ID, len(x.tails))
+	for i, t := range x.tails {
+		done[i] = t.done
+	}
+	return func() (err error) {
+		for i, t := range x.tails {
+			t.done = done[i]
+		}
+		x.taken = taken
+		x.run, x.adopted, err = x.pipe.resumed(x.state)
+		return err
+	}
+}
+
+// attempt runs up to limit events through the program and commits the outcome. writer is nil for one batch.
+func (x *pipedSlice) attempt(ctx context.Context, turn rows.Turn, upto int64, limit int, writer *rowWriter) (more bool, err error) {
+	s, first := x.pipe.service, x.taken
+	if more = first+limit < len(x.events); more {
+		upto = 0
+	}
+	tables := joinedTables{view: x.pipe.call.Fabric.View()}
+	step := flow.Step{Events: x.events[first : first+limit], Now: s.Now(), Random: s.globals.rand.Uint64, Upto: upto, Find: tables.find}
+	if writer != nil {
+		writer.attach(&step)
+	}
+	result := x.run.Do(&step)
+	shut(tables.view)
+	x.took(result.Taken)
+	quiet := result.Taken+len(result.Rows)+len(result.Faults) == 0 && !result.Fired && !x.adopted
+	if !quiet || x.moved() && s.clock.Monotonic()-x.stored >= positionMost { // messages of other slices have passed
+		out := x.outcome(&result, x.of[first:])
+		out.writer = writer
+		err = x.commit(ctx, &fabric.Transaction{Turn: turn}, out)
+	}
+	return more || result.More, err
 }
 
 // depthOf tells how many pipelines a message comes from, one after the other.
@@ -124,11 +188,13 @@ func (x *pipedSlice) commit(ctx context.Context, t *fabric.Transaction, out *out
 			return err
 		}
 	}
-	state := appendTails(tails, x.run.State())
-	t.Writes, t.Messages = append(out.writes[:len(out.writes):len(out.writes)], x.keep(t, state)...), out.batches()
-	_, err = x.pipe.call.Fabric.Commit(ctx, *t)
-	if err != nil && len(out.writes) > 0 && ofDocument(err) && ctx.Err() == nil {
-		state, err = x.oneByOne(ctx, t, tails, out)
+	windows := x.run.State()
+	state := appendTails(tails, windows)
+	if t.Writes, t.Messages = x.keep(t, state), out.batches(); out.writer != nil {
+		err = out.writer.commit(ctx, t)
+	} else {
+		t.Writes = append(out.writes, t.Writes...)
+		_, err = x.pipe.call.Fabric.Commit(ctx, *t)
 	}
 	switch {
 	case fabric.CodeOf(err) == fabric.SliceMoved:
@@ -143,7 +209,7 @@ func (x *pipedSlice) commit(ctx context.Context, t *fabric.Transaction, out *out
 	if x.slice != nil {
 		x.slice.state = state
 	}
-	x.stored, x.adopted = x.pipe.service.clock.Monotonic(), false
+	x.state, x.stored, x.adopted = windows, x.pipe.service.clock.Monotonic(), false
 	x.next = x.stored + time.Duration(len(state)/statePace)*time.Microsecond
 	return nil
 }
@@ -185,41 +251,5 @@ func ofDocument(err error) bool {
 	case fabric.SliceMoved, fabric.CollectionNotFound: // it waits until the collection is there again
 		return false
 	}
-	return !AsError(err).Undecided()
-}
-
-// oneByOne commits a step of which a document was refused. Those that cannot be written become faults, and the others stay. It gives the state
-// that was stored.
-func (x *pipedSlice) oneByOne(ctx context.Context, t *fabric.Transaction, tails []tailState, out *outcome) ([]byte, error) {
-	tx, err := x.pipe.call.Fabric.Begin(fabric.TxOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = tx.Rollback() }() // after the commit it does nothing
-	for i := range out.writes {
-		w := &out.writes[i]
-		if _, err := tx.Write(*w); err != nil {
-			if !ofDocument(err) {
-				return nil, err
-			}
-			x.run.Faults++
-			out.fault(uint8(max(w.Depth-1, 0)), AsError(err).Message, value.Member{Name: "collection", Value: value.String(w.Collection)}, value.Member{Name: "document", Value: w.Document})
-		}
-	}
-	for _, m := range out.batches() {
-		if err := tx.Publish(m.Stream, m.Batch); err != nil {
-			return nil, err
-		}
-	}
-	state := appendTails(tails, x.run.State())
-	for _, w := range x.keep(t, state) {
-		if _, err := tx.Write(w); err != nil {
-			return nil, err
-		}
-	}
-	if len(t.Positions) > 0 {
-		tx.Position(t.Positions[0])
-	}
-	_, err = tx.Commit(ctx, fabric.TxCommit{Turn: t.Turn})
-	return state, err
+	return !AsError(err).Undecided() && !errors.Is(err, streaming.ErrMoved) && !errors.Is(err, streaming.ErrGone)
 }

@@ -43,6 +43,8 @@ type piping struct {
 	asking   atomic.Bool   // it asks for a slice
 	arranged time.Duration // when arrangePlaces did last
 
+	maxMessage int // bytes that the fabric takes in one message
+
 	plan    *flow.Plan
 	main    string      // the stream of its subscription; empty with the placement everywhere
 	starts  []tailState // where it began in other streams
@@ -190,6 +192,7 @@ func (w *piping) open(ctx context.Context) (err error) {
 		return err
 	}
 	w.main, w.starts, w.further = w.subscribed(w.plan), startsIn(w.deployed.starts), map[string]*sharing{}
+	w.maxMessage = fabric.LimitsOf(w.call.Fabric).DocumentBytes
 	p := Pipelines{w.service}
 	for _, s := range neededBy(w.name, w.plan.Program) {
 		if s.Local {
@@ -344,6 +347,7 @@ func (x *pipedSlice) resume(one slicing.Slice, state []byte) error {
 	if x.run, x.adopted, err = x.pipe.resumed(rest); err != nil {
 		return err
 	}
+	x.state = rest
 	return x.openTails(one, tails)
 }
 

@@ -2,7 +2,6 @@ package flow
 
 import (
 	"math"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
@@ -15,17 +14,24 @@ const (
 	mostTexts = 16 << 20 // bytes
 	// overfull is how many times as much a step may give that began its last event before it was full. It still fits into a transaction.
 	overfull = 4
+	// maxReleased replaces overfull*mostRows for rows that an output rate or a pattern has held and releases at one moment. A full state has fewer of
+	// them, and a transaction takes that many.
+	maxReleased = 96_000
 	// mostWork is how many rows and documents a step looks at for others. Then the next pipeline has its turn.
 	mostWork = 2_000_000
 )
 
 func (r *Run) full() bool {
-	return len(r.out.Rows) >= mostRows || len(r.texts) >= mostTexts || r.work >= mostWork
+	return len(r.out.Rows)+len(r.out.Faults) >= mostRows || len(r.texts) >= mostTexts || r.work >= mostWork
 }
 
 // overflows tells whether a step has given more than it may. What is at hand fails then.
 func overflows(r *Run) bool {
-	if len(r.out.Rows) < overfull*mostRows && len(r.texts) < overfull*mostTexts {
+	limit := overfull * mostRows
+	if r.releasing {
+		limit = maxReleased
+	}
+	if len(r.out.Rows) < limit && len(r.texts) < overfull*mostTexts {
 		return false
 	}
 	r.fail(errMuch)
@@ -38,6 +44,12 @@ func (r *Run) late() {
 	r.missed = true
 }
 
+// closeDue tells whether a window may have results to give.
+func (r *Run) closeDue() bool { return r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose }
+
+// closeLater leaves results of closed windows for the next step, because this one is full. They stay in the state until then.
+func (r *Run) closeLater() { r.nextClose = math.MinInt64 + 1 }
+
 // close closes the windows that the watermark has reached, in the order in which queries depend on each other. It leaves some for the next step
 // when the results of this one are many, and tells whether it did not.
 func (r *Run) close() (whole bool) {
@@ -46,7 +58,7 @@ func (r *Run) close() (whole bool) {
 		q := &r.plan.queries[i]
 		eachPart(r, q, func(h *held) {
 			if r.full() {
-				r.nextClose = math.MinInt64 + 1
+				r.closeLater()
 				return
 			}
 			closeQuery(r, q, h)
@@ -75,6 +87,9 @@ func closeQuery(r *Run, q *query, h *held) {
 	if q.Window != nil && !q.timeless() {
 		closeWindows(r, q, &h.windows)
 	}
+	if q.Window != nil && q.Window.Kind == pipeline.Batch {
+		closeBatches(r, q, &h.windows)
+	}
 	if q.Rate != nil && !q.Rate.Events && r.nextClose != math.MinInt64+1 {
 		releaseRows(r, q, &h.rates)
 	}
@@ -90,14 +105,9 @@ func closeWindows(r *Run, q *query, in *gathering) {
 		r.forget(in, in.over-q.Window.Size)
 	default:
 		for len(in.open) > 0 && in.open[0].start+q.Window.Size <= in.over {
-			if r.full() {
-				r.nextClose = math.MinInt64 + 1
+			if !r.closeFirst(q, in, in.open[0].start+q.Window.Size-1) {
 				return
 			}
-			w := in.open[0]
-			in.open = slices.Delete(in.open, 0, 1)
-			r.size -= w.size
-			r.results(q.number, &w, w.start+q.Window.Size-1)
 		}
 	}
 	r.nextClose = min(r.nextClose, in.over+pace+q.lag)
@@ -142,6 +152,8 @@ func (h *held) waits(q *query) int64 {
 	switch in := &h.windows; {
 	case q.Window.Kind == pipeline.Tumbling && len(in.open) > 0:
 		least = min(least, in.open[0].start+q.Window.Size+q.lag)
+	case q.Window.Kind == pipeline.Batch && len(in.open) > 1:
+		least = min(least, in.open[0].last)
 	case q.Window.Kind == pipeline.Session && len(in.sessions) > 0:
 		least = min(least, in.over+q.pace()+q.lag)
 	}

@@ -33,6 +33,8 @@ type Step struct {
 	// Find visits the documents of a table in which a field has a value, by their keys, or all of them where the field is empty. indexed is false
 	// when no index has the field. Programs without joins do not need it.
 	Find func(table, field string, is value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
+	// Write stores a row for a table as soon as it is made. Later rows of the step do not see one that it refuses. It may be nil.
+	Write func(row *Row) (refused error)
 }
 
 // Row is a row that leaves the program.
@@ -41,6 +43,7 @@ type Row struct {
 	Change pipeline.Change // of a table
 	Text   []byte          // a JSON object
 	moment
+	Refused error // the result of Step.Write
 }
 
 // moment is what a row has besides its fields.
@@ -92,10 +95,13 @@ type Run struct {
 	grown  int   // bytes that functions made for it
 	work   int   // rows that the step has looked at for others
 	out    *Result
-	texts  []byte          // of the rows of the step
-	rows   [][]value.Value // a row for each input
-	args   []value.Value   // what the row at hand adds to totals
-	buffer [][]value.Value // a row for each query
+	write  func(*Row) error // Step.Write
+	// releasing is true while rows that the state has held are handed on.
+	releasing bool
+	texts     []byte          // of the rows of the step
+	rows      [][]value.Value // a row for each input
+	args      []value.Value   // what the row at hand adds to totals
+	buffer    [][]value.Value // a row for each query
 }
 
 // MostState is how many bytes the windows of a slice may take.
@@ -138,18 +144,18 @@ func (r *Run) Do(s *Step) Result {
 	r.failed = nil
 	if out.More = out.Taken < len(s.Events); !out.More {
 		r.clocks.silence(s.Upto)
-		out.More = r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose && !r.close()
+		out.More = r.closeDue() && !r.close()
 	}
 	r.Events += uint64(out.Taken)
 	r.Rows += uint64(len(out.Rows))
 	r.Faults += uint64(len(out.Faults))
-	r.out, r.env, r.tables = nil, nil, tables{}
+	r.out, r.env, r.tables, r.write = nil, nil, tables{}, nil
 	return out
 }
 
 // begin makes what expressions see besides their row. It is made anew for each step, as they keep what does not change in one.
 func (r *Run) begin(s *Step, out *Result) {
-	r.out, r.tables.find, r.now, r.work = out, s.Find, s.Now, 0
+	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
 	r.texts = make([]byte, 0, len(r.texts)+len(r.texts)/8) // rows keep the old one
 	grow := func(bytes int) error {
 		if r.grown += bytes; r.grown <= mostMemory {
@@ -186,7 +192,7 @@ func (r *Run) take(e *Event) bool {
 	if err != nil || !there { // only rows move clocks
 		return true
 	}
-	if r.clocks.saw(e.Origin, e.Input, e.At, at); r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose && !r.close() {
+	if r.clocks.saw(e.Origin, e.Input, e.At, at); r.closeDue() && (!r.close() || r.full()) {
 		return false
 	}
 	r.share(r.plan.first[e.Input], row, moment{at, e.Depth})
@@ -300,13 +306,13 @@ func (r *Run) hand(to *reading, row []value.Value, m moment) {
 
 // alone hands on a row of a depth. Its failure is no matter of the event at hand.
 func (r *Run) alone(depth uint8, do func()) {
-	failed, grown := r.failed, r.grown
-	r.failed, r.grown = nil, 0
+	failed, grown, releasing := r.failed, r.grown, r.releasing
+	r.failed, r.grown, r.releasing = nil, 0, true
 	do()
 	if r.failed != nil {
 		r.out.Faults = append(r.out.Faults, Fault{-1, r.failed, depth})
 	}
-	r.failed, r.grown = failed, grown
+	r.failed, r.grown, r.releasing = failed, grown, releasing
 }
 
 // pass gives a row of the input to a query.
@@ -347,8 +353,14 @@ func (r *Run) emit(number int, row []value.Value, m moment) {
 		if r.failed != nil {
 			return
 		}
-		r.out.Rows = append(r.out.Rows, Row{q.Into, q.Change, r.texts[start:len(r.texts):len(r.texts)], m})
-		noteDocument(r, &r.out.Rows[len(r.out.Rows)-1])
+		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.texts[start:len(r.texts):len(r.texts)], moment: m})
+		added := &r.out.Rows[len(r.out.Rows)-1]
+		if q.Into.Table && r.write != nil {
+			added.Refused = r.write(added)
+		}
+		if added.Refused == nil {
+			noteDocument(r, added)
+		}
 	}
 	if len(q.next) == 0 {
 		return

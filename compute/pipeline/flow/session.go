@@ -65,18 +65,20 @@ func (r *Run) closeSessions(number int, in *gathering) {
 	}
 	var list []ended
 	for key, open := range in.sessions {
-		n := 0
-		for n < len(open) && open[n].last+q.Window.Size <= in.over {
+		for n := 0; n < len(open) && open[n].last+q.Window.Size <= in.over; n++ {
 			list = append(list, ended{key, open[n]})
-			r.grow(-open[n].size)
-			n++
-		}
-		if in.sessions[key] = slices.Delete(open, 0, n); n == len(open) {
-			delete(in.sessions, key)
 		}
 	}
 	slices.SortFunc(list, func(a, b ended) int { return cmp.Or(cmp.Compare(a.last, b.last), cmp.Compare(a.key, b.key)) })
 	for _, s := range list {
+		if r.full() {
+			r.closeLater()
+			return
+		}
+		if in.sessions[s.key] = in.sessions[s.key][1:]; len(in.sessions[s.key]) == 0 {
+			delete(in.sessions, s.key)
+		}
+		r.grow(-s.size)
 		r.result(number, s.key, &s.group, s.start, s.last)
 	}
 }

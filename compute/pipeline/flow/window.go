@@ -11,7 +11,7 @@ import (
 // gathering is what the windows of one query hold. Which parts are used depends on the kind of the windows.
 type gathering struct {
 	over     int64                 // windows that end up to this time are closed
-	open     []window              // by time
+	open     []window              // by time; of those with a number of rows only the last one takes rows
 	rows     int64                 // in the window, where windows have a number of rows
 	trails   map[string][]entry    // the last rows of each group, where windows slide
 	sessions map[string][]*session // of each group, by time
@@ -149,9 +149,12 @@ func gatherBatch(r *Run, number int, key []byte, m moment) {
 	q := &r.plan.queries[number]
 	in := &r.in(q).windows
 	if len(in.open) == 0 {
-		in.open = []window{{start: m.Time, groups: map[string]*group{}}}
+		in.open = []window{{groups: map[string]*group{}}}
 	}
-	w := &in.open[0]
+	w := &in.open[len(in.open)-1]
+	if len(w.groups) == 0 {
+		w.start = m.Time
+	}
 	if !r.into(q, w, key, m) {
 		return
 	}
@@ -159,10 +162,20 @@ func gatherBatch(r *Run, number int, key []byte, m moment) {
 	if in.rows++; in.rows < q.Window.Size {
 		return
 	}
-	done := *w
-	in.open, in.rows = nil, 0
-	r.size -= done.size
-	r.results(number, &done, done.last)
+	in.open, in.rows = append(in.open, window{groups: map[string]*group{}}), 0
+	closeBatches(r, q, in)
+}
+
+// closeBatches hands on the results of the windows that have their number of rows.
+func closeBatches(r *Run, q *query, in *gathering) {
+	for len(in.open) > 1 {
+		if !r.closeFirst(q, in, in.open[0].last) {
+			return
+		}
+	}
+	if len(in.open) == 1 && len(in.open[0].groups) == 0 {
+		in.open = nil
+	}
 }
 
 // floor is the last multiple of a size up to a time.
@@ -183,11 +196,26 @@ func (q *query) pace() int64 {
 	return q.Window.Size
 }
 
-// results hands on the rows of a window, in the order of their keys.
-func (r *Run) results(number int, w *window, last int64) {
-	for _, key := range slices.Sorted(maps.Keys(w.groups)) {
-		r.result(number, key, w.groups[key], w.start, last)
+// closeFirst hands on the rows of the earliest window, in the order of their keys, and removes it. When the step becomes full, the window keeps the
+// remaining groups and the result is false.
+func (r *Run) closeFirst(q *query, in *gathering, last int64) (closed bool) {
+	w := &in.open[0]
+	var keys []string
+	if !r.full() {
+		keys = slices.Sorted(maps.Keys(w.groups))
 	}
+	for i := 0; i < len(keys) && !r.full(); i++ {
+		g, share := w.groups[keys[i]], w.size/len(w.groups)
+		delete(w.groups, keys[i])
+		w.size += r.grow(-share)
+		r.result(q.number, keys[i], g, w.start, last)
+	}
+	if len(w.groups) > 0 {
+		r.closeLater()
+		return false
+	}
+	in.open = slices.Delete(in.open, 0, 1)
+	return true
 }
 
 // result hands on the row of a group. A failure is that of this row alone.
