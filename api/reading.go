@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/query"
-	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -167,13 +166,7 @@ func (s *Service) awaitDemand(ctx context.Context, c *Call, d *demand) error {
 	if !d.strong || len(d.homes) == 1 && d.homes[0] == c.self() {
 		return nil
 	}
-	err := othersHave(ctx, s, c, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.whole})
-	var unmet *replication.Unmet
-	if errors.As(err, &unmet) {
-		return unmetBy(err, "this location cannot show the newest state of %s: it waited for %s, which may have written to it; "+
-			"Selvedge-Consistency: session shows what is here", quote(d.what), places(unmet))
-	}
-	return err
+	return awaitHomes(ctx, s, c, d)
 }
 
 // Shown refuses to answer a read at the level strong that has shown no strong documents: what it has read may be old.

@@ -38,7 +38,9 @@ type Config struct {
 	// have a Timeout if change feeds are used: bound calls by their context.
 	HTTP *http.Client
 	// Deadline is how long the server may wait for what a session or a
-	// consistency level asks for; zero leaves it to the server.
+	// consistency level asks for, or for an unreachable location that must
+	// decide the call. A call is not repeated after it. Zero leaves it to the
+	// server, which does not wait for a location that it knows to be unreachable.
 	Deadline time.Duration
 	// Consistency is the level asked for with each call, as in
 	// "bounded=500ms"; empty leaves it to the server. Client.With asks for

@@ -43,12 +43,14 @@ type call struct {
 	header    http.Header
 	body      any // nil, []byte as it is, otherwise encoded as JSON
 	repeat    repeat
-	key       string // Idempotency-Key of the caller's choice, repeatKeyed only
-	made      bool   // the key was made for this call
-	at        string // the location of the last try
-	held      string // the location that may have the write, to which all further tries go
-	long      bool   // a read that may take as long as a query
-	refused   []Item // of the last refusal, where the server lists the items beside it
+	key       string        // Idempotency-Key of the caller's choice, repeatKeyed only
+	made      bool          // the key was made for this call
+	at        string        // the location of the last try
+	held      string        // the location that may have the write, to which all further tries go
+	long      bool          // a read that may take as long as a query
+	refused   []Item        // of the last refusal, where the server lists the items beside it
+	began     time.Duration // monotonic time of the first try
+	spent     time.Duration // of Config.Deadline, before the next try
 }
 
 const (
@@ -111,6 +113,9 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 	if k.repeat == repeatKeyed && k.key == "" {
 		k.key, k.made = c.newKey(), true
 	}
+	if k.began == 0 {
+		k.began = c.machine.Clock.Monotonic()
+	}
 	moves := 0
 	late := false // a call waits for two deadlines at most: the second tells of most writes, and for a session it is in vain
 	for try := 0; ; try++ {
@@ -122,6 +127,8 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 		}
 		moved := c.failed(k, err)
 		again, atLeast := mayRepeat(err, k.repeat)
+		again = again && (c.cfg.Deadline > 0 || !reportsOutage(err))
+		k.spent = 0 // another location gets the whole deadline
 		overdue := StatusOf(err) == http.StatusGatewayTimeout
 		if c.behind(k, err) && ctx.Err() == nil {
 			if k.reads() && moves < len(c.locations.list)-1 && c.cfg.Retries > 0 {
@@ -141,8 +148,8 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			try--
 			continue
 		}
-		if c.pause(ctx, max(c.backoff(try), atLeast)) != nil {
-			return nil, documented(err)
+		if !c.pauseBeforeRetry(ctx, k, max(c.backoff(try), atLeast)) {
+			return nil, c.gaveUp(err, moves)
 		}
 	}
 }
@@ -220,7 +227,7 @@ func (c *Client) request(ctx context.Context, k *call, body []byte) (*http.Reque
 		request.Header["idempotency-key"] = []string{k.key}
 	}
 	if c.cfg.Deadline > 0 {
-		request.Header.Set("Selvedge-Deadline", c.cfg.Deadline.String())
+		request.Header.Set("Selvedge-Deadline", (c.cfg.Deadline - k.spent).String())
 	}
 	if c.cfg.Durability > 1 {
 		request.Header.Set("Selvedge-Durability", strconv.Itoa(c.cfg.Durability))

@@ -29,7 +29,9 @@ func (p *pipeline) rights(t *Prepared, c *committing) acquisition {
 	return func(ctx context.Context) error {
 		ctx, done := context.WithTimeout(ctx, patienceForHomes)
 		defer done()
-		behind, err := p.cfg.Fresh(ctx)
+		wait, stop := p.until(ctx, func() error { return p.refusal(ctx, func(o Outage) bool { return len(o.Silent) > 0 }) })
+		defer stop()
+		behind, err := p.cfg.Fresh(wait)
 		if err != nil {
 			return failure(RightsUnreachable, "%v, as far as is known here: whether others have changed it meanwhile is not known, because %s did not answer",
 				s.refusal(), listed(behind)).in(s.doc.collection.Name, s.doc.key).from(err)
@@ -72,6 +74,14 @@ func (p *pipeline) askForRights(ctx context.Context, t *Prepared, c *committing,
 	if left <= 0 {
 		return s.unreachable(core)
 	}
+	for i := range t.needs.short {
+		p.outage().reachableFirst(t.needs.short[i].others)
+	}
+	wait, stop := p.until(ctx, func() error { return p.refusal(ctx, func(o Outage) bool { return o.starves(s) }) })
+	defer stop()
+	if wait.Err() != nil {
+		return s.unreachable(core).from(context.Cause(wait))
+	}
 	if c.asks == nil && !core.owners.askedHere(t) {
 		c.asks = &Asking{}
 	}
@@ -97,8 +107,8 @@ func (p *pipeline) askForRights(ctx context.Context, t *Prepared, c *committing,
 				c.asks.InVain++
 			}
 			return nil
-		case <-ctx.Done():
-			return s.unreachable(core).from(ctx.Err())
+		case <-wait.Done():
+			return s.unreachable(core).from(context.Cause(wait))
 		}
 	}
 }
@@ -128,10 +138,10 @@ func (s *shortage) unreachable(core *Core) *Error {
 		in(s.doc.collection.Name, s.doc.key)
 }
 
-// askedHere says whether a transaction of this location has asked for the rights that one lacks.
+// askedHere says whether a commit that still waits here has asked for the rights that one lacks.
 func (o *owners) askedHere(t *Prepared) bool {
 	for _, a := range o.open() {
-		if a.at != t.seen.self {
+		if a.at != t.seen.self || !o.awaited(a.key) {
 			continue
 		}
 		for i := range t.needs.short {

@@ -17,10 +17,10 @@ import (
 // PrepareAnswers is the step of the one who owns: it gives what this location owns to those who asked for it first, and names
 // the heirs of closed incarnations where this location is the anchor. The result is empty when there is nothing to do.
 func PrepareAnswers(c *Core, wallMs int64) (*Prepared, error) {
-	return prepareAnswers(c, wallMs, false)
+	return prepareAnswers(c, wallMs, false, Outage{})
 }
 
-func prepareAnswers(core *Core, wallMs int64, inOrder bool) (*Prepared, error) {
+func prepareAnswers(core *Core, wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
 	p := core.begin(wallMs, inOrder)
 	c := promising{core, p}
 	if _, ok := p.schema.Collection(OwnersCollection); !ok || !joined(p.seen.members, p.seen.self) {
@@ -28,11 +28,20 @@ func prepareAnswers(core *Core, wallMs int64, inOrder bool) (*Prepared, error) {
 	}
 	taken, rights := map[string]bool{}, giving{promising: c}
 	for _, a := range c.owners.open() {
+		if a.at == p.seen.self && !c.owners.awaited(a.key) {
+			if err := c.writeOwners(a.key, value.Null()); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if a.until <= wallMs || !joined(p.seen.members, a.at) {
 			if err := c.forgetAsk(a, wallMs); err != nil {
 				return nil, err
 			}
 			continue
+		}
+		if slices.Contains(outage.Unreachable, a.at) {
+			continue // what it was given would be out of reach for all other locations
 		}
 		if err := rights.answer(&a); err != nil {
 			return nil, err
@@ -157,12 +166,14 @@ func (a *Asking) Prepare(core *Core, wallMs int64) (*Prepared, error) {
 func (a *Asking) prepare(core *Core, wallMs int64, inOrder bool) (*Prepared, error) {
 	p := core.begin(wallMs, inOrder)
 	if a.End {
+		core.owners.abandon(a.key)
 		return p, a.Conclude(core, p)
 	}
 	if a.at = p.seen.self; a.age == 0 {
 		a.age = uint64(p.seen.now.Next())
 		a.key = fmt.Sprintf("a:%d-%d-%x", a.at, a.age, core.random())
 	}
+	core.owners.await(a.key)
 	return p, (promising{core, p}).writeOwners(a.key, a.document())
 }
 
@@ -232,6 +243,9 @@ func (p *pipeline) holdings(t *Prepared, c *committing) acquisition {
 	return func(ctx context.Context) error {
 		ctx, done := context.WithTimeout(ctx, patienceForHomes)
 		defer done()
+		if err := p.refuseLacks(ctx, t.needs.lacks); err != nil {
+			return err
+		}
 		if c.asks == nil {
 			c.asks = &Asking{}
 		}
@@ -249,6 +263,8 @@ const patienceForHomes = 10 * time.Second
 
 // awaitThings waits until this location owns what was asked for.
 func (p *pipeline) awaitThings(ctx context.Context, a *Asking) error {
+	timer := p.cfg.Env.Clock.Timer(outageEvery)
+	defer timer.Stop()
 	for {
 		wake := p.changed.wait()
 		if err := p.gate.check(); err != nil {
@@ -261,13 +277,31 @@ func (p *pipeline) awaitThings(ctx context.Context, a *Asking) error {
 		}
 		select {
 		case <-wake:
+		case <-timer.C():
+			if err := p.refuseLacks(ctx, lacks); err != nil {
+				return err
+			}
+			timer.Reset(outageEvery)
 		case <-ctx.Done():
-			return unreachable(core, lacks).from(ctx.Err())
+			return unreachable(core, lacks, "did not answer in time").from(ctx.Err())
 		}
 	}
 }
 
-func unreachable(core *Core, lacks []need) *Error {
+// refuseLacks fails a FailFast request that needs something from an unreachable location.
+func (p *pipeline) refuseLacks(ctx context.Context, lacks []need) error {
+	var blocking []need
+	cause := p.refusal(ctx, func(o Outage) bool {
+		blocking = o.blocking(lacks)
+		return len(blocking) > 0
+	})
+	if cause == nil {
+		return nil
+	}
+	return unreachable(p.core.Load(), blocking, "is unreachable").from(cause)
+}
+
+func unreachable(core *Core, lacks []need, why string) *Error {
 	var at []string
 	members := core.state.Load().members
 	for _, n := range lacks {
@@ -279,7 +313,7 @@ func unreachable(core *Core, lacks []need) *Error {
 	if lacks[0].kind == thingValue {
 		what = "the unique values are given out at"
 	}
-	return failure(HomeUnreachable, "nothing was written: %s %s, which did not answer in time", what, strings.Join(at, ", ")).in(lacks[0].collection.Name, "")
+	return failure(HomeUnreachable, "nothing was written: %s %s, which %s", what, strings.Join(at, ", "), why).in(lacks[0].collection.Name, "")
 }
 
 // concluding makes the transaction take the ask of its commit back.
@@ -295,14 +329,17 @@ func (a *Asking) concluding(prepare prepareFunc) prepareFunc {
 
 // takeBack withdraws the ask of a commit that ended without using it.
 func (p *pipeline) takeBack(a *Asking) {
-	if a == nil || a.End || !a.Asked() {
+	if a == nil || !a.Asked() {
+		return
+	}
+	if p.core.Load().owners.abandon(a.key); a.End {
 		return
 	}
 	a.End = true
 	p.returns.Go(func() { // beside the answer to the caller
 		ctx, done := context.WithTimeout(context.Background(), patienceForHomes)
 		defer done()
-		_, _ = p.commit(ctx, committing{}, a.prepare) // should it fail, the ask ends by itself (ask.until)
+		_, _ = p.commit(ctx, committing{}, a.prepare) // should it fail, prepareAnswers removes the ask
 	})
 }
 
@@ -321,7 +358,7 @@ func answerAsks(ctx context.Context, f *Fabric) {
 			return
 		}
 		_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-			return prepareAnswers(core, wall, inOrder)
+			return prepareAnswers(core, wall, inOrder, f.pipeline.outage())
 		})
 		if err != nil && !errors.Is(err, context.Canceled) && env.Sleep(ctx, f.cfg.Env.Clock, answerAgain) == nil {
 			core.owners.stir()

@@ -98,6 +98,33 @@ type owners struct {
 	reserved map[string]bool
 	busy     map[string]keeping // homes that this location does not give away, by name
 	wake     chan struct{}      // has room for one: something has changed
+	// live has the keys of the asks for which a commit of this process waits. Other asks of this location are from before a restart,
+	// or could not be taken back: they hold nothing up, and prepareAnswers removes them.
+	live map[string]bool
+}
+
+// await notes that a commit of this process waits for an ask.
+func (o *owners) await(key string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.live == nil {
+		o.live = map[string]bool{}
+	}
+	o.live[key] = true
+}
+
+// abandon notes that no commit waits for an ask any more.
+func (o *owners) abandon(key string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.live, key)
+}
+
+// awaited says whether a commit of this process waits for an ask.
+func (o *owners) awaited(key string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.live[key]
 }
 
 // ask is a location's request for things.
@@ -134,7 +161,9 @@ func (o *owners) follow(c *Core) error {
 	}
 	o.space, o.asks, o.heirs, o.reserved = c.keys.DocumentSpace(in.Number), map[string]ask{}, map[clock.Origin]clock.Origin{}, map[string]bool{}
 	return each(c.db, o.space, layout.End(o.space), func(key, record []byte) error {
-		o.saw(string(key[len(o.space):]), record)
+		if o.saw(string(key[len(o.space):]), record); len(o.asks) > 0 {
+			o.stir()
+		}
 		return nil
 	})
 }
@@ -169,6 +198,7 @@ func (o *owners) saw(key string, record []byte) {
 	case "a":
 		if doc.IsNull() {
 			delete(o.asks, key)
+			delete(o.live, key)
 			return
 		}
 		o.asks[key] = askOf(key, doc)

@@ -47,6 +47,7 @@ type pipeline struct {
 	active    atomic.Int64  // monotonic ms of the last group with log entries
 	stirred   chan struct{} // has room for one: there was such a group, or another core, after a while without
 	arrivals  arrivals
+	outages   atomic.Pointer[Outage] // as replication has last reported it
 
 	returns              sync.WaitGroup // asks that are taken back beside the answer
 	sequenced, persisted chan struct{}  // closed when the goroutine of this name has ended

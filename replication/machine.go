@@ -65,6 +65,7 @@ type Machine struct {
 	cfg        Config
 	store      Store
 	now        Instant
+	startedAt  int64 // monotonic
 	progress   Progress
 	peers      []*peer // sorted by name
 	named      map[string]*peer
@@ -109,7 +110,7 @@ func New(cfg Config, store Store, now Instant) *Machine {
 		cfg.InboxBytes = cmp.Or(cfg.InboxBytes, 8<<20)
 	}
 	cfg.InboxBytes = cmp.Or(cfg.InboxBytes, 64<<20)
-	m := &Machine{cfg: cfg, store: store, now: now, named: map[string]*peer{}}
+	m := &Machine{cfg: cfg, store: store, now: now, startedAt: now.Mono, named: map[string]*peer{}}
 	m.observe(store.Progress())
 	m.sink.id, m.sink.next = m.progress.Partial.ID, m.progress.Partial.Next
 	return m
@@ -150,6 +151,7 @@ func (m *Machine) PeerDown(now Instant, name string) {
 	}
 	p := m.peer(name)
 	p.up, p.ready = false, false
+	announceLoss(m)
 	m.settle()
 }
 
@@ -188,7 +190,7 @@ func (m *Machine) dispatch(p *peer, msg Message) {
 	case Heartbeat:
 		m.onHeartbeat(p, msg)
 	case Said:
-		m.onSaid(msg)
+		m.onSaid(p, msg)
 	case Credit:
 		p.out.credit(msg)
 		m.unsent = m.unsent || p.out.due

@@ -37,6 +37,7 @@ type peer struct {
 	lastAt     int64 // when anything last came
 	follows    follows
 	beats      beats
+	deaf       deafness
 }
 
 // hellos is how far the greeting is.
@@ -62,6 +63,7 @@ type heard struct {
 // open begins a session.
 func (p *peer) open(now int64) {
 	p.up, p.ready, p.hellos.greeted, p.refused = true, false, false, 0
+	p.deaf = deafness{}
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
 	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerness{asking: true}
 	p.lastAt, p.follows.taken, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}

@@ -59,6 +59,8 @@ type statement struct {
 	at      int64      // when its author was last heard himself
 	waiting waitingClaims
 	passing Claim // the newest one that came down the tree of its author's log
+	// relayedAt is when a new claim last came over more than one other location.
+	relayedAt int64
 }
 
 // assessment is what is known of all members together.
@@ -100,6 +102,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	if h.Ask {
 		m.asked(p)
 	}
+	p.deaf.note(&h, m.now.Mono)
 	for _, id := range h.Deaf {
 		if o := m.known(id); o != nil && o.said.newest.vouched > 0 && id != p.origin {
 			m.passOn(p, o)
@@ -174,8 +177,9 @@ func (m *Machine) hear(o *origin, c claim) {
 
 // onSaid takes a claim that came by way of another. It is as good as heard from
 // its author; what he vouches for only grows, which tells the newer one.
-func (m *Machine) onSaid(s Said) {
+func (m *Machine) onSaid(p *peer, s Said) {
 	if o := m.known(s.Origin); o != nil && o.id != m.cfg.Self && s.Vouched > o.said.newest.vouched {
+		noteRelay(m, p, o)
 		m.hear(o, claim{vector: s.Vector, vouched: s.Vouched, end: s.End})
 	}
 }
@@ -185,7 +189,7 @@ func (m *Machine) deaf() []clock.Origin {
 	const most = 256
 	var out []clock.Origin
 	for _, o := range m.origins {
-		if counted(o) && o.id != m.cfg.Self && m.now.Mono-o.said.at >= deafAfter && len(out) < most {
+		if counted(o) && o.id != m.cfg.Self && (m.now.Mono-o.said.at >= deafAfter || disconnected(m, o)) && len(out) < most {
 			out = append(out, o.id)
 		}
 	}

@@ -66,6 +66,8 @@ type Runner struct {
 	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
 	load    load
 	encoded []byte // the last small message
+	// relinked says that a stream has begun or ended since the status was shown.
+	relinked bool
 }
 
 // input is one event for the machine.
@@ -169,8 +171,8 @@ func (r *Runner) run() {
 		r.carryOut()
 		r.pauseUnderLoad()
 		wait := r.untilWake()
-		if now, every := r.cfg.Clock.Monotonic(), untilStatus(&r.shown.status); now-shown >= every || now < shown {
-			shown = now
+		if now, every := r.cfg.Clock.Monotonic(), untilStatus(&r.shown.status); now-shown >= every || now < shown || r.relinked {
+			shown, r.relinked = now, false
 			r.show()
 		} else if wait > time.Second {
 			wait = min(wait, every) // until the status can be shown
@@ -190,6 +192,7 @@ func (r *Runner) untilWake() time.Duration {
 
 func (r *Runner) show() {
 	status := r.machine.Status()
+	fabric.SetOutage(r.cfg.Fabric, status.Outage)
 	r.shown.Lock()
 	r.shown.status = status
 	r.shown.Unlock()
@@ -225,6 +228,7 @@ func (r *Runner) takeWaiting() {
 }
 
 func (r *Runner) take(in input) {
+	r.relinked = r.relinked || in.up || in.down
 	switch {
 	case in.call != nil:
 		in.call()

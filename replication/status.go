@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
@@ -43,6 +44,7 @@ type Status struct {
 	Counters  Counters
 	Members   []MemberStatus // the other ones, with planned links
 	Awaited   clock.Origin   // at the anchor: a member whose report or entries an eviction waits for
+	Outage    fabric.Outage
 }
 
 // MemberStatus is a member as its claims tell, whether or not there is a link to it.
@@ -113,7 +115,7 @@ func (m *Machine) Status() Status {
 	s := Status{
 		Self: m.cfg.Self, Joining: m.joining() || m.sink.active, Rejected: m.rejected.Reason,
 		Stable: m.assess.stable, Watermark: m.assess.watermark, Feature: m.featureLevel(),
-		Waiting: m.waiting, Counters: m.count,
+		Waiting: m.waiting, Counters: m.count, Outage: outageOf(m),
 	}
 	for _, p := range m.peers {
 		s.Peers = append(s.Peers, m.peerStatus(p))

@@ -174,11 +174,15 @@ func (q *request) context() (context.Context, error) {
 	if q.operation != nil && q.operation.Limit == openapi.Queries {
 		timeout = q.server.service.QueryTimeout
 	}
-	d, err := timeout(q.header("Selvedge-Deadline"))
+	given := q.header("Selvedge-Deadline")
+	d, err := timeout(given)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(q.hr.Context(), d)
+	if given == "" {
+		ctx = api.FailFast(ctx)
+	}
 	q.ctx, q.cancel = ctx, cancel
 	return ctx, nil
 }

@@ -1,5 +1,5 @@
 import type { Authorization } from './credentials.js'
-import { refusal, refused, SelvedgeError, undecided, unreachable } from './errors.js'
+import { refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import { backoff, type Locations, pause } from './locations.js'
 import type { Session } from './session.js'
 
@@ -11,7 +11,7 @@ export interface Levels {
   consistency?: string
   /** At how many locations a write is on disk before it is answered. */
   durability?: number
-  /** Milliseconds that the server may take. */
+  /** Milliseconds that the server may take. A call is not repeated after them. */
   deadline?: number
 }
 
@@ -54,6 +54,10 @@ export interface Call {
   /** The location that may have the write, to which all further tries go. */
   held?: string | undefined
   ownKey?: boolean
+  /** When the first try began, by `performance.now()`. */
+  began?: number
+  /** Milliseconds of the deadline that are over before the next try. */
+  spent?: number
 }
 
 const reads = (call: Call): boolean => call.method === 'GET' || call.repeat === 'read'
@@ -93,7 +97,7 @@ export class Core {
     let items = await once()
     for (let attempt = 0; call.repeat === 'keyed' && attempt < this.settings.retries && items.some(undecided); attempt++) {
       this.hold(call)
-      await pause(backoff(attempt), call.signal)
+      if (!await this.pauseBeforeRetry(call, backoff(attempt))) break
       const again = await once().catch(() => items)
       items = items.map((item, i) => (item instanceof SelvedgeError ? again[i] ?? item : item))
     }
@@ -106,6 +110,7 @@ export class Core {
       call.ownKey = call.key !== undefined
       call.key ??= newKey()
     }
+    call.began ??= performance.now()
     let moves = 0
     let late = false // a call waits for two deadlines at most
     let renewed = false
@@ -118,6 +123,8 @@ export class Core {
           renewed = true
           continue
         }
+        if (reportsOutage(error) && !this.settings.deadline) throw error // a partition usually outlasts all retries
+        call.spent = 0 // another location gets the whole deadline
         const moved = this.failed(call, error)
         const more = moves < this.locations.list.length - 1 && this.settings.retries > 0
         if (this.behind(call, error)) {
@@ -136,11 +143,20 @@ export class Core {
         if (moved && more) { // another location need not be waited for
           moves++
           attempt--
-        } else {
-          await pause(Math.max(backoff(attempt), error.after), call.signal)
+        } else if (!await this.pauseBeforeRetry(call, Math.max(backoff(attempt), error.after))) {
+          throw error
         }
       }
     }
+  }
+
+  /** pauseBeforeRetry waits, and leaves the rest of the deadline to the next try. It gives false at once if that try would begin after the deadline. */
+  private async pauseBeforeRetry(call: Call, milliseconds: number): Promise<boolean> {
+    const { deadline } = this.settings
+    call.spent = Math.floor(performance.now() - call.began! + milliseconds)
+    if (deadline && call.spent >= deadline) return false
+    await pause(milliseconds, call.signal)
+    return true
   }
 
   /** once is one try. */
@@ -187,7 +203,7 @@ export class Core {
       ...(call.repeat === 'keyed' && { 'Idempotency-Key': call.key! }),
       ...(consistency && { 'Selvedge-Consistency': consistency }),
       ...(durability && { 'Selvedge-Durability': String(durability) }),
-      ...(deadline && { 'Selvedge-Deadline': `${deadline}ms` }),
+      ...(deadline && { 'Selvedge-Deadline': `${deadline - (call.spent ?? 0)}ms` }),
       ...(transaction && !call.absolute && { 'x-gdn-trxid': transaction }),
       ...call.headers,
     }

@@ -78,6 +78,9 @@ export function withoutToken(cause: unknown): SelvedgeError {
   return error
 }
 
+/** reportsOutage tells whether a refusal names an unreachable location that must decide the call. */
+export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'
+
 /** The numbers of errors after which a write of a call with many is not decided: it may still happen, or could not be taken at that moment. */
 const undecidedNumbers = [30, 1004, 30001, 30004]
 

@@ -100,7 +100,8 @@ async function* overFetch(core: Core, call: Call, connection: Connection): Async
       const parts = rest.split('\n\n')
       rest = parts.pop()!
       for (const part of parts) {
-        const field = (name: string): string | undefined => new RegExp(`^${name}: ?(.*)$`, 'm').exec(part)?.[1]
+        const lines = part.split('\n') // a regular expression would also end a line at U+2028 and U+2029, which JSON does not escape
+        const field = (name: string): string | undefined => lines.find((line) => line.startsWith(`${name}:`))?.slice(name.length + 1).replace(/^ /, '')
         const [id, data] = [field('id'), field('data')]
         if (field('event') === 'error') return
         if (id !== undefined || data !== undefined) yield { id, data: data && JSON.parse(data) as unknown }

@@ -1,0 +1,44 @@
+// What the client makes of the replies of a server that the test plays.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { test } from 'node:test'
+import { connect } from '../dist/index.js'
+
+/**
+ * serve answers requests until the test ends, and gives its URL.
+ * @param {import('node:test').TestContext} t
+ * @param {import('node:http').RequestListener} answer
+ */
+async function serve(t, answer) {
+  const server = createServer(answer).listen(0, '127.0.0.1')
+  t.after(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  return `http://127.0.0.1:${server.address().port}`
+}
+
+for (const [errorCode, deadline, retryAfter, tries] of [
+  ['home-unreachable', undefined, 0, 1], ['rights-unreachable', undefined, 0, 1], ['home-unreachable', 60_000, 0, 2], ['overloaded', 1000, 1, 1],
+]) {
+  test(`${errorCode} with the deadline ${deadline} takes ${tries} tries`, async (t) => {
+    const deadlines = []
+    const url = await serve(t, (request, response) => {
+      deadlines.push(parseInt(request.headers['selvedge-deadline']))
+      response.writeHead(503, { 'Retry-After': retryAfter }).end(JSON.stringify({ error: true, errorNum: 30020, errorCode }))
+    })
+    await assert.rejects(connect(url, { deadline, retries: 1 }).collection('c').insert({}), { code: errorCode })
+    assert.equal(deadlines.length, tries)
+    if (tries > 1) assert.ok(deadlines[1] < deadline, 'a retry gets the rest of the deadline')
+  })
+}
+
+test('only a line feed ends a line of an event', async (t) => {
+  const data = { result: ['a\u2028event: error\u2029id: 9\u0085b'] }
+  const url = await serve(t, (_, response) => response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write(`data: ${JSON.stringify(data)}\n\n`))
+  for await (const rows of connect(url).live('RETURN 1', {}, { signal: AbortSignal.timeout(20_000) })) {
+    assert.deepEqual(rows, data.result)
+    return
+  }
+  assert.fail('the live query gave no result')
+})

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Refusals that name an unreachable location which must decide the request.
+const (
+	numHomeUnreachable   = 30020
+	numRightsUnreachable = 30029
+)
+
+// reportsOutage says whether a refusal is due to a partition. A partition usually outlasts all retries, so only a caller that has set a
+// deadline waits for its end.
+func reportsOutage(err error) bool {
+	var busy *busyError
+	return errors.As(err, &busy) && (busy.refusal.ErrorNum == numHomeUnreachable || busy.refusal.ErrorNum == numRightsUnreachable)
+}
+
+// pauseBeforeRetry waits between two tries of a call, and leaves the rest of Config.Deadline to the next one. It returns false, at once if
+// possible, when that try would begin after Config.Deadline or after the end of the context.
+func (c *Client) pauseBeforeRetry(ctx context.Context, k *call, pause time.Duration) bool {
+	if end, ok := ctx.Deadline(); ok && end.UnixMilli()-c.machine.Clock.WallMs() <= pause.Milliseconds() {
+		return false
+	}
+	if c.cfg.Deadline > 0 {
+		k.spent = (c.machine.Clock.Monotonic() - k.began + pause).Truncate(time.Millisecond)
+		if k.spent >= c.cfg.Deadline {
+			return false
+		}
+	}
+	return c.pause(ctx, pause) == nil
+}

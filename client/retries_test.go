@@ -1,0 +1,45 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+)
+
+func TestRetriesEndWithTheDeadline(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name              string
+		num               int
+		deadline, timeout time.Duration
+		tries             int
+	}{
+		{"a home is unreachable", numHomeUnreachable, 0, time.Hour, 1},
+		{"rights are unreachable", numRightsUnreachable, 0, time.Hour, 1},
+		{"the caller waits for the home", numHomeUnreachable, time.Hour, time.Hour, 5},
+		{"the pause outlasts the deadline", numOverloaded, 9 * time.Second, time.Hour, 1},
+		{"the pause outlasts the context", numOverloaded, 0, 9 * time.Second, 1},
+	} {
+		var mu sync.Mutex
+		var deadlines []time.Duration
+		client, _ := serve(t, Config{Deadline: c.deadline}, func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			d, _ := time.ParseDuration(r.Header.Get("Selvedge-Deadline"))
+			deadlines = append(deadlines, d)
+			w.Header().Set("Retry-After", "10")
+			answer(w, http.StatusServiceUnavailable, fmt.Sprintf(`{"error":true,"errorNum":%d}`, c.num))
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+		err := client.Truncate(ctx, "c")
+		cancel()
+		mu.Lock()
+		if NumOf(err) != c.num || len(deadlines) != c.tries || c.tries > 1 && deadlines[1] > c.deadline-10*time.Second {
+			t.Errorf("%s: %v after tries with the deadlines %v, want %d tries", c.name, err, deadlines, c.tries)
+		}
+		mu.Unlock()
+	}
+}

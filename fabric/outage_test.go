@@ -1,0 +1,159 @@
+package fabric_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// cutOff cuts a place off, and tells the others so.
+func cutOff(all []*place, gone *place) {
+	gone.cut.Store(true)
+	for _, p := range all {
+		if p != gone {
+			fabric.SetOutage(p.Fabric, fabric.Outage{Unreachable: []clock.Origin{gone.self}, Silent: []clock.Origin{gone.self}})
+		}
+	}
+}
+
+func upsertAt(ctx context.Context, t *testing.T, p *place, key, doc string) error {
+	t.Helper()
+	_, err := p.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, "c", key, parse(t, doc))}})
+	return err
+}
+
+// TestFailFast sends 100 writes as one request, which all need a location that is known to be unreachable.
+func TestFailFast(t *testing.T) {
+	t.Parallel()
+	for name, promises := range map[string]schema.Promises{"strong": strong(schema.HomeDocument), "unique": {Unique: [][]string{{"n"}}}, "rights": {}, "sold out": {}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var all []*place
+				write, want := func(ctx context.Context, i int) error {
+					return upsertAt(ctx, t, all[1], fmt.Sprint(i), fmt.Sprintf(`{"n":%d}`, i))
+				}, fabric.HomeUnreachable
+				if promises.Empty() {
+					all = stocked(t, 10, "fra", "syd", "tok")
+					n := map[string]int{"rights": 1, "sold out": 11}[name]
+					write, want = func(ctx context.Context, _ int) error { return sell(ctx, all[1], n) }, fabric.RightsUnreachable
+				} else {
+					all = together(t, promises, "fra", "syd", "tok")
+					time.Sleep(time.Second)
+				}
+				cutOff(all, all[0])
+				create(t, all[0].Fabric, "unheard", nil)
+				request, began := fabric.FailFast(t.Context()), time.Now()
+				for i := range 100 {
+					if err := write(request, i); fabric.CodeOf(err) != want || time.Since(began) > time.Second {
+						t.Fatalf("write %d after %v: %v", i, time.Since(began), err)
+					}
+				}
+				began = time.Now()
+				if err := write(t.Context(), 0); fabric.CodeOf(err) != want || time.Since(began) < 5*time.Second {
+					t.Errorf("a write that may wait ended after %v: %v", time.Since(began), err)
+				}
+			})
+		})
+	}
+}
+
+// TestReachableRightsAreUsed: the location with most rights is unreachable, and another one has enough.
+func TestReachableRightsAreUsed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := stocked(t, 100, "fra", "syd", "tok")
+		if err := sell(t.Context(), all[1], 10); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		cutOff(all, all[0])
+		began := time.Now()
+		if err := sell(fabric.FailFast(t.Context()), all[2], 1); err != nil || time.Since(began) > 3*oneWay {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+// TestUnreachableAskerGetsNothing: syd asks for a home that is in use and dies. tok must get it, though syd has asked first.
+func TestUnreachableAskerGetsNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		fra, syd, tok := all[0], all[1], all[2]
+		free := time.Now().Add(time.Second)
+		fabric.KeepHome(fra.Core(), "c", "a", 0, func() bool { return time.Now().Before(free) })
+		asked := make(chan error, 1)
+		go func() { asked <- upsertAt(t.Context(), t, syd, "a", `{"n":1}`) }()
+		time.Sleep(500 * time.Millisecond)
+		cutOff(all, syd)
+		time.Sleep(time.Second)
+		if d := took(t, tok, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":2}`))); d > 3*oneWay {
+			t.Errorf("the write took %v", d)
+		}
+		if err := <-asked; fabric.CodeOf(err) != fabric.HomeUnreachable {
+			t.Errorf("the write that was cut off: %v", err)
+		}
+	})
+}
+
+// TestAskOfDeadProcessBlocksNobody stops a location while it waits for rights. The next sale there asks for itself.
+func TestAskOfDeadProcessBlocksNobody(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := stocked(t, 10, "fra", "syd")
+		fra, syd := all[0], all[1]
+		syd.cut.Store(true)
+		sold := make(chan error, 1)
+		go func() { sold <- sell(t.Context(), syd, 1) }()
+		time.Sleep(100 * time.Millisecond)
+		syd.RefuseWrites("dead", "the process has ended") // so the ask is not taken back
+		if err := <-sold; err == nil {
+			t.Fatal("a location without rights has sold")
+		}
+		time.Sleep(11 * time.Second) // fra ignores the ask from here on
+		if err := fabric.Reopen(syd.Fabric); err != nil {
+			t.Fatal(err)
+		}
+		syd.AllowWrites("dead")
+		syd.cut.Store(false)
+		began := time.Now()
+		if err := sell(t.Context(), syd, 1); err != nil || time.Since(began) > 3*oneWay {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		time.Sleep(time.Second)
+		if n := fabric.OpenAsks(fra.Fabric); n != 0 {
+			t.Errorf("%d asks are left", n)
+		}
+	})
+}
+
+// TestWaitForEvictedHomeEnds: a strong read that waits for a home learns that the heir decides.
+func TestWaitForEvictedHomeEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		fra, syd := all[0], all[1]
+		cutOff(all, syd)
+		wait, stop := fabric.WhileHomesAnswer(t.Context(), fra.Fabric, []clock.Origin{syd.self})
+		defer stop()
+		end, _ := fra.Known()
+		for _, change := range []member.Change{{Kind: member.Evict, Origin: syd.self}, {Kind: member.End, Origin: syd.self, End: end.At(syd.self)}} {
+			if err := fra.AppendMember(t.Context(), change); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		if cause := context.Cause(wait); !errors.Is(cause, fabric.ErrInherited) {
+			t.Errorf("the wait has the cause %v", cause)
+		}
+	})
+}

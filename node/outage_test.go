@@ -1,0 +1,77 @@
+package node_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// withoutDeadline sends a request that sets no deadline, and checks the status and a text of the reply.
+func withoutDeadline(t *testing.T, to *node.Node, status int, has, method, path, body string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, method, to.URL()+"/_api/"+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Authorization", "apikey "+key)
+	reply, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	if data, err := io.ReadAll(reply.Body); err != nil || reply.StatusCode != status || !strings.Contains(string(data), has) {
+		t.Errorf("%s %s: %d %.600s, %v; want %d with %s", method, path, reply.StatusCode, data, err, status, has)
+	}
+}
+
+// TestKnownOutageEndsTheWait tells a refusal from a timeout by its message. fabric.TestFailFast measures the time.
+func TestKnownOutageEndsTheWait(t *testing.T) {
+	t.Parallel()
+	s := newStorm(t, "fra", "syd", "tok")
+	fra, syd := s.dev.Node("fra"), s.dev.Node("syd")
+	atSyd, atFra := caller{t, syd}, caller{t, fra}
+	atSyd.wants(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
+	atSyd.wants(200, "", "POST", "/_api/collection", `{"name":"users","invariants":{"unique":[["email"]]}}`)
+	atSyd.wants(202, "", "POST", "/_api/document/lamps", `[{"_key":"a"},{"_key":"b"}]`)
+	eventually(t, "active promises at fra", func() bool {
+		return !slices.ContainsFunc([]string{"lamps", "users"}, func(name string) bool {
+			in, ok := s.at("fra").Collection(name)
+			return !ok || !in.States()[0].Active
+		})
+	})
+	same(t, s.fabrics...)
+	outage := func(unreachable, silent int) {
+		t.Helper()
+		eventually(t, "the outage is known", func() bool {
+			o := fra.Replication("demo", "_system").Outage
+			return len(o.Unreachable) == unreachable && len(o.Silent) == silent
+		})
+	}
+
+	s.cut("fra", "syd", false)
+	outage(0, 1)
+	withoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/a", `{"on":true}`) // tok relays
+	withoutDeadline(t, fra, 504, "syd may have written to it and is unreachable", "GET", "document/lamps/b", "")
+
+	s.cut("tok", "syd", false)
+	outage(1, 1)
+	withoutDeadline(t, fra, 503, "syd, which is unreachable", "PATCH", "document/lamps/b", `{"on":true}`)
+	withoutDeadline(t, fra, 503, "syd, which is unreachable", "POST", "cursor", `{"query":"INSERT {email: 'a'} INTO users"}`)
+	withoutDeadline(t, fra, 200, `"on":true`, "GET", "document/lamps/a", "")
+	atFra.wants(503, "did not answer in time", "PATCH", "/_api/document/lamps/b", `{"on":true}`, "Selvedge-Deadline", "700ms")
+
+	s.links.HealAll()
+	outage(0, 0)
+	withoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/b", `{"on":true}`)
+	if home, err := fabric.HomeOf(s.at("fra").Core(), "lamps", "b"); err != nil || home != s.at("fra").Status().Self {
+		t.Errorf("the home is %v, %v", home, err)
+	}
+}

@@ -1,0 +1,101 @@
+package replication
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// Spans of the failure detector, in milliseconds. Its verdict only ends waits early, so no guarantee depends on it.
+const (
+	connectWithin = 3000                  // after the start, for the first stream to a member
+	relayedWithin = passAgain + deafAfter // between two claims of a member that arrive over several neighbours
+	claimsWithin  = 2 * claimRest         // between two claims of a member, with planned links
+)
+
+// deafness is the members that a peer does not hear directly, as its heartbeats list them.
+type deafness struct {
+	since    map[clock.Origin]int64 // when the peer first listed each, by the clock here
+	listedAt int64                  // of its last list, by its own clock
+}
+
+// note takes the list of a heartbeat. A peer sends its list once in beatIdle, so an empty one says nothing before that time has passed.
+func (d *deafness) note(h *Heartbeat, now int64) {
+	if len(h.Deaf) == 0 {
+		if h.Mono-d.listedAt >= beatIdle {
+			d.since = nil
+		}
+		return
+	}
+	since := make(map[clock.Origin]int64, len(h.Deaf))
+	for _, id := range h.Deaf {
+		at, listed := d.since[id]
+		if !listed {
+			at = now
+		}
+		since[id] = at
+	}
+	d.since, d.listedAt = since, h.Mono
+}
+
+// noteRelay records that a new claim of a member came from a peer that has long had no stream to it: a longer path exists.
+func noteRelay(m *Machine, p *peer, o *origin) {
+	if since, deaf := p.deaf.since[o.id]; deaf && m.now.Mono-since >= deafAfter {
+		o.said.relayedAt = m.now.Mono
+	}
+}
+
+// announceLoss has the next heartbeats list a member whose stream has just ended, and sends them at once.
+func announceLoss(m *Machine) {
+	if sparse(m) {
+		return
+	}
+	for _, p := range m.peers {
+		p.beatAt, p.deafAt = min(p.beatAt, m.now.Mono-beatIdle), m.now.Mono-beatIdle
+	}
+}
+
+// disconnected says whether the stream to a member was up and has ended.
+func disconnected(m *Machine, o *origin) bool {
+	return m.session(o.id) == nil && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id && !p.up })
+}
+
+// outageOf lists the members that are known not to answer.
+func outageOf(m *Machine) (out fabric.Outage) {
+	members := m.progress.Members.Counted()
+	isolated := !slices.ContainsFunc(m.peers, mayRelay)
+	for i := range members {
+		o, p := m.known(members[i].Origin), m.named[members[i].Name]
+		if o == nil || o.id == m.cfg.Self || p != nil && p.up {
+			continue
+		}
+		if o.said.at == 0 && (p == nil || p.origin != o.id) && m.now.Mono-m.startedAt < patient(m, connectWithin) {
+			continue
+		}
+		unreachable := isolated || !relayed(m, o)
+		if unreachable {
+			out.Unreachable = append(out.Unreachable, o.id)
+		}
+		if unreachable || !sparse(m) { // a full mesh relays entries, but not the answers that prove freshness
+			out.Silent = append(out.Silent, o.id)
+		}
+	}
+	return out
+}
+
+func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
+
+// relayed says whether entries may still pass between this location and a member by way of others.
+func relayed(m *Machine, o *origin) bool {
+	if sparse(m) {
+		return m.now.Mono-max(o.said.at, m.routes.since, m.startedAt) < patient(m, claimsWithin)
+	}
+	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayedWithin {
+		return true
+	}
+	return slices.ContainsFunc(m.peers, func(p *peer) bool {
+		_, deaf := p.deaf.since[o.id]
+		return mayRelay(p) && !deaf
+	})
+}
