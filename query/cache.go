@@ -181,7 +181,7 @@ func sameGraph(a, b *rows.Graph) bool {
 
 // timely tells whether the collections have about as many documents as when the plan was made.
 func (p *prepared) timely(s rows.Statistics) bool {
-	const few, times = 1000, 4
+	const few, times = 10, 4
 	for i, c := range p.collections {
 		n, err := s.Count(c)
 		if err != nil {

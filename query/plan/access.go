@@ -306,7 +306,7 @@ func (b *builder) useIndex(p *Plan, i int, scan *EnumerateCollection) bool {
 	terms := b.termsOf(r, facts)
 	f := &finder{b: b, c: scan.Collection, terms: terms, hint: scan.Hint}
 	best := f.best()
-	if best != nil && best.cost > b.size(scan.Collection)*costScan && f.hinted() == nil {
+	if best != nil && best.cost > b.size(scan.Collection)*costScan && f.hinted() == nil && !b.outgrowsScan(scan.Collection, &best.access) {
 		best = nil
 	}
 	several, total := b.alternativesOf(f, r, facts)
@@ -336,6 +336,22 @@ func (b *builder) useIndex(p *Plan, i int, scan *EnumerateCollection) bool {
 		}
 	}
 	return true
+}
+
+// outgrowsScan reports whether to look a value up although the statistics favour a scan. A lookup costs little more than a scan
+// at worst, while a scan for each row is quadratic once the collection has grown: by the query itself, by the transaction that it
+// runs in, or while the plan of a small collection is cached.
+func (b *builder) outgrowsScan(c *rows.Collection, a *Access) bool {
+	var equal, several bool
+	switch {
+	case a.Keys != nil:
+		equal, several = a.Keys.Key != nil, a.Keys.Each
+	case a.Edge != nil:
+		equal, several = true, a.Edge.Each
+	case a.Persistent != nil:
+		equal, several = len(a.Persistent.Equal) > 0, slices.ContainsFunc(a.Persistent.Equal, func(f EqualField) bool { return f.Each })
+	}
+	return equal && (b.growing[c] || !several && b.size(c) < guessCollection)
 }
 
 // alone tells whether a fact is all that its filter says.

@@ -60,6 +60,7 @@ type builder struct {
 	inline       map[*ast.Subquery]*Plan
 	inlined      []*ast.Subquery // the same in the order in which they were met
 	counts       map[*rows.Collection]float64
+	growing      map[*rows.Collection]bool // the query upserts into them, and so outdates their statistics
 	distinct     map[*rows.Index][]float64
 	entries      map[counted]int
 	whole        *Plan
@@ -80,6 +81,7 @@ func Build(q *ast.Query, c Config) (*Plan, error) {
 	b := &builder{
 		Config: c, off: switches(c.Rules), collections: map[*rows.Collection]bool{}, inline: map[*ast.Subquery]*Plan{},
 		counts: map[*rows.Collection]float64{}, distinct: map[*rows.Index][]float64{}, entries: map[counted]int{},
+		growing: map[*rows.Collection]bool{},
 	}
 	ast.WalkBlock(q.Body, func(o ast.Operation) bool {
 		b.seen(ast.Declares(o)...)

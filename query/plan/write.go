@@ -44,6 +44,7 @@ func (l *lowering) upsert(o *ast.Upsert) {
 	if c == nil {
 		return
 	}
+	l.b.growing[c] = true
 	found := l.b.variable("lookup")
 	n := &Upsert{
 		Collection: c, Search: l.expr(o.Search), LookupVar: found, Insert: l.expr(o.Insert), Replace: o.Replace,

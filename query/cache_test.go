@@ -1,0 +1,26 @@
+package query
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// fixedCount gives every collection the same number of documents.
+type fixedCount struct {
+	rows.Statistics
+	documents int64
+}
+
+func (f fixedCount) Count(*rows.Collection) (int64, error) { return f.documents, nil }
+
+// A plan of empty collections joins them by nested loops, which takes seconds for a few thousand documents.
+func TestPlanOfAnEmptyCollectionEndsWhenItGrows(t *testing.T) {
+	t.Parallel()
+	p := &prepared{collections: []*rows.Collection{{Name: "c"}}, counts: []int64{0}}
+	for documents, want := range map[int64]bool{0: true, 30: true, 500: false} {
+		if got := p.timely(fixedCount{documents: documents}); got != want {
+			t.Errorf("with %d documents the plan is kept: %v, want %v", documents, got, want)
+		}
+	}
+}
