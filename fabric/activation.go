@@ -202,7 +202,7 @@ func announce(in *Collection, a *activation) SchemaChange {
 			return nil, nil
 		}
 		extra := value.Object(value.Member{Name: schema.ExtraActive, Value: value.String(text)})
-		return []Write{NewWrite(Update, home(now.Local), schema.Key(now.Name, now.Generation), value.Object(value.Member{Name: "extra", Value: extra}))}, nil
+		return []Write{NewWrite(Update, home(now.Local), now.Key(), value.Object(value.Member{Name: "extra", Value: extra}))}, nil
 	}
 }
 

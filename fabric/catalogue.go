@@ -144,7 +144,7 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if err := promise(s, &spec, declarations); err != nil {
 			return nil, err
 		}
-		generation := s.Newest(spec.Name) + 1
+		generation := s.NextGeneration(spec.Name, spec.Local)
 		doc := schema.DocumentOf(spec, generation, declarations)
 		return []Write{NewWrite(Insert, home(spec.Local), schema.Key(spec.Name, generation), doc)}, nil
 	}
@@ -267,7 +267,7 @@ func patchCollection(name string, patch func(c *schema.Collection) (value.Value,
 		if err != nil {
 			return nil, err
 		}
-		return []Write{NewWrite(Update, home(c.Local), schema.Key(c.Name, c.Generation), doc)}, nil
+		return []Write{NewWrite(Update, home(c.Local), c.Key(), doc)}, nil
 	}
 }
 

@@ -103,7 +103,7 @@ func (d *digester) collection() error {
 		if shows {
 			documents++
 			stamp, _ := codec.RecordRev(record)
-			d.buffer = append(append(append(d.buffer[:0], d.c.Name...), 0), key...)
+			d.buffer = append(append(append(d.buffer[:0], d.c.StoredName()...), 0), key...)
 			d.buffer = codec.AppendStamp(append(d.buffer, 0), stamp)
 			d.sum += xxhash.Sum64(append(d.buffer, text...))
 		}
@@ -121,7 +121,7 @@ func (d *digester) collection() error {
 	}
 	if d.c.Number >= schema.FirstNumber && count != documents {
 		// A wrong count must show as a difference between locations even when all documents agree.
-		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.c.Name, count))
+		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.c.StoredName(), count))
 	}
 	for i := range d.c.Indexes {
 		if x := &d.c.Indexes[i]; x.Ready {
@@ -182,7 +182,7 @@ func (d *digester) entries(x *schema.Index) error {
 }
 
 func (d *digester) entry(x *schema.Index, entry []byte, holder string) uint64 {
-	d.buffer = append(append(append(append(d.buffer[:0], d.c.Name...), 0), x.Name...), 0)
+	d.buffer = append(append(append(append(d.buffer[:0], d.c.StoredName()...), 0), x.Name...), 0)
 	d.buffer = append(append(append(d.buffer, entry...), 0), holder...)
 	return xxhash.Sum64(d.buffer)
 }

@@ -52,6 +52,6 @@ func settle(in schema.Identity, settled []schema.PendingRights) SchemaChange {
 			return nil, nil
 		}
 		doc := value.Object(value.Member{Name: "extra", Value: value.Object(extra...)})
-		return []Write{NewWrite(Update, home(now.Local), schema.Key(now.Name, now.Generation), doc)}, nil
+		return []Write{NewWrite(Update, home(now.Local), now.Key(), doc)}, nil
 	}
 }

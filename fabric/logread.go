@@ -458,7 +458,7 @@ func (v *View) written(stamp clock.Stamp, c *Collection, key string) (ops []crdt
 		return nil, 0, corrupt(lkey, err)
 	}
 	for i := range changes {
-		if ch := &changes[i]; ch.Kind == codec.Document && ch.Collection == c.Name && ch.Key == key {
+		if ch := &changes[i]; ch.Kind == codec.Document && ch.Collection == c.StoredName() && ch.Key == key {
 			ops = append(ops, ch.Ops...)
 		}
 	}

@@ -403,7 +403,7 @@ func (m *merging) overtaken(collection *schema.Collection) error {
 			}
 			for i := range changes {
 				ch, stamp := &changes[i], clock.Stamp{Time: at, Origin: row.Origin}
-				if ch.Collection != collection.Name || ch.Generation != collection.Generation {
+				if ch.Collection != collection.StoredName() || ch.Generation != collection.Generation {
 					continue
 				}
 				switch ch.Kind {

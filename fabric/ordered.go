@@ -285,7 +285,7 @@ func (c allLogs) orderedChanges(e *orderedEntry, only string) ([]FeedChange, err
 	var out []FeedChange
 	for i := range all {
 		ch := &all[i]
-		one := FeedChange{Collection: ch.Collection, Key: ch.Key, Origin: e.stamp.Origin}
+		one := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
 		switch {
 		case ch.Collection == schema.Replicated:
 			if one.Collection, one.Key, one.Type = droppedBy(ch), "", "drop"; one.Collection == "" {
@@ -367,7 +367,7 @@ func (c allLogs) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.
 	if newest != stamp || codec.RecordHidden(record) {
 		return nil
 	}
-	d := Document{Collection: ch.Collection, Key: ch.Key, Stamp: newest, Hash: hash, Text: codec.RecordText(record)}
+	d := Document{Collection: in.Name, Key: ch.Key, Stamp: newest, Hash: hash, Text: codec.RecordText(record)}
 	out.Rev, out.Document = d.Rev(), d.AppendServed(make([]byte, 0, len(d.Text)+128))
 	return nil
 }

@@ -147,7 +147,7 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsent, error) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
 		case ch.Kind == codec.Messages && publishes(ch.Collection): // the writes publish their changes again
-		case !r.Own(ch.Collection):
+		case !r.Own(SchemaOf(r.Fabric).NameOf(ch.Collection, ch.Generation)):
 			old.add(ch)
 		}
 	}
@@ -295,7 +295,7 @@ func pointsAgain(f *Fabric, ch *codec.Change) ([]Write, error) {
 	}
 	writes := make([]Write, 0, len(list.Items()))
 	for _, point := range list.Items() {
-		writes = append(writes, NewWrite(Insert, ch.Collection, "", point))
+		writes = append(writes, NewWrite(Insert, in.Name, "", point))
 	}
 	return writes, nil
 }

@@ -195,7 +195,7 @@ func describedNow(c *Core, document schemaDocument, edit *schema.Builder) (*sche
 func readAnew(c *Core, in *schema.Collection) error {
 	reserved, _ := c.schema.Collection(home(in.Local))
 	edit := c.schema.Edit()
-	now, err := describedNow(c, schemaDocument{in.Identity(), c.keys.Document(nil, reserved.Number, schema.Key(in.Name, in.Generation))}, edit)
+	now, err := describedNow(c, schemaDocument{in.Identity(), c.keys.Document(nil, reserved.Number, in.Key())}, edit)
 	if err != nil {
 		return err
 	}

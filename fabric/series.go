@@ -151,7 +151,7 @@ func (c *Core) encodePoints(p *Prepared, g *gathered) {
 		return
 	}
 	data := g.Encode()
-	change := codec.Change{Kind: codec.Points, Collection: g.collection.Name, Generation: g.collection.Generation, Data: data}
+	change := codec.Change{Kind: codec.Points, Collection: g.collection.StoredName(), Generation: g.collection.Generation, Data: data}
 	if g.collection.Local {
 		p.Local = codec.AppendChange(p.Local, change)
 	} else {

@@ -147,14 +147,14 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	sum, counted, err := p.Digest(c.Name)
+	sum, counted, err := p.Digest(c.StoredName())
 	if err != nil {
 		return 0, fmt.Errorf("digest of the points of %s: %w", c.Name, err)
 	}
 	kept, err := k.count(v, c)
 	if err == nil && kept != counted {
 		// As with documents: a wrong count must show.
-		sum += xxhash.Sum64String(fmt.Sprintf("count of the points of %s is %d", c.Name, kept))
+		sum += xxhash.Sum64String(fmt.Sprintf("count of the points of %s is %d", c.StoredName(), kept))
 	}
 	return sum, err
 }

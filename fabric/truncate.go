@@ -28,7 +28,7 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	if err := unreferenced(c, collection); err != nil {
 		return clock.Stamp{}, err
 	}
-	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.Name, Generation: collection.Generation})
+	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.StoredName(), Generation: collection.Generation})
 	p := sequencer.Prepared{Snapshot: c.seq.Number(), Body: change}
 	if collection.Local {
 		p.Body, p.Local = nil, change

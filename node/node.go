@@ -214,6 +214,9 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	} else {
 		n.guard.release()
 	}
+	if err := finishUpgrade(ctx, n); err != nil {
+		return nil, err
+	}
 	if err := n.openAccess(ctx); err != nil {
 		return nil, err
 	}

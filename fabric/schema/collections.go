@@ -27,6 +27,8 @@ type nameEntry struct {
 	newest uint32 // highest generation, dropped ones included
 	// live has the live collections with that name, the one that the name stands for first. It is replaced, never changed.
 	live []*Collection
+	// moved has the live collections that were created with that name and have another one. It is replaced, never changed.
+	moved []*Collection
 }
 
 // reference says that a collection declares a reference to a name.
@@ -60,9 +62,11 @@ func (s *Schema) Shared(name string) (*Collection, bool) {
 // Identified finds a live collection by its identity.
 func (s *Schema) Identified(id Identity) (*Collection, bool) {
 	n, _ := s.named(id.Name)
-	for _, c := range n.live {
-		if c.Generation == id.Generation && c.Local == id.Local {
-			return c, true
+	for _, list := range [...][]*Collection{n.live, n.moved} {
+		for _, c := range list {
+			if c.Identity() == id {
+				return c, true
+			}
 		}
 	}
 	return nil, false
@@ -178,8 +182,14 @@ func (b *Builder) Reserved(name string) (*Collection, bool) { return b.schema.Co
 // name here until it is dropped, and of others the highest generation.
 func (b *Builder) Add(c *Collection) {
 	b.Remove(c.Identity())
-	b.Seen(c.Name, c.Generation)
+	b.Seen(c.StoredName(), c.Generation)
 	b.own[c] = true
+	if c.MovedFrom != "" {
+		from, _ := b.schema.named(c.MovedFrom)
+		from.moved = append(slices.Clone(from.moved), c)
+		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
+		b.relink = append(b.relink, c.Name)
+	}
 	n, _ := b.schema.named(c.Name)
 	at := slices.IndexFunc(n.live, func(other *Collection) bool {
 		return c.Local && !other.Local || c.Local == other.Local && c.Generation > other.Generation
@@ -211,9 +221,16 @@ func (b *Builder) Remove(id Identity) {
 	if c.EventStream != nil {
 		b.Remove(c.EventStream.Identity())
 	}
-	n, _ := b.schema.named(id.Name)
-	n.live = slices.DeleteFunc(slices.Clone(n.live), func(other *Collection) bool { return other == c })
-	b.schema.byName.ReplaceOrInsert(id.Name, n)
+	removed := func(other *Collection) bool { return other == c }
+	if c.MovedFrom != "" {
+		from, _ := b.schema.named(c.MovedFrom)
+		from.moved = slices.DeleteFunc(slices.Clone(from.moved), removed)
+		b.schema.byName.ReplaceOrInsert(c.MovedFrom, from)
+		b.relink = append(b.relink, c.Name)
+	}
+	n, _ := b.schema.named(c.Name)
+	n.live = slices.DeleteFunc(slices.Clone(n.live), removed)
+	b.schema.byName.ReplaceOrInsert(c.Name, n)
 	b.schema.byNumber.Delete(c.Number)
 	b.schema.upkeep.Delete(c.Number)
 	b.schema.streams.Delete(c.Number)

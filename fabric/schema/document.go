@@ -157,6 +157,7 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 		}
 		c.Extra[strings.Clone(m.Name)] = strings.Clone(m.Value.Str())
 	}
+	c.readMove()
 	c.readExtra()
 	if c.Series, err = readSeries(textAt(doc, "series")); err != nil {
 		return nil, false, fmt.Errorf("points of %s: %w", c.Name, err)
@@ -222,7 +223,7 @@ func (c *Collection) usable(x *IndexSpec) bool {
 }
 
 func (c *Collection) addIndex(x Index, numbers Numbers) {
-	x.ID = stableID(c.Name, c.Generation, x.Name)
+	x.ID = stableID(c.StoredName(), c.Generation, x.Name)
 	x.Number, x.Ready = numbers.IndexNumber(c.Identity(), x.Name, x.Type)
 	c.Indexes = append(c.Indexes, x)
 }

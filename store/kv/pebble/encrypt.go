@@ -72,6 +72,9 @@ func (v *vault) settle(f disk.FS, dir string, version int) error {
 	if version == want {
 		return nil
 	}
+	if err := beginUpgrade(f, dir, version); err != nil {
+		return err
+	}
 	return writeFormat(f, dir, want)
 }
 

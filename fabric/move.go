@@ -1,0 +1,68 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Move says that a collection has got another name.
+type Move struct{ From, To string }
+
+const (
+	movedPrefix    = "_moved"
+	movedNameBytes = 64 // the longest name that the API accepts
+)
+
+// MoveCollections gives other names to the collections that selected picks, in one commit that replicates. Documents, indexes and
+// declarations stay where they are; see schema.ExtraMovedTo. Locations that move a collection at the same time write the same.
+func MoveCollections(ctx context.Context, f *Fabric, selected func(*View, *Collection) (bool, error)) ([]Move, error) {
+	var picked []schema.Identity
+	v := f.View()
+	for _, c := range v.state.schema.All() {
+		ok, err := selected(v, c)
+		if err != nil {
+			return nil, errors.Join(err, v.Close())
+		}
+		if ok {
+			picked = append(picked, c.Identity())
+		}
+	}
+	if err := v.Close(); err != nil || len(picked) == 0 {
+		return nil, err
+	}
+	var moves []Move
+	err := f.SchemaUpdate(ctx, func(s *schema.Schema) (writes []Write, _ error) {
+		moves = nil
+		for _, id := range picked {
+			c, ok := s.Identified(id)
+			if !ok || c.MovedFrom != "" {
+				continue
+			}
+			move := Move{From: c.Name, To: movedName(s, c.Name, moves)}
+			extra := value.Object(value.Member{Name: schema.ExtraMovedTo, Value: value.String(move.To)})
+			writes = append(writes, NewWrite(Update, home(c.Local), c.Key(), value.Object(value.Member{Name: "extra", Value: extra})))
+			moves = append(moves, move)
+		}
+		return writes, nil
+	})
+	return moves, err
+}
+
+// movedName makes _moved_timers of _timers, with a number behind it if that name is taken. A local collection and the replicated
+// one that it hides get the same name.
+func movedName(s *schema.Schema, from string, planned []Move) string {
+	base := movedPrefix + "_" + strings.TrimPrefix(from, "_")
+	for n, suffix := 2, ""; ; n, suffix = n+1, strconv.Itoa(n) {
+		to := base[:min(len(base), movedNameBytes-len(suffix))] + suffix
+		c, taken := s.Collection(to)
+		if (!taken || c.MovedFrom == from) && !slices.ContainsFunc(planned, func(m Move) bool { return m.To == to && m.From != from }) {
+			return to
+		}
+	}
+}
