@@ -61,7 +61,7 @@ func thingOf(c *schema.Collection, kind byte, identity []byte) thing {
 // hear of each other, each as its owner. So the owner is part of the name: once the declarations have merged, what the other one
 // gave away means nothing.
 func (t thing) name() string {
-	return fmt.Sprintf("%s:%d:%d:%c%016x", t.collection.Name, t.collection.Generation, t.collection.Promises.Owner, t.kind, t.hash)
+	return fmt.Sprintf("%s:%d:%d:%c%016x", t.collection.StoredName(), t.collection.Generation, t.collection.Promises.Owner, t.kind, t.hash)
 }
 
 // thingNamed reads a name.
