@@ -246,7 +246,7 @@ func (t *Tree) Check() []Finding {
 	var out []Finding
 	for _, rule := range []func(*Tree) []Finding{
 		checkImports, checkLibraries, checkDocs, checkNames,
-		checkSizes, checkCalls, checkComments, checkState, checkTests, checkScripts,
+		checkSizes, checkCalls, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
 	} {
 		out = append(out, rule(t)...)
 	}
