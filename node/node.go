@@ -214,9 +214,6 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	} else {
 		n.guard.release()
 	}
-	if err := finishUpgrade(ctx, n); err != nil {
-		return nil, err
-	}
 	if err := n.openAccess(ctx); err != nil {
 		return nil, err
 	}
@@ -354,7 +351,10 @@ func (n *Node) openAccess(ctx context.Context) error {
 	if err := system.awaitReady(ctx); err != nil {
 		return err
 	}
-	var err error
+	err := finishUpgrade(ctx, n) // users' documents must not be read as roles or tenants
+	if err != nil {
+		return err
+	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
 		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {

@@ -18,7 +18,7 @@ const (
 		_materialized _owners _pipelines _pipelinestates _queryfunctions _restql _roles _schedules _schema _schema_local _slices _tenants
 		_timers _users`
 	// otherNames look like them and name members of documents, parts of paths and the like.
-	otherNames = `_ATTRIBUTE _PATHS _admin _api _db _fabric _from _id _key _mm _moved _oldRev _open _query _rev _start _system _tenant _to _ws`
+	otherNames = `_ATTRIBUTE _PATHS _admin _api _db _delete _fabric _from _id _key _mm _moved _oldRev _open _query _rev _start _system _tenant _to _ws`
 )
 
 // checkSystemNames keeps the server from taking a name for a collection that users may have created.
