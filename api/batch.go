@@ -84,6 +84,9 @@ func (b *batch) add(c *Call, limits *StreamLimits, p *Operation, place int) erro
 			i = len(b.streams)
 			b.streams = append(b.streams, published{stream: p.Collection})
 		}
+		if err := checkTriggerForm(c, p.Collection, &p.Message); err != nil {
+			return err
+		}
 		to := &b.streams[i]
 		to.messages, to.places = append(to.messages, p.Message), append(to.places, place)
 		return nil

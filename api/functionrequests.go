@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"net/http"
 	"strings"
 	"unicode/utf8"
 
@@ -54,10 +53,13 @@ func checkHosts(c *Call, d *DeployRequest) error {
 }
 
 // mayRequest refuses callers who publish to the requests of a function with secrets, unless they administer the fabric: what is there can refer to the
-// secrets, and is sent with them. The requests of pipelines have a rule of their own.
+// secrets, and is sent with them. The requests of pipelines and the timers of functions have rules of their own.
 func mayRequest(c *Call, stream string) error {
 	if name, is := strings.CutSuffix(stream, pipelineRequests); is {
 		return mayCallSinks(c, name)
+	}
+	if name, is := strings.CutSuffix(stream, timersEnd); is {
+		return mayFireTimers(c, name)
 	}
 	name, is := strings.CutSuffix(stream, requestsEnd)
 	if !is || administers(c) == nil {
@@ -126,15 +128,15 @@ func (t *trigger) send(ctx context.Context, fn *Deployment, m *StreamMessage) er
 		return Fail(Forbidden, "the function may send no requests to %s any more", quote(hides.text(r.Host())))
 	}
 	answer, err := t.service.functions.sender.Send(ctx, &r, fn.Name+"/"+m.ID)
-	r.URL = hides.text(r.URL) // for others to read
+	r.URL, answer.Location = hides.text(r.URL), hides.text(answer.Location) // for others to read
 	if err != nil {
 		e := Fail(FunctionFailed, "%s: %s", fn.Name, hides.text(err.Error()))
 		e.cause = err
 		t.unsent(fn, e)
 		return e
 	}
-	if r.Reply == "" && answer.Status >= http.StatusBadRequest {
-		e := Fail(FunctionFailed, "%s: %s %s was answered with %d, which is not tried again", fn.Name, r.Method, r.URL, answer.Status)
+	if r.Reply == "" && !answer.Accepted() {
+		e := Fail(FunctionFailed, "%s: %s %s was answered with %d, which is not tried again%s", fn.Name, r.Method, r.URL, answer.Status, answer.Redirect())
 		e.cause = errRequestRefused
 		t.unsent(fn, e)
 		return e
@@ -155,6 +157,9 @@ func (t *trigger) send(ctx context.Context, fn *Deployment, m *StreamMessage) er
 // answerValue is the answer as a message: with value if it is JSON, else with text, or payload in base64.
 func answerValue(r *requests.Request, a *requests.Answer) value.Value {
 	out := value.Object(value.Member{Name: "url", Value: value.String(r.URL)}, value.Member{Name: "status", Value: value.Int(int64(a.Status))})
+	if a.Location != "" {
+		out = out.With("location", value.String(a.Location))
+	}
 	content, err := value.Parse(a.Body, value.DefaultLimits)
 	switch {
 	case len(a.Body) == 0:

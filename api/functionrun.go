@@ -22,10 +22,13 @@ func (f Functions) Call(ctx context.Context, c *Call, name string, event []byte)
 	if err != nil {
 		return nil, functionError(err, name)
 	}
-	return f.call(ctx, c, &fn, event)
+	if err := checkPosingEvent(ctx, c, &fn, event); err != nil {
+		return nil, err
+	}
+	return f.call(ctx, c, &fn, invocationBy(c), event)
 }
 
-func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, event []byte) ([]byte, error) {
+func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, why invocation, event []byte) ([]byte, error) {
 	if len(event) > eventMost {
 		return nil, Fail(BodyTooLarge, "the event of a function has at most %d bytes, not %d", eventMost, len(event))
 	}
@@ -37,6 +40,7 @@ func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, event []by
 			r = quickjs.Result{Value: known}
 			return err
 		}
+		host.invocation = why
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}
@@ -93,7 +97,7 @@ func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, done h
 		return nil, AsError(err)
 	}
 	defer back()
-	revise, err = step(ctx, f.service, c, done, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
+	revise, err = functionStep(ctx, f.service, c, done, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
 	if err == nil {
 		return revise, nil
 	}
@@ -104,6 +108,7 @@ func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, done h
 
 // functionHost does what a function asks of the database, in the transaction that its call takes part in.
 type functionHost struct {
+	invocation
 	ctx      context.Context
 	service  *Service
 	call     *Call
@@ -150,6 +155,9 @@ func (h *functionHost) Ask(what string, arguments []byte) []byte {
 }
 
 func (h *functionHost) do(what string, given []value.Value) ([]byte, error) {
+	if binding.IsProperty(what) {
+		return h.property(what)
+	}
 	m := binding.Find(what)
 	if m == nil || len(given) < len(m.Params) {
 		return nil, Fail(BadParameter, "functions have no %s with %d arguments", quote(what), len(given))
@@ -234,7 +242,7 @@ func (h *functionHost) get(collection, key string) ([]byte, error) {
 }
 
 func (h *functionHost) query(text string, bind value.Value) ([]byte, error) {
-	b, err := h.service.Query(h.ctx, h.call, &QueryRequest{Text: text, Bind: bind, BatchSize: functionRows})
+	b, err := h.atomicQuery(&QueryRequest{Text: text, Bind: bind, BatchSize: functionRows})
 	if err != nil {
 		return nil, err
 	}

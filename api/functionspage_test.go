@@ -33,7 +33,7 @@ func methodsPage() string {
 
 This page is written from the declarations that check the calls of [functions](../guides/functions.md) (` + "`compute/binding`" + `), and a test runs the examples.
 
-A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, secrets, timers })`" + `. All methods return at once,
+A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, secrets, timers, trigger, caller })`" + `. All methods return at once,
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
 
 The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
@@ -51,6 +51,10 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | `%s`%s |\n", m.Signature(), m.Doc, strings.ReplaceAll(m.Example, "|", `\|`), result)
 		}
+	}
+	b.WriteString("\n## trigger and caller\n\nThe [guide](../guides/functions.md#trigger-and-caller) has their members.\n\n| property | what it is |\n| --- | --- |\n")
+	for _, p := range binding.Properties() {
+		fmt.Fprintf(&b, "| `%s` | %s |\n", p.Name, p.Doc)
 	}
 	limits := quickjs.DefaultLimits()
 	b.WriteString("\n## Limits\n\nA function that goes beyond a limit is stopped, and the call fails.\n\n| | |\n| --- | --- |\n")

@@ -61,8 +61,8 @@ func (h *functionHost) timer(method string, given []value.Value) ([]byte, error)
 	if method == "after" {
 		due += now
 	}
-	t := function.Timer{Due: due, Value: given[1]}
-	set := h.function.SetTimer(&t, h.service.functions.random.Uint64())
+	t := function.Timer{Due: max(due, 1), Value: given[1]} // a message with the event time 0 has none
+	set := h.function.SetTimer(&t, now, h.service.functions.random.Uint64())
 	if _, there := h.call.Fabric.Collection(function.Timers); there || h.trial == nil { // a deployment makes it
 		if _, err := tx.Write(set); err != nil {
 			return nil, AsError(err)

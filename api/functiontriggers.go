@@ -303,6 +303,7 @@ func (t *trigger) one(ctx context.Context, c *Call, fn *Deployment, m *StreamMes
 		return Fail(FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, mostDepth)
 	}
 	fabric.CausedBy(c.joined.state.Tx(), host.depth)
+	host.invocation = invocationFor(fn, t.stream, m)
 	r, err := t.functions.invoke(ctx, c, fn, value.AppendJSON(nil, messageEvent(t.stream, m)), host)
 	if alone && err != nil {
 		t.service.functions.logs.add(c.area(), fn, t.service.Now(), &r, functionError(err, fn.Name))

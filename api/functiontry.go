@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // Trial is what a function does with an event, when nothing of it is written and no request is sent.
@@ -32,7 +33,7 @@ const trialBytes = 1 << 20
 // note keeps what a function asked for in a trial, unless it only reads.
 func (h *functionHost) note(what string, arguments []byte) error {
 	m, t := binding.Find(what), h.trial
-	if m.Reads {
+	if binding.IsProperty(what) || m.Reads {
 		return nil
 	}
 	if t.bytes += len(arguments) + 64; t.bytes > trialBytes {
@@ -66,20 +67,29 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 		return Trial{}, nil
 	}
 	var t Trial
-	ended := false
-	_, err = f.transact(ctx, c, &fn, nil, func(host *functionHost) error {
-		t = Trial{}
-		host.trial = &t
-		r, err := f.run(ctx, c, &code, event, host)
-		t.Result, t.Took = r.Value, r.Time
-		for _, line := range r.Logs {
-			t.Logs = append(t.Logs, FunctionLog{Level: line.Level, Text: line.Text})
-		}
-		if ended = err == nil; ended {
-			err = errTried
-		}
-		return err
-	})
+	var refusals fabric.Refusals
+	why, ended := invocationBy(c), false
+	for repeat := true; repeat; {
+		repeat = false
+		_, err = f.transact(ctx, c, &fn, nil, func(host *functionHost) error {
+			t, host.trial, host.invocation = Trial{}, &t, why
+			tx := c.joined.state.Tx()
+			refusals.CheckIn(tx)
+			r, err := f.run(ctx, c, &code, event, host)
+			t.Result, t.Took = r.Value, r.Time
+			for _, line := range r.Logs {
+				t.Logs = append(t.Logs, FunctionLog{Level: line.Level, Text: line.Text})
+			}
+			if err == nil {
+				err = fabric.CheckWrites(tx) // in place of the commit, as in functionStep
+				repeat = refusals.Add(err)
+			}
+			if ended = err == nil; ended {
+				err = errTried
+			}
+			return err
+		})
+	}
 	if ended {
 		return t, nil
 	}

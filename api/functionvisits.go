@@ -52,7 +52,7 @@ type VisitReply struct {
 // Answer runs a public function for a request, which is its event. An object with a number as status is the reply, with headers and body; everything
 // else is sent as JSON.
 func (f Functions) Answer(ctx context.Context, c *Call, fn *Deployment, event value.Value) (VisitReply, error) {
-	result, err := f.call(ctx, c, fn, value.AppendJSON(nil, event))
+	result, err := f.call(ctx, c, fn, invocation{trigger: triggerOf("http")}, value.AppendJSON(nil, event))
 	if err != nil {
 		return VisitReply{}, err
 	}

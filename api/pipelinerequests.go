@@ -144,8 +144,8 @@ func (m *pipelineMessenger) Handle(ctx context.Context, messages []StreamMessage
 		return Fail(Forbidden, "no sink of the pipeline sends requests to this host")
 	}
 	answer, err := m.service.functions.sender.Send(ctx, &r, m.pipe.name+"/"+one.ID)
-	if err == nil && answer.Status >= 400 {
-		err = Fail(BadParameter, "the answer is %d: %.200q", answer.Status, answer.Body)
+	if err == nil && !answer.Accepted() {
+		err = Fail(BadParameter, "the answer is %d: %.200q%s", answer.Status, answer.Body, answer.Redirect())
 	}
 	if err != nil {
 		return err

@@ -115,6 +115,11 @@ func (c *Call) reach(collection string, write bool) error {
 	if err := c.may(collection, right); err != nil {
 		return err
 	}
+	if write && (Streams{}).Exists(c, collection) {
+		if err := mayRequest(c, collection); err != nil {
+			return err
+		}
+	}
 	if c.joined != nil {
 		_, err := c.joined.any(collection, write)
 		return err

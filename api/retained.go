@@ -48,6 +48,9 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication) er
 			}
 			names = append(names, p.Stream)
 		}
+		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil {
+			return err
+		}
 		of[p.Stream] = append(of[p.Stream], p.StreamMessage)
 		if p.Retain {
 			retained[p.Stream+"/"+p.Key] = i

@@ -290,6 +290,11 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 	if err := s.MayPublish(c, stream); err != nil {
 		return nil, err
 	}
+	for i := range messages {
+		if err := checkTriggerForm(c, stream, &messages[i]); err != nil {
+			return nil, err
+		}
+	}
 	batch, err := s.service.limits.Streams.encode(messages)
 	if err != nil {
 		return nil, err

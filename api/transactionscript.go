@@ -34,7 +34,7 @@ func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, e
 	code := function.Code{Source: "const action = (" + strings.TrimRight(s.Action, "; \t\r\n") + "\n)\n" + scriptModule}
 	p := programOf(c, &fn, func(context.Context) (function.Code, error) { return code, nil })
 	var r quickjs.Result
-	revise, err := step(ctx, f.service, c, nil, func() (err error) {
+	revise, err := functionStep(ctx, f.service, c, nil, func() (err error) {
 		r, err = f.run(ctx, c, &p, value.AppendJSON(nil, s.Params), &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
 		return err
 	})

@@ -60,6 +60,8 @@ type Tx struct {
 	stamp   clock.Stamp
 	depth   int // Write.Depth of the next writes
 	checks  txChecks
+
+	savepoint *Savepoint // nil for none
 }
 
 // txPlace is where a transaction runs.
@@ -231,6 +233,7 @@ func (t *Tx) find(w *Write) (*writing, error) {
 		return nil, failure(Failed, "reading %s/%s failed", w.Collection, key).from(err)
 	}
 	t.reader.Note(d.dkey)
+	t.savepoint.save(d)
 	return d, nil
 }
 
@@ -265,7 +268,7 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 			now.visible = now.expiry > t.view.wallMs
 		}
 	}
-	if err := t.checkPromises(d, was); err != nil {
+	if err := t.checkPromises(d, was); err != nil && !t.checks.only.defers(err, d, w.Fresh != "") {
 		return out, err
 	}
 	if err := t.fits(d, now, was); err != nil {
@@ -430,6 +433,7 @@ func (t *Tx) expelHolder(in *schema.Collection, key string) (gone bool, err erro
 	if err != nil || d.exists {
 		return false, err
 	}
+	t.savepoint.save(d)
 	was := t.written[d]
 	if was == nil {
 		was = t.present(d)

@@ -14,6 +14,7 @@ import (
 // txChecks is the state of the immediate checks of a transaction.
 type txChecks struct {
 	immediate bool
+	only      *Refusals // selects the writes that fail at once; nil for all
 	// outOfBounds is the first change of a replicated counter that was refused by the local copy alone.
 	outOfBounds *shortage
 }

@@ -102,10 +102,13 @@ func Types() string {
 	for _, o := range objects[1:] {
 		b.WriteString("  " + o.Name + ": " + o.Type + "\n")
 	}
+	for _, p := range properties {
+		b.WriteString("  /** " + p.Doc + " */\n  readonly " + p.Name + ": " + p.Type + "\n")
+	}
 	return b.String() + "}\n"
 }
 
-// Script is an expression in JavaScript: a function that makes the objects, by their names, with what asks the host.
+// Script has two arguments in JavaScript: a function that makes the objects, by their names, with what asks the host, and the names of the properties.
 func Script() string {
 	var b strings.Builder
 	b.WriteString("ask => ({")
@@ -129,6 +132,10 @@ func Script() string {
 		}
 		b.WriteString("}, ")
 	}
-	b.WriteString("})")
+	b.WriteString("}), [")
+	for _, p := range properties {
+		b.WriteString("'" + p.Name + "', ")
+	}
+	b.WriteString("]")
 	return b.String()
 }

@@ -38,12 +38,15 @@ func TimersOf(name string, created int64) string {
 	return name + ":" + strconv.FormatInt(created, 36) + ":"
 }
 
-// SetTimer is the write that sets a timer, whose ID has the random number.
-func (f *Function) SetTimer(t *Timer, random uint64) fabric.Write {
+// SetTimer is the write that sets a timer, whose ID has the random number. A timer that is overdue is kept from now on.
+func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
 	return fabric.NewWrite(fabric.Insert, Timers, TimersOf(f.Name, f.Created)+t.ID,
-		value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(t.Due/1000 + timerKept)}))
+		value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerKept)}))
 }
+
+// IsTimerID reports whether a text begins as the ID of a timer with this due time does.
+func IsTimerID(id string, due int64) bool { return strings.HasPrefix(id, fmt.Sprintf("%014d-", due)) }
 
 // DropTimer is the write that removes a timer. It fails if there is none.
 func DropTimer(of, id string) fabric.Write {

@@ -76,13 +76,11 @@ func (e *Engine) provide(ctx context.Context) error {
 		"call_function":    callFunction,
 		"should_interrupt": shouldInterrupt,
 		"resize_heap":      resizeHeap,
-		"date_now": func(_ context.Context, _ api.Module, s []uint64) {
-			s[0] = api.EncodeF64(float64(e.clock.WallMs()))
-		},
-		"localtime": localTime,
-		"fd_write":  returns(wasiBadFile),
-		"fd_seek":   returns(wasiBadFile),
-		"fd_close":  returns(wasiBadFile),
+		"date_now":         e.dateNow,
+		"localtime":        localTime,
+		"fd_write":         returns(wasiBadFile),
+		"fd_seek":          returns(wasiBadFile),
+		"fd_close":         returns(wasiBadFile),
 	}
 	b := e.runtime.NewHostModuleBuilder("host")
 	for _, f := range e.compiled.ImportedFunctions() {
@@ -95,6 +93,15 @@ func (e *Engine) provide(ctx context.Context) error {
 	}
 	_, err := b.Instantiate(ctx)
 	return err
+}
+
+// dateNow gives the time. QuickJS seeds Math.random with the time at which it makes a context, so that reading gets 52 random bits instead.
+func (e *Engine) dateNow(ctx context.Context, _ api.Module, s []uint64) {
+	now := e.clock.WallMs()
+	if i := instanceOf(ctx); i != nil && i.seeding {
+		now = int64(env.Real().Rand.Uint64() >> 12)
+	}
+	s[0] = api.EncodeF64(float64(now))
 }
 
 const wasiBadFile = 8

@@ -93,7 +93,7 @@ func advice(message string) string {
 		return oneFile
 	case "db":
 		return ": it is the second argument, as in export default function (event, db)"
-	case "kv", "secrets", "timers":
+	case "kv", "secrets", "timers", "trigger", "caller":
 		return ": it is in the third argument, as in export default function (event, db, { " + missing[1] + " })"
 	}
 	return ""

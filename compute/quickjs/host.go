@@ -169,7 +169,7 @@ func (i *Instance) ask(what string, arguments []byte, tooMuch error) []byte {
 	}
 	i.pause()
 	defer i.resume()
-	return t.host.Ask(what, arguments)
+	return withIntegers(t.host.Ask(what, arguments))
 }
 
 // describing is what a function may use beyond its limits while its error is described.

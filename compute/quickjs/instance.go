@@ -57,6 +57,7 @@ type Instance struct {
 	memory                                      int // bytes that the function's data may have for now
 	turn                                        turn
 	broken                                      bool
+	seeding                                     bool // the engine reads the clock to seed Math.random
 }
 
 // turn is the state of one call.
@@ -144,7 +145,9 @@ func (i *Instance) prepare() (err error) {
 	if _, err = i.once("QTS_RuntimeEnableInterruptHandler", uint64(i.runtime)); err != nil {
 		return err
 	}
-	if i.context, err = i.once("QTS_NewContext", uint64(i.runtime), 0); err != nil {
+	i.seeding = true
+	i.context, err = i.once("QTS_NewContext", uint64(i.runtime), 0)
+	if i.seeding = false; err != nil {
 		return err
 	}
 	if i.undefined, err = i.once("QTS_GetUndefined"); err != nil {
@@ -329,6 +332,7 @@ func (i *Instance) Apply(ctx context.Context, name string, arguments []byte, hos
 
 // turnOf runs one call.
 func (i *Instance) turnOf(ctx context.Context, what string, given []byte, host Host) (Result, error) {
+	given = withIntegers(given)
 	i.begin(ctx, host)
 	out, err := i.answer(what, given)
 	if err != nil && !i.broken && i.hasJobs() { // they must not run in the transaction of another call

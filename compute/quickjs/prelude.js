@@ -1,14 +1,15 @@
 // Every instance runs this first: it gives the module its interface, and calls it. What it uses of the language is taken here,
-// before the module can change it. The value of this script is a function of package binding's objects, and that gives one of the host's
+// before the module can change it. The value of this script is a function of package binding's objects and properties, and that gives one of the host's
 // function `ask`.
-(bindings => ask => {
+((bindings, properties) => ask => {
   'use strict'
   const { parse, stringify } = JSON
   const text = String
   const { apply } = Reflect
   const { keys, values } = Object
   const { then } = Promise.prototype
-  const { slice, startsWith } = String.prototype
+  const { slice, startsWith, replaceAll } = String.prototype
+  const { isArray } = Array
   const isText = value => typeof value === 'string'
 
   class DatabaseError extends Error {
@@ -20,11 +21,62 @@
   }
   Object.defineProperty(DatabaseError.prototype, 'name', { value: 'DatabaseError' })
 
+  // An integer beyond 2^53 is a rounded number for the function, and gets its digits back when the function passes it on (see integers.go).
+  // The object or array that holds it has the digits under a symbol, which spreading copies. A number on its own is looked up by its value.
+  const exact = Symbol('digits of large integers')
+  const mark = `digits${Math.random()}` // surrounds digits while they are a string
+  const integers = new Map() // digits by the rounded numbers of this call; null where several integers round to one number
+
+  /** @param {Record<string, any>} holder @param {Record<string, any>} digits has the same shape */
+  const remember = (holder, digits) => {
+    for (const key of keys(digits)) {
+      const own = digits[key]
+      const value = holder[key]
+      if (typeof value === 'number') {
+        const known = integers.get(value)
+        integers.set(value, known === undefined || known === own ? own : null)
+        holder[exact] = digits
+      } else {
+        remember(value, own)
+      }
+    }
+  }
+
+  /** @param {string} json what the host gives */
+  const decode = json => {
+    if (json[0] !== '#') return parse(json)
+    const pair = parse(apply(slice, json, [1]))
+    remember(pair, { 0: pair[1] })
+    return pair[0]
+  }
+
+  /** @param {any[]} list @returns {boolean} whether its large integers are still at their positions */
+  const inPlace = list => keys(list[exact]).every(key => !isText(list[exact][key]) || list[key] === +list[exact][key])
+
+  /** @param {unknown} value @param {boolean} strict refuses a number that may stand for several integers; otherwise it stays rounded */
+  const encode = (value, strict) => {
+    if (integers.size === 0) return stringify(value)
+    const lists = new Map() // what inPlace gave
+    const json = stringify(value, function (key, member) {
+      let digits = typeof member === 'number' ? integers.get(member) : undefined
+      if (digits === null && isText(this[exact]?.[key]) && +this[exact][key] === member) {
+        if (isArray(this) && !lists.has(this)) lists.set(this, inPlace(this))
+        if (lists.get(this) !== false) digits = this[exact][key]
+      }
+      if (digits === null && strict) {
+        throw new RangeError(`${member} stands for several integers that the function has read, as JavaScript rounds beyond 2^53: `
+          + 'leave it in its object or array, or read it with TO_STRING in a query')
+      }
+      return digits ? mark + digits + mark : member
+    })
+    return json && apply(replaceAll, apply(replaceAll, json, [`"${mark}`, '']), [`${mark}"`, ''])
+  }
+
   // request asks the host. Its answer is JSON, or the description of an error after an exclamation mark.
   const request = (what, ...list) => {
-    const answer = ask(what, stringify(list))
+    const answer = ask(what, encode(list, true))
     if (apply(startsWith, answer, ['!'])) throw new DatabaseError(parse(apply(slice, answer, [1])))
-    return answer === '' ? undefined : parse(answer)
+    return answer === '' ? undefined : decode(answer)
   }
 
   // What an object does not have is looked for in its prototype, which says what there is. Other code asks for some members of any object.
@@ -37,6 +89,14 @@
     return Object.freeze(Object.setPrototypeOf(methods, new Proxy({}, { get: missing })))
   }
   const { db, ...others } = Object.fromEntries(Object.entries(bindings(request)).map(([name, methods]) => [name, bind(name, methods)]))
+  const context = new Map() // the properties that this call has read
+  for (const name of properties) {
+    const get = () => {
+      if (!context.has(name)) context.set(name, request(name))
+      return context.get(name)
+    }
+    Object.defineProperty(others, name, { enumerable: true, get })
+  }
   bind('the third argument', others)
 
   const shown = value => {
@@ -72,12 +132,19 @@
   let main
   let promised // what an asynchronous call came to
   const isFunction = value => typeof value === 'function'
-  const result = value => stringify(value) ?? 'null'
+  const result = value => encode(value, false) ?? 'null'
   const answer = value => {
     if (!(value instanceof Promise)) return result(value)
     const mine = promised = {}
     apply(then, value, [value => { mine.value = value; mine.done = true }, error => { mine.error = error; mine.failed = true }])
     return ''
+  }
+  /** @param {string} given the event or the arguments of a call */
+  const begin = given => {
+    lost = []
+    integers.clear()
+    context.clear()
+    return decode(given)
   }
   const run = (what, given) => {
     switch (what) {
@@ -88,13 +155,11 @@
         return ''
       case 'call':
         if (!isFunction(main)) throw new TypeError('the module has functions for queries only: for calls write export default function (event, db) { ... }')
-        lost = []
-        return answer(main(parse(given), db, others))
+        return answer(main(begin(given), db, others))
       case 'apply': {
-        const [name, list] = parse(given)
+        const [name, list] = begin(given)
         const called = exported[name]
         if (!isFunction(called)) throw new TypeError(`the module exports no function ${name}: it exports ${keys(exported).join(', ')}`)
-        lost = []
         return answer(apply(called, undefined, list))
       }
       case 'stop':

@@ -146,6 +146,19 @@ type Answer struct {
 	Status int
 	Type   string // of the content
 	Body   []byte
+	// Location is where a redirect points.
+	Location string
+}
+
+// Accepted reports whether the receiver has taken the request. After a redirect it has not.
+func (a *Answer) Accepted() bool { return a.Status/100 == 2 }
+
+// Redirect is the end of the error text for a redirect, and empty for other answers.
+func (a *Answer) Redirect() string {
+	if a.Location == "" {
+		return ""
+	}
+	return fmt.Sprintf("; redirects are not followed: change the address to %.300q", a.Location)
 }
 
 // Sender sends requests.
@@ -186,6 +199,9 @@ func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, erro
 	}
 	defer func() { _ = got.Body.Close() }()
 	a := Answer{Status: got.StatusCode, Type: got.Header.Get("Content-Type")}
+	if a.Status/100 == 3 {
+		a.Location = strings.ToValidUTF8(got.Header.Get("Location"), "\uFFFD")
+	}
 	a.Body, err = io.ReadAll(io.LimitReader(got.Body, BodyMost+1))
 	switch {
 	case err != nil:

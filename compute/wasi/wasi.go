@@ -4,7 +4,7 @@
 // Lines on its standard error are its log. It fails with an exit code that is not 0. What functions in JavaScript ask of their host, it asks with two
 // functions of the module "selvedge":
 //
-//	ask(what, whatBytes, arguments, argumentsBytes i32) -> i32    asks for a method of package binding with a JSON array, and gives the size of the answer
+//	ask(what, whatBytes, arguments, argumentsBytes i32) -> i32    asks for a method or property of package binding with a JSON array, and gives the size of the answer
 //	answer(to i32)                                                writes the answer: JSON, or the description of an error after an exclamation mark
 //
 // A program that gives such a description as its result fails with that error.
@@ -149,7 +149,7 @@ func ask(ctx context.Context, m api.Module, s []uint64) {
 	switch r.asks--; {
 	case !found || !also:
 		fail("the arguments of selvedge.ask are not in the memory of the module")
-	case binding.Find(string(what)) == nil:
+	case binding.Find(string(what)) == nil && !binding.IsProperty(string(what)):
 		fail("functions have no %.60q", what)
 	case r.asks < 0:
 		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.Asks)

@@ -63,8 +63,27 @@ export interface Context {
   kv: KeyValues
   secrets: Secrets
   timers: Timers
+  /** Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer` or `schedule`. */
+  readonly trigger: Trigger
+  /** The `user`, `roles` and `attributes` of the credential that made the call. It is null unless the trigger is `call`. */
+  readonly caller: Caller | null
 }
 // End of what is written.
+
+/** Why a function runs. Times are in Unix milliseconds. */
+export type Trigger =
+  | { type: 'call' }
+  | { type: 'http' }
+  | { type: 'stream'; stream: string }
+  | { type: 'timer'; id: string; due: number }
+  | { type: 'schedule'; scheduledAt: number }
+
+/** The user, API key or ticket that has called a function. */
+export interface Caller {
+  user: string
+  roles: string[]
+  attributes: Record<string, any>
+}
 
 /** What a function gets for a message of a stream. */
 export interface Message<T = any> {

@@ -1,0 +1,29 @@
+package binding
+
+import "slices"
+
+// Property is a member of the third argument that describes the call. The host gives its value when it is asked for the name.
+type Property struct {
+	Name string
+	Type string // in TypeScript
+	Doc  string
+}
+
+// The names of the properties.
+const (
+	Trigger = "trigger"
+	Caller  = "caller"
+)
+
+var properties = []Property{
+	{Trigger, "Trigger", "Why the function runs. The server sets it: `type` is `call`, `http`, `stream`, `timer` or `schedule`."},
+	{Caller, "Caller | null", "The `user`, `roles` and `attributes` of the credential that made the call. It is null unless the trigger is `call`."},
+}
+
+// Properties lists the properties in the order of the reference.
+func Properties() []Property { return slices.Clone(properties) }
+
+// IsProperty reports whether a function asks for a property, and not for a method.
+func IsProperty(what string) bool {
+	return slices.ContainsFunc(properties, func(p Property) bool { return p.Name == what })
+}

@@ -1,0 +1,59 @@
+package fabric
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/overlay"
+)
+
+// Savepoint is a state of a transaction to which it can return. What was read since then still counts as read. A transaction has one at a time.
+type Savepoint struct {
+	tx        *Tx
+	changes   overlay.Version
+	documents map[*writing]savedDocument // those that were written since
+	added     map[uint32]int64
+	streams   txStreams
+	points    int
+	kept      int
+}
+
+type savedDocument struct {
+	content writing
+	written *inTx
+}
+
+// NewSavepoint notes the state of a transaction. The caller ends it with Release.
+func NewSavepoint(t *Tx) *Savepoint {
+	t.savepoint = &Savepoint{tx: t, changes: t.reader.Version(), added: maps.Clone(t.added), streams: t.streams, points: len(t.points), kept: t.kept}
+	t.savepoint.streams.published = slices.Clone(t.streams.published)
+	return t.savepoint
+}
+
+// save keeps a document before its first change. It does nothing without a savepoint.
+func (s *Savepoint) save(d *writing) {
+	if s == nil {
+		return
+	}
+	if s.documents == nil {
+		s.documents = map[*writing]savedDocument{}
+	}
+	if _, saved := s.documents[d]; !saved {
+		s.documents[d] = savedDocument{*d, s.tx.written[d]}
+	}
+}
+
+// Rollback undoes the writes and messages since the savepoint.
+func (s *Savepoint) Rollback() {
+	t := s.tx
+	t.reader.Restore(s.changes)
+	for d, saved := range s.documents {
+		if *d, t.written[d] = saved.content, saved.written; saved.written == nil {
+			delete(t.written, d)
+		}
+	}
+	t.added, t.streams, t.points, t.kept = s.added, s.streams, t.points[:s.points], s.kept
+}
+
+// Release ends the savepoint.
+func (s *Savepoint) Release() { s.tx.savepoint = nil }
