@@ -26,6 +26,10 @@ type slice struct {
 	position  subscription.Position // as stored last
 	reached   string                // likewise, as the document has it
 	state     []byte                // likewise, of a pipeline
+
+	// Of a pipeline's slice whose incarnation was replaced (pipelinehandover.go):
+	timeLimit  int64 // its clock stops here, in Unix milliseconds, so that no event of the next incarnation is late; 0 for no limit
+	handedOver bool  // it is final, and the next slice has a home
 }
 
 // Read is for package streaming.

@@ -434,13 +434,12 @@ func (w *piping) advance(ctx context.Context, one slicing.Slice) (more bool, wai
 	}
 	part := w.parts[one.Name]
 	if part == nil || part.slice != x {
-		part = &pipedSlice{slice: x, pipe: w}
-		if err := part.resume(one, x.state); err != nil {
-			return false, 0, err
+		if part, err = w.openSlice(one, x); err != nil || part == nil {
+			return false, handoverPoll, err
 		}
 		w.parts[one.Name] = part
 	}
-	if more, wait, err = part.step(ctx, one.Origin); err != nil {
+	if more, wait, err = part.stepOrHandOver(ctx, one.Origin); err != nil {
 		delete(w.parts, one.Name) // what it has in memory may not be what is stored
 	}
 	return more, wait, err

@@ -19,7 +19,7 @@ import (
 // owners.go says how that moves.
 //
 //	d:STREAM:SUBSCRIPTION  {"id": ID, "slices": N, "start": REACHED, ...}   a declaration; N is 0 for a slice of each origin
-//	s:ID:SLICE             {"term": TERM, "reached": REACHED, "state": STATE}    a slice; without a document it is where the declaration starts
+//	s:ID:SLICE             {"term": TERM, "reached": REACHED, "state": STATE, "final": true}    a slice; without a document it is where the declaration starts
 //
 // STREAM is Collection.ID, REACHED a codec.Reached in base64, and STATE what a pipeline has come to there, likewise. A location begins to handle a slice by writing a new term, for which the home
 // comes to it. It advances the slice (SliceWrite) only while the home is there and the term stands: so nothing that another location has
@@ -40,6 +40,25 @@ type SliceWrite struct {
 	Key, Term string
 	Reached   Reached
 	State     []byte // what the reader keeps with the position; nil leaves it as it is
+	Final     bool   // the slice has no more messages, and the next incarnation of its location continues with its state
+}
+
+// HandoverLevel is the feature level since which a program knows SliceWrite.Final.
+const HandoverLevel = 17
+
+// HasMemberBelow tells whether a member of the fabric is known to run a program below a feature level.
+func HasMemberBelow(f *Fabric, level uint32) bool {
+	if f.cfg.Feature == nil {
+		return false
+	}
+	known := f.cfg.Feature()
+	return known > 0 && known < level
+}
+
+// SliceIsFinal reads what SliceWrite.Final stored in the document of a slice.
+func SliceIsFinal(doc value.Value) bool {
+	_, final := doc.Get("final")
+	return final
 }
 
 // SliceMoved is the failure of a SliceWrite when another location handles the slice.
@@ -141,6 +160,9 @@ func (p *Prepared) prepareSlices(c *Core, t *Transaction) error {
 		d.value, d.dirty = d.value.With("reached", value.String(ReachedText(&w.Reached))), true
 		if w.State != nil {
 			d.value = d.value.With("state", value.String(base64.StdEncoding.EncodeToString(w.State)))
+		}
+		if w.Final {
+			d.value = d.value.With("final", value.Bool(true))
 		}
 	}
 	return nil

@@ -166,7 +166,7 @@ func (h *hosted) drive() {
 
 // featureLevel is the level of operations, forms and messages that this program knows.
 const featureLevel = max(fabric.FormsLevel, replication.EagerLevel, fabric.PromisesLevel, fabric.RolesLevel, fabric.StreamsLevel, fabric.CompactionLevel, fabric.StrippableLevel, fabric.GlobalLevel, fabric.MaterializedLevel, fabric.EventsLevel,
-	replication.TreesLevel, fabric.FunctionsLevel, replication.GeneratorsLevel, api.PackedSessionsLevel)
+	replication.TreesLevel, fabric.FunctionsLevel, replication.GeneratorsLevel, api.PackedSessionsLevel, fabric.HandoverLevel)
 
 // feature is what every member of the fabric knows, 0 while one was not heard.
 func (h *hosted) feature() uint32 {

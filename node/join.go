@@ -86,7 +86,7 @@ func (n *Node) resume(ctx context.Context, reg registration) error {
 	}
 	if reg.Self == 0 {
 		// What is here, if anything, belongs to an incarnation that has ended.
-		if err := n.destroy(reg.Number); err != nil {
+		if err := n.clearForJoin(reg); err != nil {
 			return err
 		}
 		return n.join(ctx, reg)
@@ -182,7 +182,7 @@ func (n *Node) joined(reg registration, reply cluster.JoinReply) error {
 // admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
 func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []string, err error) {
 	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
-	reg.Founding, reg.Directory = reply.Founding, reply.Directory
+	reg.Founding, reg.Directory, reg.KeepLocal = reply.Founding, reply.Directory, false
 	if err := n.registry.set(*reg); err != nil {
 		return nil, err
 	}
@@ -203,6 +203,18 @@ func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []str
 // destroy deletes what a fabric number holds in the store.
 func (n *Node) destroy(number uint32) error {
 	pending, err := fabric.Destroy(n.db, number)
+	if err == nil {
+		err = pending.Wait()
+	}
+	return err
+}
+
+// clearForJoin deletes the data of an incarnation that has ended.
+func (n *Node) clearForJoin(reg registration) error {
+	if !reg.KeepLocal {
+		return n.destroy(reg.Number)
+	}
+	pending, err := fabric.DestroyReplicated(n.db, reg.Number)
 	if err == nil {
 		err = pending.Wait()
 	}

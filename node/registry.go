@@ -38,6 +38,8 @@ type registration struct {
 	Directory []cluster.Stamp `json:"directory,omitempty"`
 	// Alone says that a restored location goes on without the others, which are gone for good.
 	Alone bool `json:"alone"`
+	// KeepLocal says that the local collections and subscriptions of a backup outlive the join that is asked for.
+	KeepLocal bool `json:"keepLocal,omitempty"`
 }
 
 // identityRecord says whose data the store holds, under the key 'n' 'l'.

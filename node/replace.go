@@ -197,8 +197,8 @@ func copyFile(fs disk.FS, from, to string) error {
 }
 
 // resumeRestored opens a fabric whose data came from a backup, as a new incarnation. Where others have the fabric it
-// joins them again and takes their data, keeping its own until one has answered; the only member, or one that is told
-// to go on alone, goes on from the backup under a new identity.
+// joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, or one
+// that is told to go on alone, goes on from the backup under a new identity.
 func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Random: n.env.Rand.Uint64})
 	if err != nil {
@@ -214,7 +214,7 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 		}
 	}
 	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, reg.Self, true, false
-	reg.Nonce = fmt.Sprintf("%016x", n.env.Rand.Uint64())
+	reg.Nonce, reg.KeepLocal = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true
 	n.log.Info("restored from a backup: joining the others again; when they are gone for good, restore with --alone", "fabric", reg.ID)
 	reply, err := n.askToJoin(ctx, reg)
 	if err != nil {
@@ -223,7 +223,7 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	if err := n.registry.set(reg); err != nil {
 		return err
 	}
-	if err := n.destroy(reg.Number); err != nil {
+	if err := n.clearForJoin(reg); err != nil {
 		return err
 	}
 	return n.joined(reg, reply)

@@ -1,0 +1,25 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// DestroyReplicated deletes what a fabric holds in a store, except for its local collections and the positions of its readers.
+// The fabric then opens empty, as after an interrupted snapshot, and the next snapshot is installed around what was kept.
+// The call can be repeated after a crash.
+func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
+	keys := layout.NewKeys(number)
+	t, interrupted, err := loadTaking(db, keys)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.begin(db, number, 0, interrupted); err != nil {
+		return nil, err
+	}
+	t.mark = SnapshotMark{} // the next incarnation needs no entry of the one before
+	batch := db.NewBatch()
+	t.clear(batch, layout.Prefix(number))
+	batch.Set(keys.State(layout.StatePartial), t.append(nil))
+	return db.Apply(batch)
+}
