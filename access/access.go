@@ -96,6 +96,8 @@ type Config struct {
 	// Home is the planet's own tenant, whose root may do everything to the others. When it is empty, it is the first tenant
 	// with users that nobody has made as a tenant.
 	Home string
+	// Operations are those of the public interface, each with the operations that a role denies by naming it.
+	Operations map[string][]string
 }
 
 // Access answers who somebody is. It is safe for concurrent use.
@@ -115,7 +117,7 @@ type Access struct {
 
 // Open starts following the system fabric. Close ends that.
 func Open(cfg Config) (*Access, error) {
-	a := &Access{rolebook: rolebook{records{system: cfg.System}}, clock: cfg.Clock, random: random{cfg.Rand}, alarm: newAlarm(), done: make(chan struct{})}
+	a := &Access{rolebook: rolebook{records{system: cfg.System}, cfg.Operations}, clock: cfg.Clock, random: random{cfg.Rand}, alarm: newAlarm(), done: make(chan struct{})}
 	a.hasher = newHasher(a.random)
 	if cfg.Open {
 		a.open = cfg.OpenTenant

@@ -110,6 +110,11 @@ func CheckKeyID(id string) error {
 // CreateKey makes a key for a user of the tenant and returns its whole text,
 // which is not known afterwards. An empty secret is generated.
 func (a *Access) CreateKey(ctx context.Context, tenant, user, id, secret string) (string, error) {
+	return createKey(ctx, a, tenant, user, id, secret)
+}
+
+// createKey makes a key whose document has more members from the beginning.
+func createKey(ctx context.Context, a *Access, tenant, user, id, secret string, more ...value.Member) (string, error) {
 	if err := CheckKeyID(id); err != nil {
 		return "", err
 	}
@@ -117,6 +122,9 @@ func (a *Access) CreateKey(ctx context.Context, tenant, user, id, secret string)
 		return "", fmt.Errorf("%w: %s", ErrUserNotFound, user)
 	}
 	w, whole := a.keyWrite(fabric.Insert, tenant, user, id, secret)
+	for _, m := range more {
+		w.Document = w.Document.With(m.Name, m.Value)
+	}
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return "", fmt.Errorf("%w: %s", ErrKeyExists, id)

@@ -10,7 +10,10 @@ import (
 )
 
 // rolebook knows who may do what: the roles of fabrics, and who has which.
-type rolebook struct{ records }
+type rolebook struct {
+	records
+	Operations policy.Operations // as in Config
+}
 
 // standing is what an identity has in a fabric.
 type standing struct {
@@ -184,7 +187,7 @@ func (b *rolebook) parsed(tenant, fabric, name string) (policy.Role, bool, error
 	if err != nil {
 		return r, false, fmt.Errorf("the role %s: %w", name, err)
 	}
-	return r, true, nil
+	return b.Operations.Expand(r), true, nil
 }
 
 // roleOfLevels says as a role what levels come to. Whoever has "rw" on the fabric administers it, unless there are exceptions:

@@ -18,6 +18,27 @@ type (
 	Key        = access.Key
 )
 
+// Assignment is the roles and attributes with which a user or API key is created.
+type Assignment = access.Assignment
+
+// mayAssign refuses roles and attributes from callers other than root: those of a key replace its user's, so a user could keep
+// rights by a key that root takes away later.
+func mayAssign(s *Service, c *Call, as Assignment) error {
+	if as.Roles == nil && as.Attributes.IsNull() {
+		return nil
+	}
+	if !c.Identity.Root() {
+		return Fail(Forbidden, "only the user root gives roles or attributes to a new user or API key; ask root, or make a ticket")
+	}
+	fabrics := s.planet.ListFabrics(c.Tenant)
+	for name := range as.Roles {
+		if name != SystemFabric && !slices.ContainsFunc(fabrics, func(f FabricInfo) bool { return f.Name == name }) {
+			return Fail(FabricNotFound, "roles are given in %s, which does not exist; create the fabric first", quote(name))
+		}
+	}
+	return nil
+}
+
 // limited tells whether the caller may do less than everything in the tenant's fabrics. For those others do not exist.
 func (s *Service) limited(c *Call) (bool, error) {
 	rights, err := s.access.Rights(c.Identity, SystemFabric)
@@ -55,8 +76,8 @@ func (s *Service) User(_ context.Context, c *Call, name string) (User, error) {
 }
 
 // CreateUser makes a user. Without a name it is made of the e-mail address.
-func (s *Service) CreateUser(ctx context.Context, c *Call, u User, password string) (User, error) {
-	if err := root(c); err != nil {
+func (s *Service) CreateUser(ctx context.Context, c *Call, u User, password string, as Assignment) (User, error) {
+	if err := cmp.Or(root(c), mayAssign(s, c, as)); err != nil {
 		return u, err
 	}
 	if c.Tenant != c.Identity.Tenant { // the admin's root; a user needs a tenant that has something to use
@@ -72,7 +93,7 @@ func (s *Service) CreateUser(ctx context.Context, c *Call, u User, password stri
 		u.Extra = value.Object()
 	}
 	u.Tenant = c.Tenant
-	err := s.access.CreateUser(ctx, u, password)
+	err := as.CreateUser(ctx, s.access, u, password)
 	if unnamed && errors.Is(err, access.ErrUserExists) {
 		if old, failed := s.access.User(u.Tenant, u.Name); failed == nil && strings.EqualFold(old.Email, u.Email) {
 			return u, Fail(EmailExists, "%s", u.Email) // who gave no name is not told of one
@@ -129,11 +150,11 @@ func (s *Service) Key(_ context.Context, c *Call, id string) (Key, error) {
 }
 
 // CreateKey makes an API key of the caller and gives its whole text, once.
-func (s *Service) CreateKey(ctx context.Context, c *Call, id string) (string, error) {
-	if err := whole(c); err != nil {
+func (s *Service) CreateKey(ctx context.Context, c *Call, id string, as Assignment) (string, error) {
+	if err := cmp.Or(whole(c), mayAssign(s, c, as)); err != nil {
 		return "", err
 	}
-	whole, err := s.access.CreateKey(ctx, c.Tenant, c.Identity.User, id, "")
+	whole, err := as.CreateKey(ctx, s.access, c.Tenant, c.Identity.User, id)
 	return whole, orNil(err)
 }
 

@@ -95,7 +95,7 @@ func (s *Service) CreateFabric(ctx context.Context, c *Call, spec FabricSpec, us
 		if u.Password == "" {
 			continue // an account without a password is made by nobody's wish; earlier versions read no users at all
 		}
-		if _, err := s.CreateUser(ctx, c, u.User, u.Password); err != nil {
+		if _, err := s.CreateUser(ctx, c, u.User, u.Password, Assignment{}); err != nil {
 			return err
 		}
 	}

@@ -99,6 +99,7 @@ func Report(c *Call, to *forwarding.Reply) { to.Seen, to.Lease = c.seen, c.opene
 // sharedRights takes this location's local collections, and the materialized queries over them, out of the rights of a forwarded call:
 // their documents do not exist where the client asked.
 func sharedRights(c *Call, rights *policy.Rights) *policy.Rights {
+	rights = withoutMisspelt(c, rights)
 	if !c.forwarded || c.Fabric == nil {
 		return rights
 	}

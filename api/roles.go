@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -9,11 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Role is a role of a fabric. Holder is who can have it: a user or an API key.
-type (
-	Role   = access.Role
-	Holder = access.Holder
-)
+// Holder is a user or an API key.
+type Holder = access.Holder
 
 // HolderOf names a user or API key of the call's tenant.
 func (c *Call) HolderOf(name string, key bool) Holder {
@@ -52,8 +50,11 @@ func (s *Service) Roles(_ context.Context, c *Call) ([]Role, error) {
 	if err := s.administers(c, c.FabricName); err != nil {
 		return nil, err
 	}
-	out, err := s.access.Roles(c.Tenant, c.FabricName)
-	return out, orNil(err)
+	stored, err := s.access.Roles(c.Tenant, c.FabricName)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	return reviewRoles(s, c, stored...)
 }
 
 // Role describes a role of the fabric.
@@ -61,16 +62,31 @@ func (s *Service) Role(_ context.Context, c *Call, name string) (Role, error) {
 	if err := s.administers(c, c.FabricName); err != nil {
 		return Role{}, err
 	}
-	out, err := s.access.Role(c.Tenant, c.FabricName, name)
-	return out, orNil(err)
+	stored, err := s.access.Role(c.Tenant, c.FabricName, name)
+	if err != nil {
+		return Role{}, AsError(err)
+	}
+	reviewed, err := reviewRoles(s, c, stored)
+	if err != nil {
+		return Role{}, err
+	}
+	return reviewed[0], nil
 }
 
-// SetRole makes or replaces a role of the fabric. Who has it may do what it says from then on.
+// SetRole makes or replaces a role of the fabric. It refuses a role with a restriction that cannot work.
 func (s *Service) SetRole(ctx context.Context, c *Call, name string, rules value.Value) (Role, error) {
 	if err := s.administers(c, c.FabricName); err != nil {
 		return Role{}, err
 	}
-	if err := s.access.SetRole(ctx, c.Tenant, c.FabricName, Role{Name: name, Rules: rules}); err != nil {
+	role := access.Role{Name: name, Rules: rules}
+	reviewed, err := reviewRoles(s, c, role)
+	if err != nil {
+		return Role{}, err
+	}
+	if defects := reviewed[0].Defects; len(defects) > 0 {
+		return Role{}, AsError(fmt.Errorf("%w: %s", access.ErrBadArgument, defects[0]))
+	}
+	if err := s.access.SetRole(ctx, c.Tenant, c.FabricName, role); err != nil {
 		return Role{}, AsError(err)
 	}
 	return s.Role(ctx, c, name)

@@ -45,17 +45,9 @@ func (c *Client) Users(ctx context.Context) ([]User, error) {
 	return answer.Result, err
 }
 
-// CreateUser makes a user of the tenant. The address and the name for people may be empty.
+// CreateUser makes a user of the tenant with all rights; see CreateUserWith. The address and the name for people may be empty.
 func (c *Client) CreateUser(ctx context.Context, user User, password string) (User, error) {
-	body := map[string]any{"user": user.Name, "passwd": password, "active": true}
-	for name, v := range map[string]string{"email": user.Email, "displayName": user.DisplayName} {
-		if v != "" {
-			body[name] = v
-		}
-	}
-	var out User
-	err := c.do(ctx, &call{method: http.MethodPost, path: "/user", body: body}, &out)
-	return out, err
+	return c.CreateUserWith(ctx, user, password, Assignment{})
 }
 
 // SetPassword gives a user another password, which ends the tokens of the old one.
@@ -78,11 +70,10 @@ func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	return answer.Result, err
 }
 
-// CreateKey makes an API key of the user that this client calls as. Its secret is told this once.
+// CreateKey makes an API key of the user that this client calls as, with that user's rights; see CreateKeyWith. Its secret
+// is told this once.
 func (c *Client) CreateKey(ctx context.Context, id string) (NewKey, error) {
-	var out NewKey
-	err := c.do(ctx, &call{method: http.MethodPost, path: "/key", body: map[string]string{"keyid": id}}, &out)
-	return out, err
+	return c.CreateKeyWith(ctx, id, Assignment{})
 }
 
 // RemoveKey removes an API key: calls with it are refused from then on.

@@ -11,18 +11,29 @@ import (
 // worker that is not named. What is left out allows nothing.
 type Role struct {
 	Name        string                `json:"name,omitempty"`
-	Fabric      []string              `json:"fabric,omitempty"`      // rights to all that is in the fabric
+	Fabric      []string              `json:"fabric,omitzero"`       // rights to all that is in the fabric
 	Collections map[string][]string   `json:"collections,omitempty"` // rights by collection
 	Workers     map[string][]string   `json:"workers,omitempty"`     // rights by query worker; "run" is one, too
 	Fields      map[string]RoleFields `json:"fields,omitempty"`      // by collection
 	Rows        map[string]string     `json:"rows,omitempty"`        // by collection: the condition for a document, as d.owner == @user
 	Operations  *RoleOperations       `json:"operations,omitempty"`
+
+	// The location fills these; SetRole does not send them.
+	Implied  *ImpliedRules `json:"implied,omitempty"`
+	Warnings []string      `json:"warnings,omitempty"` // implied grants, and names that match no data
+}
+
+// ImpliedRules are what a role does without saying so: collections that may be read because Fields or Rows name them, and other
+// forms of denied operations.
+type ImpliedRules struct {
+	Collections map[string][]string `json:"collections,omitempty"`
+	Operations  *RoleOperations     `json:"operations,omitempty"`
 }
 
 // RoleFields are paths of fields that are hidden, and the only ones that can be changed.
 type RoleFields struct {
 	Hide   []string `json:"hide,omitempty"`
-	Change []string `json:"change,omitempty"`
+	Change []string `json:"change,omitzero"` // nil: all; empty: none
 }
 
 // RoleOperations names operations of the reference that are denied whatever other roles allow.
@@ -50,6 +61,7 @@ func (c *Client) Role(ctx context.Context, name string) (Role, error) {
 
 // SetRole makes or replaces the role of that name.
 func (c *Client) SetRole(ctx context.Context, r Role) (Role, error) {
+	r.Implied, r.Warnings = nil, nil
 	var out Role
 	err := c.do(ctx, &call{method: http.MethodPut, path: rolePath(r.Name), repeat: repeatSafe, body: r}, &out)
 	return out, err

@@ -27,6 +27,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/maintaining"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -356,7 +357,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 		return err
 	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
-		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant})
+		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant, Operations: openapi.Denials()})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {
 		return err
 	}

@@ -23,5 +23,6 @@
 // Guarantees: Role, Rights and Collection do not change and may be used from many goroutines. A nil *Rights may do
 // everything. To ask whether a document is seen allocates nothing, unless a condition calls functions that do.
 //
-// Errors: ParseRole says which member is wrong and what is wanted there. What is not allowed is *Denied.
+// Errors: ParseRole says which member is wrong and what is wanted there. It accepts every role that an earlier version stored;
+// Review finds the restrictions that cannot work as written. What is not allowed is *Denied.
 package policy

@@ -19,6 +19,7 @@ type Rights struct {
 	workers     map[string]Right
 	worker      Right
 	denied      map[string]bool
+	unconfirmed []restriction // whose collection may be misspelt
 	attributes  value.Value
 	parameters  value.Value // the same for plans
 	shape       string
@@ -35,6 +36,9 @@ func Make(roles []Role, attributes value.Value) (*Rights, error) {
 		r.worker |= role.worker(others)
 		for _, name := range role.of() {
 			r.collections[name] = nil
+		}
+		for _, name := range role.unconfirmed() {
+			r.unconfirmed = append(r.unconfirmed, restriction{role, name})
 		}
 		for name := range role.workers {
 			r.workers[name] = 0
@@ -193,6 +197,9 @@ func join(roles []Role, name string, attributes value.Value) *Collection {
 			g.when = bound
 		}
 		f := said(roles[i].fields, name)
+		if f.hidesAll {
+			continue
+		}
 		g.hidden, g.change = maskOf(f.hide), f.change
 		if right.Has(Read) {
 			c.reads = append(c.reads, g)

@@ -56,6 +56,9 @@ type Role struct {
 type fields struct {
 	hide   []value.Path
 	change []value.Path // nil: all
+	// defects describe paths that cannot work as written. Stored roles may have them.
+	defects  []string
+	hidesAll bool // a defective path may mean any field, so the role shows no document
 }
 
 // Builtin gives a role that every fabric has: "read", "write" or "admin" of all that is in it.
@@ -298,22 +301,28 @@ func (p *parser) fields(v value.Value) (map[string]fields, value.Value) {
 	out := map[string]fields{}
 	return out, p.object(v, `an object such as {"customers": {"hide": ["password"]}}`, func(p parser, name string, v value.Value) value.Value {
 		var f fields
+		var derived []value.Path
 		v = p.object(v, `an object such as {"hide": ["password"]}`, func(p parser, name string, v value.Value) value.Value {
 			switch name {
 			case "hide":
-				f.hide, v = p.paths(v, "_key", "_id", "_rev", "_from", "_to")
+				derived, v = p.hidden(v, &f)
 			case "change":
-				f.change, v = p.paths(v, "_key", "_id", "_rev")
+				v = p.changeable(v, &f)
 			default:
 				return p.unknown(name, []string{"hide", "change"})
 			}
 			return v
 		})
 		for _, changed := range f.change {
+			const contradiction = "%q is hidden, so it cannot be among those that may be changed"
 			if slices.ContainsFunc(f.hide, changed.HasPrefix) {
-				return p.fail("%q is hidden, so it cannot be among those that may be changed", changed)
+				return p.fail(contradiction, changed)
+			}
+			if slices.ContainsFunc(derived, changed.HasPrefix) { // earlier versions stored such roles
+				f.defect(&p, contradiction, changed)
 			}
 		}
+		f.hide = append(f.hide, derived...)
 		out[name] = f
 		return v
 	})

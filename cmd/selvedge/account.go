@@ -45,14 +45,20 @@ func (a *app) userListCommand() *cobra.Command {
 
 func (a *app) userCreateCommand() *cobra.Command {
 	var u client.User
+	var flags assignmentFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create USER",
 		Short: "Create a user",
-		Long: "Make a user, who may use all fabrics of the tenant. The password is asked for at a terminal and otherwise read as a\n" +
-			"line from the standard input.",
-		Example: "  selvedge user create ana --email ana@example.org --name 'Ana Silva' < password.txt",
-		Args:    cobra.ExactArgs(1),
+		Long: "Make a user. Without --role the user may do everything in all fabrics of the tenant. The password is asked for at a\n" +
+			"terminal and otherwise read as a line from the standard input.",
+		Example: "  selvedge user create ana --email ana@example.org --name 'Ana Silva' < password.txt\n" +
+			"  selvedge user create ben --role read --attribute region=eu < password.txt",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			as, err := flags.read(cmd)
+			if err != nil {
+				return err
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
@@ -62,15 +68,19 @@ func (a *app) userCreateCommand() *cobra.Command {
 				return err
 			}
 			u.Name = args[0]
-			made, err := c.CreateUser(cmd.Context(), u, password)
+			made, err := c.CreateUserWith(cmd.Context(), u, password, as)
 			if err != nil {
 				return fmt.Errorf("user %s: %w", args[0], err)
+			}
+			if as.Roles == nil {
+				fmt.Fprintf(a.err, "%s has all rights in all fabrics; limit them with --role, or with selvedge user roles\n", made.Name)
 			}
 			return a.print(made, func(w io.Writer) { fmt.Fprintf(w, "user %s is created\n", made.Name) })
 		},
 	})
 	c.Flags().StringVar(&u.Email, "email", "", "address, by which the user can sign in too")
 	c.Flags().StringVar(&u.DisplayName, "name", "", "name for people")
+	flags.bind(c, "all rights")
 	return c
 }
 
@@ -158,21 +168,29 @@ func (a *app) keyListCommand() *cobra.Command {
 }
 
 func (a *app) keyCreateCommand() *cobra.Command {
-	return a.withClientFlags(&cobra.Command{
+	var flags assignmentFlags
+	c := a.withClientFlags(&cobra.Command{
 		Use:   "create KEYID",
 		Short: "Create an API key, and show it this once",
 		Long: "Make an API key for the user that the command calls as. It alone is the result, so that it can go into a file; nobody\n" +
-			"can show it again.",
-		Example: "  selvedge key create deploy > key.txt\n  selvedge key create ci --output json",
+			"can show it again. Without --role it has all rights of that user.",
+		Example: "  selvedge key create deploy > key.txt\n  selvedge key create ci --role read --output json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			as, err := flags.read(cmd)
+			if err != nil {
+				return err
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
 			}
-			made, err := c.CreateKey(cmd.Context(), args[0])
+			made, err := c.CreateKeyWith(cmd.Context(), args[0], as)
 			if err != nil {
 				return fmt.Errorf("key %s: %w", args[0], err)
+			}
+			if as.Roles == nil {
+				fmt.Fprintf(a.err, "the key has all rights of the user %s; limit them with --role, or with selvedge key roles\n", made.User)
 			}
 			return a.print(made, func(w io.Writer) {
 				fmt.Fprintln(w, made.Key)
@@ -180,6 +198,8 @@ func (a *app) keyCreateCommand() *cobra.Command {
 			})
 		},
 	})
+	flags.bind(c, "all rights of the user")
+	return c
 }
 
 func (a *app) keyRemoveCommand() *cobra.Command {

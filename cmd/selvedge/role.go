@@ -91,6 +91,7 @@ func (a *app) roleSetCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("role %s: %w", args[0], err)
 			}
+			a.printWarnings(made)
 			return a.print(made, func(w io.Writer) { fmt.Fprintf(w, "role %s is set\n", made.Name) })
 		},
 	})
@@ -99,6 +100,12 @@ func (a *app) roleSetCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&w.hide, "hide", nil, "fields that are not shown, as COLLECTION.FIELD")
 	c.Flags().StringArrayVar(&w.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION")
 	return c
+}
+
+func (a *app) printWarnings(r client.Role) {
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(a.err, "warning: %s\n", warning)
+	}
 }
 
 // readRole reads rules, and refuses members that no role has.
@@ -115,7 +122,8 @@ func readRole(text []byte) (client.Role, error) {
 func (a *app) roleGetCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "get ROLE",
-		Short:   "Show a role",
+		Aliases: []string{"show"},
+		Short:   "Show a role, with what it implies and its warnings",
 		Example: "  selvedge role get clerk",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -131,6 +139,7 @@ func (a *app) roleGetCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("role %s: %w", args[0], err)
 			}
+			a.printWarnings(r)
 			return a.printJSON(text)
 		},
 	})
@@ -154,7 +163,14 @@ func (a *app) roleListCommand() *cobra.Command {
 			return a.print(list, func(w io.Writer) {
 				t := &table{head: []string{"ROLE", "FABRIC", "COLLECTIONS"}}
 				for _, r := range list {
-					t.add(r.Name, strings.Join(r.Fabric, ", "), strings.Join(slices.Sorted(maps.Keys(r.Collections)), ", "))
+					names := slices.Sorted(maps.Keys(r.Collections))
+					if r.Implied != nil {
+						names = append(names, slices.Sorted(maps.Keys(r.Implied.Collections))...)
+					}
+					t.add(r.Name, strings.Join(r.Fabric, ", "), strings.Join(names, ", "))
+					if len(r.Warnings) > 0 {
+						fmt.Fprintf(a.err, "warning: the role %[1]s may allow more than intended: selvedge role show %[1]s\n", r.Name)
+					}
 				}
 				t.print(w)
 			})
@@ -198,20 +214,20 @@ func (a *app) keyRolesCommand() *cobra.Command {
 
 func (a *app) rolesCommand(above, argument, who, example string, of rolesOf) *cobra.Command {
 	var none, unlimited bool
-	var attributes []string
+	var attributes attributeFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "roles " + argument + " [ROLE...]",
 		Short: "Show or set the roles of " + who + " in the fabric",
 		Long: "Show the roles of " + who + " in the fabric, or set exactly those that are named. From the first ones on only roles count, in\n" +
 			"all fabrics; --unlimited takes all roles away and gives all rights back. --attribute sets what conditions of roles ask for:\n" +
-			"region=eu is what @region stands for.",
+			"region=eu is what @region stands for. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
 		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", above, example),
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if none && unlimited || (none || unlimited) && len(args) > 1 {
 				return usagef("want either roles, --none or --unlimited")
 			}
-			described, err := attributesOf(attributes)
+			described, err := attributes.read()
 			if err != nil {
 				return err
 			}
@@ -248,28 +264,15 @@ func (a *app) rolesCommand(above, argument, who, example string, of rolesOf) *co
 			})
 		},
 	})
-	c.Flags().StringArrayVar(&attributes, "attribute", nil, "NAME=VALUE that conditions of roles ask for, such as region=eu; others stay")
+	attributes.bind(c, "region=eu; others stay")
 	c.Flags().BoolVar(&none, "none", false, "take the roles of this fabric away")
 	c.Flags().BoolVar(&unlimited, "unlimited", false, "take all roles of all fabrics away and give all rights back")
 	return c
 }
 
-// attributesOf reads the flags --attribute NAME=VALUE.
-func attributesOf(flags []string) (map[string]any, error) {
-	out := map[string]any{}
-	for _, text := range flags {
-		name, v, ok := strings.Cut(text, "=")
-		if !ok || name == "" {
-			return nil, usagef("--attribute %s: want NAME=VALUE", text)
-		}
-		out[name] = v
-	}
-	return out, nil
-}
-
 func (a *app) ticketCommand() *cobra.Command {
 	var r client.TicketRequest
-	var attributes []string
+	var attributes attributeFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "ticket",
 		Short: "Make a token for browsers and devices that allows little and ends soon",
@@ -278,8 +281,11 @@ func (a *app) ticketCommand() *cobra.Command {
 		Example: "  selvedge ticket --role read\n  selvedge ticket --role write --attribute user=u17 --life 1h > ticket.txt",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("role") && len(r.Roles) == 0 {
+				return usagef("--role is empty: name a role")
+			}
 			var err error
-			if r.Attributes, err = attributesOf(attributes); err != nil {
+			if r.Attributes, err = attributes.read(); err != nil {
 				return err
 			}
 			c, err := a.connect(true)
@@ -297,7 +303,7 @@ func (a *app) ticketCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringSliceVar(&r.Roles, "role", nil, "roles of the fabric that the ticket has (default: all that you may do there)")
-	c.Flags().StringArrayVar(&attributes, "attribute", nil, "NAME=VALUE that conditions of roles ask for, such as user=u17")
+	attributes.bind(c, "user=u17")
 	c.Flags().DurationVar(&r.Life, "life", 15*time.Minute, "how long it is good, at most 24h")
 	return c
 }

@@ -22,6 +22,7 @@ func (q *request) createAccessToken() error {
 		return err
 	}
 	f := object(body)
+	f.refuse("roles", "an access token has the rights of its user; create an API key with roles instead")
 	name, until := f.want("name"), f.integer("valid_until", 0, 1, 1<<40)
 	if f.err != nil {
 		return f.err

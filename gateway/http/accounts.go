@@ -90,14 +90,22 @@ func (q *request) createUser() error {
 	if err != nil {
 		return err
 	}
-	u, err = q.server.service.CreateUser(q.ctx, &q.call, u, password)
-	return q.user(http.StatusCreated, u, err)
+	as, err := q.assignment(body)
+	if err != nil {
+		return err
+	}
+	if u, err = q.server.service.CreateUser(q.ctx, &q.call, u, password, as); err != nil {
+		return err
+	}
+	return q.ok(http.StatusCreated, append(userMembers(&u), assigned(body)...)...)
 }
 
 // decodeUserChange reads the body of PATCH and PUT /user/U; PUT sets what the
 // body leaves out to its default.
 func decodeUserChange(body value.Value, whole bool) (api.UserChange, error) {
 	f := object(body)
+	f.refuse("roles", "set them with PUT /user/NAME/roles")
+	f.refuse("attributes", "set them with PUT /user/NAME/attributes")
 	c := api.UserChange{Email: f.textOr("newEmail"), DisplayName: f.textOr("displayName"), Password: f.textOr("passwd"), Active: f.flagOr("active")}
 	if c.Email == nil {
 		c.Email = f.textOr("email")
@@ -176,11 +184,15 @@ func (q *request) createKey() error {
 	if f.err != nil {
 		return f.err
 	}
-	whole, err := q.server.service.CreateKey(q.ctx, &q.call, id)
+	as, err := q.assignment(body)
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusCreated, str("key", whole), str("keyid", id), str("tenant", q.call.Tenant), str("user", q.call.Identity.User))
+	whole, err := q.server.service.CreateKey(q.ctx, &q.call, id, as)
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusCreated, append(assigned(body), str("key", whole), str("keyid", id), str("tenant", q.call.Tenant), str("user", q.call.Identity.User))...)
 }
 
 func (q *request) validateKey() error {

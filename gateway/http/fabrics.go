@@ -86,6 +86,7 @@ func decodeFabricUsers(body value.Value) ([]api.NewUser, error) {
 			continue
 		}
 		f := object(item)
+		f.refuse("roles", "create the fabric, then the user with POST /user")
 		u := api.NewUser{User: api.User{Name: f.text("username"), Active: f.flag("active", true), Extra: f.sub("extra")}, Password: f.text("passwd")}
 		if u.Name == "" {
 			u.Name = f.want("user")

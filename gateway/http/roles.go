@@ -2,14 +2,32 @@ package http
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// roleMembers are the name of a role and what it says.
+// roleMembers are the name of a role, what it says, and what it implies or may get wrong.
 func roleMembers(r *api.Role) []value.Member {
-	return append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
+	out := append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
+	var implied, readable []value.Member
+	for _, name := range r.Readable {
+		readable = append(readable, member(name, textArray([]string{"read"})))
+	}
+	if len(readable) > 0 {
+		implied = append(implied, member("collections", value.Object(readable...)))
+	}
+	if len(r.Denied) > 0 {
+		implied = append(implied, member("operations", value.Object(member("deny", textArray(r.Denied)))))
+	}
+	if len(implied) > 0 {
+		out = append(out, member("implied", value.Object(implied...)))
+	}
+	if warnings := slices.Concat(r.Defects, r.Warnings); len(warnings) > 0 {
+		out = append(out, member("warnings", textArray(warnings)))
+	}
+	return out
 }
 
 // listRoles answers GET /role.
@@ -37,7 +55,7 @@ func (q *request) setRole() error {
 		return err
 	}
 	if rules.Kind() == value.KindObject {
-		for _, of := range []string{"name", "error", "code"} {
+		for _, of := range []string{"name", "error", "code", "implied", "warnings"} {
 			rules = rules.Without(of)
 		}
 	}
@@ -102,6 +120,7 @@ func (q *request) createTicket() error {
 		return err
 	}
 	f := object(body)
+	f.refuse("role", `write "roles": ["NAME"]`)
 	wish := api.TicketWish{Roles: f.texts("roles"), Attributes: f.sub("attributes"), Seconds: int(f.integer("seconds", 0, 1, 86_400))}
 	if f.err != nil {
 		return f.err

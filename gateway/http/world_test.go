@@ -29,6 +29,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
 	members "github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/env"
 	engine "github.com/selvedge-db/selvedge/query"
@@ -84,7 +85,7 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	machine := env.Real()
 	w.open("demo", "_system")
 	w.open("other", "_system")
-	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Home: "demo"})
+	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: openapi.Denials()})
 	if err != nil {
 		t.Fatal(err)
 	}

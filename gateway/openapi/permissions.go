@@ -5,13 +5,20 @@ import "strings"
 // grantBody sets an access level of the reference system.
 const grantBody = `{grant: string}`
 
+// Members with which a user or API key is created, and those that confirm them.
+const (
+	assignmentBody  = `roles?: [string] | <[string]>, attributes?: {...}`
+	assignmentReply = `unlimited: boolean, roles?: [string] | <[string]>`
+)
+
 // roles has the operations on roles of a fabric, and on who has them.
 func roles() []Operation {
 	const held = `200 {...Ok, result: [string], unlimited: boolean}`
+	const review = `implied?: {collections?: <[string]>, operations?: {deny: [string]}}, warnings?: [string]`
 	return append([]Operation{
-		{Method: "GET", Path: "/role", ID: "listRoles", Right: Admin, Scope: OfFabric, Summary: "Lists the roles of the fabric.", Replies: `200 {...Ok, result: [Role]}`},
-		{Method: "GET", Path: "/role/{role}", ID: "showRole", Right: Admin, Scope: OfFabric, Summary: "Shows a role.", Replies: `200 {...Ok, ...Role}`},
-		{Method: "PUT", Path: "/role/{role}", ID: "setRole", Right: Admin, Scope: OfFabric, Summary: "Makes or replaces a role.", Body: `{name?: string, ...RoleRules, ...}`, Replies: `200 {...Ok, ...Role}`},
+		{Method: "GET", Path: "/role", ID: "listRoles", Right: Admin, Scope: OfFabric, Summary: "Lists the roles of the fabric.", Replies: `200 {...Ok, result: [{...Role, ` + review + `}]}`},
+		{Method: "GET", Path: "/role/{role}", ID: "showRole", Right: Admin, Scope: OfFabric, Summary: "Shows a role.", Replies: `200 {...Ok, ...Role, ` + review + `}`},
+		{Method: "PUT", Path: "/role/{role}", ID: "setRole", Right: Admin, Scope: OfFabric, Summary: "Makes or replaces a role. It refuses restrictions that cannot work, and warns about names that match no data.", Body: `{name?: string, ...RoleRules, ...}`, Replies: `200 {...Ok, ...Role, ` + review + `}`},
 		{Method: "DELETE", Path: "/role/{role}", ID: "removeRole", Right: Admin, Scope: OfFabric, Summary: "Removes a role that nobody has.", Replies: `200 {...Ok, name: string}`},
 		{Method: "POST", Path: "/ticket", ID: "createTicket", Audit: Noted, Right: Known, Scope: OfFabric, Summary: "Gives a token that allows part of what the caller may do in the fabric, for 15 minutes or as long as it says.",
 			Body: `{roles?: [string], attributes?: {...}, seconds?: integer}`, Replies: `201 {...Ok, ticket: string, token: string, expires: integer}`},

@@ -1,0 +1,67 @@
+package policy
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/parse"
+)
+
+// Operations has for each operation of the public interface the operations that denying it denies: itself and its other forms.
+// The list is empty for one that needs no credential. A nil map leaves names as they are.
+type Operations map[string][]string
+
+// Expand returns the role with all operations denied that its entries stand for.
+func (o Operations) Expand(r Role) Role {
+	named := r.deny
+	for _, name := range named {
+		r.deny = slices.Concat(r.deny, o.covered(name))
+	}
+	return r
+}
+
+// covered lists what an entry of "deny" denies. An unknown name in a stored role denies all operations that it resembles.
+func (o Operations) covered(name string) []string {
+	list, known := o[name]
+	if known {
+		return list
+	}
+	for _, id := range o.resembling(name) {
+		list = append(list, o[id]...)
+	}
+	return list
+}
+
+// resembling lists the operation with the nearest name or, without one, those whose names contain the word.
+func (o Operations) resembling(name string) []string {
+	ids := slices.Sorted(maps.Keys(o))
+	if near := parse.Nearest(name, ids); near != "" {
+		return []string{near}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return !strings.Contains(strings.ToLower(id), strings.ToLower(name)) })
+}
+
+func (o Operations) review(out *Review, deny []string) {
+	for _, name := range deny {
+		list, known := o[name]
+		switch {
+		case o == nil:
+		case known && len(list) == 0:
+			out.defect("operations.deny: %q needs no credential, so no role can deny it", name)
+		case known:
+		case len(o.resembling(name)) > 0:
+			out.defect(`operations.deny: there is no operation %q; did you mean "%s"?`, name, strings.Join(o.resembling(name), `" or "`))
+		default:
+			out.defect("operations.deny: there is no operation %q; use a name from the reference of operations", name)
+		}
+		if strings.HasSuffix(strings.TrimSuffix(name, "s"), "Document") && known && !slices.Contains(deny, "runQuery") {
+			out.warn(`operations.deny: queries and transactions can still do what %q does; deny "runQuery", "runScript" and "writeAtomically" too, or take the right away`, name)
+		}
+		for _, id := range o.covered(name) {
+			if !slices.Contains(deny, id) && !slices.Contains(out.Denied, id) {
+				out.Denied = append(out.Denied, id)
+			}
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package policy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// subscripts matches the brackets at the end of a name, as in addresses[*] and addresses[0].
+var subscripts = regexp.MustCompile(`(\[[^\[\]]*\])+$`)
+
+// fieldPath is what the text of a field in a role stands for.
+type fieldPath struct {
+	path     value.Path // without brackets, and cut before a wildcard
+	expands  bool       // it has [*] or []
+	selects  bool       // it has an index or a filter in brackets
+	wildcard bool       // it has the name *
+}
+
+// readFieldPath interprets a path as people write it in queries. A name between backticks is taken literally.
+func readFieldPath(text string, literal value.Path) fieldPath {
+	var f fieldPath
+	for _, name := range literal {
+		if !strings.Contains(text, "`"+name+"`") {
+			if name == "*" || name == "**" {
+				f.wildcard = true
+				break
+			}
+			brackets := subscripts.FindString(name)
+			f.selects = f.selects || strings.Trim(brackets, "[*]") != ""
+			f.expands = f.expands || brackets != ""
+			if name = strings.TrimSuffix(name, brackets); name == "" {
+				continue
+			}
+		}
+		f.path = append(f.path, name)
+	}
+	return f
+}
+
+// hidden reads the fields of "hide". Paths lead through arrays, so [*] is dropped, also from the stored text: earlier versions
+// then hide the field as well. A path that cannot be honoured is a defect, and hides more than it says.
+// The literal paths go into f; those derived from brackets and wildcards are returned.
+func (p *parser) hidden(v value.Value, f *fields) (derived []value.Path, stored value.Value) {
+	own := []string{"_key", "_id", "_rev", "_from", "_to"}
+	literals, v := p.paths(v, own...)
+	texts := slices.Clone(v.Items())
+	for i, literal := range literals {
+		text := texts[i].Str()
+		read := readFieldPath(text, literal)
+		f.hide = append(f.hide, literal)
+		switch {
+		case read.wildcard || len(read.path) == 0:
+			f.defect(p, "%q has a wildcard, which a role cannot match; name each field, or the object that holds them", text)
+		case read.selects:
+			f.defect(p, "%q picks elements of an array, but a field is hidden in all of them or in none; write %q", text, read.path.String())
+		case read.expands && slices.Contains(own, read.path[0]):
+			f.defect(p, "%q belongs to the document itself and cannot stand here", read.path[0])
+		case read.expands:
+			texts[i] = value.String(read.path.String())
+		}
+		if len(read.path) == 0 {
+			f.hidesAll = true
+		} else if !read.path.Equal(literal) {
+			derived = append(derived, read.path)
+		}
+	}
+	return derived, value.Array(texts...)
+}
+
+// changeable reads the fields of "change". A path with brackets or a wildcard is a defect: it allows no change.
+func (p *parser) changeable(v value.Value, f *fields) value.Value {
+	f.change, v = p.paths(v, "_key", "_id", "_rev")
+	for i, literal := range f.change {
+		text := v.Items()[i].Str()
+		if read := readFieldPath(text, literal); read.expands || read.wildcard {
+			f.defect(p, "%q has brackets or a wildcard; name a field, or a whole array", text)
+		}
+	}
+	return v
+}
+
+func (f *fields) defect(p *parser, format string, args ...any) {
+	f.defects = append(f.defects, p.place+": "+fmt.Sprintf(format, args...))
+}

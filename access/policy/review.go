@@ -1,0 +1,216 @@
+package policy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Catalog is what a fabric holds, as far as the review of a role needs it.
+type Catalog struct {
+	Collections []string // with streams
+	Workers     []string // query workers, functions and pipelines
+	// MissingFields returns those of the paths that no document of a sample has, and the size of the sample.
+	MissingFields func(collection string, paths []value.Path) (missing []value.Path, sample int)
+	Operations    Operations
+}
+
+// Review is what an administrator should know about a role beyond its text.
+type Review struct {
+	// Defects are restrictions that cannot work as written. They keep a new role from being stored; in a stored role they
+	// restrict more than they say.
+	Defects  []string
+	Warnings []string
+	Readable []string // collections that may be read only because "fields" or "rows" name them
+	Denied   []string // operations that are denied without being named
+}
+
+// Review compares a role with the fabric.
+func (r *Role) Review(in Catalog) Review {
+	var out Review
+	for _, name := range r.of() {
+		out.Defects = append(out.Defects, r.fields[name].defects...)
+		r.reviewCollection(&out, name, in)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.workers)) {
+		if name != others && !slices.Contains(in.Workers, name) {
+			out.warn("workers.%s: the fabric has no query worker, function or pipeline of this name%s", name, suggestion(name, in.Workers))
+		}
+		if r.fabric.Has(Admin) && r.workers[name] != all {
+			out.warn(`workers.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
+		}
+	}
+	in.Operations.review(&out, r.deny)
+	return out
+}
+
+func (out *Review) warn(format string, args ...any) {
+	out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (out *Review) defect(format string, args ...any) {
+	out.Defects = append(out.Defects, fmt.Sprintf(format, args...))
+}
+
+func suggestion(name string, known []string) string {
+	if near := parse.Nearest(name, known); near != "" {
+		return fmt.Sprintf("; did you mean %q?", near)
+	}
+	return ""
+}
+
+// place names the member of the role that mentions a collection.
+func (r *Role) place(collection string) string {
+	if r.rows[collection] != nil {
+		return "rows." + collection
+	}
+	if _, ok := r.fields[collection]; ok {
+		return "fields." + collection
+	}
+	return "collections." + collection
+}
+
+func (r *Role) reviewCollection(out *Review, name string, in Catalog) {
+	place := r.place(name)
+	right, named := r.collections[name]
+	if publisher, ok := rows.PublisherOf(name); ok {
+		if r.mayBeRead(name) || !right.Has(Read) && r.right(publisher).Has(Read) {
+			out.defect("%s: the stream of a collection's changes has the rights of that collection; restrict %q", place, publisher)
+		} else if !r.right(publisher).Has(Read) && right != 0 {
+			out.warn("%s: the stream of a collection's changes has the rights of that collection; grant %q", place, publisher)
+		}
+		return
+	}
+	if r.implies(name) {
+		out.Readable = append(out.Readable, name)
+		out.warn(`%s: this entry alone grants read access to %s; name the right under "collections" to confirm it, or [] for none`, place, described(name))
+	}
+	if named && r.fabric.Has(Admin) && right != all {
+		out.warn(`collections.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
+	}
+	if name == others {
+		return
+	}
+	r.reviewOverride(out, name)
+	if slices.Contains(in.Collections, name) {
+		r.reviewFields(out, name, in)
+	} else if meant := r.meant(name, in.Collections); meant != "" {
+		out.defect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, place, meant, name)
+	} else if !system(name) {
+		out.warn("%s: the fabric has no collection or stream of this name%s", place, suggestion(name, in.Collections))
+	}
+}
+
+func described(collection string) string {
+	if collection == others {
+		return "all collections"
+	}
+	return fmt.Sprintf("%q", collection)
+}
+
+// implies tells whether a collection may be read only because "fields" or "rows" name it.
+func (r *Role) implies(collection string) bool {
+	_, fabric := r.text.Get("fabric")
+	_, named := r.collections[collection]
+	_, rest := r.collections[others]
+	return r.mayBeRead(collection) && !fabric && !named && (!rest || system(collection))
+}
+
+// reviewOverride warns when the entry of a collection shows fields that the entry "*" hides.
+func (r *Role) reviewOverride(out *Review, name string) {
+	own, ok := r.fields[name]
+	for _, path := range r.fields[others].hide {
+		if ok && !system(name) && !slices.ContainsFunc(own.hide, path.HasPrefix) {
+			out.warn(`fields.%s: this entry replaces that of "*", so %q is not hidden here; add it to "hide"`, name, path.String())
+		}
+	}
+}
+
+func (r *Role) reviewFields(out *Review, name string, in Catalog) {
+	var deciding []value.Path
+	if c := r.rows[name]; c != nil {
+		deciding = c.Fields()
+	}
+	f := r.fields[name]
+	for _, part := range []struct {
+		place string
+		paths []value.Path
+	}{{"fields." + name + ".hide", f.hide}, {"fields." + name + ".change", f.change}, {"rows." + name, deciding}} {
+		paths := slices.DeleteFunc(slices.Clone(part.paths), func(path value.Path) bool {
+			return len(path) == 0 || path[0] == "_key" || path[0] == "_id" || strings.ContainsAny(path.String(), "[*")
+		})
+		if len(paths) == 0 {
+			continue
+		}
+		missing, sample := in.MissingFields(name, paths)
+		for _, path := range missing {
+			out.warn("%s: no document has the field %q (%d checked); check its spelling", part.place, path.String(), sample)
+		}
+	}
+}
+
+// meant returns the collection that a restriction was probably written for: one with nearly the same name, which the role
+// allows without such a restriction. Naming a collection under "collections" confirms its spelling.
+func (r *Role) meant(name string, existing []string) string {
+	if _, confirmed := r.collections[name]; confirmed {
+		return ""
+	}
+	_, hasFields := r.fields[name]
+	for _, other := range slices.Concat(slices.Sorted(maps.Keys(r.collections)), existing) {
+		_, otherFields := r.fields[other]
+		open := hasFields && !otherFields || r.rows[name] != nil && r.rows[other] == nil
+		if open && r.right(other) != 0 && similar(name, other) {
+			return other
+		}
+	}
+	return ""
+}
+
+// similar tells whether one name looks like a typing error for another. Names that differ in digits alone are a series.
+func similar(a, b string) bool {
+	letters := func(r rune) rune {
+		if unicode.IsDigit(r) {
+			return -1
+		}
+		return r
+	}
+	limit := min(2, max(len(a), len(b))/4)
+	return max(len(a)-len(b), len(b)-len(a)) <= limit && strings.Map(letters, a) != strings.Map(letters, b) && parse.Distance(a, b) <= limit
+}
+
+// unconfirmed lists the collections that a role restricts without naming them under "collections".
+func (r *Role) unconfirmed() []string {
+	return slices.DeleteFunc(r.of(), func(name string) bool {
+		_, named := r.collections[name]
+		return named || name == others
+	})
+}
+
+// NeedsSchema tells whether WithoutMisspelt can make a difference.
+func (r *Rights) NeedsSchema() bool { return r != nil && len(r.unconfirmed) > 0 }
+
+// WithoutMisspelt closes the collections whose restriction a stored role misspells. New roles with that defect are refused.
+func (r *Rights) WithoutMisspelt(exists func(collection string) bool, collections func() []string) *Rights {
+	var closed []string
+	for _, u := range r.unconfirmed {
+		if exists(u.collection) {
+			continue
+		}
+		if meant := u.role.meant(u.collection, collections()); meant != "" {
+			closed = append(closed, meant)
+		}
+	}
+	return r.Without(closed)
+}
+
+// restriction is an entry of "fields" or "rows" in a role.
+type restriction struct {
+	role       *Role
+	collection string
+}

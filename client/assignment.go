@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+// Assignment is what a user or an API key gets at its creation, in the same commit. Only the user root may give one.
+type Assignment struct {
+	Roles      []string       // in the fabric of the client; nil leaves all rights, empty gives none
+	Attributes map[string]any // what conditions of roles ask for
+}
+
+// addTo puts the assignment into the body of a request.
+func (as Assignment) addTo(body map[string]any) map[string]any {
+	if as.Roles != nil {
+		body["roles"] = as.Roles
+	}
+	if len(as.Attributes) > 0 {
+		body["attributes"] = as.Attributes
+	}
+	return body
+}
+
+// confirmation is the member of a reply by which a location shows that it knows assignments.
+type confirmation struct {
+	Unlimited *bool `json:"unlimited"`
+}
+
+// check removes what a location of an earlier version created: such a location ignores the assignment and gives all rights.
+func (as Assignment) check(reply confirmation, remove func() error) error {
+	if reply.Unlimited != nil || as.Roles == nil && len(as.Attributes) == 0 {
+		return nil
+	}
+	const cause = "the location ignored the roles and attributes, because its version is too old"
+	if err := remove(); err != nil {
+		return fmt.Errorf("%s; remove what it created, which has all rights: %w", cause, err)
+	}
+	return errors.New(cause + "; what it created was removed: upgrade the location, or set roles in a second step")
+}
+
+// CreateKeyWith makes an API key that has roles and attributes from its first moment.
+func (c *Client) CreateKeyWith(ctx context.Context, id string, as Assignment) (NewKey, error) {
+	var out struct {
+		NewKey
+		confirmation
+	}
+	if err := c.do(ctx, &call{method: http.MethodPost, path: "/key", body: as.addTo(map[string]any{"keyid": id})}, &out); err != nil {
+		return NewKey{}, err
+	}
+	if err := as.check(out.confirmation, func() error { return c.RemoveKey(ctx, id) }); err != nil {
+		return NewKey{}, err
+	}
+	return out.NewKey, nil
+}
+
+// CreateUserWith makes a user who has roles and attributes from the first moment.
+func (c *Client) CreateUserWith(ctx context.Context, user User, password string, as Assignment) (User, error) {
+	body := map[string]any{"user": user.Name, "passwd": password, "active": true}
+	for name, v := range map[string]string{"email": user.Email, "displayName": user.DisplayName} {
+		if v != "" {
+			body[name] = v
+		}
+	}
+	var out struct {
+		User
+		confirmation
+	}
+	if err := c.do(ctx, &call{method: http.MethodPost, path: "/user", body: as.addTo(body)}, &out); err != nil {
+		return User{}, err
+	}
+	if err := as.check(out.confirmation, func() error { return c.RemoveUser(ctx, out.Name) }); err != nil {
+		return User{}, err
+	}
+	return out.User, nil
+}
