@@ -1,0 +1,50 @@
+package released
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	helpSection = regexp.MustCompile(`(?m)^(\S.*):\n((?:  .*\n)+)`)
+	helpCommand = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +[A-Z]`)
+	helpFlag    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(?: (\S+))?  .*?(\(default [^ ]*\))?$`)
+)
+
+// Commands gives the commands and flags of a program, from the help that it prints for each path of commands.
+func Commands(help func(path []string) string) Facts {
+	facts := Facts{}
+	facts.command(nil, help)
+	return facts
+}
+
+func (f Facts) command(path []string, help func([]string) string) {
+	subject := strings.TrimSpace("selvedge " + strings.Join(path, " "))
+	f.add(subject, "command")
+	_, usage, _ := strings.Cut(help(path), "Usage:")
+	for _, section := range helpSection.FindAllStringSubmatch(usage, -1) {
+		switch title, lines := section[1], section[2]; title {
+		case "Examples":
+		case "Aliases":
+			for _, alias := range split(lines, ",") {
+				f.add(subject, "also "+alias)
+			}
+		case "Flags", "Global Flags":
+			f.flags(subject, lines)
+		default:
+			for _, below := range helpCommand.FindAllStringSubmatch(lines, -1) {
+				f.command(append(path[:len(path):len(path)], below[1]), help)
+			}
+		}
+	}
+}
+
+func (f Facts) flags(subject, lines string) {
+	for _, flag := range helpFlag.FindAllStringSubmatch(lines, -1) {
+		short, name, kind, fallback := flag[1], flag[2], flag[3], flag[4]
+		f.add(subject, strings.Join(strings.Fields(name+" "+kind+" "+fallback), " "))
+		if short != "" {
+			f.add(subject, short+" is "+name)
+		}
+	}
+}

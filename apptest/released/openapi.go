@@ -1,0 +1,151 @@
+package released
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+type object = map[string]any
+
+// document is an OpenAPI document that is being reduced to facts.
+type document struct {
+	root  object
+	facts Facts
+	open  map[string]bool // references that are being followed, to end cycles
+}
+
+// OpenAPI gives the operations of a document with their parameters, bodies and replies. It follows references, so the names of
+// components do not matter.
+func OpenAPI(text []byte) (Facts, error) {
+	d := document{facts: Facts{}, open: map[string]bool{}}
+	if err := json.Unmarshal(text, &d.root); err != nil {
+		return nil, fmt.Errorf("OpenAPI document: %w", err)
+	}
+	for path, item := range d.object(d.root["paths"]) {
+		for method, operation := range d.object(item) {
+			if operation, ok := operation.(object); ok {
+				d.operation(strings.ToUpper(method)+" "+path, operation, list(d.object(item)["parameters"]))
+			}
+		}
+	}
+	return d.facts, nil
+}
+
+func list(v any) []any {
+	items, _ := v.([]any)
+	return items
+}
+
+// object gives the object that a value is or refers to, nil for other values.
+func (d *document) object(v any) object {
+	o, _ := v.(object)
+	ref, ok := o["$ref"].(string)
+	if !ok {
+		return o
+	}
+	o = d.root
+	for _, name := range strings.Split(ref, "/")[1:] {
+		o = d.object(o[name])
+	}
+	return o
+}
+
+func (d *document) operation(name string, operation object, shared []any) {
+	d.facts.add(name, fmt.Sprint("id ", operation["operationId"]))
+	for _, item := range slices.Concat(shared, list(operation["parameters"])) {
+		p := d.object(item)
+		parameter := fmt.Sprint(p["in"], " ", p["name"])
+		d.schema(name, parameter, p["schema"], true)
+		if p["required"] == true {
+			d.facts.require(name, parameter)
+		}
+	}
+	body := d.object(operation["requestBody"])
+	if body["required"] == true {
+		d.facts.require(name, "a body")
+	}
+	for media, content := range d.object(body["content"]) {
+		d.schema(name+" takes "+media, "", d.object(content)["schema"], true)
+	}
+	for status, reply := range d.object(operation["responses"]) {
+		d.facts.add(name, "status "+status)
+		for header := range d.object(d.object(reply)["headers"]) {
+			d.facts.add(name, "status "+status+" with "+header)
+		}
+		for media, content := range d.object(d.object(reply)["content"]) {
+			d.schema(name+" "+status+" "+media, "", d.object(content)["schema"], false)
+		}
+	}
+}
+
+// schema adds the facts of the value at a path. An input may accept more types and values later. An output must keep its types,
+// and the members that it always had.
+func (d *document) schema(subject, path string, v any, input bool) {
+	raw, _ := v.(object)
+	if ref, ok := raw["$ref"].(string); ok {
+		if d.open[ref] {
+			return
+		}
+		d.open[ref] = true
+		defer delete(d.open, ref)
+	}
+	s := d.object(v)
+	branches := slices.Concat(list(s["oneOf"]), list(s["anyOf"]), list(s["allOf"]))
+	for _, branch := range branches {
+		d.schema(subject, path, branch, input)
+	}
+	types := d.types(s)
+	switch {
+	case !input:
+		d.facts.add(subject, path+" "+strings.Join(types, "|"))
+	case len(branches) == 0:
+		for _, t := range types {
+			d.facts.add(subject, path+" "+t)
+		}
+		for _, allowed := range list(s["enum"]) {
+			d.facts.add(subject, fmt.Sprint(path, " may be ", allowed))
+		}
+	}
+	if input && s["properties"] != nil {
+		d.facts.add(subject+path, "object")
+	}
+	for _, name := range list(s["required"]) {
+		if input {
+			d.facts.require(subject+path, fmt.Sprint(name))
+		} else {
+			d.facts.add(subject, fmt.Sprint(path, ".", name, " always"))
+		}
+	}
+	members, _ := s["properties"].(object)
+	for name, member := range members {
+		d.schema(subject, path+"."+name, member, input)
+	}
+	if items, ok := s["items"].(object); ok {
+		d.schema(subject, path+"[]", items, input)
+	}
+	if others, ok := s["additionalProperties"].(object); ok {
+		d.schema(subject, path+".*", others, input)
+	}
+}
+
+// types lists the types of a schema and of its branches, in order.
+func (d *document) types(s object) []string {
+	found := map[string]bool{}
+	for _, t := range append(list(s["type"]), s["type"]) {
+		if name, ok := t.(string); ok {
+			found[name] = true
+		}
+	}
+	for _, branch := range slices.Concat(list(s["oneOf"]), list(s["anyOf"]), list(s["allOf"])) {
+		for _, name := range d.types(d.object(branch)) {
+			found[name] = true
+		}
+	}
+	if len(found) == 0 {
+		return []string{"any"}
+	}
+	return slices.Sorted(maps.Keys(found))
+}

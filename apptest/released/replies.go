@@ -1,0 +1,114 @@
+package released
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Request is one line of a script:
+//
+//	METHOD PATH [Header=value ...] [BODY] [=> NAME=.member.path | => shallow]
+//
+// $NAME in a later line stands for that member of the reply. "shallow" keeps only the top members of a reply whose details depend
+// on timing. Empty lines and those that begin with # are skipped.
+type Request struct {
+	Method, Path, Body string
+	Headers            map[string]string
+}
+
+// Reply is what a location answered.
+type Reply struct {
+	Status int
+	Header func(name string) string
+	Body   []byte
+}
+
+var (
+	scriptLine = regexp.MustCompile(`^([A-Z]+) (\S+)((?: [A-Z][\w-]+=\S+)*)(?: (.*?))??(?: => (shallow|\w+=\.\S+))?$`)
+	scriptName = regexp.MustCompile(`\$[A-Z]+`)
+)
+
+// Replay sends the requests of a script in order, and gives the status, the headers and the types of the members of each reply.
+func Replay(script string, send func(Request) Reply) (Facts, error) {
+	facts, kept := Facts{}, map[string]string{}
+	for i, line := range strings.Split(script, "\n") {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		written := scriptLine.FindStringSubmatch(line)
+		if written == nil {
+			return nil, fmt.Errorf("line %d of the script is no request: %s", i+1, line)
+		}
+		fill := func(text string) string {
+			return scriptName.ReplaceAllStringFunc(text, func(name string) string { return kept[name[1:]] })
+		}
+		request := Request{Method: written[1], Path: fill(written[2]), Body: fill(written[4]), Headers: map[string]string{}}
+		for header := range strings.FieldsSeq(fill(written[3])) {
+			name, text, _ := strings.Cut(header, "=")
+			request.Headers[name] = text
+		}
+		body := facts.reply(fmt.Sprintf("%03d %s %s", i+1, written[1], written[2]), send(request), written[5] == "shallow")
+		if name, path, ok := strings.Cut(written[5], "=."); ok {
+			for member := range strings.SplitSeq(path, ".") {
+				members, _ := body.(object)
+				body = members[member]
+			}
+			kept[name] = fmt.Sprint(body)
+		}
+	}
+	return facts, nil
+}
+
+// reply adds the facts of a reply, and returns its body if that is JSON.
+func (f Facts) reply(subject string, r Reply, shallow bool) (body any) {
+	media, _, _ := strings.Cut(r.Header("Content-Type"), ";")
+	f.add(subject, fmt.Sprint("status ", r.Status, " ", media))
+	for _, name := range []string{"ETag", "Location", "X-C8-Error-Codes"} {
+		if r.Header(name) != "" {
+			f.add(subject, "header "+name)
+		}
+	}
+	decoder := json.NewDecoder(bytes.NewReader(r.Body))
+	decoder.UseNumber() // so that a number can be used in a later request
+	if decoder.Decode(&body) != nil {
+		return nil
+	}
+	f.value(subject, "", body, shallow)
+	members, _ := body.(object)
+	for _, name := range []string{"errorNum", "errorCode"} { // programs branch on these
+		if code, ok := members[name]; ok {
+			f.add(subject, fmt.Sprint(".", name, " = ", code))
+		}
+	}
+	return body
+}
+
+func (f Facts) value(subject, path string, v any, shallow bool) {
+	kind, descend := untyped, !shallow || path == ""
+	switch v := v.(type) {
+	case bool:
+		kind = " boolean"
+	case json.Number:
+		kind = " number"
+	case string:
+		kind = " string"
+	case []any:
+		kind = " array"
+		for _, item := range v {
+			if !shallow {
+				f.value(subject, path+"[]", item, false)
+			}
+		}
+	case object:
+		kind = " object"
+		for name, member := range v {
+			if descend {
+				f.value(subject, path+"."+name, member, shallow)
+			}
+		}
+	}
+	f.add(subject, path+kind)
+}

@@ -1,0 +1,253 @@
+package released
+
+import (
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+)
+
+// `make test` runs without Node.js, so there is no compiler to ask. This file reads declarations by the layout that the client's
+// sources have: a declaration begins in the first column, and a member of a class is indented by two spaces. A declaration that
+// it cannot read is an error or a lost fact, never a pass.
+
+var (
+	tsComment  = regexp.MustCompile(`(?ms)^ */\*.*?\*/|(?:^| )// [^\n]*`)
+	tsInternal = regexp.MustCompile(`(?m)^ */\*\* @internal.*\n.*\n`)
+	tsReexport = regexp.MustCompile(`(?m)^export (type )?\{([^}]*)\} from '\./(\w+)\.js'`)
+	tsExport   = regexp.MustCompile(`(?m)^export (?:async )?(function|class|interface|type|const)\*? (\w+)((?:.*\n)(?:(?:[ })].*)?\n)*)`)
+	tsMember   = regexp.MustCompile(`(?m)^  (?:(?:async\*?|readonly|override|get) )*\*?((?:static |set )?(?:\w+|\[[\w.]+\]))([<(:?]| =)`)
+	tsProperty = regexp.MustCompile(`^(?:readonly )?(\w+)\??:`)
+	tsInput    = regexp.MustCompile(`(Options|Credentials|Levels|Events)$`) // interfaces that programs fill in
+)
+
+// TypeScriptAPI gives the declarations that the entry files of a folder export, themselves or from other files.
+func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
+	facts := Facts{}
+	for _, entry := range entries {
+		text, err := readTypeScript(folder, entry)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range tsExport.FindAllStringSubmatch(text, -1) {
+			facts.declaration(entry+" "+d[2], d[1], d[3])
+		}
+		for _, from := range tsReexport.FindAllStringSubmatch(text, -1) {
+			if err := facts.reexport(folder, entry, from[3], split(from[2], ","), from[1] != ""); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return facts, nil
+}
+
+func readTypeScript(folder fs.FS, module string) (string, error) {
+	text, err := fs.ReadFile(folder, module+".ts")
+	return tsComment.ReplaceAllString(tsInternal.ReplaceAllStringFunc(string(text), keepConstructor), ""), err
+}
+
+// keepConstructor drops an internal member. It keeps a constructor as private, because its parameters can declare properties.
+func keepConstructor(internal string) string {
+	if _, parameters, ok := strings.Cut(internal, "  constructor("); ok {
+		return "  internal(" + parameters
+	}
+	return ""
+}
+
+func (f Facts) reexport(folder fs.FS, entry, module string, names []string, onlyTypes bool) error {
+	text, err := readTypeScript(folder, module)
+	if err != nil {
+		return err
+	}
+	declarations := tsExport.FindAllStringSubmatch(text, -1)
+	for _, name := range names {
+		name, onlyType := strings.CutPrefix(name, "type ")
+		subject := entry + " " + name
+		for _, d := range declarations {
+			if d[2] == name {
+				f.declaration(subject, d[1], d[3])
+			}
+		}
+		if f[subject] == nil {
+			return fmt.Errorf("%s.ts exports %s, and no line of %s.ts begins its declaration", entry, name, module)
+		}
+		if !onlyTypes && !onlyType {
+			f.add(subject, "exists at run time")
+		}
+	}
+	return nil
+}
+
+// declaration adds the facts of what follows the name of a declaration.
+func (f Facts) declaration(subject, kind, text string) {
+	f.add(subject, kind)
+	if kind == "function" {
+		f.callable(subject, text)
+		return
+	}
+	if strings.HasPrefix(text, "<") {
+		text = text[closing(text):]
+	}
+	if kind == "type" {
+		f.typed(subject, "", strings.TrimPrefix(text, " ="), false)
+		return
+	}
+	head, body := cutOutside(text, "{")
+	for _, clause := range split(head, ",") {
+		f.add(subject, "is "+strings.TrimPrefix(strings.TrimPrefix(clause, "extends "), "implements "))
+	}
+	switch kind {
+	case "interface":
+		f.typed(subject, "", "{"+body, tsInput.MatchString(subject))
+	case "class":
+		f.class(subject, body)
+	}
+}
+
+func (f Facts) class(subject, body string) {
+	for _, at := range tsMember.FindAllStringSubmatchIndex(body, -1) {
+		name, rest := body[at[2]:at[3]], body[at[4]:]
+		if rest[0] != '(' && rest[0] != '<' {
+			line, _, _ := strings.Cut(rest, "\n")
+			f.add(subject, "."+name+" "+declaredType(line))
+			continue
+		}
+		if name != "internal" {
+			f.callable(subject+"."+name, rest)
+		}
+		if name == "internal" || name == "constructor" {
+			for _, parameter := range split(rest[1:closing(rest)-1], ",") {
+				if property, ok := strings.CutPrefix(parameter, "readonly "); ok {
+					name, rest := cutOutside(property, ":")
+					f.add(subject, "."+name+" "+declaredType(":"+rest))
+				}
+			}
+		}
+	}
+}
+
+// declaredType gives the type in ": T = x", and the initial value in " = x", which the compiler takes the type from.
+func declaredType(text string) string {
+	declared, initial := cutOutside(strings.TrimPrefix(text, "?"), " = ")
+	if declared == "" {
+		return "like " + initial
+	}
+	return strings.TrimPrefix(declared, ": ")
+}
+
+// callable adds the parameters by position and the result. The facts of overloads add up.
+func (f Facts) callable(subject, text string) {
+	if strings.HasPrefix(text, "<") {
+		text = text[closing(text):]
+	}
+	f.add(subject, "callable")
+	end := closing(text)
+	for i, parameter := range split(text[1:end-1], ",") {
+		position := fmt.Sprint("argument ", i+1)
+		declared, initial := cutOutside(parameter, " = ")
+		name, kind := cutOutside(declared, ":")
+		switch {
+		case kind != "":
+		case strings.HasPrefix(name, "{"): // the compiler takes the members and their types from the defaults
+			kind = strings.ReplaceAll(name, " = ", "?: like ")
+		default:
+			kind = "like " + initial
+		}
+		f.typed(subject, position, kind, true)
+		if initial == "" && !strings.HasSuffix(name, "?") && !strings.HasPrefix(name, "...") {
+			f.require(subject, position)
+		}
+	}
+	result, _, _ := strings.Cut(text[end:], "\n")
+	if result, ok := strings.CutPrefix(result, ": "); ok {
+		if strings.HasPrefix(result, "{") {
+			f.typed(subject, "result", result[:closing(result)], false)
+			return
+		}
+		result, _ = cutOutside(result, " {")
+		f.add(subject, "result "+result)
+	}
+}
+
+// typed adds the facts of a type. Unions may gain alternatives, and objects members; those of an input must be optional.
+func (f Facts) typed(subject, path, text string, input bool) {
+	for _, alternative := range split(text, "|") {
+		for _, part := range split(alternative, "&") {
+			if !strings.HasPrefix(part, "{") {
+				f.add(subject, path+" "+strings.Join(strings.Fields(part), " "))
+				continue
+			}
+			end := closing(part)
+			for _, member := range split(part[1:end-1], ",\n;") {
+				f.member(subject, path+strings.TrimSpace(part[end:]), member, input)
+			}
+		}
+	}
+}
+
+func (f Facts) member(subject, path, text string, input bool) {
+	found := tsProperty.FindStringSubmatch(text)
+	if found == nil { // a method or an index signature
+		f.add(subject, path+" "+text)
+		return
+	}
+	path += "." + found[1]
+	f.typed(subject, path, text[len(found[0]):], input)
+	switch {
+	case strings.HasSuffix(found[0], "?:"):
+	case input:
+		f.require(subject, path)
+	default:
+		f.add(subject, path+" always")
+	}
+}
+
+// depthChange is 1 for a bracket that opens and -1 for one that closes.
+func depthChange(text string, i int) int {
+	switch {
+	case strings.IndexByte("([{<", text[i]) >= 0:
+		return 1
+	case strings.IndexByte(")]}", text[i]) >= 0, text[i] == '>' && (i == 0 || text[i-1] != '='):
+		return -1
+	}
+	return 0
+}
+
+// closing gives the position after the bracket that closes the first one.
+func closing(text string) int {
+	depth := 0
+	for i := range len(text) {
+		if depth += depthChange(text, i); depth == 0 {
+			return i + 1
+		}
+	}
+	return len(text)
+}
+
+// cutOutside cuts at the first separator that is outside of brackets.
+func cutOutside(text, separator string) (before, after string) {
+	depth := 0
+	for i := range len(text) {
+		if depth == 0 && strings.HasPrefix(text[i:], separator) {
+			return text[:i], text[i+len(separator):]
+		}
+		depth += depthChange(text, i)
+	}
+	return text, ""
+}
+
+// split cuts at each of the separators outside of brackets, and drops what is blank.
+func split(text, separators string) (parts []string) {
+	depth, begin := 0, 0
+	for i := range len(text) + 1 {
+		if i < len(text) && (depth > 0 || strings.IndexByte(separators, text[i]) < 0) {
+			depth += depthChange(text, i)
+			continue
+		}
+		if part := strings.TrimSpace(text[begin:i]); part != "" {
+			parts = append(parts, part)
+		}
+		begin = i + 1
+	}
+	return parts
+}
