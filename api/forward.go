@@ -97,9 +97,9 @@ func Forward(ctx context.Context, c *Call, r *forwarding.Request) (*forwarding.R
 func Report(c *Call, to *forwarding.Reply) { to.Seen, to.Lease = c.seen, c.opened }
 
 // sharedRights takes this location's local collections, and the materialized queries over them, out of the rights of a forwarded call:
-// their documents do not exist where the client asked.
+// their documents do not exist where the client asked. For every call it applies the limits that depend on what is in the fabric.
 func sharedRights(c *Call, rights *policy.Rights) *policy.Rights {
-	rights = withoutMisspelt(c, rights)
+	rights = limitRights(c.Fabric, withoutMisspelt(c, rights))
 	if !c.forwarded || c.Fabric == nil {
 		return rights
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
@@ -14,6 +15,8 @@ type FunctionFigures struct {
 	FunctionCounts
 	Backlog int64       // messages of its stream that it has not handled, at all locations
 	Slices  []SliceInfo // where they are handled
+	// FaultMessages are those in its stream of faults, from all locations.
+	FaultMessages int64
 }
 
 // FunctionCounts count since the location has started.
@@ -56,6 +59,7 @@ func (l *functionLogs) counts(fabric, name string) FunctionCounts {
 // Figures tell how a function is doing. All locations know the same backlog, and it takes time to count: a caller who asks several wants it from one.
 func (f Functions) Figures(ctx context.Context, c *Call, fn *Deployment, backlog bool) (FunctionFigures, error) {
 	out := FunctionFigures{FunctionCounts: f.service.functions.logs.counts(c.area(), fn.Name)}
+	out.FaultMessages = faultMessages(c, fn.Name+functionFaults)
 	if fn.Stream == "" || !backlog {
 		return out, nil
 	}
@@ -69,6 +73,17 @@ func (f Functions) Figures(ctx context.Context, c *Call, fn *Deployment, backlog
 		return out, nil
 	}
 	return out, err
+}
+
+// faultMessages counts the messages that a stream of faults holds. It is 0 for a caller who may not read them.
+func faultMessages(c *Call, stream string) int64 {
+	v, in, err := streamFor(c, stream, policy.Read)
+	if err != nil {
+		return 0
+	}
+	defer shut(v)
+	n, _ := v.Estimate(in) // a figure that cannot be read must not fail the description
+	return n
 }
 
 func subscriptionOfFunction(name string, since int64) string {

@@ -209,7 +209,11 @@ func prepareFunction(ctx context.Context, c *Call, d *DeployRequest) error {
 		}
 	}
 	for _, name := range own {
-		if err := ensureDeadLetters(ctx, c.Fabric, name, false); err != nil {
+		err := ensureDeadLetters(ctx, c.Fabric, name, false)
+		if err == nil && name != d.Name+scheduleEnd {
+			err = addSources(ctx, c.Fabric, name, functionSources(d.Name)...)
+		}
+		if err != nil {
 			return AsError(err)
 		}
 	}

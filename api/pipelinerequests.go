@@ -165,8 +165,7 @@ func (m *pipelineMessenger) runQuery(ctx context.Context, messages []StreamMessa
 	return unavailable(m.commit(ctx, messages, func(ctx context.Context, c *Call, done handled) error {
 		_, err := step(ctx, m.service, c, done, func() error {
 			fabric.CausedBy(c.joined.state.Tx(), depthAt(&messages[0])) // the row has counted this pipeline
-			_, err := m.service.RunQuery(ctx, c, name, &QueryRequest{Bind: parameters, BatchSize: QueryBatch, TTL: QueryTTL})
-			return err
+			return runSinkQuery(ctx, m.service, c, name, &QueryRequest{Bind: parameters, BatchSize: QueryBatch, TTL: QueryTTL})
 		})
 		return err
 	}))

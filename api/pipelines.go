@@ -53,6 +53,7 @@ type PipelineInfo struct {
 	Writes           []string
 	Placement        string
 	Faults           string // the stream of what it cannot handle
+	FaultMessages    int64  // that this stream holds, including refused requests and failed queries of sinks
 	Counts           flow.Counts
 	Backlog          int64 // messages that it has not handled
 	Slices           []SliceInfo
@@ -223,6 +224,9 @@ type PipelineRequest struct {
 // collections in it.
 func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (PipelineInfo, error) {
 	plan, err := p.admitted(c, &r)
+	if err == nil && r.Active {
+		err = checkSinkQueries(ctx, p.service, c, plan)
+	}
 	if err != nil {
 		return PipelineInfo{}, err
 	}
@@ -331,6 +335,9 @@ func (p Pipelines) provide(ctx context.Context, c *Call, d *deployed, plan *flow
 			return err
 		}
 	}
+	if err := addPipelineSources(ctx, c.Fabric, d.name, plan.Program); err != nil {
+		return AsError(err)
+	}
 	stream := d.subscribed(plan)
 	if stream == "" {
 		return p.provideStates(ctx, c)
@@ -429,6 +436,7 @@ func (p Pipelines) Get(ctx context.Context, c *Call, name string) (PipelineInfo,
 // describe says how a pipeline stands, as far as this location knows.
 func (p Pipelines) describe(_ context.Context, c *Call, d *deployed) PipelineInfo {
 	out := PipelineInfo{Name: d.name, Text: d.text, User: d.user, Deployed: d.at, Active: !d.stopped, Faults: d.name + pipelineFaults, Locations: d.listed()}
+	out.FaultMessages = faultMessages(c, out.Faults)
 	_, members := fabric.Standing(c.Fabric)
 	out.Waits = cmp.Or(p.service.pipelines.why(c.area()+"/"+d.name), d.nowhere(members))
 	plan, err := planOf(d.text)

@@ -174,6 +174,11 @@ func (x *pipedSlice) commit(ctx context.Context, t *fabric.Transaction, out *out
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepWithin)
 	defer cancel()
+	if len(out.streams) > 0 { // one of them may have been created again
+		if err := addPipelineSources(ctx, x.pipe.call.Fabric, x.pipe.name, x.pipe.plan.Program); err != nil {
+			return ended(err)
+		}
+	}
 	tails, err := x.advanced()
 	if err != nil {
 		return err

@@ -62,8 +62,11 @@ func (p Pipelines) Work(ctx context.Context, fabrics func() []PipelineFabric) {
 	defer t.Stop()
 	var at []*piping
 	seen := map[*fabric.Fabric]uint64{}
+	sources := sourceSweep{service: p.service}
 	for {
-		at = p.arrange(ctx, at, fabrics(), seen)
+		here := fabrics()
+		sources.run(ctx, here)
+		at = p.arrange(ctx, at, here, seen)
 		select {
 		case <-ctx.Done():
 			for _, w := range at {

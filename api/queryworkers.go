@@ -98,7 +98,14 @@ func (s *Service) ChangeQuery(ctx context.Context, c *Call, name, kind string, t
 	if err := language(kind); err != nil {
 		return QueryWorker{}, err
 	}
-	w, seen, err := s.shelf(c).Change(ctx, name, text, parameter)
+	if err := mayEditQuery(c, name); err != nil {
+		return QueryWorker{}, err
+	}
+	shelf := s.shelf(c)
+	if administers(c) != nil {
+		shelf = shelf.ForEditor(c.Identity.User)
+	}
+	w, seen, err := shelf.Change(ctx, name, text, parameter)
 	if err != nil {
 		return w, workerError(err)
 	}
@@ -122,6 +129,11 @@ func (s *Service) RunQuery(ctx context.Context, c *Call, name string, r *QueryRe
 	if err != nil {
 		return Batch{}, err
 	}
+	return runSaved(ctx, s, c, &w, r)
+}
+
+func runSaved(ctx context.Context, s *Service, c *Call, w *QueryWorker, r *QueryRequest) (Batch, error) {
+	name := w.Name
 	if k := r.Bind.Kind(); k != value.KindNull && k != value.KindObject {
 		return Batch{}, Fail(BadParameter, "bindVars is %s, want an object", k)
 	}

@@ -245,7 +245,7 @@ func (s *storedStream) bury(ctx context.Context, t *fabric.Transaction, dead []s
 	if name == "" {
 		return nil
 	}
-	if err := ensureDeadLetters(ctx, s.fabric, name, s.record.Scope != ScopeGlobal); err != nil { // it may have been dropped
+	if err := ensureDerived(ctx, s.fabric, name, s.record.Scope != ScopeGlobal, s.name); err != nil { // it may have been dropped
 		return err
 	}
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(dead))

@@ -24,6 +24,7 @@ type Rights struct {
 	parameters  value.Value // the same for plans
 	shape       string
 	fingerprint string
+	limit       *Limit // nil for none
 }
 
 // Make puts the roles of a caller together. Attributes are an object of what conditions may ask of the caller.
@@ -115,13 +116,15 @@ func (r *Rights) Collection(name string) *Collection {
 	if publisher, ok := rows.PublisherOf(name); ok {
 		name = publisher
 	}
-	if c, ok := r.collections[name]; ok {
-		return c
+	c, named := r.collections[name]
+	switch {
+	case named:
+	case system(name):
+		c = r.system
+	default:
+		c = r.other
 	}
-	if system(name) {
-		return r.system
-	}
-	return r.other
+	return r.limit.apply(name, c)
 }
 
 // Worker is the right to a query worker.
@@ -150,6 +153,9 @@ func (r *Rights) Parameters() value.Value {
 func (r *Rights) Fingerprint() string {
 	if r == nil {
 		return ""
+	}
+	if r.limit != nil && r.limit.Tightened() { // what was opened with these rights has to end
+		return r.fingerprint + "-tightened"
 	}
 	return r.fingerprint
 }

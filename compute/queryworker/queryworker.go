@@ -38,6 +38,8 @@ type Worker struct {
 	Text      string
 	Parameter value.Value
 	User      string // who saved it
+	// Editor is a user with limited rights whose change is part of the text or the defaults; empty when administrators wrote both.
+	Editor string
 }
 
 // Reason says what kind of failure an Error is.
@@ -73,10 +75,17 @@ type Read func(text string) (parameters []string, err error)
 type Shelf struct {
 	fabric *fabric.Fabric
 	read   Read
+	editor string // see ForEditor
 }
 
 // Of gives the shelf of a fabric.
-func Of(f *fabric.Fabric, read Read) Shelf { return Shelf{f, read} }
+func Of(f *fabric.Fabric, read Read) Shelf { return Shelf{fabric: f, read: read} }
+
+// ForEditor gives the shelf for a user with limited rights. Changes through it set Worker.Editor.
+func (s Shelf) ForEditor(user string) Shelf {
+	s.editor = user
+	return s
+}
 
 const longestName = 128
 
@@ -114,9 +123,13 @@ func listed(names []string) string {
 }
 
 func (w *Worker) document() value.Value {
-	return value.Object(value.Member{Name: "name", Value: value.String(w.Name)}, value.Member{Name: "value", Value: value.String(w.Text)},
+	doc := value.Object(value.Member{Name: "name", Value: value.String(w.Name)}, value.Member{Name: "value", Value: value.String(w.Text)},
 		value.Member{Name: "type", Value: value.String(Language)}, value.Member{Name: "parameter", Value: w.Parameter},
 		value.Member{Name: "user", Value: value.String(w.User)})
+	if w.Editor != "" {
+		doc = doc.With("editor", value.String(w.Editor))
+	}
+	return doc
 }
 
 func decode(key string, doc value.Value) Worker {
@@ -128,7 +141,7 @@ func decode(key string, doc value.Value) Worker {
 	if p.Kind() != value.KindObject {
 		p = value.Object()
 	}
-	return Worker{Name: key, Text: text("value"), Parameter: p, User: text("user")}
+	return Worker{Name: key, Text: text("value"), Parameter: p, User: text("user"), Editor: text("editor")}
 }
 
 // Save keeps a new query. The vector is what the caller has seen then.
@@ -215,6 +228,9 @@ func (s Shelf) Change(ctx context.Context, name string, text *string, parameter 
 		w, rev, err := s.find(ctx, name)
 		if err != nil {
 			return w, nil, err
+		}
+		if replaced := text != nil && (parameter != nil || w.Parameter.Len() == 0); replaced || s.editor != "" {
+			w.Editor = s.editor
 		}
 		if text != nil {
 			w.Text = *text
