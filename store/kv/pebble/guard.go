@@ -54,6 +54,7 @@ type guard struct {
 	memory disk.FS // made when the store dies
 	// syncTime is how many nanoseconds the syncs of the log have taken.
 	syncTime atomic.Int64
+	log      atomic.Pointer[file] // the newest one
 	// unnamed are the tables that were made while the store is being opened and that no manifest can name yet: when
 	// opening fails they go, as they take room.
 	unnamed struct {
@@ -177,6 +178,21 @@ func (g *guard) nameManifest(marker string) error {
 	return g.judge(g.dir, "sync", disk.SyncDir(g.FS, g.dir))
 }
 
+// track wraps a new file, and remembers it if it is the store's next log.
+func (g *guard) track(below vfs.File, name string) *file {
+	f := &file{File: below, g: g, name: name}
+	if g.ours(name) && strings.HasSuffix(name, ".log") {
+		g.log.Store(f)
+	}
+	return f
+}
+
+// logLength returns the name of the newest log, and how many bytes were written to it.
+func (g *guard) logLength() (name string, bytes int64) {
+	f := g.log.Load()
+	return g.FS.PathBase(f.name), f.written.Load()
+}
+
 // Create implements vfs.FS.
 func (g *guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	g.opening(name)
@@ -186,7 +202,7 @@ func (g *guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if g.fatal() == nil {
 		f, err := g.FS.Create(name, c)
 		if err == nil {
-			return &file{File: f, g: g, name: name}, nil
+			return g.track(f, name), nil
 		}
 		if err = g.judge(name, "create", err); err != nil {
 			return nil, err
@@ -200,7 +216,7 @@ func (g *guard) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) 
 	if g.fatal() == nil {
 		f, err := g.FS.ReuseForWrite(oldname, newname, c)
 		if err == nil {
-			return &file{File: f, g: g, name: newname}, nil
+			return g.track(f, newname), nil
 		}
 		if err = g.judge(newname, "reuse", err); err != nil {
 			return nil, err
@@ -312,9 +328,10 @@ func (g *guard) Unwrap() vfs.FS { return g.FS }
 // file is a file or directory that was opened on the disk below.
 type file struct {
 	vfs.File
-	g     *guard
-	name  string
-	pacer pacer // of a table, which one goroutine at a time writes
+	g       *guard
+	name    string
+	written atomic.Int64
+	pacer   pacer // of a table, which one goroutine at a time writes
 }
 
 // do runs a writing operation, or what a dead store does in its place.
@@ -341,6 +358,7 @@ func (f *file) Write(p []byte) (n int, err error) {
 	})
 	if err == nil {
 		n = size
+		f.written.Add(int64(n))
 	}
 	return n, err
 }

@@ -73,10 +73,18 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
+	tails, err := newDB(dir, lock, o, ring, saved).checkTails()
+	if err != nil {
+		return nil, mark(err)
+	}
+	if len(tails.damage) > 0 {
+		return nil, (&Report{Damage: tails.damage}).Err()
+	}
 	refused := checkRoom(o.FS, dir, roomLeast)
 	if refused == nil {
 		var db *DB
 		if db, refused = openWritable(newDB(dir, lock, o, ring, saved), o, version); refused == nil {
+			db.discarded = tails.tails
 			return db, nil
 		}
 	}
@@ -84,7 +92,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 		return nil, refused
 	}
 	d := newDB(dir, lock, o, ring, saved)
-	d.readOnly = refused
+	d.readOnly, d.discarded = refused, tails.tails
 	engine := o.engine(d)
 	engine.Lock, engine.ReadOnly = lock, true
 	if d.db, err = openEngine(dir, engine); errors.Is(err, pebble.ErrDBDoesNotExist) {
@@ -97,7 +105,8 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 }
 
 func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved bool) *DB {
-	d := &DB{lock: lock, dir: dir, idle: make(chan struct{}, 1), disk: o.FS, onWarning: o.OnWarning}
+	d := &DB{lock: lock, dir: dir, idle: make(chan struct{}, 1), disk: o.FS, keys: o.Keys, onWarning: o.OnWarning}
+	d.damaged.missing, d.damaged.onDamage = map[string]bool{}, o.OnDamage
 	d.vault.ring, d.vault.saved, d.vault.done = ring, saved, make(chan struct{})
 	if ring != nil {
 		d.vault.files = encrypted.New(o.FS, ring)
@@ -116,6 +125,9 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 		return nil, mark(err)
 	}
 	if err := restart(o.FS, d.dir); err != nil {
+		return nil, mark(err)
+	}
+	if err := removeClean(o.FS, d.dir); err != nil {
 		return nil, mark(err)
 	}
 	engine := o.engine(d)

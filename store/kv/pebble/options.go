@@ -11,7 +11,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
-	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // Options configure a store; the zero value is usable.
@@ -42,6 +41,8 @@ type Options struct {
 	// OnWarning is called on its own goroutine for failures in the background
 	// that the store will try again.
 	OnWarning func(error)
+	// OnDamage is called on its own goroutine, once for each file of the open store that is found damaged.
+	OnDamage func(Damage)
 	// OnRoom is called on its own goroutine when a flush or a compaction
 	// succeeds after a full disk: Apply accepts batches again.
 	OnRoom func()
@@ -158,7 +159,7 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: d.warn,
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
-			d.warn(fmt.Errorf("%w: %s: %w", kv.ErrCorrupt, i.Path, i.Details))
+			d.reportDamage(Damage{o.FS.PathBase(i.Path), i.Details})
 		},
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { d.stalls.Add(1) },
 		FlushEnd:        func(i pebble.FlushInfo) { room(i.Err) },

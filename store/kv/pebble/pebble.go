@@ -24,9 +24,18 @@
 // ReadOnly tells, until it is closed and opened again. On a disk that cannot be
 // written for another reason Open fails.
 //
+// # Damage
+//
+// Close and Checkpoint leave CleanFile. With it, Open refuses a log or a manifest
+// that is shorter than it was, or has an invalid record. After a crash it refuses
+// an invalid record that later ones show to have been synced, and reports any
+// other end that it cannot read through Discarded. Tables are checked when they
+// are read, and by Scrub, Backup and Verify.
+//
 // # What it does not give
 //
-// Nothing beyond kv but Checkpoint. Wait on a batch that was durable may still
+// After a crash, damage in the last records of the log cannot be told from a
+// write that was interrupted. Wait on a batch that was durable may still
 // report kv.ErrSync when the store died before Wait was called.
 //
 // # Memory
@@ -48,6 +57,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -59,10 +69,13 @@ type DB struct {
 	dir   string
 	disk  disk.FS // without the guard and without encryption
 	vault vault
+	keys  *encrypted.Keys // of the location, nil without any
 	// groups keep the tables of an encrypted store apart, nil when there are none.
 	groups Groups
 	// onWarning is told of failures in the background.
 	onWarning func(error)
+	discarded []Tail
+	damaged   damagedFiles
 
 	closed atomic.Bool
 	// active counts calls inside the library; idle is signalled when it falls
@@ -233,7 +246,11 @@ func (d *DB) Checkpoint(dir string) (err error) {
 		defer func() { err = errors.Join(err, release()) }()
 	}
 	version := FormatVersion
+	log, logBytes := d.guard.logLength()
 	if err = d.db.Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
+		err = d.markCheckpoint(dir, log, logBytes)
+	}
+	if err == nil {
 		version, err = d.vault.handOver(dir)
 	}
 	if err != nil {
@@ -312,6 +329,9 @@ func (d *DB) Close() error {
 	err := mark(d.db.Close())
 	if fatal := d.guard.fatal(); fatal != nil {
 		err = fatal
+	}
+	if err == nil && d.readOnly == nil {
+		err = d.markClean()
 	}
 	return errors.Join(err, d.lock.Close())
 }

@@ -1,0 +1,182 @@
+package pebble
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+)
+
+// The library's reader stops without an error at the first invalid record of the newest log and of the manifest, and does not say what
+// follows. This file reads the same format to find out. Both files consist of blocks, and a record is one or more chunks:
+//
+//	checksum u32 | length u16 | type u8 | log number u32, from type 5 | synced offset u64, from type 9 | payload
+//
+// Each four types are: a whole record, its first, a middle and its last chunk. Zeros fill the end of a block that holds no header.
+const (
+	blockBytes       = 32 << 10
+	manifestHeader   = 7
+	recycledHeader   = 11
+	logHeader        = 19
+	firstLogType     = 5
+	firstSyncedType  = 9
+	lastType         = 12
+	checksumConstant = 0xa282ead8
+)
+
+// recordScan is what a log or a manifest holds.
+type recordScan struct {
+	intact int64 // bytes that the library reads: whole records, their padding and the mark of a closed log
+	used   int64 // bytes up to the last trace of this file; a reused log has those of an earlier one behind them
+	later  int   // valid records that begin behind the first invalid chunk
+	synced bool  // one of them says that the invalid chunk had been synced
+	size   int64
+	// unflushed is the number of the oldest log whose writes are in no table, by the intact records of a manifest.
+	unflushed uint64
+}
+
+type chunk struct {
+	size        int
+	first, last bool
+	synced      int64
+}
+
+// recordScanner reads one file block by block.
+type recordScanner struct {
+	recordScan
+	number  uint32 // of the log, 0 for a manifest
+	table   *crc32.Table
+	invalid int64 // offset of the first invalid chunk, -1 before it
+	closed  bool
+	pending uint64 // unflushed, once the record at hand is whole
+}
+
+// scanRecords reads a log with the given number, or a manifest with the number 0.
+func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error) {
+	file, err := f.Open(name)
+	if err != nil {
+		return recordScan{}, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	s := recordScanner{number: number, table: crc32.MakeTable(crc32.Castagnoli), invalid: -1}
+	block := make([]byte, blockBytes)
+	for !s.closed {
+		n, err := io.ReadFull(file, block)
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return recordScan{}, err
+		}
+		s.search(block[:n], s.follow(block[:n]))
+		if s.size += int64(n); n < blockBytes {
+			break
+		}
+	}
+	if s.closed {
+		s.size = s.used
+	}
+	return s.recordScan, nil
+}
+
+// follow reads the valid chunks of a block, and returns where they end.
+func (s *recordScanner) follow(block []byte) (at int) {
+	for s.invalid < 0 && at < len(block) {
+		rest := block[at:]
+		c, valid := s.chunk(rest)
+		switch {
+		case s.isEndMark(rest):
+			c, s.closed = chunk{size: recycledHeader, last: s.intact == s.used}, true
+		case !valid && len(block) == blockBytes && s.isPadding(rest):
+			c = chunk{size: len(rest), last: s.intact == s.used}
+		case !valid:
+			s.markInvalid(rest, s.size+int64(at))
+			return at
+		case s.number == 0 && c.first:
+			s.pending = max(s.pending, unflushedLog(rest[manifestHeader:c.size]))
+		}
+		at += c.size
+		if s.used = s.size + int64(at); c.last {
+			s.intact, s.unflushed = s.used, s.pending
+		}
+		if s.closed {
+			return len(block)
+		}
+	}
+	return at
+}
+
+// unflushedLog reads the number of the oldest unflushed log from the beginning of a manifest's record; 0 when it has none.
+func unflushedLog(edit []byte) uint64 {
+	const comparerTag, logTag = 1, 2
+	if len(edit) > 1 && edit[0] == comparerTag {
+		edit = edit[min(2+int(edit[1]), len(edit)):]
+	}
+	if len(edit) == 0 || edit[0] != logTag {
+		return 0
+	}
+	number, _ := binary.Uvarint(edit[1:])
+	return number
+}
+
+// markInvalid notes the first invalid chunk. It counts as used unless it may be what an earlier log left in the file.
+func (s *recordScanner) markInvalid(rest []byte, offset int64) {
+	s.invalid = offset
+	if isZero(rest) {
+		return
+	}
+	size := len(rest)
+	if len(rest) >= recycledHeader {
+		earlier := recordScanner{number: binary.LittleEndian.Uint32(rest[7:]), table: s.table}
+		_, valid := earlier.chunk(rest)
+		if earlier.number != s.number && (valid || offset > 0) || rest[6] == firstLogType && isZero(rest[:6]) {
+			return
+		}
+		size = min(size, logHeader+int(binary.LittleEndian.Uint16(rest[4:])))
+	}
+	s.used = offset + int64(size)
+}
+
+// search looks for valid chunks at every offset behind the first invalid one.
+func (s *recordScanner) search(block []byte, at int) {
+	for ; at < len(block) && !s.closed; at++ {
+		if s.isEndMark(block[at:]) {
+			s.used, s.closed = s.size+int64(at+recycledHeader), true
+		} else if c, valid := s.chunk(block[at:]); valid {
+			if c.first {
+				s.later++
+			}
+			s.used, s.synced = s.size+int64(at+c.size), s.synced || c.synced > s.invalid
+			at += c.size - 1
+		}
+	}
+}
+
+func (s *recordScanner) chunk(b []byte) (c chunk, valid bool) {
+	if len(b) < manifestHeader || b[6] == 0 || b[6] > lastType || (b[6] < firstLogType) != (s.number == 0) {
+		return c, false
+	}
+	header := [...]int{manifestHeader, recycledHeader, logHeader}[(b[6]-1)/4]
+	c.size = header + int(binary.LittleEndian.Uint16(b[4:]))
+	if c.size > len(b) || s.number != 0 && binary.LittleEndian.Uint32(b[7:]) != s.number {
+		return c, false
+	}
+	position := (b[6] - 1) % 4
+	c.first, c.last = position <= 1, position == 0 || position == 3
+	if b[6] >= firstSyncedType {
+		c.synced = int64(binary.LittleEndian.Uint64(b[recycledHeader:]))
+	}
+	sum := crc32.Checksum(b[6:c.size], s.table)
+	return c, binary.LittleEndian.Uint32(b) == (sum>>15|sum<<17)+checksumConstant
+}
+
+// isEndMark recognises the empty chunk with the next log number that closes a log.
+func (s *recordScanner) isEndMark(b []byte) bool {
+	return s.number != 0 && len(b) >= recycledHeader && b[6] == firstLogType && isZero(b[:6]) && binary.LittleEndian.Uint32(b[7:]) == s.number+1
+}
+
+func (s *recordScanner) isPadding(rest []byte) bool {
+	return len(rest) < manifestHeader || s.number != 0 && len(rest) < logHeader && isZero(rest)
+}
+
+func isZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }

@@ -1,0 +1,328 @@
+package pebble
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// CleanFile exists while a store is closed after a clean stop, and in checkpoints. It says how long the newest log and the manifest are, so
+// that an invalid record in them is known to be damage, and not a write that a crash interrupted.
+const CleanFile = "SELVEDGE-CLEAN"
+
+// cleanState is the content of CleanFile. Lengths are those of the plain text.
+type cleanState struct {
+	Log           string `json:"log"`
+	LogBytes      int64  `json:"logBytes"`
+	Manifest      string `json:"manifest"`
+	ManifestBytes int64  `json:"manifestBytes"`
+}
+
+// Tail is the end of a log or a manifest that cannot be read after a crash, and that opening the store discards.
+type Tail struct {
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Bytes  int64  `json:"bytes"`
+	// Records counts the valid records in it. A crash of the process leaves none, so they suggest damage.
+	Records int `json:"records"`
+}
+
+func (t Tail) String() string {
+	text := fmt.Sprintf("the last %d bytes of %s, from offset %d", t.Bytes, t.File, t.Offset)
+	if t.Records > 0 {
+		text += fmt.Sprintf(", with %d valid records behind an invalid one", t.Records)
+	}
+	return text
+}
+
+// ErrLogDamaged marks damage, besides kv.ErrCorrupt, that DiscardDamagedLog removes.
+var ErrLogDamaged = errors.New("the write-ahead log is damaged")
+
+// Damage is a file of a store that is not as it was written.
+type Damage struct {
+	File string
+	Err  error
+}
+
+// Error implements error.
+func (d Damage) Error() string { return d.File + ": " + d.Err.Error() }
+
+// Unwrap marks all damage as kv.ErrCorrupt.
+func (d Damage) Unwrap() []error { return []error{kv.ErrCorrupt, d.Err} }
+
+// tailCheck is the state of the two files of a store that grow at their ends.
+type tailCheck struct {
+	files         disk.FS
+	dir           string
+	reusesLogs    bool
+	names         []string   // in dir
+	log, manifest string     // empty when there is none
+	clean         cleanState // zero after a crash
+	tails         []Tail
+	damage        []Damage
+}
+
+func logNumber(name string) (uint32, bool) {
+	digits, isLog := strings.CutSuffix(name, ".log")
+	number, err := strconv.ParseUint(digits, 10, 64)
+	return uint32(number), isLog && err == nil // a chunk has the low 32 bits
+}
+
+func newerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
+
+// findTails finds the newest log and the manifest of a directory, and what CleanFile says of them.
+func (d *DB) findTails(dir string) (*tailCheck, error) {
+	c := &tailCheck{files: d.Files(), dir: dir, reusesLogs: d.vault.ring == nil || d.vault.files.Plaintext() || !d.vault.saved}
+	names, err := d.disk.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	c.names = names
+	for _, name := range names {
+		if _, isLog := logNumber(name); isLog && newerLog(name, c.log) {
+			c.log = name
+		}
+	}
+	described, err := pebble.Peek(dir, d.disk)
+	if err != nil {
+		return nil, err
+	}
+	if described.Exists {
+		c.manifest = d.disk.PathBase(described.ManifestFilename)
+	} else if slices.ContainsFunc(names, isTable) {
+		c.damage = append(c.damage, Damage{"marker.manifest", errors.New("the file that names the manifest is missing")})
+	}
+	if !slices.Contains(names, CleanFile) {
+		return c, nil
+	}
+	text, err := disk.ReadFile(d.disk, d.disk.PathJoin(dir, CleanFile), 1<<10)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(text, &c.clean); err != nil || c.clean.Log == "" || c.clean.Manifest == "" {
+		c.damage, c.clean = append(c.damage, Damage{CleanFile, fmt.Errorf("%w, or the record of its length is", ErrLogDamaged)}), cleanState{}
+	}
+	if newerLog(c.log, c.clean.Log) {
+		c.clean = cleanState{} // a version that does not know the file has opened the store since
+	}
+	return c, nil
+}
+
+// checkTails reads the newest log and the manifest before the library does, which would drop their invalid ends without a word.
+func (d *DB) checkTails() (*tailCheck, error) {
+	c, err := d.findTails(d.dir)
+	if err != nil {
+		return nil, err
+	}
+	if c.clean.Log != "" && c.clean.Log != c.log && c.clean.LogBytes > 0 {
+		c.damage = append(c.damage, Damage{c.clean.Log, fmt.Errorf("%w: the file is missing", ErrLogDamaged)})
+	} else if err := c.checkLog(); err != nil {
+		return nil, err
+	}
+	if c.clean.Manifest != "" && c.clean.Manifest != c.manifest {
+		c.damage = append(c.damage, Damage{c.clean.Manifest, errors.New("no marker file names this manifest")})
+		return c, nil
+	}
+	return c, c.checkManifest()
+}
+
+// scan reads one of the two files. A file that cannot be decrypted is damage, and gives no result.
+func (c *tailCheck) scan(name string) (s recordScan, read bool, err error) {
+	number, _ := logNumber(name)
+	s, err = scanRecords(c.files, c.files.PathJoin(c.dir, name), number)
+	if isDamage(err) {
+		c.damage = append(c.damage, Damage{name, err})
+		return s, false, nil
+	}
+	return s, err == nil, err
+}
+
+func (c *tailCheck) checkLog() error {
+	if c.log == "" {
+		return nil
+	}
+	s, read, err := c.scan(c.log)
+	switch {
+	case !read:
+	case s.intact < c.clean.LogBytes:
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: it was closed with %d bytes, of which %d can be read", ErrLogDamaged, c.clean.LogBytes, s.intact)})
+	case s.synced:
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d was synced and cannot be read", ErrLogDamaged, s.intact)})
+	case c.reusesLogs:
+		c.discard(c.log, s, s.used)
+	default:
+		c.discard(c.log, s, s.size)
+	}
+	return err
+}
+
+func (c *tailCheck) checkManifest() error {
+	if c.manifest == "" {
+		return nil
+	}
+	s, read, err := c.scan(c.manifest)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil // the library refuses this, unless the store was never finished: see restart
+	case !read:
+	case s.intact < c.clean.ManifestBytes || s.later > 0 || s.size > s.intact && c.lacksLog(s.unflushed):
+		// Each record is synced before the next one is written, and before a log is deleted whose writes it puts into a table.
+		c.damage = append(c.damage, Damage{c.manifest, fmt.Errorf("the manifest is damaged: the record at offset %d cannot be read", s.intact)})
+	default:
+		c.discard(c.manifest, s, s.size)
+	}
+	return err
+}
+
+// firstLog is the number of a new store's log.
+const firstLog = 2
+
+// lacksLog tells whether the log with a number has been deleted or reused.
+func (c *tailCheck) lacksLog(number uint64) bool {
+	name := fmt.Sprintf("%06d.log", max(number, firstLog))
+	return newerLog(c.log, name) && !slices.Contains(c.names, name)
+}
+
+func (c *tailCheck) discard(name string, s recordScan, end int64) {
+	if end > s.intact {
+		c.tails = append(c.tails, Tail{File: name, Offset: s.intact, Bytes: end - s.intact, Records: s.later})
+	}
+}
+
+// Discarded lists what opening the store has dropped from the ends of its log and its manifest.
+func (d *DB) Discarded() []Tail { return d.discarded }
+
+// markClean writes CleanFile for a store that was closed in order. The length of the log is what was written to it, not what the disk returns.
+func (d *DB) markClean() error {
+	log, logBytes := d.guard.logLength()
+	described, err := pebble.Peek(d.dir, d.disk)
+	if err != nil {
+		return err
+	}
+	info, err := d.Files().Stat(described.ManifestFilename)
+	if err != nil {
+		return err
+	}
+	err = writeClean(d.disk, d.dir, cleanState{log, logBytes, d.disk.PathBase(described.ManifestFilename), info.Size()})
+	if disk.IsFull(err) {
+		return nil // the next start treats the stop as a crash
+	}
+	return err
+}
+
+// markCheckpoint writes CleanFile for a checkpoint that began when the store's log had the given name and length.
+func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
+	c, err := d.findTails(dir)
+	if err != nil {
+		return err
+	}
+	copied, err := c.trimLog() // the store was appending to the log while it was copied
+	if err != nil {
+		return err
+	}
+	if c.log == log && copied.intact < logBytes {
+		damage := Damage{log, fmt.Errorf("%w: %d bytes were written, of which %d can be read", ErrLogDamaged, logBytes, copied.intact)}
+		d.reportDamage(damage)
+		return damage
+	}
+	info, err := c.files.Stat(c.files.PathJoin(dir, c.manifest))
+	if err != nil {
+		return err
+	}
+	return writeClean(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size()})
+}
+
+func writeClean(f disk.FS, dir string, state cleanState) error {
+	text, err := json.Marshal(state)
+	if err != nil {
+		return err
+	}
+	return disk.WriteAtomic(f, f.PathJoin(dir, CleanFile), append(text, '\n'))
+}
+
+func removeClean(f disk.FS, dir string) error {
+	if err := f.Remove(f.PathJoin(dir, CleanFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// trimLog cuts the newest log off behind its last readable record.
+func (c *tailCheck) trimLog() (recordScan, error) {
+	if c.log == "" {
+		return recordScan{}, nil
+	}
+	name := c.files.PathJoin(c.dir, c.log)
+	number, _ := logNumber(c.log)
+	s, err := scanRecords(c.files, name, number)
+	if err != nil || s.size == s.intact {
+		return s, err
+	}
+	in, err := c.files.Open(name)
+	if err != nil {
+		return s, err
+	}
+	out, err := c.files.Create(name+".new", vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return s, errors.Join(err, in.Close())
+	}
+	if _, err = io.CopyN(out, in, s.intact); err == nil {
+		err = out.Sync()
+	}
+	if err = errors.Join(err, in.Close(), out.Close()); err != nil {
+		return s, err
+	}
+	if err := c.files.Rename(name+".new", name); err != nil {
+		return s, err
+	}
+	return s, disk.SyncDir(c.files, c.dir)
+}
+
+// DiscardDamagedLog gives up the writes from the first damaged record of the newest log on, so that the closed store in a directory opens with
+// what came before them. It returns what it has discarded: Bytes is 0 when that is nothing.
+func DiscardDamagedLog(dir string, o Options) (Tail, error) {
+	d, err := inspect(dir, o.withDefaults())
+	if err != nil {
+		return Tail{}, err
+	}
+	tail, err := d.discardDamagedLog()
+	return tail, errors.Join(mark(err), d.lock.Close())
+}
+
+func (d *DB) discardDamagedLog() (Tail, error) {
+	version, err := readFormat(d.disk, d.dir)
+	if err == nil {
+		err = d.vault.settle(d.disk, d.dir, version) // the trimmed log is a new file, whose key must be on disk
+	}
+	if err != nil {
+		return Tail{}, err
+	}
+	c, err := d.findTails(d.dir)
+	if err != nil {
+		return Tail{}, err
+	}
+	s, err := c.trimLog()
+	if err != nil {
+		return Tail{}, err
+	}
+	if c.clean.Log == "" {
+		return Tail{c.log, s.intact, s.used - s.intact, s.later}, removeClean(d.disk, d.dir)
+	}
+	if c.clean.Log != c.log {
+		s = recordScan{} // the file is missing
+	}
+	tail := Tail{c.clean.Log, s.intact, max(s.used, c.clean.LogBytes) - s.intact, s.later}
+	c.clean.LogBytes = s.intact
+	return tail, writeClean(d.disk, d.dir, c.clean) // it still protects the manifest
+}
