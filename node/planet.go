@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -473,12 +474,16 @@ func (n *Node) refusal(err error) error {
 	return api.Fail(api.Refused, "%v", err)
 }
 
-// Backup writes a consistent copy of the store to a folder.
+// Backup writes a consistent copy of the store to a folder, and verifies it. That may take longer than the deadline of a request.
 func (n *Node) Backup(_ context.Context, folder string) error {
 	if there, err := disk.Exists(n.shared.fs, folder); err != nil || there {
 		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
 	}
-	return n.db.Checkpoint(folder)
+	err := n.db.Backup(n.ctx, folder)
+	if errors.Is(err, kv.ErrCorrupt) {
+		return api.Fail(api.Refused, "the backup was damaged, and is deleted: %v; back up another location, or restore an earlier backup", err)
+	}
+	return err
 }
 
 // Health says whether the location serves. Anybody may read it: it names no fabric, and nothing of the machine.
@@ -494,6 +499,9 @@ func (n *Node) Health() api.Health {
 		if n.fabricByID(systemID) == nil {
 			because("this location is starting, or has not joined the planet yet")
 		}
+	}
+	if n.started.Load() && len(n.db.Damaged()) > 0 {
+		because(damageReason) // it stays ready: all other data can be read, and exported
 	}
 	if n.guard.onHold() != "" {
 		h.Ready = false // the fabrics tell why

@@ -4,17 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path/filepath"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
-	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // replace goes on with a fabric whose incarnation here must not go on: what only this location has is written to a
@@ -129,71 +124,6 @@ func (x *replacing) empty() error {
 	x.fabric.RefuseWrites("joining", "this location joins the fabric again, as a new incarnation")
 	x.runner().Close()
 	return x.fabric.Reset()
-}
-
-// Restore puts a backup in place of a data folder, which must be empty or absent. The location that then starts with
-// it takes a new incarnation in every fabric: a disk that was set back must not commit under stamps that were used.
-// alone says that the planet's other locations are gone for good: the location then goes on from the backup without
-// them. Otherwise it joins the others again and takes their data. A backup that is encrypted needs its key.
-func Restore(_ context.Context, backup, data string, alone bool, e EncryptionConfig) error {
-	fs := disk.Real()
-	if names, err := fs.List(data); err == nil && len(names) > 0 {
-		return fmt.Errorf("data folder %s is not empty: a restore needs a new one", data)
-	}
-	names, err := fs.List(backup)
-	if err != nil {
-		return fmt.Errorf("backup %s: %w", backup, err)
-	}
-	if !slices.Contains(names, pebble.FormatFile) {
-		return fmt.Errorf("%s is not a backup: it holds no %s", backup, pebble.FormatFile)
-	}
-	if err := e.opens(backup); err != nil {
-		return fmt.Errorf("backup %s: %w", backup, err)
-	}
-	if err := fs.MkdirAll(data, 0o700); err != nil {
-		return err
-	}
-	for _, name := range names {
-		if err := copyFile(fs, filepath.Join(backup, name), filepath.Join(data, name)); err != nil {
-			return fmt.Errorf("restoring %s: %w", name, err)
-		}
-	}
-	if err := disk.SyncDir(fs, data); err != nil {
-		return err
-	}
-	return markRestored(data, alone, e)
-}
-
-// markRestored notes in a data folder that every fabric in it needs a new incarnation.
-func markRestored(data string, alone bool, e EncryptionConfig) error {
-	db, err := e.openKeyed(data, pebble.Options{})
-	if err != nil {
-		return err
-	}
-	r := newRegistry(db)
-	regs, err := r.fabrics()
-	for i := 0; err == nil && i < len(regs); i++ {
-		regs[i].Restored, regs[i].Alone = true, alone
-		err = r.set(regs[i])
-	}
-	return errors.Join(err, db.Close())
-}
-
-// copyFile copies one file and makes the copy durable.
-func copyFile(fs disk.FS, from, to string) error {
-	in, err := fs.Open(from)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = in.Close() }()
-	out, err := fs.Create(to, "selvedge-restore")
-	if err != nil {
-		return err
-	}
-	if _, err = io.Copy(out, in); err == nil {
-		err = out.Sync()
-	}
-	return errors.Join(err, out.Close())
 }
 
 // resumeRestored opens a fabric whose data came from a backup, as a new incarnation. Where others have the fabric it

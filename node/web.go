@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -92,7 +91,8 @@ func (n *Node) openWeb() error {
 	}
 	pages["mqtt"] = devices
 	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config,
-		PlainRefused: !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.Hosts, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve})
+		FabricMetrics: func(tenant string, all bool) prometheus.Collector { return fabricCollector{n, tenant, all} },
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.Hosts, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve})
 	if err != nil {
 		return err
 	}
@@ -182,9 +182,8 @@ func (w *web) close(ctx context.Context) error {
 type collector struct{ node *Node }
 
 var (
-	metricEntries = prometheus.NewDesc("selvedge_fabric_events_total", "What happened in a fabric since the start.", []string{"fabric", "event"}, nil)
-	metricReplica = prometheus.NewDesc("selvedge_replication_events_total", "What replication of a fabric did since the start.", []string{"fabric", "event"}, nil)
-	metricLag     = prometheus.NewDesc("selvedge_replication_lag_seconds", "Age of the oldest own entry that a location has not made durable.", []string{"fabric", "to"}, nil)
+	metricDamaged = prometheus.NewDesc("selvedge_store_damaged_files", "Files of the store in which damage was found since the start.", nil, nil)
+	metricDropped = prometheus.NewDesc("selvedge_store_discarded_bytes", "Unreadable bytes that the start has discarded from the ends of the store's log and manifest.", nil, nil)
 	metricStore   = prometheus.NewDesc("selvedge_store_bytes", "Bytes of the store.", []string{"of"}, nil)
 	metricRefuses = prometheus.NewDesc("selvedge_read_only", "1 while the location takes no writes, 0 while it does.", nil, nil)
 	metricRewrite = prometheus.NewDesc("selvedge_encryption_left_bytes", "Bytes of files that are still to be encrypted with the present key, or to be in plain text again.", nil, nil)
@@ -196,7 +195,7 @@ var (
 
 // Describe names the metrics.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricEntries, metricReplica, metricLag, metricStore, metricRefuses, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
+	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricRefuses, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
 		to <- d
 	}
 }
@@ -206,24 +205,6 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	count := func(d *prometheus.Desc, v uint64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
 	}
-	for _, h := range c.node.all() {
-		name := strings.SplitN(h.reg.ID, ":", 3)
-		fabric := name[min(1, len(name)-1)]
-		s := h.fabric.Status().Counters
-		for event, v := range map[string]uint64{"commits": s.Commits, "entries_applied": s.Entries, "documents_merged": s.Merged,
-			"conflicts": s.Conflicts, "folds": s.Folds, "purges": s.Purges, "expired": s.Expired, "stale": s.Stale, "unmarked": s.Unmarked} {
-			count(metricEntries, v, fabric, event)
-		}
-		r := h.runner().Status()
-		for event, v := range map[string]uint64{"entries_received": r.Counters.EntriesReceived, "bytes_received": r.Counters.BytesReceived,
-			"bytes_sent": r.Counters.BytesSent, "pulls": r.Counters.PullsSent, "repeats": r.Counters.Repeats,
-			"snapshots_given": r.Counters.SnapshotsGiven, "snapshots_taken": r.Counters.SnapshotsTaken, "alarms": r.Counters.Alarms} {
-			count(metricReplica, v, fabric, event)
-		}
-		for location, applied := range r.Applied() {
-			to <- prometheus.MustNewConstMetric(metricLag, prometheus.GaugeValue, h.age(applied)/1000, fabric, location)
-		}
-	}
 	m := c.node.db.Metrics()
 	for of, v := range map[string]int64{"disk": m.DiskBytes, "memtable": m.MemtableBytes, "cache": m.CacheBytes, "log": m.LogBytes} {
 		to <- prometheus.MustNewConstMetric(metricStore, prometheus.GaugeValue, float64(v), of)
@@ -231,6 +212,12 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	count(metricSyncs, uint64(m.Syncs))
 	to <- prometheus.MustNewConstMetric(metricSyncing, prometheus.CounterValue, time.Duration(m.SyncNanos).Seconds())
 	count(metricStalls, uint64(m.Stalls))
+	var discarded int64
+	for _, tail := range c.node.db.Discarded() {
+		discarded += tail.Bytes
+	}
+	to <- prometheus.MustNewConstMetric(metricDropped, prometheus.GaugeValue, float64(discarded))
+	to <- prometheus.MustNewConstMetric(metricDamaged, prometheus.GaugeValue, float64(len(c.node.db.Damaged())))
 	_, left := c.node.db.Encryption()
 	to <- prometheus.MustNewConstMetric(metricRewrite, prometheus.GaugeValue, float64(left))
 	for of, end := range c.node.renewal.Ends() {

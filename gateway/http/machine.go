@@ -149,11 +149,7 @@ func (q *request) getMetrics() error {
 	if !all {
 		return q.figuresOf(seen)
 	}
-	pages := q.server.scrape
-	if q.call.Identity.Admin() {
-		pages = q.server.all
-	}
-	pages.ServeHTTP(q.w, q.hr)
+	q.server.scraper.handler(q.call.Identity.Tenant, q.call.Identity.Admin()).ServeHTTP(q.w, q.hr)
 	return nil
 }
 
@@ -162,7 +158,7 @@ func (q *request) figuresOf(fabrics []string) error {
 	plain := q.hr.Clone(q.ctx)
 	plain.Header = http.Header{} // the form in which each line is a figure
 	whole := &recorder{header: q.w.Header(), limit: math.MaxInt64}
-	q.server.scrape.ServeHTTP(whole, plain)
+	q.server.scraper.handler(q.call.Identity.Tenant, false).ServeHTTP(whole, plain)
 	q.out = q.out[:0]
 	for line := range bytes.Lines(whole.body) {
 		if _, label, of := bytes.Cut(line, []byte(`fabric="`)); of {

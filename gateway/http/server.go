@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
@@ -27,6 +26,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Registry is what /metrics shows; the server adds its own to it.
 	Registry *prometheus.Registry
+	// FabricMetrics, unless nil, gives the metrics of one tenant's fabrics, or of all.
+	FabricMetrics func(tenant string, allTenants bool) prometheus.Collector
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
 	// PlainRefused leaves TLS only.
@@ -57,8 +58,7 @@ type Server struct {
 	http     *http.Server
 	routes   *routes
 	metrics  *metrics
-	scrape   http.Handler
-	all      http.Handler // scrape with the tenants, for who runs the planet
+	scraper  scraper
 	pages    pages
 	mqtt     func(ctx context.Context, conn net.Conn)
 	region   [1]string
@@ -117,12 +117,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.Registry.Register(s.metrics); err != nil {
 		return nil, fmt.Errorf("http: metrics: %w", err)
 	}
-	s.scrape = promhttp.HandlerFor(cfg.Registry, promhttp.HandlerOpts{})
-	named := prometheus.NewRegistry()
-	if err := named.Register(newTenants(cfg.Service)); err != nil {
-		return nil, fmt.Errorf("http: metrics of tenants: %w", err)
-	}
-	s.all = promhttp.HandlerFor(prometheus.Gatherers{cfg.Registry, named}, promhttp.HandlerOpts{})
+	s.scraper = scraper{location: cfg.Registry, tenants: newTenants(cfg.Service), fabrics: cfg.FabricMetrics, log: s.log}
 	s.region[0] = cfg.Service.Local().Name
 	s.streams, s.cut = context.WithCancel(context.Background())
 	s.pool.New = func() any { return new(request) }

@@ -1,0 +1,36 @@
+package http
+
+import (
+	"log/slog"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+// scraper answers /metrics.
+type scraper struct {
+	location *prometheus.Registry // for all callers
+	tenants  prometheus.Collector // for the operator of the planet
+	fabrics  func(tenant string, allTenants bool) prometheus.Collector
+	log      *slog.Logger
+}
+
+// handler shows the metrics that a caller may see. A series that is invalid or has a duplicate is logged and left out, and all others are shown.
+func (s *scraper) handler(tenant string, operator bool) http.Handler {
+	own := prometheus.NewRegistry()
+	var collectors []prometheus.Collector
+	if s.fabrics != nil {
+		collectors = append(collectors, s.fabrics(tenant, operator))
+	}
+	if operator {
+		collectors = append(collectors, s.tenants)
+	}
+	for _, c := range collectors {
+		if err := own.Register(c); err != nil {
+			s.log.Warn("some metrics are left out", "error", err)
+		}
+	}
+	return promhttp.HandlerFor(prometheus.Gatherers{s.location, own},
+		promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)})
+}

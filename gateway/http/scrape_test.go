@@ -1,0 +1,37 @@
+package http
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// faultyCollector sends a series twice, and then one whose label is no UTF-8.
+type faultyCollector struct{}
+
+func (faultyCollector) Describe(chan<- *prometheus.Desc) {}
+
+func (faultyCollector) Collect(to chan<- prometheus.Metric) {
+	d := prometheus.NewDesc("faulty_total", "Faulty.", []string{"name"}, nil)
+	for _, name := range []string{"twice", "twice", "\xff"} {
+		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, 1, name)
+	}
+}
+
+func TestFaultySeriesLeavesOtherMetrics(t *testing.T) {
+	t.Parallel()
+	w := shop(t)
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(faultyCollector{})
+	server, err := New(Config{Service: w.server.service, Registry: registry})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.server = server
+	for name, headers := range map[string][]string{"root": nil, "ann": w.caller("ann", `{"collections":{"orders":["read"]}}`)} {
+		if got := w.call("GET", "/metrics", "", headers...); !strings.Contains(got.body, "\nselvedge_cursor_bytes ") {
+			t.Errorf("%s gets %.300s", name, got.body)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+const (
+	// scrubEvery is the time between two checks of all tables. The first one follows the start.
+	scrubEvery = 24 * time.Hour
+
+	replaceDamaged = "restore a backup, or replace the location with one that copies the data from the others"
+	damageReason   = "a file of the store is damaged, and requests that need it fail: " + replaceDamaged
+)
+
+// storeDamaged reports a damaged file. Every tenant can read events, so the details stay in the log.
+func (n *Node) storeDamaged(damage pebble.Damage) {
+	n.log.Error(damageReason, "file", damage.File, "error", damage.Err)
+	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, replaceDamaged)
+}
+
+// reportDiscarded reports what opening the store has dropped.
+func (n *Node) reportDiscarded() {
+	for _, tail := range n.db.Discarded() {
+		if tail.Records > 0 {
+			n.log.Error("the store has discarded records that may have been acknowledged: check the disk", "tail", tail.String())
+			n.note(api.EventError, "corruption", "", "the store has discarded %s; they may have been acknowledged: check the disk", tail)
+			continue
+		}
+		n.log.Warn("the store has discarded an incomplete record, as a crash leaves one", "tail", tail.String())
+		n.note(api.EventWarn, "disk", "", "the store has discarded %s: an incomplete record, as a crash leaves one", tail)
+	}
+}
+
+// scrub finds damage in data that no request reads.
+func (n *Node) scrub(ctx context.Context) {
+	for {
+		if err := n.db.Scrub(ctx); err != nil && ctx.Err() == nil {
+			n.log.Warn("the check of the store's tables ended early", "error", err)
+		}
+		if env.Sleep(ctx, n.env.Clock, scrubEvery) != nil {
+			return
+		}
+	}
+}
+
+// adviseOnDamage adds the next action to an error about a damaged data folder.
+func adviseOnDamage(err error, data string) error {
+	switch {
+	case errors.Is(err, pebble.ErrLogDamaged):
+		return fmt.Errorf("%w; starting would lose acknowledged writes: %s, or accept the loss with `selvedge restore %s --data NEW --discard-damaged-log`", err, replaceDamaged, data)
+	case errors.Is(err, kv.ErrCorrupt):
+		return fmt.Errorf("%w; %s", err, replaceDamaged)
+	}
+	return err
+}
+
+// Verification is what Verify found, and Tail the end of a file that is discarded.
+type (
+	Verification = pebble.Report
+	Tail         = pebble.Tail
+)
+
+// Verify checks every file of a backup, or of the data folder of a location that does not run. It changes nothing. progress, unless nil, is
+// called with the bytes that are done.
+func Verify(ctx context.Context, folder string, e EncryptionConfig, progress func(done, total int64)) (Verification, error) {
+	there, err := disk.Exists(disk.Real(), filepath.Join(folder, pebble.FormatFile))
+	if err == nil && !there {
+		err = fmt.Errorf("%s is no backup and no data folder of a location: it holds no %s", folder, pebble.FormatFile)
+	}
+	if err != nil {
+		return Verification{}, err
+	}
+	keys, err := e.keys()
+	if err != nil {
+		return Verification{}, err
+	}
+	report, err := pebble.Verify(ctx, folder, pebble.Options{Keys: keys}, progress)
+	if errors.Is(err, kv.ErrLocked) {
+		return report, fmt.Errorf("a location runs on %s, and checks its tables by itself: stop it, or make a backup, which is verified: %w", folder, kv.ErrLocked)
+	}
+	return report, wantKey(err)
+}

@@ -1,0 +1,188 @@
+package node_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// flipInside inverts four bytes of the newest file that matches a pattern, in place, a quarter before its end.
+func flipInside(t *testing.T, pattern string) {
+	t.Helper()
+	names, err := filepath.Glob(pattern)
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no file %s: %v", pattern, err)
+	}
+	data, err := os.ReadFile(slices.Max(names))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 4 {
+		data[len(data)*3/4+i] ^= 0xff
+	}
+	if err := os.WriteFile(slices.Max(names), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fillShop writes documents with texts that do not compress, and returns those.
+func fillShop(s *served, documents int) (texts []string) {
+	shop := s.at("fra", "shop")
+	makeCollection(s.t, shop, "c")
+	var writes []fabric.Write
+	for i := range documents {
+		texts = append(texts, rand.Text())
+		writes = append(writes, insert("c", fmt.Sprintf("k%04d", i), fmt.Sprintf(`{"text": %q}`, texts[i])))
+	}
+	write(s.t, shop, writes...)
+	return texts
+}
+
+// damageText changes the first occurrence of a text in the tables of a data folder, and returns the name of the table.
+func damageText(t *testing.T, folder, text string) string {
+	t.Helper()
+	tables, _ := filepath.Glob(filepath.Join(folder, "*.sst"))
+	for _, table := range tables {
+		data, err := os.ReadFile(table)
+		if at := bytes.Index(data, []byte(text[8:20])); err == nil && at >= 0 {
+			data[at] ^= 1
+			if err := os.WriteFile(table, data, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return filepath.Base(table)
+		}
+	}
+	t.Fatalf("none of %v has %s", tables, text)
+	return ""
+}
+
+func TestDamagedLogStopsTheStart(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	fillShop(s, 200)
+	s.stop("fra")
+	flipInside(t, filepath.Join(s.config("fra").Data, "*.log"))
+	n, err := node.Start(within(t), s.config("fra"))
+	if err == nil {
+		s.nodes["fra"] = n
+	}
+	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "--discard-damaged-log") {
+		t.Fatalf("starting with a damaged log: %v", err)
+	}
+	r := node.Restorer{Backup: s.config("fra").Data, Data: filepath.Join(t.TempDir(), "data")}
+	if _, err := r.Run(within(t)); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("restore with a damaged log: %v", err)
+	}
+	r.DiscardDamagedLog = true
+	if discarded, err := r.Run(within(t)); err != nil || len(discarded) != 1 {
+		t.Fatalf("restore discarded %v: %v", discarded, err)
+	}
+	copyTree(t, r.Data, s.config("fra").Data)
+	s.start("fra")
+	makeCollection(t, s.at("fra", "_system"), "after")
+}
+
+func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	texts := fillShop(s, 1000)
+	s.stop("fra")
+	s.start("fra") // this turns the log into a table
+	s.stop("fra")
+	table := damageText(t, s.config("fra").Data, texts[500])
+	data := filepath.Join(t.TempDir(), "data")
+	if err := node.Restore(within(t), s.config("fra").Data, data, true, node.EncryptionConfig{}); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("restore of a damaged folder: %v", err)
+	}
+	if left, _ := os.ReadDir(data); len(left) > 0 {
+		t.Errorf("the refused restore left %v", left)
+	}
+
+	n := s.start("fra")
+	eventually(t, "an event, though no request reads the document", func() bool { return told(n, "corruption", table) })
+	folder := filepath.Join(t.TempDir(), "backup")
+	if err := n.Backup(within(t), folder); err == nil || !strings.Contains(err.Error(), table) {
+		t.Fatalf("backup of a damaged store: %v", err)
+	}
+	if _, err := os.Stat(folder); err == nil {
+		t.Error("the damaged backup was left behind")
+	}
+	if reasons := n.Health().Reasons; len(reasons) != 1 || !strings.Contains(reasons[0], "damaged") {
+		t.Errorf("health says %q", reasons)
+	}
+	if _, text := asks(t, n, rootOf, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_damaged_files 1\n") {
+		t.Error("the metrics do not count the damaged file")
+	}
+}
+
+func TestDiscardedTailIsReported(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	fillShop(s, 5)
+	crashed := filepath.Join(t.TempDir(), "crashed")
+	copyTree(t, s.config("fra").Data, crashed)
+	s.stop("fra")
+	copyTree(t, crashed, s.config("fra").Data)
+	logs, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.log"))
+	info, err := os.Stat(slices.Max(logs))
+	if err == nil {
+		err = os.Truncate(slices.Max(logs), info.Size()-3)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := s.start("fra")
+	if !told(n, "disk", "has discarded the last") {
+		t.Errorf("no event reports the discarded record: %v", n.Notable(nil, 100))
+	}
+	if _, text := asks(t, n, rootOf, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_discarded_bytes ") || strings.Contains(text, "\nselvedge_store_discarded_bytes 0\n") {
+		t.Error("the metrics do not count the discarded bytes")
+	}
+}
+
+func TestMetricsWithSeveralTenants(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra", t.TempDir())
+	defer closeDev(t, d)
+	n := d.Node("fra")
+	if code, got := said(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootOf); code != http.StatusCreated {
+		t.Fatalf("%d %v", code, got)
+	}
+	kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
+	for _, made := range [][2]string{{rootOf, "shop"}, {rootOf, "secret"}, {kim, "shop"}} {
+		if code, text := asks(t, n, made[0], "POST", "/_api/database", `{"name":"`+made[1]+`"}`); code >= http.StatusMultipleChoices {
+			t.Fatalf("%d %s", code, text)
+		}
+	}
+	series := func(credential string) (out []string) {
+		code, text := asks(t, n, credential, "GET", "/metrics", "")
+		if code != http.StatusOK {
+			t.Fatalf("%d %.300s", code, text)
+		}
+		for line := range strings.Lines(text) {
+			if labels, found := strings.CutPrefix(line, `selvedge_fabric_events_total{event="commits",`); found {
+				out = append(out, labels[:strings.Index(labels, "}")])
+			}
+		}
+		slices.Sort(out)
+		return out
+	}
+	want := []string{`fabric="_system"`, `fabric="_system",tenant="kim_acme.example"`, `fabric="secret"`, `fabric="shop"`, `fabric="shop",tenant="kim_acme.example"`}
+	if got := series(rootOf); !slices.Equal(got, want) {
+		t.Errorf("the operator sees %v, want %v", got, want)
+	}
+	if got, want := series(kim), []string{`fabric="_system"`, `fabric="shop"`}; !slices.Equal(got, want) {
+		t.Errorf("a tenant sees %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,159 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// Restorer puts a backup in place of a data folder, which must be empty or absent. The location that then starts with
+// it takes a new incarnation in every fabric: a disk that was set back must not commit under stamps that were used.
+type Restorer struct {
+	Backup, Data string
+	// Alone says that the planet's other locations are gone for good: the location then goes on from the backup without
+	// them. Otherwise it joins the others again, takes their data, and keeps its local collections and subscriptions.
+	Alone bool
+	// DiscardDamagedLog accepts the loss of the writes from the first damaged record of the write-ahead log on.
+	DiscardDamagedLog bool
+	Encryption        EncryptionConfig
+	// Progress, unless nil, is called with the bytes that are done. Each byte counts twice: it is copied, then verified.
+	Progress func(done, total int64)
+}
+
+// Restore runs a Restorer that accepts no damage.
+func Restore(ctx context.Context, backup, data string, alone bool, e EncryptionConfig) error {
+	_, err := Restorer{Backup: backup, Data: data, Alone: alone, Encryption: e}.Run(ctx)
+	return err
+}
+
+// Run copies the backup and verifies the copy. It returns what it has discarded, and leaves the data folder empty when it fails.
+func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
+	fs := disk.Real()
+	if names, err := fs.List(r.Data); err == nil && len(names) > 0 {
+		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
+	}
+	names, err := fs.List(r.Backup)
+	if err != nil {
+		return nil, fmt.Errorf("backup %s: %w", r.Backup, err)
+	}
+	if !slices.Contains(names, pebble.FormatFile) {
+		return nil, fmt.Errorf("%s is not a backup: it holds no %s", r.Backup, pebble.FormatFile)
+	}
+	if err := r.Encryption.opens(r.Backup); err != nil {
+		return nil, fmt.Errorf("backup %s: %w", r.Backup, err)
+	}
+	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
+		return nil, err
+	}
+	if r.Progress == nil {
+		r.Progress = func(int64, int64) {}
+	}
+	size, err := r.copyFiles(ctx, fs, names)
+	if err == nil {
+		discarded, err = r.verifyCopy(ctx, size)
+	}
+	if err == nil {
+		err = markRestored(r.Data, r.Alone, r.Encryption)
+	}
+	if err != nil {
+		return nil, errors.Join(err, emptyFolder(fs, r.Data))
+	}
+	return discarded, nil
+}
+
+func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, names []string) (total int64, err error) {
+	sizes := make([]int64, len(names))
+	for i, name := range names {
+		info, err := fs.Stat(filepath.Join(r.Backup, name))
+		if err != nil {
+			return 0, fmt.Errorf("restoring %s: %w", name, err)
+		}
+		sizes[i], total = info.Size(), total+info.Size()
+	}
+	var done int64
+	for i, name := range names {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		if err := copyFile(fs, filepath.Join(r.Backup, name), filepath.Join(r.Data, name)); err != nil {
+			return 0, fmt.Errorf("restoring %s: %w", name, err)
+		}
+		done += sizes[i]
+		r.Progress(done, 2*total)
+	}
+	return total, disk.SyncDir(fs, r.Data)
+}
+
+func (r Restorer) verifyCopy(ctx context.Context, size int64) (discarded []Tail, err error) {
+	keys, err := r.Encryption.keys()
+	if err != nil {
+		return nil, err
+	}
+	if r.DiscardDamagedLog {
+		tail, err := pebble.DiscardDamagedLog(r.Data, pebble.Options{Keys: keys})
+		if err != nil {
+			return nil, err
+		}
+		if tail.Bytes > 0 {
+			discarded = append(discarded, tail)
+		}
+	}
+	report, err := pebble.Verify(ctx, r.Data, pebble.Options{Keys: keys}, func(done, _ int64) { r.Progress(size+done, 2*size) })
+	if err != nil {
+		return nil, err
+	}
+	if err := report.Err(); errors.Is(err, pebble.ErrLogDamaged) {
+		return nil, fmt.Errorf("backup %s is damaged: %w; use another backup, or accept the loss of its last writes with --discard-damaged-log", r.Backup, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("backup %s is damaged: %w; use another backup", r.Backup, err)
+	}
+	r.Progress(2*size, 2*size)
+	return append(discarded, report.Tails...), nil
+}
+
+// emptyFolder keeps the folder itself, which may be a mount point.
+func emptyFolder(fs disk.FS, folder string) error {
+	names, err := fs.List(folder)
+	for _, name := range names {
+		err = errors.Join(err, fs.Remove(filepath.Join(folder, name)))
+	}
+	return err
+}
+
+// markRestored notes in a data folder that every fabric in it needs a new incarnation.
+func markRestored(data string, alone bool, e EncryptionConfig) error {
+	db, err := e.openKeyed(data, pebble.Options{})
+	if err != nil {
+		return err
+	}
+	r := newRegistry(db)
+	regs, err := r.fabrics()
+	for i := 0; err == nil && i < len(regs); i++ {
+		regs[i].Restored, regs[i].Alone = true, alone
+		err = r.set(regs[i])
+	}
+	return errors.Join(err, db.Close())
+}
+
+// copyFile copies one file and makes the copy durable.
+func copyFile(fs disk.FS, from, to string) error {
+	in, err := fs.Open(from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }()
+	out, err := fs.Create(to, "selvedge-restore")
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(out, in); err == nil {
+		err = out.Sync()
+	}
+	return errors.Join(err, out.Close())
+}
