@@ -102,18 +102,15 @@ func metres(lat1, lon1, lat2, lon2 float64) float64 {
 // ask runs a query of the flights at the third location and decodes its rows.
 type ask func(t *testing.T, out any, query string, more ...string) (explained string)
 
-// flights brings the flights in at the first of three locations, and waits until the third has them.
-func flights(t *testing.T) (*world, ask) {
+// importFlights imports the airports and routes at the location on a port, and returns what the files hold.
+func importFlights(t *testing.T, folder string, port int) *world {
 	t.Helper()
 	data := filepath.Join(datatest.Dir(t), "openflights")
-	w := readWorld(t, data)
-	folder, port := t.TempDir(), testport.Take(t, 3)
 	for _, name := range []string{"airports.dat", "routes.dat"} {
 		text, err := os.ReadFile(filepath.Join(data, name))
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(folder, name), text, 0o600))
 	}
-	dev(t, folder, port, "--locations", "fra,syd,tok", "--api-key", apiKey)
 	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
 	for _, call := range [][]string{
 		{"import", "airports.dat", "--to", "airports", "--format", "csv", "--columns", airportColumns, "--key", "id", "--null", `\N`, "--escape", `\`},
@@ -126,6 +123,15 @@ func flights(t *testing.T) (*world, ask) {
 			t.Fatalf("%v ended with %d: %s", call, code, out)
 		}
 	}
+	return readWorld(t, data)
+}
+
+// flights brings the flights in at the first of three locations, and waits until the third has them.
+func flights(t *testing.T) (*world, ask) {
+	t.Helper()
+	folder, port := t.TempDir(), testport.Take(t, 3)
+	dev(t, folder, port, "--locations", "fra,syd,tok", "--api-key", apiKey)
+	w := importFlights(t, folder, port)
 	tok := at(t, port+2)
 	until(t, "flights in Tokyo", func() string {
 		n, err := tok.Count(t.Context(), "routes")
@@ -135,7 +141,7 @@ func flights(t *testing.T) (*world, ask) {
 		}
 		return ""
 	})
-	environment[0] = "SELVEDGE_URL=" + url(port+2)
+	environment := []string{"SELVEDGE_URL=" + url(port+2), "SELVEDGE_API_KEY=" + apiKey}
 	for _, condition := range []string{"a.iata == 'FRA'", "DISTANCE(a.latitude, a.longitude, 1, 1) < 5"} {
 		until(t, "a filled index in Tokyo", func() string {
 			_, plan := command(t, folder, environment, "query", "--explain", "FOR a IN airports FILTER "+condition+" RETURN a")

@@ -1,0 +1,458 @@
+package apptest
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/testport"
+)
+
+// TestWriteMatrixIsComplete fails when the server has an operation that can write, or a kind of promise, that the write matrix lacks.
+func TestWriteMatrixIsComplete(t *testing.T) {
+	t.Parallel()
+	listed := maps.Clone(notDocumentWrites)
+	for _, p := range writePaths {
+		for _, operation := range p.verbs {
+			listed[operation] = p.name
+		}
+	}
+	for _, o := range openapi.Operations() {
+		// Operations that need admin and cannot be part of a transaction change definitions, not documents.
+		canWrite := o.Right == openapi.Write || o.Right == openapi.Run || o.Right == openapi.Known || o.Right == openapi.Admin && o.Transaction == openapi.Joined
+		if _, ok := listed[o.ID]; !ok && canWrite && o.Data && o.Method != "GET" && o.Method != "HEAD" {
+			t.Errorf("%s (%s %s) can write: add it to writePaths, or to notDocumentWrites with the reason", o.ID, o.Method, o.Path)
+		}
+		delete(listed, o.ID)
+	}
+	for id := range listed {
+		t.Errorf("the matrix names the operation %s, which does not exist", id)
+	}
+	bookkeeping := []string{"Owner", "Numbers", "Named"}
+	for _, member := range reflect.VisibleFields(reflect.TypeFor[schema.Promises]()) {
+		if !slices.Contains(bookkeeping, member.Name) && !slices.ContainsFunc(matrixPromises, func(p matrixPromise) bool { return p.declares == member.Name }) {
+			t.Errorf("the promise %s is not in matrixPromises", member.Name)
+		}
+	}
+}
+
+// TestWriteMatrix sends every scenario of every promise through every write path, with each durability level: at the deciding
+// location, at one whose copy is stale, and at both during a cut. It repeats each write, and compares the answers and the
+// converged documents with the scenario.
+func TestWriteMatrix(t *testing.T) {
+	t.Parallel()
+	m := newWriteMatrix(t)
+	for _, durability := range []string{"local", "2"} {
+		for _, s := range []situation{{name: "at the deciding location"}, {name: "at a stale location", remote: true},
+			{name: "cut off, at the deciding location", cut: true}, {name: "cut off, at the other location", remote: true, cut: true}} {
+			s.durability = durability
+			t.Run(s.name+", durability "+durability, func(t *testing.T) { m.run(t, s) })
+		}
+	}
+}
+
+// situation is where and how all cells of one round write.
+type situation struct {
+	name       string
+	remote     bool // the write goes to syd; fra has declared the promises, and takes seeds and rivals
+	cut        bool
+	durability string
+}
+
+type writeMatrix struct {
+	fra, syd restClient
+	cells    []*matrixCell
+	round    int
+}
+
+// matrixCell is one scenario on one path. The fields from write on are those of the current round.
+type matrixCell struct {
+	number     int
+	path       *writePath
+	verb       writeVerb
+	promise    *matrixPromise
+	scenario   *writeScenario
+	collection string
+
+	write         matrixWrite
+	round         int
+	first, repeat restReply
+}
+
+func (c *matrixCell) String() string {
+	return fmt.Sprintf("%s %s, %s: %s", c.path.name, c.verb, c.promise.name, c.scenario.name)
+}
+
+// expresses says whether a verb of a path can carry the write of a scenario.
+func expresses(p *writePath, verb writeVerb, promise *matrixPromise, s *writeScenario) bool {
+	if p.conditional && (promise.declares != "Home" || s.rival.value == nil) {
+		return false // Preconditions hold for all locations in strong collections only.
+	}
+	switch verb {
+	case verbInsert:
+		return s.action == createDocument
+	case verbUpsert:
+		return s.action != removeDocument && !s.rejectsUpsert
+	case verbUpdate, verbReplace:
+		return s.action == setValue
+	}
+	return s.action == removeDocument
+}
+
+func matrixCells(t *testing.T) (cells []*matrixCell) {
+	for i := range writePaths {
+		for j := range matrixPromises {
+			path, promise, before := &writePaths[i], &matrixPromises[j], len(cells)
+			for _, verb := range slices.Sorted(maps.Keys(path.verbs)) {
+				for k := range promise.scenarios {
+					if !expresses(path, verb, promise, &promise.scenarios[k]) {
+						continue
+					}
+					c := &matrixCell{number: len(cells), path: path, verb: verb, promise: promise, scenario: &promise.scenarios[k], collection: promise.name + path.model}
+					if promise.exclusive || verb == verbTruncate {
+						c.collection += fmt.Sprint(c.number)
+					}
+					cells = append(cells, c)
+				}
+			}
+			if len(cells) == before && !path.conditional && !promise.referenced {
+				t.Errorf("no scenario of %s fits the path %s", promise.name, path.name)
+			}
+		}
+	}
+	return cells
+}
+
+func newWriteMatrix(t *testing.T) *writeMatrix {
+	port := testport.Take(t, 2)
+	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none")
+	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, cells: matrixCells(t)}
+	m.admin(t, "POST", "/collection", object{"name": "results"})
+	m.admin(t, "POST", "/collection", object{"name": "vertices"})
+	m.admin(t, "POST", "/document/vertices", object{"_key": "a"})
+	var created sync.Map
+	var definitions []object
+	var orphans []string
+	m.each(func(c *matrixCell) {
+		if _, exists := created.LoadOrStore(c.collection, true); !exists {
+			m.createCollection(t, c)
+		}
+	})
+	for _, c := range m.cells {
+		if c.path.name == "edge" && !slices.ContainsFunc(definitions, func(d object) bool { return d["collection"] == c.collection }) {
+			definitions = append(definitions, object{"collection": c.collection, "from": []string{"vertices"}, "to": []string{"vertices"}})
+		} else if c.path.name == "vertex" && !slices.Contains(orphans, c.collection) {
+			orphans = append(orphans, c.collection)
+		}
+	}
+	m.admin(t, "POST", "/graph", object{"name": "all", "edgeDefinitions": definitions, "orphanCollections": orphans})
+	for verb, text := range writeQueries {
+		m.admin(t, "POST", "/restql", object{"query": object{"name": verb, "value": text}})
+	}
+	m.admin(t, "POST", "/streams/writes", nil)
+	m.admin(t, "PUT", "/functions/writer", object{"code": writerFunction, "stream": "writes"})
+	for _, c := range m.cells {
+		if c.path.worker == "pipeline" {
+			valueType := map[bool]string{false: "LONG", true: "STRING"}[c.promise.name == "child"]
+			m.admin(t, "PUT", "/pipelines/"+c.stream(), object{"text": pipelineText(&matrixWrite{verb: c.verb, collection: c.collection, stream: c.stream()}, valueType)})
+		}
+	}
+	until(t, "active promises", func() string {
+		for _, location := range []restClient{m.fra, m.syd} {
+			for name := range created.Range {
+				if r := location.send("GET", fmt.Sprint("/collection/", name, "/properties"), nil); !r.ok() || strings.Contains(r.body, `"pending"`) {
+					return r.String()
+				}
+			}
+		}
+		return ""
+	})
+	if t.Failed() {
+		t.FailNow()
+	}
+	return m
+}
+
+// stream is where the cell publishes for its worker. Each cell has a pipeline of its own, because a pipeline keeps its order while it waits.
+func (c *matrixCell) stream() string {
+	if c.path.worker == "pipeline" {
+		return fmt.Sprint("rows", c.number)
+	}
+	return "writes"
+}
+
+func (m *writeMatrix) createCollection(t *testing.T, c *matrixCell) {
+	switch c.path.model {
+	case "kv":
+		m.admin(t, "POST", "/kv/"+c.collection, nil)
+		m.admin(t, "PUT", "/collection/"+c.collection+"/properties", c.promise.properties)
+	default:
+		spec := object{"name": c.collection, "type": map[string]int{"": 2, "edge": 3}[c.path.model]}
+		maps.Copy(spec, c.promise.properties)
+		m.admin(t, "POST", "/collection", spec)
+	}
+	if c.promise.referenced {
+		m.admin(t, "POST", "/collection", object{"name": c.collection + "children", "invariants": object{"reference": object{"value": c.collection}}})
+	}
+}
+
+// admin sends a request to fra that must succeed.
+func (m *writeMatrix) admin(t *testing.T, method, path string, body any) restReply {
+	t.Helper()
+	r := firstItem(m.fra.with("Selvedge-Deadline", "1m").send(method, path, body))
+	if !r.ok() {
+		t.Errorf("%s %s %s: %s", method, path, jsonText(body), r)
+	}
+	return r
+}
+
+// each runs a step of all cells. Most of them wait for the other location, so many run at once.
+func (m *writeMatrix) each(step func(*matrixCell)) {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range 96 {
+		workers.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(m.cells)); i = next.Add(1) - 1 {
+				step(m.cells[i])
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// converge waits until each location has what the other one has acknowledged.
+func (m *writeMatrix) converge(t *testing.T) {
+	for _, location := range []restClient{m.fra, m.syd} {
+		until(t, "replication", func() string {
+			if r := location.with("Selvedge-Consistency", "bounded=1ms").send("GET", "/collection/results/count", nil); !r.ok() {
+				return r.String()
+			}
+			return ""
+		})
+	}
+}
+
+func (m *writeMatrix) setLinks(t *testing.T, settings object) {
+	m.admin(t, "PUT", "/mesh/links/fra/syd", settings)
+	m.admin(t, "PUT", "/mesh/links/syd/fra", settings)
+}
+
+func (m *writeMatrix) run(t *testing.T, s situation) {
+	m.round++
+	m.each(func(c *matrixCell) {
+		c.round = m.round
+		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint("r", m.round, "c", c.number), stream: c.stream()}
+		c.write.document = c.documentOf(c.write.key, c.scenario.value)
+		if c.promise.exclusive {
+			m.store(t, c, "home", c.round) // brings the home of the collection back to fra
+		}
+		if c.scenario.seed != nil {
+			m.store(t, c, c.write.key, c.scenario.seed)
+		}
+	})
+	m.converge(t)
+	if s.cut {
+		m.setLinks(t, object{"state": "cut"})
+	} else if s.remote {
+		m.admin(t, "PUT", "/mesh/links/fra/syd", object{"oneWayMs": 150})
+	}
+	var stale atomic.Int64
+	m.each(func(c *matrixCell) {
+		m.commitRival(t, c)
+		if r := c.scenario.rival; s.remote && r != nil && r.target == "" && c.valueAt(m.syd) != jsonText(c.resolve(r.value)) {
+			stale.Add(1)
+		}
+		m.write(t, c, s)
+	})
+	m.setLinks(t, object{"state": "up", "oneWayMs": 0})
+	m.each(func(c *matrixCell) { m.awaitWorker(t, c, s) })
+	m.converge(t)
+	var committedUndecided atomic.Int64
+	m.each(func(c *matrixCell) {
+		if value := m.verify(t, c, s); outcomeOf(c.first) == undecided && value != jsonText(c.valueBefore()) {
+			committedUndecided.Add(1)
+		}
+		if c.promise.referenced {
+			m.admin(t, "DELETE", "/document/"+c.collection+"children/"+c.write.key, nil)
+		}
+	})
+	t.Logf("%d cells, %d with a stale copy, %d committed without their durability", len(m.cells), stale.Load(), committedUndecided.Load())
+	if s.remote && stale.Load() == 0 || s.cut && s.durability != "local" && committedUndecided.Load() == 0 {
+		t.Error("no cell met the situation")
+	}
+}
+
+func (c *matrixCell) resolve(value any) any {
+	if n, ok := value.(uniqueValue); ok {
+		return (c.number*100+c.round)*10 + int(n)
+	}
+	return value
+}
+
+func (c *matrixCell) documentOf(key string, value any) object {
+	document := object{"_key": key}
+	if value != nil {
+		document["value"] = c.resolve(value)
+	}
+	if c.path.model == "edge" {
+		document["_from"], document["_to"] = "vertices/a", "vertices/a"
+	}
+	return document
+}
+
+// store writes a value at fra, and returns the revision.
+func (m *writeMatrix) store(t *testing.T, c *matrixCell, key string, value any) string {
+	var written []struct {
+		Revision string `json:"_rev"`
+	}
+	method, path := "POST", "/document/"+c.collection+"?overwrite=true"
+	if c.path.model == "kv" {
+		method, path = "PUT", "/kv/"+c.collection+"/value"
+	}
+	if m.admin(t, method, path, []object{c.documentOf(key, value)}).decode(&written); len(written) == 0 {
+		return ""
+	}
+	return written[0].Revision
+}
+
+func (m *writeMatrix) commitRival(t *testing.T, c *matrixCell) {
+	switch r := c.scenario.rival; {
+	case r == nil:
+	case r.target == "child":
+		m.admin(t, "POST", "/document/"+c.collection+"children", object{"_key": c.write.key, "value": c.write.key})
+	case r.value == nil:
+		m.admin(t, "DELETE", "/document/"+c.collection+"/"+c.write.key, nil)
+	default:
+		if revision := m.store(t, c, c.write.key+r.target, r.value); c.path.conditional {
+			c.write.revision = revision
+		}
+	}
+}
+
+// valueBefore is the value of the document if the write has no effect.
+func (c *matrixCell) valueBefore() any {
+	if r := c.scenario.rival; r != nil && r.target == "" {
+		return c.resolve(r.value)
+	}
+	return c.resolve(c.scenario.seed)
+}
+
+// valueAt returns the value in the copy of a location as JSON, null without a document.
+func (c *matrixCell) valueAt(location restClient) string {
+	r := location.with("Selvedge-Consistency", "eventual", "Selvedge-Deadline", "1m").send("GET", "/document/"+c.collection+"/"+c.write.key, nil)
+	var document struct{ Value any }
+	if r.decode(&document); !r.ok() && outcomeOf(r) != missing || r.ok() && document.Value == nil {
+		return r.String()
+	}
+	return jsonText(document.Value)
+}
+
+func (m *writeMatrix) locations(s situation) (writer, other restClient) {
+	if s.remote {
+		return m.syd, m.fra
+	}
+	return m.fra, m.syd
+}
+
+// write sends the write of a cell twice.
+func (m *writeMatrix) write(t *testing.T, c *matrixCell, s situation) {
+	writer, other := m.locations(s)
+	writer = writer.with("Selvedge-Durability", s.durability)
+	if c.path.idempotent {
+		writer = writer.with("Idempotency-Key", c.write.key)
+	}
+	// Without a deadline, a location that is cut off refuses at once.
+	if !s.cut {
+		writer = writer.with("Selvedge-Deadline", "1m")
+	} else if s.durability != "local" {
+		writer = writer.with("Selvedge-Deadline", "200ms")
+	}
+	c.first = c.path.send(writer, &c.write)
+	if c.first.ok() && s.durability != "local" && c.path.worker == "" {
+		if value := c.valueAt(other); !c.allows(s, accepted, value) {
+			t.Errorf("%s: acknowledged with durability %s, but the other location has %s", c, s.durability, value)
+		}
+	}
+	c.repeat = c.path.send(writer, &c.write)
+}
+
+// awaitWorker waits until the worker has handled the message of a cell, and takes its result for the answers.
+func (m *writeMatrix) awaitWorker(t *testing.T, c *matrixCell, s situation) {
+	if c.path.worker == "" {
+		return
+	}
+	if s.cut && s.durability != "local" && (c.first.ok() || c.repeat.ok()) {
+		t.Errorf("%s: published with durability %s during a cut: %s, then %s", c, s.durability, c.first, c.repeat)
+	}
+	writer, _ := m.locations(s)
+	if r := c.path.send(writer.with("Idempotency-Key", c.write.key, "Selvedge-Deadline", "1m"), &c.write); !r.ok() {
+		t.Errorf("%s: publishing: %s", c, r)
+	}
+	if !eventually(func() bool { c.first = writer.send("GET", "/document/results/"+c.write.key, nil); return c.first.ok() }) {
+		c.first = restReply{body: "the worker did not handle the message"}
+	}
+	if c.first = caughtBy(c.first); c.path.worker == "pipeline" {
+		if faults := writer.send("GET", "/streams/"+c.stream()+"-faults/messages?after=earliest", nil); strings.Contains(faults.body, c.write.key) {
+			c.first = failedReply(1210, faults.body)
+		}
+	}
+	c.repeat = c.first
+}
+
+// results lists what is right for the first write of a cell.
+func (c *matrixCell) results(s situation) (results []writeResult) {
+	waits := c.path.worker != "" // for the end of the cut
+	switch {
+	case !s.remote && !(s.cut && !waits && c.scenario.asksAll):
+		results = slices.Clone(c.scenario.informed)
+	case !s.cut || waits:
+		results = slices.Concat(c.scenario.informed, c.scenario.uninformed)
+	case len(c.scenario.uninformed) > 0:
+		results = slices.Clone(c.scenario.uninformed)
+	default:
+		results = gives(unreachable, c.valueBefore())
+	}
+	for i := range results {
+		if c.path.lenient && results[i].outcome == missing {
+			results[i].outcome = accepted
+		}
+	}
+	if s.cut && s.durability != "local" && !waits {
+		for i := range results {
+			if results[i].outcome == accepted {
+				results[i].outcome = undecided
+			}
+		}
+		results = append(results, writeResult{undecided, c.valueBefore()})
+	}
+	return results
+}
+
+func (c *matrixCell) allows(s situation, o outcome, value string) bool {
+	return slices.ContainsFunc(c.results(s), func(r writeResult) bool { return r.outcome == o && jsonText(c.resolve(r.value)) == value })
+}
+
+// verify compares the answers and the converged value of a cell with its scenario, and returns the value.
+func (m *writeMatrix) verify(t *testing.T, c *matrixCell, s situation) string {
+	first, repeat, value := outcomeOf(c.first), outcomeOf(c.repeat), c.valueAt(m.fra)
+	if there := c.valueAt(m.syd); there != value {
+		t.Errorf("%s: fra has %s, syd has %s", c, value, there)
+	}
+	if !c.allows(s, first, value) {
+		t.Errorf("%s: %s with the value %s, want one of %v: %s", c, first, value, c.results(s), c.first)
+	}
+	// A write that is carried out a second time meets the effect of the first.
+	meetsItself := (first == accepted || first == undecided) && !c.path.idempotent && c.write.transaction == "" &&
+		(repeat == violation || repeat == missing || c.path.conditional && c.repeat.status == 412)
+	if repeat != first && !meetsItself && (first == accepted && c.path.idempotent || !c.allows(s, repeat, value)) {
+		t.Errorf("%s: %s, but %s when repeated: %s", c, first, repeat, c.repeat)
+	}
+	return value
+}
