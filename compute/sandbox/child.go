@@ -116,7 +116,12 @@ func (c *child) take(f frame) error {
 
 func (k *call) run(f *Function, event []byte) {
 	f.Source = func() (string, error) { return string(k.Ask(askSource, nil)), k.ctx.Err() }
-	k.end(k.child.pool.Run(k.ctx, f, event, k))
+	r, err := k.child.pool.Run(k.ctx, f, event, k)
+	if errors.Is(err, context.Canceled) {
+		// The parent gets other errors as mere texts, and would take this one for an internal error.
+		err = &quickjs.Error{Reason: quickjs.Gone, Message: "the function was stopped, as its caller waits no longer"}
+	}
+	k.end(r, err)
 }
 
 func (k *call) compile(name string, source []byte) {

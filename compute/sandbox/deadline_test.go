@@ -1,0 +1,34 @@
+package sandbox_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+)
+
+// TestCallerGoesWhileCodeLoads ends calls before the process has their code. Such a call was stopped; it did not fail.
+func TestCallerGoesWhileCodeLoads(t *testing.T) {
+	t.Parallel()
+	p := process(t)
+	const source = "export default () => { for (;;); }"
+	for i := range 20 {
+		ctx, cancel := context.WithCancel(t.Context())
+		f := code(fmt.Sprint("f", i), source)
+		f.Source = func() (string, error) {
+			cancel()
+			return source, nil
+		}
+		if i%2 == 1 {
+			cancel()
+		}
+		_, err := p.Run(ctx, f, []byte("1"), host{})
+		cancel()
+		var stopped *quickjs.Error
+		if !errors.Is(err, context.Canceled) && (!errors.As(err, &stopped) || stopped.Reason != quickjs.Gone) {
+			t.Fatalf("call %d: %#v", i, err)
+		}
+	}
+}
