@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -34,7 +35,7 @@ func (p *pipeline) rights(t *Prepared, c *committing) acquisition {
 		behind, err := p.cfg.Fresh(wait)
 		if err != nil {
 			return failure(RightsUnreachable, "%v, as far as is known here: whether others have changed it meanwhile is not known, because %s did not answer",
-				s.refusal(), listed(behind)).in(s.doc.collection.Name, s.doc.key).from(err)
+				s.refusal(), listed(behind)).in(s.doc.collection.Name, s.doc.key).from(cmp.Or(context.Cause(wait), err))
 		}
 		c.fresh = true
 		return nil
