@@ -115,16 +115,17 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		if !ok {
 			return Delivery{}, false
 		}
+		if m.behindRetry(number) {
+			m.dropCandidate(repeated)
+			m.park(number)
+			continue
+		}
 		it := m.at(number)
 		c := m.choose(it)
 		if c == nil {
 			return Delivery{}, false
 		}
-		if repeated {
-			m.again = m.again[1:]
-		} else {
-			m.fresh++
-		}
+		m.dropCandidate(repeated)
 		if c.has >= c.most { // KeyShared: no other consumer may have it
 			at, _ := slices.BinarySearch(c.queue, number)
 			c.queue = slices.Insert(c.queue, at, number)
@@ -144,7 +145,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 func (m *Machine) candidate() (number uint64, repeated, ok bool) {
 	if m.mixed {
 		slices.Sort(m.again)
-		m.mixed = false
+		m.again, m.mixed = slices.Compact(m.again), false
 	}
 	for ; len(m.again) > 0; m.again = m.again[1:] {
 		if number = m.again[0]; number >= m.first && m.at(number).state == waiting {
@@ -157,6 +158,15 @@ func (m *Machine) candidate() (number uint64, repeated, ok bool) {
 		}
 	}
 	return 0, false, false
+}
+
+// dropCandidate moves past the message that candidate gave.
+func (m *Machine) dropCandidate(repeated bool) {
+	if repeated {
+		m.again = m.again[1:]
+	} else {
+		m.fresh++
+	}
 }
 
 // choose finds the consumer of a message; nil if there is none now.
@@ -221,7 +231,7 @@ func (m *Machine) unqueue(c *consumer) {
 
 // repeat puts a message before those that Next has not looked at.
 func (m *Machine) repeat(number uint64) {
-	m.mixed = m.mixed || len(m.again) > 0 && m.again[len(m.again)-1] > number
+	m.mixed = m.mixed || len(m.again) > 0 && m.again[len(m.again)-1] >= number
 	m.again = append(m.again, number)
 }
 
@@ -284,6 +294,11 @@ func (m *Machine) DoneUpTo(id ID) error {
 
 func (m *Machine) finish(it *item) {
 	if it.state != done {
+		if m.Mode == KeyShared {
+			number, _ := m.find(it.id)
+			m.unbind(number)
+			m.unblockKey(it.key, number)
+		}
 		m.release(it)
 		it.state = done
 		m.changes++
@@ -312,6 +327,7 @@ func (m *Machine) fail(number uint64, delay time.Duration) {
 	it.state, it.change = counted, m.changes
 	it.until = m.now + max(delay, m.backoff(it.failed))
 	m.unstored = append(m.unstored, number)
+	m.blockKey(it.key, number)
 }
 
 // backoff is the delay after so many failed attempts.
@@ -334,6 +350,7 @@ func (m *Machine) resume(number uint64, it *item) {
 		m.wake = min(m.wake, it.until)
 	default:
 		it.state = waiting
+		m.unblockKey(it.key, number)
 		m.repeat(number)
 	}
 }

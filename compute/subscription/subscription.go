@@ -15,11 +15,11 @@
 //     of attempts.
 //   - A Machine that starts from a stored position delivers every message that was not done at that time, and no message that was.
 //   - Exclusive, Failover: one consumer receives all messages, in order. KeyShared: one consumer at a time has the messages of
-//     a key, and receives them in order.
+//     a key, and receives them in order. While a message awaits a retry, later messages of its key are not delivered.
 //
 // # Not guaranteed
 //
-//   - Order after a failed attempt: messages behind it may be under way already.
+//   - Order after a failed attempt: messages behind it may be under way already. Only KeyShared holds back the others.
 //   - That a message is handled once: an acknowledgement that was not stored before a crash is lost. For that, the caller stores
 //     the position in the transaction that holds the results: Settle, Position, then Settled.
 //
@@ -123,6 +123,7 @@ type Machine struct {
 	consumers []*consumer // in the order of joining
 	turn      int         // Shared: the consumer that is asked first
 	owners    map[uint64]*owner
+	blocked   map[uint64]*keyRetries // KeyShared: the keys of which a message awaits a retry
 
 	items []item        // the window, in order; the first is not done
 	first uint64        // number of items[0]
@@ -147,7 +148,7 @@ type Retries map[ID]time.Duration
 
 // New starts a machine at a stored position. The zero Position is the beginning of the stream.
 func New(c Config, p Position) *Machine {
-	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, passed: p.Upto, before: p.Upto}
+	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, blocked: map[uint64]*keyRetries{}, passed: p.Upto, before: p.Upto}
 	if len(p.Left) > 0 {
 		m.left = make(map[ID]uint16, len(p.Left))
 		for _, l := range p.Left {
@@ -189,6 +190,7 @@ func (m *Machine) Offer(messages []Message) {
 		case it.failed > 0 && m.retries[one.ID] > m.now:
 			it.state, it.until = delayed, m.retries[one.ID]
 			m.wake = min(m.wake, it.until)
+			m.blockKey(it.key, m.first+uint64(len(m.items)))
 		}
 		m.items = append(m.items, it)
 		if m.passed.Less(one.ID) {
@@ -263,6 +265,7 @@ func (m *Machine) Tick(now time.Duration) {
 		switch {
 		case it.state == delayed && it.until <= m.now:
 			it.state = waiting
+			m.unblockKey(it.key, number)
 			if number < m.fresh {
 				m.repeat(number)
 			}

@@ -165,7 +165,9 @@ func (r *runner) check(t *rapid.T, d Delivery, m *told) {
 		if sameKey && len(other.holders) > 0 && other.holders[0] != d.Consumer {
 			t.Fatalf("key %d is with the consumers %d and %d", m.message.Key, other.holders[0], d.Consumer)
 		}
-		if sameKey && !r.troubled && other.delivers == 0 && other.message.ID.Less(d.ID) && other.message.Delay == 0 {
+		// An earlier message of the key is done or with the consumer, unless it is not due yet or a transaction acknowledges it.
+		pending := !other.done && len(other.holders) == 0 && other != r.settling
+		if sameKey && pending && other.message.ID.Less(d.ID) && (other.message.Delay == 0 || other.failed > 0) {
 			t.Fatalf("%v was delivered before %v of the same key", d.ID, other.message.ID)
 		}
 	}
