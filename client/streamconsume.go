@@ -16,7 +16,7 @@ const (
 )
 
 // Consume hands the messages of a subscription over one after another. Those for which handle returns an error are delivered again. handle may take
-// as long as it needs.
+// as long as it needs. With the type key-shared, later messages of a key wait for one that failed.
 //
 // Consume waits for a location that does not answer, and returns when the context ends or the server refuses. With a global subscription it goes on
 // at another location of the client.
@@ -24,8 +24,25 @@ func (s Stream) Consume(ctx context.Context, subscription string, handle func(St
 	return s.consume(ctx, subscription, handle, nil)
 }
 
-// consume is Consume, where commit acknowledges the messages that were handled, unless it is nil, and gives those that failed.
-func (s Stream) consume(ctx context.Context, subscription string, handle func(StreamMessage) error, commit func(ctx context.Context, at Stream, lease string) (failed []string)) error {
+// outcomes collects what became of the messages of a pull.
+type outcomes struct {
+	keyed            bool            // the subscription keeps the order of each key
+	blocked          map[string]bool // keys of which a message has failed
+	failed, released []string
+}
+
+func (o *outcomes) fail(m *StreamMessage) {
+	o.failed = append(o.failed, m.ID)
+	if o.keyed && m.Key != "" {
+		o.blocked[m.Key] = true
+	}
+}
+
+// committer acknowledges the messages that were handled, and notes those that it cannot.
+type committer func(ctx context.Context, at Stream, lease string, o *outcomes)
+
+// consume is Consume, where commit acknowledges the messages unless it is nil.
+func (s Stream) consume(ctx context.Context, subscription string, handle func(StreamMessage) error, commit committer) error {
 	s.client = s.client.first()
 	global := false
 	for ctx.Err() == nil {
@@ -48,29 +65,32 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 
 // handle passes the messages of a pull to the handler and reports the results to the server, even if the context has ended. All have one
 // lease, so messages that are left when half of it is over go back before they count as failed.
-func (s Stream) handle(ctx context.Context, subscription string, got Pulled, handle func(StreamMessage) error, commit func(ctx context.Context, at Stream, lease string) []string) error {
+func (s Stream) handle(ctx context.Context, subscription string, got Pulled, handle func(StreamMessage) error, commit committer) error {
 	defer s.keep(ctx, subscription, got.Lease)()
 	clock := s.client.machine.Clock
 	until := clock.Monotonic() + consumeLease/2
-	var done, failed, left []string
+	var done []string
+	o := outcomes{keyed: got.Type == "key-shared", blocked: map[string]bool{}}
 	for _, m := range got.Messages {
 		switch {
-		case ctx.Err() != nil || clock.Monotonic() >= until:
-			left = append(left, m.ID)
+		case ctx.Err() != nil || clock.Monotonic() >= until || o.blocked[m.Key]:
+			o.released = append(o.released, m.ID)
 		case handle(m) == nil:
 			done = append(done, m.ID)
 		default:
-			failed = append(failed, m.ID)
+			o.fail(&m)
 		}
 	}
 	ctx = context.WithoutCancel(ctx)
 	if commit != nil {
-		done, failed = nil, append(failed, commit(ctx, s, got.Lease)...)
+		clear(o.blocked) // what was handled comes before the failed message of its key
+		commit(ctx, s, got.Lease, &o)
+		done = nil
 	}
-	if len(done)+len(failed)+len(left) == 0 {
+	if len(done)+len(o.failed)+len(o.released) == 0 {
 		return nil
 	}
-	err := s.answer(ctx, subscription, got.Lease, map[string][]string{"ids": done, "failed": failed, "released": left})
+	err := s.answer(ctx, subscription, got.Lease, map[string][]string{"ids": done, "failed": o.failed, "released": o.released})
 	if NumOf(err) == numMessageNotHeld {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 
 // handled is a message, and what is to be written with its acknowledgement.
 type handled struct {
-	id         string
+	message    StreamMessage
 	operations []Operation
 }
 
@@ -19,38 +19,46 @@ func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle fun
 	return s.consume(ctx, subscription, func(m StreamMessage) error {
 		operations, err := handle(m)
 		if err == nil {
-			ready = append(ready, handled{m.ID, operations})
+			ready = append(ready, handled{m, operations})
 		}
 		return err
-	}, func(ctx context.Context, at Stream, lease string) []string {
+	}, func(ctx context.Context, at Stream, lease string, o *outcomes) {
 		list := ready
 		ready = nil
-		return at.commit(ctx, subscription, lease, list)
+		at.commit(ctx, subscription, lease, list, o)
 	})
 }
 
-// commit commits the operations for messages in one transaction, and gives the messages that fail. When several fail together, it finds
+// commit commits the operations for messages in one transaction, and notes the messages that fail. When several fail together, it finds
 // those that fail alone.
-func (s Stream) commit(ctx context.Context, subscription, lease string, list []handled) (failed []string) {
-	if len(list) == 0 {
-		return nil
-	}
+func (s Stream) commit(ctx context.Context, subscription, lease string, all []handled, o *outcomes) {
 	done := Operation{Op: "ack", Stream: s.Name, Subscription: subscription, Lease: lease}
+	var list []handled
 	var operations []Operation
-	for _, h := range list {
-		done.IDs = append(done.IDs, h.id)
+	for i := range all {
+		h := &all[i]
+		if o.blocked[h.message.Key] {
+			o.released = append(o.released, h.message.ID)
+			continue
+		}
+		list, done.IDs = append(list, *h), append(done.IDs, h.message.ID)
 		operations = append(operations, h.operations...)
+	}
+	if len(list) == 0 {
+		return
 	}
 	_, err := s.client.Atomic(ctx, append(operations, done), WriteOptions{})
 	var refused *Error
 	switch {
 	case !errors.As(err, &refused) || refused.ErrorNum == numMessageNotHeld:
-		return nil // committed; or the messages are delivered again if they were not
-	case refused.Undecided():
-		return done.IDs
-	case len(list) == 1:
-		return done.IDs
+		// The transaction is committed, or the messages are delivered again.
+	case refused.Undecided() || len(list) == 1:
+		for i := range list {
+			o.fail(&list[i].message)
+		}
+	default:
+		half := len(list) / 2
+		s.commit(ctx, subscription, lease, list[:half], o)
+		s.commit(ctx, subscription, lease, list[half:], o)
 	}
-	half := len(list) / 2
-	return append(s.commit(ctx, subscription, lease, list[:half]), s.commit(ctx, subscription, lease, list[half:])...)
 }

@@ -167,12 +167,13 @@ const ScopeGlobal = "global"
 // SubscriptionInfo describes a subscription. Unless it is global it belongs to one location: the first one of a client with several.
 type SubscriptionInfo struct {
 	Name       string              `json:"name,omitempty"`
-	Scope      string              `json:"scope,omitempty"`      // ScopeGlobal, or local, which is also meant when it is empty
+	Scope      string              `json:"scope,omitempty"`      // ScopeGlobal, or local, which is the default
 	Type       string              `json:"type,omitempty"`       // exclusive, failover, shared or key-shared
 	AckTimeout int64               `json:"ackTimeout,omitempty"` // milliseconds; 0 for none
 	RetryDelay int64               `json:"retryDelay,omitempty"` // milliseconds before the second delivery; doubles up to a minute
 	Attempts   int                 `json:"attempts,omitempty"`   // deliveries before a message goes to DeadLetter; 0 for any number
 	DeadLetter string              `json:"deadLetter,omitempty"` // name of a stream; empty for STREAM-SUBSCRIPTION-DLQ
+	Private    bool                `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
 	Consumers  int                 `json:"consumers,omitempty"`
 	Backlog    int64               `json:"backlog,omitempty"` // messages that are not acknowledged
 	Skipped    int64               `json:"skipped,omitempty"` // messages that went before they were
@@ -200,11 +201,14 @@ func (s Stream) Subscriptions(ctx context.Context) ([]SubscriptionInfo, error) {
 }
 
 // Subscribe declares the subscription of that name. A new one begins after a place, with the next message when that is empty. One that exists
-// stays where it is: Seek moves it.
+// stays where it is: Seek moves it. It also keeps its Scope, Type and Private where d has the zero value.
 func (s Stream) Subscribe(ctx context.Context, d SubscriptionInfo, after string) error {
 	body := map[string]any{"type": d.Type, "ackTimeout": d.AckTimeout, "retryDelay": d.RetryDelay, "attempts": d.Attempts, "deadLetter": d.DeadLetter, "after": after}
 	if d.Scope != "" { // older locations do not know it
 		body["scope"] = d.Scope
+	}
+	if d.Private { // likewise
+		body["private"] = true
 	}
 	return s.client.first().do(ctx, &call{method: http.MethodPut, path: s.path("subscriptions", d.Name), body: body, repeat: repeatSafe}, nil)
 }
@@ -230,6 +234,7 @@ type Pulled struct {
 	Lease    string          `json:"lease"`
 	Messages []StreamMessage `json:"result"`
 	Global   bool            `json:"global"` // all locations share the subscription, so its consumers may go on at another one
+	Type     string          `json:"type"`   // of the subscription; empty from older locations
 }
 
 // Pull receives up to limit messages of a subscription. If there is none it waits for one, a minute at most. The messages that are not

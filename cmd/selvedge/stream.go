@@ -309,7 +309,11 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 			if d.Name = args[1]; global {
 				d.Scope = client.ScopeGlobal
 			}
-			if err := c.Stream(args[0]).Subscribe(cmd.Context(), d, after); err != nil {
+			all, err := c.Stream(args[0]).Subscriptions(cmd.Context())
+			if err == nil {
+				err = c.Stream(args[0]).Subscribe(cmd.Context(), keepUnflagged(d, all, cmd.Flags().Changed), after)
+			}
+			if err != nil {
 				return fmt.Errorf("subscription %s of %s: %w", args[1], args[0], err)
 			}
 			return a.done(map[string]any{"subscribed": args[1]}, "%s is subscribed to %s", args[1], args[0])
@@ -320,6 +324,27 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 	c.Flags().BoolVar(&global, "global", false, "share the subscription between all locations")
 	c.Flags().StringVar(&after, "after", "", placeWords("begin a new one"))
 	return c
+}
+
+// keepUnflagged completes a declaration from the subscription of its name, if that exists: what no flag has set stays as it is.
+func keepUnflagged(d client.SubscriptionInfo, all []client.SubscriptionInfo, flagged func(name string) bool) client.SubscriptionInfo {
+	for i := range all {
+		had := &all[i]
+		if had.Name != d.Name {
+			continue
+		}
+		d.AckTimeout, d.RetryDelay = had.AckTimeout, had.RetryDelay
+		if !flagged("type") {
+			d.Type = had.Type
+		}
+		if !flagged("attempts") {
+			d.Attempts = had.Attempts
+		}
+		if d.Attempts > 0 {
+			d.DeadLetter = had.DeadLetter
+		}
+	}
+	return d
 }
 
 func (a *app) streamSeekCommand() *cobra.Command {

@@ -17,6 +17,8 @@ export interface SubscriptionOptions {
   retryDelay?: number
   /** The dead-letter stream; `STREAM-SUBSCRIPTION-DLQ` if left out. */
   deadLetter?: string
+  /** Only its creator and administrators of the stream may consume from the subscription. */
+  private?: boolean
   /** Where a new subscription begins: `earliest`, `latest` (the default), a time or the id of a message. One that exists goes on where it was. */
   after?: string
 }
@@ -65,14 +67,20 @@ export async function consume<T>(core: Core, place: string, handle: Handler<T>, 
       enough = time() + seconds * 500
     }
     const answers = new Answers(at, place, got.lease, (error, id) => { onError(error, got.result.find((message) => message.id === id)!) })
+    const blocked = new Set<string | undefined>() // keys of which a message has failed: later ones have to wait for it
     try {
       while (rest.length > 0 && !signal.aborted && time() < enough) {
         const message = rest.shift()!
+        if (blocked.has(message.key)) {
+          answers.add('released', message.id)
+          continue
+        }
         try {
           await handle(message, extend, got.lease, at)
           if (acknowledge) answers.add('ids', message.id)
         } catch (error) {
           answers.add('failed', message.id)
+          if (type === 'key-shared' && message.key) blocked.add(message.key)
           onError(error, message)
         }
       }

@@ -1,0 +1,31 @@
+// What a consumer does with the rest of a pull after a message has failed, against a server that the test plays.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { test } from 'node:test'
+import { connect } from '../dist/index.js'
+
+for (const [type, want] of [
+  ['key-shared', { ids: ['3'], failed: ['1'], released: ['2'] }],
+  ['shared', { ids: ['2', '3'], failed: ['1'], released: [] }],
+]) {
+  test(`later messages of a key after a failure, with the type ${type}`, async (t) => {
+    const end = new AbortController()
+    const answers = { ids: [], failed: [], released: [] }
+    let pulls = 0
+    const server = createServer(async (request, response) => {
+      const body = await text(request)
+      if (request.url.includes('/pull') && pulls++ > 0) end.abort()
+      if (request.url.includes('/ack')) for (const kind of Object.keys(answers)) answers[kind].push(...JSON.parse(body)[kind] ?? [])
+      response.end(JSON.stringify({ lease: '7', result: [{ id: '1', key: 'a' }, { id: '2', key: 'a' }, { id: '3', key: 'b' }] }))
+    }).listen(0, '127.0.0.1')
+    t.after(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    await connect(`http://127.0.0.1:${server.address().port}`).stream('s').consume('work', ({ id }) => {
+      if (id === '1') throw new Error('not this one')
+    }, { type, onError: () => undefined, signal: end.signal })
+    assert.deepEqual(answers, want)
+  })
+}
