@@ -38,9 +38,6 @@ type joinedSlice struct {
 
 // pullGlobal is Pull for a global subscription.
 func (s globalVerbs) pullGlobal(ctx context.Context, c *Call, r *PullRequest, g *global) (lease string, out []StreamMessage, err error) {
-	if err := g.free(); err != nil {
-		return "", nil, err
-	}
 	p := &puller{globalVerbs: s, call: c, global: g, known: s.service.globals.of(g.id), ready: make(chan struct{}, 1), most: r.Most, bytes: s.service.limits.Streams.CallBytes}
 	defer func() {
 		for _, one := range p.parts {
@@ -247,7 +244,7 @@ func (s globalVerbs) answerOne(c *Call, g *global, lease string, a *Acknowledgem
 		return nil, err
 	}
 	if k := s.service.streams.Consumer(g.named(c, name), leased(lease, name)); k != nil {
-		return k, (&StreamConsumer{k, g.at}).Acknowledge(*a)
+		return k, (&StreamConsumer{Consumer: k, stream: g.at}).Acknowledge(*a)
 	}
 	if a.Released {
 		return nil, nil // the end of the lease did it

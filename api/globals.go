@@ -51,14 +51,17 @@ func globalOf(at *storedStream) (*global, error) {
 	return readGlobal(at, &d)
 }
 
-// sharedOf is globalOf for a request.
-func sharedOf(c *Call, stream, name string) (*global, error) {
-	at, _, err := subscriptionOf(c, stream, name)
+// sharedOf is globalOf for a request. It checks the caller as subscriptionFor does, for a local subscription too.
+func sharedOf(c *Call, stream, name string, may func(*Call, *storedStream, *SubscriptionSpec) error) (*global, error) {
+	at, _, err := subscriptionFor(c, stream, name, may)
 	if err != nil {
 		return nil, err
 	}
 	g, err := globalOf(at)
-	return g, streamError(err)
+	if g == nil || err != nil {
+		return nil, streamError(err)
+	}
+	return g, may(c, at, &g.spec) // this is the revision that the verb works on
 }
 
 // notGlobal refuses what only subscriptions of one location can do.
@@ -68,9 +71,13 @@ func notGlobal(at *storedStream) error {
 		return streamError(err)
 	}
 	if g != nil {
-		return Fail(BadParameter, "the subscription %s is global: declare it with \"scope\": \"global\", and receive its messages with pull", quote(at.subscription))
+		return notLocal(at.subscription)
 	}
 	return nil
+}
+
+func notLocal(name string) error {
+	return Fail(BadParameter, "the subscription %s is global: declare it with \"scope\": \"global\", and receive its messages with pull", quote(name))
 }
 
 func readGlobal(at *storedStream, d *fabric.Document) (*global, error) {
@@ -101,14 +108,6 @@ func (g *global) document(name string) (value.Value, error) {
 		value.Member{Name: "start", Value: value.String(fabric.ReachedText(&g.start))}), err
 }
 
-// free refuses what would take messages away from a pipeline.
-func (g *global) free() error {
-	if g.spec.Pipeline == "" {
-		return nil
-	}
-	return Fail(SubscriptionInUse, "it is that of the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(g.spec.Pipeline))
-}
-
 // all lists the slices. Those of an origin last until everything that was published there is handled, so those that have ended count.
 func (g *global) all() []slicing.Slice {
 	_, members := fabric.Standing(g.at.fabric)
@@ -126,9 +125,9 @@ func (g *global) named(c *Call, slice string) string {
 
 // share makes a global subscription, or changes its declaration. Where another location has just done so, that stands, and is changed
 // if it says something else.
-func (s globalVerbs) share(ctx context.Context, c *Call, at *storedStream, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
+func (s globalVerbs) share(ctx context.Context, c *Call, at *storedStream, from string, change SubscriptionChange) (SubscriptionInfo, error) {
 	for tries := 1; ; tries++ {
-		info, err := s.shareOnce(ctx, c, at, from, spec)
+		info, err := s.shareOnce(ctx, c, at, from, change)
 		if err == nil || AsError(err).Code != WriteConflict || tries == declareTries {
 			return info, err
 		}
@@ -137,7 +136,7 @@ func (s globalVerbs) share(ctx context.Context, c *Call, at *storedStream, from 
 
 const declareTries = 5
 
-func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
+func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, from string, change SubscriptionChange) (SubscriptionInfo, error) {
 	found, err := at.load()
 	if err == nil && found {
 		err = Fail(BadParameter, "%s has a subscription %s of this location alone: remove it first, or use another name", quote(at.name), quote(at.subscription))
@@ -148,6 +147,14 @@ func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, f
 	}
 	if err != nil {
 		return SubscriptionInfo{}, streamError(err)
+	}
+	var stored *SubscriptionSpec
+	if g != nil {
+		stored = &g.spec
+	}
+	spec, err := revise(c, at, stored, func(p *SubscriptionSpec) { change(p); p.Scope = ScopeGlobal })
+	if err != nil {
+		return SubscriptionInfo{}, err
 	}
 	slices := slicing.Slices(subscriptionTypes[spec.Type])
 	switch {
@@ -161,18 +168,14 @@ func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, f
 			return SubscriptionInfo{}, streamError(err)
 		}
 	}
-	made := g.rev == ""
 	g.spec = spec
-	if spec.DeadLetter != "" {
-		if err := ensureDeadLetters(ctx, c.Fabric, spec.DeadLetter, false); err != nil {
-			return SubscriptionInfo{}, AsError(err)
-		}
-	}
-	if err := s.declareGlobal(ctx, c, g); err != nil {
-		return SubscriptionInfo{}, AsError(err)
-	}
-	if made {
+	if g.rev != "" {
+		err = s.declareGlobal(ctx, c, g)
+	} else if err = s.createSubscription(ctx, c, at, func() error { return s.declareGlobal(ctx, c, g) }); err == nil {
 		s.begunHere(ctx, g)
+	}
+	if err != nil {
+		return SubscriptionInfo{}, AsError(streamError(err))
 	}
 	return s.Subscription(ctx, c, at.name, at.subscription)
 }
@@ -223,8 +226,13 @@ func (s globalVerbs) declareGlobal(ctx context.Context, c *Call, g *global) erro
 	w := fabric.NewWrite(fabric.Insert, fabric.SlicesCollection, g.key, doc)
 	if g.rev != "" {
 		w.Op, w.IfRev = fabric.Replace, g.rev
-	} else if err := s.oneMoreGlobal(g); err != nil {
+	} else if err := s.oneMoreGlobal(c, g); err != nil {
 		return err
+	}
+	if g.spec.DeadLetter != "" {
+		if err := ensureDeadLetters(ctx, c.Fabric, g.spec.DeadLetter, false); err != nil {
+			return err
+		}
 	}
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	if code := fabric.CodeOf(err); code == fabric.KeyExists || code == fabric.RevConflict || code == fabric.NotFound {
@@ -236,16 +244,14 @@ func (s globalVerbs) declareGlobal(ctx context.Context, c *Call, g *global) erro
 	return err
 }
 
-// oneMoreGlobal refuses a subscription beyond the limit.
-func (s globalVerbs) oneMoreGlobal(g *global) error {
-	n, most := 0, s.service.limits.Streams.Subscriptions
-	if err := eachGlobal(g.at, func(*global, string) error { n++; return nil }); err != nil {
+// oneMoreGlobal refuses a global subscription beyond the limits.
+func (s globalVerbs) oneMoreGlobal(c *Call, g *global) error {
+	var n subscriptionCount
+	creator := creatorOf(c)
+	if err := eachGlobal(g.at, func(other *global, _ string) error { n.add(creator, &other.spec); return nil }); err != nil {
 		return err
 	}
-	if n >= most {
-		return Fail(TooManyOpen, "the stream %s has %d global subscriptions, and cannot have more: remove those that nobody uses", quote(g.at.name), n)
-	}
-	return nil
+	return n.admit(c, g.at.name, s.service.limits.Streams.Subscriptions)
 }
 
 // eachGlobal visits the global subscriptions of a stream.

@@ -36,7 +36,8 @@ const (
 
 // call is one of the location itself, with all rights in the fabric.
 func (b *inbox) call() *Call {
-	return &Call{Identity: access.Identity{Tenant: b.tenant, User: access.RootUser}, Tenant: b.tenant, FabricName: b.name, Fabric: b.fabric}
+	return &Call{Identity: access.Identity{Tenant: b.tenant, User: access.RootUser}, Tenant: b.tenant, FabricName: b.name, Fabric: b.fabric,
+		OwnSubscription: b.subscription}
 }
 
 // open declares the subscription, which begins at a place in the stream, and the stream of faults, unless they are there.

@@ -69,11 +69,10 @@ type RoomGuest struct {
 
 // Enter makes the caller a guest until Leave. Others see the data, so giving some needs the right to write.
 func (r Rooms) Enter(c *Call, stream, name string, data value.Value) (RoomGuest, error) {
-	right := policy.Read
-	if !data.IsNull() {
-		right = policy.Write
+	in, key, alone, err := r.find(c, stream, name, policy.Read)
+	if err == nil && !data.IsNull() {
+		_, _, _, err = r.find(c, stream, name, policy.Write)
 	}
-	in, key, alone, err := r.find(c, stream, name, right)
 	if err != nil {
 		return RoomGuest{}, err
 	}

@@ -268,6 +268,10 @@ type Call struct {
 	forwarded   bool         // it runs here for another location
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
+
+	// OwnSubscription names the subscription of the function, pipeline or MQTT session that makes the call. The call may do everything
+	// with it. It is never taken from a request.
+	OwnSubscription string
 }
 
 // saw notes what a reply shows.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,6 +16,7 @@ import (
 type StreamConsumer struct {
 	*streaming.Consumer
 	stream *storedStream
+	kind   string // the type of the subscription
 }
 
 // ConsumerRequest is what a consumer asks for.
@@ -22,13 +24,13 @@ type ConsumerRequest struct {
 	Stream, Subscription string
 	Window               int    // messages at once; 0 for the default
 	From                 string // where a subscription begins that does not exist yet; FromLatest when empty
-	// Spec declares the subscription if it does not exist yet, or has no consumers; nil leaves it as it is.
-	Spec *SubscriptionSpec
+	// Change declares the subscription if it does not exist yet, or has no consumers; nil leaves it as it is.
+	Change SubscriptionChange
 	// Wanted tells by their keys which messages the consumer gets; the others are acknowledged. Changed is for a gateway that knows when
 	// there are such: it gives a channel that is closed when there may be more than before the call. Both are for exclusive subscriptions.
 	Wanted  func(key string) bool
 	Changed func() <-chan struct{}
-	Make    bool // a subscription that does not exist yet is made, with defaults if there is no Spec
+	Make    bool // a subscription that does not exist yet is made, with defaults if there is no Change
 }
 
 // Consume adds a consumer to a subscription.
@@ -43,24 +45,12 @@ func (s Streams) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*Stre
 	if err != nil {
 		return nil, err
 	}
-	if r.Spec != nil {
-		if err := r.Spec.check(c, r.Stream, r.Subscription); err != nil {
-			return nil, err
-		}
-	}
-	mode, err := s.modeOf(c, &r, at)
+	kind, err := typeFor(c, &r, at)
 	if err != nil {
 		return nil, err
 	}
-	joined, err := s.service.streams.Join(ctx, key, r.Window, mode, func() (streaming.Start, error) {
-		found, err := at.load()
-		if err == nil && r.Spec != nil && (!found || at.record.SubscriptionSpec != *r.Spec) {
-			from := r.From
-			if found {
-				from = ""
-			}
-			err = s.declare(ctx, c, at, found, from, *r.Spec)
-		}
+	joined, err := s.service.streams.Join(ctx, key, r.Window, subscriptionTypes[kind], func() (streaming.Start, error) {
+		err := s.loadToConsume(ctx, c, &r, at)
 		begin := streaming.Start{Stream: at, Config: at.record.config(s.service.limits.Streams.Window), Position: at.record.Position}
 		if r.Wanted != nil {
 			begin.Config.Wanted = func(m *streaming.Message) bool { return r.Wanted(string(m.Key)) }
@@ -71,7 +61,7 @@ func (s Streams) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*Stre
 	if err != nil {
 		return nil, streamError(err)
 	}
-	return &StreamConsumer{joined, at}, nil
+	return &StreamConsumer{joined, at, kind}, nil
 }
 
 // told is a stream of which somebody else tells when there is more to read.
@@ -83,31 +73,34 @@ type told struct {
 // Changed is for package streaming.
 func (t told) Changed() <-chan struct{} { return t.changed() }
 
-// modeOf gives the type of a subscription: that which the consumer asks for, or the declared one.
-func (s Streams) modeOf(c *Call, r *ConsumerRequest, at *storedStream) (subscription.Mode, error) {
-	found, err := at.load()
-	if err != nil {
-		return 0, streamError(err)
+// typeFor checks the request of a consumer, and gives the type of the subscription: that which the consumer asks for, or the declared one.
+func typeFor(c *Call, r *ConsumerRequest, at *storedStream) (string, error) {
+	stored, err := at.declaration()
+	if err == nil {
+		err = mayConsume(c, at, stored)
 	}
-	if !found {
-		err = notGlobal(at)
+	switch {
+	case err != nil:
+		return "", err
+	case stored != nil && stored.Scope == ScopeGlobal:
+		return "", notLocal(r.Subscription)
+	case stored == nil && !r.Make:
+		return "", noSubscription(r.Stream, r.Subscription)
+	case r.Change == nil:
+		r.Change = func(*SubscriptionSpec) {}
 	}
-	if !found && !r.Make && err == nil {
-		err = noSubscription(r.Stream, r.Subscription)
-	}
-	if err != nil {
-		return 0, err
-	}
-	if !found && r.Spec == nil {
-		r.Spec = &SubscriptionSpec{}
-		if err := r.Spec.check(c, r.Stream, r.Subscription); err != nil {
-			return 0, err
+	spec, err := revise(c, at, stored, r.Change)
+	return spec.Type, err
+}
+
+// loadToConsume loads the subscription for its first consumer, and declares what the consumer asks for.
+func (s Streams) loadToConsume(ctx context.Context, c *Call, r *ConsumerRequest, at *storedStream) error {
+	if !r.Make { // it may have been removed since typeFor
+		if found, err := at.load(); err != nil || !found {
+			return cmp.Or(err, noSubscription(r.Stream, r.Subscription))
 		}
 	}
-	if r.Spec != nil {
-		return subscriptionTypes[r.Spec.Type], nil
-	}
-	return subscriptionTypes[at.record.Type], nil
+	return s.declareLocal(ctx, c, at, r.From, r.Change)
 }
 
 // Next waits for a message.
@@ -211,7 +204,8 @@ const mostLease = 12 * time.Hour
 type Pulled struct {
 	Lease    string // names that time in Answer; empty without messages
 	Messages []StreamMessage
-	Global   bool // all locations share the subscription, so the caller may go on at another one
+	Global   bool   // all locations share the subscription, so the caller may go on at another one
+	Type     string // of the subscription
 }
 
 // Pull gives up to Most messages. If there is none it waits for one, and gives none when that time is over. Messages that are not acknowledged
@@ -223,29 +217,31 @@ func (s Streams) Pull(ctx context.Context, c *Call, r PullRequest) (out Pulled, 
 	if err := checkLease("lease", r.Lease); err != nil {
 		return out, err
 	}
-	g, err := sharedOf(c, r.Stream, r.Subscription)
+	g, err := sharedOf(c, r.Stream, r.Subscription, mayConsume)
 	if err != nil {
 		return out, err
 	}
 	if out.Global = g != nil; out.Global {
+		out.Type = g.spec.Type
 		out.Lease, out.Messages, err = globalVerbs{s}.pullGlobal(ctx, c, &r, g)
 	} else {
-		out.Lease, out.Messages, err = s.pullLocal(ctx, c, &r)
+		out, err = s.pullLocal(ctx, c, &r)
 	}
 	return out, err
 }
 
-func (s Streams) pullLocal(ctx context.Context, c *Call, r *PullRequest) (lease string, out []StreamMessage, err error) {
+func (s Streams) pullLocal(ctx context.Context, c *Call, r *PullRequest) (Pulled, error) {
 	_, key, err := subscriptionOf(c, r.Stream, r.Subscription)
 	if err != nil {
-		return "", nil, err
+		return Pulled{}, err
 	}
 	k, err := s.Consume(ctx, c, ConsumerRequest{Stream: r.Stream, Subscription: r.Subscription, Window: r.Most})
 	if err != nil {
-		return "", nil, err
+		return Pulled{}, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
+	var out []StreamMessage
 	for bytes := 0; len(out) < r.Most && bytes < s.service.limits.Streams.CallBytes && (k.More(ctx) || len(out) == 0 && r.Wait > 0); {
 		m, err := k.Next(waiting)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -253,17 +249,17 @@ func (s Streams) pullLocal(ctx context.Context, c *Call, r *PullRequest) (lease 
 		}
 		if err != nil {
 			k.Leave(false)
-			return "", nil, AsError(err)
+			return Pulled{}, AsError(err)
 		}
 		m.holder = holder{key, k.Number()}
 		out, bytes = append(out, m), bytes+len(m.Payload)
 	}
 	if len(out) == 0 {
 		k.Leave(false)
-		return "", nil, nil
+		return Pulled{Type: k.kind}, nil
 	}
 	k.Lease(r.Lease)
-	return strconv.FormatUint(k.Number(), 10), out, nil
+	return Pulled{Lease: strconv.FormatUint(k.Number(), 10), Messages: out, Type: k.kind}, nil
 }
 
 // Answer takes acknowledgements of messages that a pull gave, and makes them durable. All are tried; the first error is returned.
@@ -274,7 +270,7 @@ func (s Streams) Answer(ctx context.Context, c *Call, stream, name, lease string
 	if c.joined != nil {
 		return c.joined.acknowledge(c, &s.service.limits.Streams, stream, name, lease, list)
 	}
-	at, key, err := subscriptionOf(c, stream, name)
+	at, key, err := subscriptionFor(c, stream, name, mayConsume)
 	if err != nil {
 		return err
 	}
@@ -291,7 +287,7 @@ func (s Streams) Answer(ctx context.Context, c *Call, stream, name, lease string
 	if k == nil {
 		return at.repeated(lease, list)
 	}
-	consumer := StreamConsumer{k, at}
+	consumer := StreamConsumer{Consumer: k, stream: at}
 	var first error
 	for i := range list {
 		if err := consumer.Acknowledge(list[i]); err != nil && first == nil {

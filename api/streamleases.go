@@ -33,10 +33,20 @@ func (s Streams) Extend(c *Call, stream, name, lease string, last time.Duration)
 	return nil
 }
 
+// Release gives back the messages of a pull that never reached its caller. That is no failed attempt.
+func (s Streams) Release(pulled []StreamMessage) {
+	for i := range pulled {
+		m := &pulled[i]
+		if k := s.service.streams.Consumer(m.holder.subscription, m.holder.consumer); k != nil {
+			_ = k.Release(m.at) // it fails when the lease is over, which has given the message back
+		}
+	}
+}
+
 // consumersOf gives the consumers that a lease names, by the names that their subscriptions have at this location. A global subscription has one
 // for each slice.
 func consumersOf(c *Call, stream, name, lease string) (map[string]uint64, error) {
-	at, key, err := subscriptionOf(c, stream, name)
+	at, key, err := subscriptionFor(c, stream, name, mayConsume)
 	if err != nil {
 		return nil, err
 	}

@@ -98,7 +98,8 @@ func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.
 	if err := c.may(name, right); err != nil {
 		return nil, nil, err
 	}
-	if err := notPartly(c, name); err != nil {
+	publishes := right == policy.Write && c.Rights.Collection(name).WritesAll() // that needs no right to read
+	if err := notPartly(c, name); err != nil && !publishes {
 		return nil, nil, err
 	}
 	v := c.Fabric.View()

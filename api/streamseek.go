@@ -29,7 +29,10 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 		info.Backlog, err = backlogAfter(at, r.After)
 		return info, err
 	}
-	if g, err := globalOf(at); err != nil || g != nil {
+	if err := mayManage(c, at, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
+		return SubscriptionInfo{}, err
+	}
+	if g, err := sharedOf(c, r.Stream, r.Subscription, mayManage); err != nil || g != nil {
 		if err == nil {
 			err = globalVerbs{s}.moveGlobal(ctx, c, g, r.After)
 		}
@@ -39,14 +42,10 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 		return s.Subscription(ctx, c, r.Stream, r.Subscription)
 	}
 	err = s.service.streams.Replace(ctx, key, func() error {
-		found, err := at.load()
-		if err != nil {
+		if err := at.loadToManage(c); err != nil {
 			return err
 		}
-		if !found {
-			return noSubscription(r.Stream, r.Subscription)
-		}
-		return s.declare(ctx, c, at, true, r.After, at.record.SubscriptionSpec)
+		return s.declare(ctx, c, at, r.After, at.record.SubscriptionSpec)
 	})
 	if err != nil {
 		return info, streamError(err)

@@ -28,7 +28,7 @@ type acknowledged struct {
 
 // add notes messages. Whether the lease still has them is decided when the transaction is committed.
 func (h *handled) add(c *Call, limits *StreamLimits, more *Handled) error {
-	at, key, err := subscriptionOf(c, more.Stream, more.Subscription)
+	at, key, err := subscriptionFor(c, more.Stream, more.Subscription, mayConsume)
 	if err != nil {
 		return err
 	}

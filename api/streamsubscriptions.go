@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ type SubscriptionSpec struct {
 	Filter     string `json:"filter,omitempty"`     // which messages its consumers want, as a gateway writes it; the others are acknowledged unseen
 	Scope      string `json:"scope,omitempty"`      // ScopeGlobal when all locations share it; empty for one of this location alone
 	Pipeline   string `json:"pipeline,omitempty"`   // the pipeline that handles the messages; empty for consumers
+	Creator    string `json:"creator,omitempty"`    // see creatorOf; set by the database, and empty in what earlier versions stored
+	Private    bool   `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
 }
 
 // SubscriptionInfo describes a subscription.
@@ -46,19 +49,12 @@ const (
 	subscriptionMax = 64
 )
 
-// check completes a declaration, and refuses what it cannot be. A stream for dead messages that the caller names is one that the
+// check completes a normalized declaration, and refuses what it cannot be. A stream for dead messages that the caller names is one that the
 // caller may write to.
 func (p *SubscriptionSpec) check(c *Call, stream, name string) error {
 	if name == "" || len(name) > subscriptionMax || strings.ContainsAny(name, "\x00/") {
 		return Fail(BadName, "a subscription has a name of 1 to %d bytes without slashes", subscriptionMax)
 	}
-	if p.Type == "" {
-		p.Type = "exclusive"
-	}
-	if p.Scope == "local" {
-		p.Scope = ""
-	}
-	p.Type = strings.ReplaceAll(strings.ToLower(p.Type), "_", "-")
 	switch _, ok := subscriptionTypes[p.Type]; {
 	case !ok:
 		return Fail(BadParameter, "type %s: want exclusive, failover, shared or key-shared", quote(p.Type))
@@ -74,7 +70,7 @@ func (p *SubscriptionSpec) check(c *Call, stream, name string) error {
 		return nil
 	}
 	if p.DeadLetter == "" {
-		p.DeadLetter = strings.ReplaceAll(stream, ":", "-") + "-" + name + deadLetterEnd
+		p.DeadLetter = defaultDeadLetter(stream, name)
 	} else if c.Rights != nil && !c.Rights.Collection(p.DeadLetter).Right().Has(policy.Write) {
 		return AsError(policy.Missing(policy.Write, p.DeadLetter))
 	}
@@ -110,61 +106,93 @@ func subscriptionOf(c *Call, stream, name string) (*storedStream, string, error)
 	return s, strings.Join([]string{c.Tenant, c.FabricName, in.ID(), name}, "\x00"), nil
 }
 
-// Subscribe makes a subscription that begins at a place in the stream: FromLatest when empty. One that exists keeps its position, and gets
-// the declaration while it has no consumers. Seek moves it.
+// Subscribe is Declare with all members of the declaration.
 func (s Streams) Subscribe(ctx context.Context, c *Call, stream, name, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
-	at, key, err := subscriptionOf(c, stream, name)
-	if err == nil {
-		err = spec.check(c, stream, name)
+	if spec.Pipeline != "" { // no request can set it: the call deploys that pipeline
+		c.OwnSubscription = name
 	}
+	return s.Declare(ctx, c, stream, name, from, func(p *SubscriptionSpec) { *p = spec })
+}
+
+// Declare makes a subscription that begins at a place in the stream: FromLatest when empty. One that exists keeps its position, and gets
+// the change while it has no consumers. Seek moves it.
+func (s Streams) Declare(ctx context.Context, c *Call, stream, name, from string, change SubscriptionChange) (SubscriptionInfo, error) {
+	at, key, err := subscriptionOf(c, stream, name)
+	if err != nil {
+		return SubscriptionInfo{}, err
+	}
+	stored, err := at.declaration()
+	if err != nil {
+		return SubscriptionInfo{}, err
+	}
+	spec, err := revise(c, at, stored, change)
 	if err != nil {
 		return SubscriptionInfo{}, err
 	}
 	if spec.Scope == ScopeGlobal {
-		return globalVerbs{s}.share(ctx, c, at, from, spec)
+		return globalVerbs{s}.share(ctx, c, at, from, change)
 	}
 	if err := notGlobal(at); err != nil {
 		return SubscriptionInfo{}, err
 	}
-	if found, err := at.load(); err == nil && found && at.record.SubscriptionSpec == spec {
-		return s.Subscription(ctx, c, stream, name)
-	}
-	err = s.service.streams.Alone(ctx, key, func() error {
-		found, err := at.load()
-		if err != nil {
-			return err
+	if stored == nil || *stored != spec {
+		if err := s.service.streams.Alone(ctx, key, func() error { return s.declareLocal(ctx, c, at, from, change) }); err != nil {
+			return SubscriptionInfo{}, streamError(err)
 		}
-		if found {
-			from = ""
-		}
-		return s.declare(ctx, c, at, found, from, spec)
-	})
-	if err != nil {
-		return SubscriptionInfo{}, streamError(err)
 	}
 	return s.Subscription(ctx, c, stream, name)
 }
 
-// declare stores the declaration of a subscription that has no consumers, at a place unless it has one and none is given.
-func (s Streams) declare(ctx context.Context, c *Call, at *storedStream, found bool, from string, spec SubscriptionSpec) error {
-	if !found || from != "" {
-		if from == "" {
-			from = FromLatest
+// declareLocal loads a local subscription that has no consumers, and changes or creates it.
+func (s Streams) declareLocal(ctx context.Context, c *Call, at *storedStream, from string, change SubscriptionChange) error {
+	stored, err := at.loadDeclaration()
+	if err != nil {
+		return err
+	}
+	spec, err := revise(c, at, stored, change)
+	switch {
+	case err != nil || stored != nil && *stored == spec:
+		return err
+	case stored != nil:
+		return s.declare(ctx, c, at, "", spec)
+	}
+	return s.createSubscription(ctx, c, at, func() error {
+		if err := s.oneMoreLocal(c, at); err != nil {
+			return err
 		}
+		return s.declare(ctx, c, at, cmp.Or(from, FromLatest), spec)
+	})
+}
+
+// oneMoreLocal refuses a local subscription beyond the limits.
+func (s Streams) oneMoreLocal(c *Call, at *storedStream) error {
+	v, in, err := at.open()
+	if err != nil {
+		return err
+	}
+	defer shut(v)
+	var n subscriptionCount
+	var failed error
+	creator, limited := creatorOf(c), !administersStream(c, at.name)
+	err = v.Positions(in, func(p fabric.Position) bool {
+		var r subscriptionRecord
+		if limited { // the creator matters to no other caller
+			r, failed = readSubscription(p.Data)
+		}
+		n.add(creator, &r.SubscriptionSpec)
+		return failed == nil
+	})
+	return cmp.Or(err, failed, n.admit(c, at.name, s.service.limits.Streams.Subscriptions))
+}
+
+// declare stores the declaration of a subscription that has no consumers, and moves it to a place unless that is empty.
+func (s Streams) declare(ctx context.Context, c *Call, at *storedStream, from string, spec SubscriptionSpec) error {
+	if from != "" {
 		v, in, err := at.open()
 		if err != nil {
 			return err
 		}
 		defer shut(v)
-		if !found {
-			n := 0
-			if err := v.Positions(in, func(fabric.Position) bool { n++; return n < s.service.limits.Streams.Subscriptions }); err != nil {
-				return err
-			}
-			if n >= s.service.limits.Streams.Subscriptions {
-				return Fail(TooManyOpen, "the stream %s has %d subscriptions, and cannot have more: remove those that nobody uses", quote(at.name), n)
-			}
-		}
 		if err := c.settle(ctx, v); err != nil {
 			return err
 		}
@@ -270,10 +298,7 @@ func (s Streams) Declared(ctx context.Context, c *Call, name string) (map[string
 
 // Unsubscribe removes a subscription that has no consumers, and tells whether it was there.
 func (s Streams) Unsubscribe(ctx context.Context, c *Call, stream, name string) (found bool, err error) {
-	if g, err := sharedOf(c, stream, name); err != nil || g != nil {
-		if err == nil {
-			err = g.free()
-		}
+	if g, err := sharedOf(c, stream, name, mayManage); err != nil || g != nil {
 		if err == nil {
 			err = globalVerbs{s}.removeGlobal(ctx, c, g)
 		}
@@ -291,19 +316,19 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, stream, name string) 
 
 // SkipBacklog moves a subscription that has no consumers to a place; FromLatest acknowledges all of its messages.
 func (s Streams) SkipBacklog(ctx context.Context, c *Call, stream, name, to string) error {
-	if g, err := sharedOf(c, stream, name); err != nil || g != nil {
+	if g, err := sharedOf(c, stream, name, mayManage); err != nil || g != nil {
 		if err == nil {
 			err = globalVerbs{s}.moveGlobal(ctx, c, g, to)
 		}
 		return err
 	}
 	return s.alone(ctx, c, stream, name, func(at *storedStream) error {
-		return s.declare(ctx, c, at, true, to, at.record.SubscriptionSpec)
+		return s.declare(ctx, c, at, to, at.record.SubscriptionSpec)
 	})
 }
 
-// OnAll runs Unsubscribe or another verb for the subscriptions of all streams that have the name, or for all when it is empty. It goes
-// on after an error, and returns the first.
+// OnAll runs Unsubscribe or another verb for the subscriptions of all streams that have the name, or for all when it is empty, except
+// those of functions and pipelines. It goes on after an error, and returns the first.
 func (s Streams) OnAll(ctx context.Context, c *Call, name string, verb func(stream, name string) error) error {
 	streams, err := s.List(ctx, c)
 	for i := range streams {
@@ -312,6 +337,9 @@ func (s Streams) OnAll(ctx context.Context, c *Call, name string, verb func(stre
 			err = failed
 		}
 		for k := range list {
+			if name == "" && notOfWorker(streams[i].Name, list[k].Name, &list[k].SubscriptionSpec) != nil {
+				continue
+			}
 			if failed := verb(streams[i].Name, list[k].Name); err == nil {
 				err = failed
 			}
@@ -320,19 +348,29 @@ func (s Streams) OnAll(ctx context.Context, c *Call, name string, verb func(stre
 	return err
 }
 
+// alone changes a local subscription that has no consumers, for a caller who may manage it.
 func (s Streams) alone(ctx context.Context, c *Call, stream, name string, do func(*storedStream) error) error {
 	at, key, err := subscriptionOf(c, stream, name)
 	if err != nil {
 		return err
 	}
 	return streamError(s.service.streams.Alone(ctx, key, func() error {
-		found, err := at.load()
-		if err != nil {
+		if err := at.loadToManage(c); err != nil {
 			return err
-		}
-		if !found {
-			return noSubscription(stream, name)
 		}
 		return do(at)
 	}))
+}
+
+// loadToManage loads a local subscription that has to exist. It repeats the check of the caller, as another caller may have created
+// the subscription again.
+func (s *storedStream) loadToManage(c *Call) error {
+	stored, err := s.loadDeclaration()
+	if err != nil {
+		return err
+	}
+	if stored == nil {
+		return noSubscription(s.name, s.subscription)
+	}
+	return mayManage(c, s, stored)
 }

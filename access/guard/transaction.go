@@ -47,7 +47,7 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 	if !p.Right().Has(policy.Write) {
 		return rows.Written{}, policy.Missing(policy.Write, w.Collection.Name)
 	}
-	if p.Whole() {
+	if p.Whole() || w.Collection.Stream && p.WritesAll() {
 		done, err := t.inner.Write(w)
 		return done, t.told(err)
 	}

@@ -1,7 +1,9 @@
 package http
 
 import (
+	"context"
 	"net/http"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
@@ -164,12 +166,11 @@ func (q *request) listFunctionLogs() error {
 	if err != nil {
 		return err
 	}
-	ctx, wait, cancel, err := q.patience()
-	if err != nil {
+	var lines []api.FunctionLog
+	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
+		lines, err = q.functions().Logs(ctx, &q.call, q.path.at(1), uint64(after), limit, wait)
 		return err
-	}
-	defer cancel()
-	lines, err := q.functions().Logs(ctx, &q.call, q.path.at(1), uint64(after), limit, wait)
+	})
 	if err != nil {
 		return err
 	}

@@ -144,6 +144,9 @@ func (p *party) mayDo(o *openapi.Operation, s *sample) bool {
 	case o.Scope == openapi.OfContent && (right == openapi.Read || right == openapi.Known): // it shows what there is for the caller
 		return true
 	}
+	if o.Tag == "streams" && right == openapi.Write && p.part == "insert" { // publishing needs no right to read
+		return true
+	}
 	if !has(p.shop, right) || p.part != "" && !o.Partial {
 		return false
 	}

@@ -12,6 +12,9 @@ func (q *request) permitted() error {
 	if o == nil || o.Right == openapi.Open {
 		return nil
 	}
+	if err := q.reauthenticate(); err != nil {
+		return err
+	}
 	id := &q.call.Identity
 	switch {
 	case o.Scope == openapi.OfOwn: // the verb knows whose it is
@@ -23,7 +26,8 @@ func (q *request) permitted() error {
 	if q.call.Fabric != nil && q.call.Rights == nil && o.Scope != openapi.OfFabric {
 		return nil
 	}
-	need := api.Need{Operation: o.ID, Right: string(o.Right), Scope: string(o.Scope), Name: q.about(), Partial: o.Partial}
+	publishes := o.Tag == "streams" && o.Right == openapi.Write // the verb checks for conditions, and needs no right to read
+	need := api.Need{Operation: o.ID, Right: string(o.Right), Scope: string(o.Scope), Name: q.about(), Partial: o.Partial || publishes}
 	return q.server.service.Permit(&q.call, &need)
 }
 

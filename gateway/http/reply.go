@@ -110,10 +110,15 @@ func (q *request) conclude() error {
 			return err
 		}
 	}
-	if !q.call.Concludes() {
-		return nil
+	if q.call.Concludes() {
+		if err := q.server.service.Conclude(q.ctx, &q.call, !reads); err != nil {
+			return err
+		}
 	}
-	return q.server.service.Conclude(q.ctx, &q.call, !reads)
+	if reads { // a write is committed by now, so its reply must not be a refusal
+		return q.reauthenticate()
+	}
+	return nil
 }
 
 // concluded is conclude for a reply that says no: what a stable read does not find is to be absent everywhere.

@@ -239,11 +239,11 @@ var samples = map[string]sample{
 	"nameSubscriptions":        {in: "news"},
 	"listSubscriptions":        {in: "news"},
 	"setSubscription":          {in: "news", body: `{"type":"shared"}`},
-	"removeSubscription":       {in: "news"},
-	"seekSubscription":         {in: "news", body: `{"after":"earliest"}`},
-	"clearBacklog":             {in: "news"},
-	"clearBacklogs":            {},
-	"removeSubscriptions":      {},
+	"removeSubscription":       {in: "news", needs: "admin"},
+	"seekSubscription":         {in: "news", needs: "admin", body: `{"after":"earliest"}`},
+	"clearBacklog":             {in: "news", needs: "admin"},
+	"clearBacklogs":            {id: "absent"}, // what it does to those of others is in streamrights_test.go
+	"removeSubscriptions":      {id: "absent"}, // what it does to those of others is in streamrights_test.go
 	"pullMessages":             {in: "news"},
 	"acknowledgeMessages":      {in: "news", body: `{"lease":"1","ids":[]}`},
 	"extendLease":              {in: "news", body: `{"lease":"1"}`, fails: true},

@@ -33,6 +33,9 @@ func (q *request) sealField() error {
 		return f.err
 	}
 	is, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, final)
+	if err == nil && final { // the final value has writes that came during the wait
+		err = q.reauthenticate()
+	}
 	return q.increase(is, err)
 }
 

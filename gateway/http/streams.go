@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -111,7 +113,7 @@ func (q *request) getStream() error {
 	return q.result(http.StatusOK, q.streamValue(&s))
 }
 
-// keepStream answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of pyC8. Without any parameter it sets the default retention.
+// keepStream answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of pyC8. An empty retention alone sets the default.
 func (q *request) keepStream() error {
 	text := q.query.choice("retention")
 	if q.path.at(2) == "expiry" {
@@ -121,7 +123,13 @@ func (q *request) keepStream() error {
 	if err != nil {
 		return err
 	}
-	change := api.StreamChange{Retention: &retention}
+	if body, err := q.jsonOr(value.Object()); text == "" && (err != nil || body.Len() > 0) {
+		return api.Fail(api.BadParameter, "a stream is not changed by a body: put retention and compact into the address, as in ?retention=7d")
+	}
+	var change api.StreamChange
+	if text != "" || q.hr.URL.Query().Has("retention") {
+		change.Retention = &retention
+	}
 	if q.query.choice("compact") != "" {
 		compact, err := q.query.flag("compact", false)
 		if err != nil {
@@ -272,22 +280,6 @@ func appendMessage(dst []byte, m *api.StreamMessage) []byte {
 	return append(dst, '}')
 }
 
-// patience reads how long to wait for a message. The deadline of the request begins after that. The function ends the context.
-func (q *request) patience() (context.Context, time.Duration, context.CancelFunc, error) {
-	seconds, err := q.query.number("wait", 0, 0, 60)
-	if err != nil {
-		return nil, 0, nil, err
-	}
-	wait := time.Duration(seconds) * time.Second
-	timeout, err := q.server.service.Timeout(q.header("Selvedge-Deadline"))
-	if err != nil {
-		return nil, 0, nil, err
-	}
-	ctx, cancel := context.WithTimeout(q.hr.Context(), wait+timeout)
-	stop := context.AfterFunc(q.server.streams, cancel)
-	return ctx, wait, func() { stop(); cancel() }, nil
-}
-
 func (q *request) readMessages() error {
 	limit, err := q.query.number("limit", 100, 1, q.server.service.Limits().Streams.Messages)
 	if err != nil {
@@ -297,13 +289,12 @@ func (q *request) readMessages() error {
 	if err != nil {
 		return err
 	}
-	ctx, wait, cancel, err := q.patience()
-	if err != nil {
-		return err
-	}
-	defer cancel()
 	streams := q.server.service.Limits().Streams
-	list, err := r.Page(ctx, &streams, limit, wait)
+	var list []api.StreamMessage
+	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
+		list, err = r.Page(ctx, &streams, limit, wait)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -319,6 +310,9 @@ func subscriptionValue(s *api.SubscriptionInfo) value.Value {
 	}
 	if s.DeadLetter != "" {
 		out = out.With("deadLetter", value.String(s.DeadLetter))
+	}
+	if s.Private {
+		out = out.With("private", value.Bool(true))
 	}
 	return out
 }
@@ -339,35 +333,34 @@ func (q *request) nameSubscriptions() error {
 	return q.result(http.StatusOK, each(list, func(s *api.SubscriptionInfo) value.Value { return value.String(s.Name) }))
 }
 
+var subscriptionMembers = []string{"scope", "type", "ackTimeout", "retryDelay", "attempts", "deadLetter", "private", "after"}
+
+// setSubscription answers PUT /streams/S/subscriptions/N. A member that the body leaves out keeps its value.
 func (q *request) setSubscription() error {
 	body, err := q.jsonOr(value.Object())
 	if err != nil {
 		return err
 	}
-	var spec api.SubscriptionSpec
-	after := ""
 	for _, m := range body.Members() {
-		n, _ := m.Value.Int64()
-		switch m.Name {
-		case "scope":
-			spec.Scope = m.Value.Str()
-		case "type":
-			spec.Type = m.Value.Str()
-		case "ackTimeout":
-			spec.AckTimeout = n
-		case "retryDelay":
-			spec.RetryDelay = n
-		case "attempts":
-			spec.Attempts = int(n)
-		case "deadLetter":
-			spec.DeadLetter = m.Value.Str()
-		case "after":
-			after = m.Value.Str()
-		default:
-			return api.Fail(api.BadParameter, "a subscription has no member %s: want scope, type, ackTimeout, retryDelay, attempts, deadLetter, after", quote(m.Name))
+		if !slices.Contains(subscriptionMembers, m.Name) {
+			return api.Fail(api.BadParameter, "a subscription has no member %s: want %s", quote(m.Name), strings.Join(subscriptionMembers, ", "))
 		}
 	}
-	made, err := api.StreamsOf(q.server.service).Subscribe(q.ctx, &q.call, q.path.at(1), q.path.at(3), after, spec)
+	f := object(body)
+	change := func(p *api.SubscriptionSpec) {
+		p.Scope, p.Type = cmp.Or(f.text("scope"), p.Scope), cmp.Or(f.text("type"), p.Type)
+		p.AckTimeout, p.RetryDelay = f.integer("ackTimeout", p.AckTimeout, 0, math.MaxInt32), f.integer("retryDelay", p.RetryDelay, 0, math.MaxInt32)
+		p.Attempts, p.Private = int(f.integer("attempts", int64(p.Attempts), 0, math.MaxInt32)), f.flag("private", p.Private)
+		if name := f.textOr("deadLetter"); name != nil {
+			p.DeadLetter = *name
+		}
+	}
+	change(&api.SubscriptionSpec{}) // finds members of the wrong type
+	after := f.text("after")
+	if f.err != nil {
+		return f.err
+	}
+	made, err := api.StreamsOf(q.server.service).Declare(q.ctx, &q.call, q.path.at(1), q.path.at(3), after, change)
 	if err != nil {
 		return err
 	}
@@ -442,21 +435,22 @@ func (q *request) pullMessages() error {
 	if err != nil {
 		return err
 	}
-	ctx, wait, cancel, err := q.patience()
-	if err != nil {
+	streams := api.StreamsOf(q.server.service)
+	var got api.Pulled
+	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
+		got, err = streams.Pull(ctx, &q.call, api.PullRequest{Stream: q.path.at(1), Subscription: q.path.at(3), Most: limit,
+			Lease: time.Duration(lease) * time.Second, Wait: wait})
 		return err
-	}
-	defer cancel()
-	got, err := api.StreamsOf(q.server.service).Pull(ctx, &q.call, api.PullRequest{Stream: q.path.at(1), Subscription: q.path.at(3), Most: limit,
-		Lease: time.Duration(lease) * time.Second, Wait: wait})
+	})
 	if err != nil {
+		streams.Release(got.Messages)
 		return err
 	}
 	given := value.Null()
 	if got.Lease != "" {
 		given = value.String(got.Lease)
 	}
-	return q.ok(http.StatusOK, member("lease", given), member("result", messageList(got.Messages)), member("global", value.Bool(got.Global)))
+	return q.ok(http.StatusOK, member("lease", given), member("result", messageList(got.Messages)), member("global", value.Bool(got.Global)), str("type", got.Type))
 }
 
 func (q *request) acknowledgeMessages() error {

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"io"
@@ -94,28 +95,37 @@ func (q *request) frame(ctx context.Context, r *socketReader, v value.Value) err
 	return q.tell(ctx, r, q.out)
 }
 
-// consumerOf reads what the address of a consumer asks for. Without any of it the subscription stays as it is declared.
+// consumerOf reads what the address of a consumer asks for. What it leaves out stays as the subscription declares it.
 func (q *request) consumerOf() (r api.ConsumerRequest, err error) {
 	r = api.ConsumerRequest{Stream: q.path.at(7), Subscription: q.path.at(8), Make: true, From: strings.ToLower(q.query.choice("subscriptionInitialPosition"))}
 	if r.Window, err = q.query.number("receiverQueueSize", 0, 1, 1<<30); err != nil {
 		return r, err
 	}
-	var spec api.SubscriptionSpec
-	spec.Type, spec.DeadLetter = q.query.choice("subscriptionType"), strings.TrimPrefix(strings.TrimPrefix(q.query.choice("deadLetterTopic"), globalTopic), localTopic)
-	timeout, err := q.query.number("ackTimeoutMillis", 0, 0, 1<<30)
+	kind, deadLetter := q.query.choice("subscriptionType"), strings.TrimPrefix(strings.TrimPrefix(q.query.choice("deadLetterTopic"), globalTopic), localTopic)
+	const absent = -1
+	timeout, err := q.query.number("ackTimeoutMillis", absent, 0, 1<<30)
 	if err != nil {
 		return r, err
 	}
-	delay, err := q.query.number("negativeAckRedeliveryDelay", 0, 0, 1<<30)
+	delay, err := q.query.number("negativeAckRedeliveryDelay", absent, 0, 1<<30)
 	if err != nil {
 		return r, err
 	}
-	if spec.Attempts, err = q.query.number("maxRedeliverCount", 0, 0, 1000); err != nil {
+	attempts, err := q.query.number("maxRedeliverCount", absent, 0, 1000)
+	if err != nil || kind == "" && deadLetter == "" && max(timeout, delay, attempts) <= 0 { // zeros alone declare nothing
 		return r, err
 	}
-	spec.AckTimeout, spec.RetryDelay = int64(timeout), int64(delay)
-	if spec != (api.SubscriptionSpec{}) {
-		r.Spec = &spec
+	r.Change = func(p *api.SubscriptionSpec) {
+		p.Type, p.DeadLetter = cmp.Or(kind, p.Type), cmp.Or(deadLetter, p.DeadLetter)
+		if timeout != absent {
+			p.AckTimeout = int64(timeout)
+		}
+		if delay != absent {
+			p.RetryDelay = int64(delay)
+		}
+		if attempts != absent {
+			p.Attempts = attempts
+		}
 	}
 	return r, nil
 }

@@ -2,9 +2,7 @@ package mqtt
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"math"
 	"strconv"
 	"strings"
@@ -89,16 +87,15 @@ func (n *session) begin(ctx context.Context, clean bool, assigned string) packet
 	s := n.server
 	bearer := n.call.Identity.Bearer()
 	n.key = strings.Join([]string{n.call.Tenant, n.call.FabricName, bearer, n.client}, "\x00")
-	n.name = sessionName(bearer, n.client)
+	n.name = api.SessionSubscription(&n.call, n.client)
+	n.call.OwnSubscription = n.name
 	for {
 		s.mu.Lock()
 		old := s.sessions[n.key]
 		if old == nil {
 			s.sessions[n.key] = n
-			if n.held = s.left[n.key]; n.held == nil || clean {
-				n.held = releases{}
-			}
-			delete(s.left, n.key)
+			left := n.takeSuspension(clean)
+			n.held, n.previous = left.held, left.flights
 			s.mu.Unlock()
 			break
 		}
@@ -116,10 +113,18 @@ func (n *session) begin(ctx context.Context, clean bool, assigned string) packet
 		return codeOf(err)
 	}
 	accepted := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Connack}, SessionPresent: len(stored) > 0 || len(n.held) > 0}
+	// A stored session is resumed even if this connection asks for no expiry. It then ends with the connection.
+	n.outlives, n.accepted = n.outlives || len(stored) > 0, true
+	if accepted.SessionPresent && n.outlives {
+		n.continueFlights(stored)
+	}
 	if n.version == 5 {
 		accepted.Properties = packets.Properties{ReceiveMaximum: windowMost, MaximumPacketSize: uint32(s.longest()), AssignedClientID: assigned, SubIDAvailableFlag: true}
 	}
-	if err := n.write(accepted); err != nil {
+	if err = n.write(accepted); err == nil {
+		err = n.releaseIDs(n.unreleased())
+	}
+	if err != nil {
 		n.stop(err)
 		return packets.CodeSuccess
 	}
@@ -129,19 +134,6 @@ func (n *session) begin(ctx context.Context, clean bool, assigned string) packet
 		}
 	}
 	return packets.CodeSuccess
-}
-
-// sessionStart is what the subscriptions of sessions have in front.
-const sessionStart = "mqtt:"
-
-// sessionName names the subscriptions of a client. Clients of other users have others.
-func sessionName(bearer, client string) string {
-	sum := sha256.Sum256([]byte(bearer + "\x00" + client))
-	id := hex.EncodeToString(sum[:])
-	if len(client) > 40 || strings.ContainsFunc(client, func(r rune) bool { return r <= ' ' || r > '~' || r == '/' }) {
-		return sessionStart + id[:40]
-	}
-	return sessionStart + client + ":" + id[:12]
 }
 
 // refuse answers CONNECT with a reason.

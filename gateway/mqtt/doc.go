@@ -11,6 +11,8 @@
 //   - A message is on disk before the client gets PUBACK or PUBREC.
 //   - A session that outlives its connection is a subscription of each stream that it reads: positions, redelivery and backlog
 //     are those of streams, and survive a crash of the location.
+//   - A delivery of QoS 2 continues under its packet id after a broken connection. After a restart the server releases every id that
+//     the client may hold, so a message can arrive twice, and none is taken for a duplicate.
 //   - A shared subscription is a subscription of type shared, which consumers over HTTP can join.
 //   - A slow client reads later from the store. Nothing is queued for it in memory, and nothing dropped.
 //   - Every publishing and every subscription checks the rights of the caller; a connection ends when they change.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/mochi-mqtt/server/v2/packets"
@@ -17,6 +16,7 @@ import (
 // feed delivers the messages of one stream to a client.
 type feed struct {
 	stream   string
+	group    string              // the filter with $share; empty for the filters of the client alone
 	consumer *api.StreamConsumer // of a subscription; nil for what only a connection reads
 	reader   *tailReader
 	end      context.CancelFunc // nil before it runs
@@ -70,11 +70,12 @@ func (n *session) run(f *feed) {
 		for {
 			m, qos, err := f.next(ctx)
 			if err == nil {
-				received := func() {}
+				o := outgoing{topic: topicOf(f.stream, m.Key), qos: qos, received: func() {}}
 				if consumer != nil {
-					received = func() { _ = consumer.Received(&m) } // it comes again if that fails
+					o.received = func() { _ = consumer.Received(&m) } // it comes again if that fails
+					o.message = f.stream + "\x00" + f.group + "\x00" + m.ID
 				}
-				err = n.send(ctx, &outgoing{topicOf(f.stream, m.Key), qos, false, received}, &m)
+				err = n.send(ctx, &o, &m)
 			}
 			if err != nil {
 				if ctx.Err() == nil {
@@ -108,6 +109,7 @@ type outgoing struct {
 	topic    string
 	qos      byte
 	retained bool
+	message  string // see flight
 	received func() // runs when the client has it
 }
 
@@ -127,16 +129,21 @@ func (n *session) send(ctx context.Context, o *outgoing, m *api.StreamMessage) e
 	}
 	var err error
 	if o.qos > 0 {
-		if p.PacketID, err = n.start(ctx, o.received); err != nil {
+		var resent bool
+		if p.PacketID, resent, err = n.start(ctx, o); err != nil {
 			return err
 		}
+		p.FixedHeader.Dup = p.FixedHeader.Dup || resent
 	}
 	err = n.write(p)
 	if errors.Is(err, errTooLarge) { // the client gets it never, and goes on as if it had
-		if o.qos == 0 {
+		switch {
+		case o.qos == 0:
 			o.received()
-		} else {
-			n.land(p.PacketID, true)
+		case o.qos == 1:
+			n.advance(p.PacketID, awaitsPuback, true)
+		default:
+			n.advance(p.PacketID, awaitsPubrec, true)
 		}
 		return nil
 	}
@@ -156,20 +163,23 @@ type kept struct {
 }
 
 func (n *session) keep(f *feed, left int64) string {
-	k := kept{Filters: f.filters, Left: left}
+	k := kept{Filters: f.filters, Shared: n.sharedFilters(f.stream), Left: left}
 	if n.expires != forever {
-		k.Expires = n.expires
-	}
-	for filter, other := range n.feeds {
-		if other.stream == f.stream && strings.HasPrefix(filter, "$share/") {
-			if k.Shared == nil {
-				k.Shared = map[string]byte{}
-			}
-			k.Shared[filter] = slices.Collect(maps.Values(other.filters))[0]
-		}
+		k.Expires = max(n.expires, 1) // 0 would mean never
 	}
 	text, _ := json.Marshal(k) // a map of numbers
 	return string(text)
+}
+
+// sharedFilters gives the QoS of each filter with $share that the client has in a stream.
+func (n *session) sharedFilters(stream string) map[string]byte {
+	out := map[string]byte{}
+	for _, f := range n.feeds {
+		if f.stream == stream && f.group != "" {
+			out[f.group] = slices.Collect(maps.Values(f.filters))[0]
+		}
+	}
+	return out
 }
 
 // stored finds what the client has left, by stream. A clean start removes it.

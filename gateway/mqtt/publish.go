@@ -3,6 +3,7 @@ package mqtt
 import (
 	"context"
 	"encoding/base64"
+	"hash/fnv"
 	"net/http"
 	"strconv"
 	"sync"
@@ -18,12 +19,27 @@ import (
 // incoming is a message that a client publishes.
 type incoming struct {
 	api.Publication
-	qos byte
-	id  uint16
+	qos    byte
+	id     uint16
+	digest uint64 // of topic and payload, with QoS 2
 }
 
-// releases are the messages of QoS 2 whose ids the client has not released yet, and whether they are published.
-type releases map[uint16]bool
+// releases are the messages of QoS 2 whose ids the client has not released yet.
+type releases map[uint16]unreleased
+
+// unreleased is a message of QoS 2 from a client. A client that has lost its state uses the id again without a release, so only a
+// message with the same digest is a duplicate.
+type unreleased struct {
+	digest    uint64
+	published bool
+}
+
+func digestOf(p *packets.Packet) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(append([]byte(p.TopicName), 0))
+	_, _ = h.Write(p.Payload)
+	return h.Sum64()
+}
 
 // publisher publishes messages in the order in which they came. Those that come while others are written share the next transaction.
 type publisher struct {
@@ -50,15 +66,16 @@ func (n *session) publish(p *packets.Packet) error {
 	}
 	m := incoming{qos: p.FixedHeader.Qos, id: p.PacketID}
 	if m.qos == 2 {
+		m.digest = digestOf(p)
 		n.holding.Lock()
-		published, again := n.held[m.id]
-		full := len(n.held) >= windowMost
+		before, used := n.held[m.id]
+		again, full := used && before.digest == m.digest, !used && len(n.held) >= windowMost
 		if !again && !full {
-			n.held[m.id] = false
+			n.held[m.id] = unreleased{digest: m.digest}
 		}
 		n.holding.Unlock()
 		switch {
-		case again && published:
+		case again && before.published:
 			return n.answer(packets.Pubrec, m.id, packets.CodeSuccess)
 		case again:
 			return nil // the answer is under way
@@ -200,7 +217,7 @@ func (n *session) commit(list []incoming) error {
 		if err := n.server.provide(ctx, &call, all[i].Stream); err != nil {
 			return err
 		}
-		if err := s.Permit(&call, &api.Need{Operation: "publishMessages", Right: "write", Scope: "collection", Name: all[i].Stream}); err != nil {
+		if err := s.Permit(&call, &api.Need{Operation: "publishMessages", Right: "write", Scope: "collection", Name: all[i].Stream, Partial: true}); err != nil {
 			return err
 		}
 	}
@@ -230,7 +247,7 @@ func (n *session) published(m *incoming, code packets.Code) error {
 	}
 	if m.qos == 2 {
 		n.holding.Lock()
-		if n.held[m.id] = ok; !ok {
+		if n.held[m.id] = (unreleased{m.digest, ok}); !ok {
 			delete(n.held, m.id)
 		}
 		n.holding.Unlock()

@@ -36,9 +36,9 @@ type Server struct {
 	tails   tails
 
 	mu       sync.Mutex
-	sessions map[string]*session // that are connected, by client
-	left     map[string]releases // of clients that will come back
-	unnamed  atomic.Uint64       // clients that were given an id
+	sessions map[string]*session   // that are connected, by client
+	left     map[string]suspension // of clients that will come back
+	unnamed  atomic.Uint64         // clients that were given an id
 }
 
 const (
@@ -49,7 +49,7 @@ const (
 
 // New makes a server.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, left: map[string]releases{}, tails: tails{open: map[string]*tail{}}}
+	s := &Server{service: cfg.Service, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, left: map[string]suspension{}, tails: tails{open: map[string]*tail{}}}
 	s.metrics.describe()
 	return s, cfg.Registry.Register(&s.metrics)
 }
@@ -84,7 +84,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 	s.metrics.open.Add(1)
 	defer s.metrics.open.Add(-1)
 	n := &session{server: s, conn: conn, in: bufio.NewReaderSize(conn, readBuffer), feeds: map[string]*feed{}, done: make(chan struct{}),
-		flights: flights{open: map[uint16]func(){}}}
+		flights: flights{byID: map[uint16]flight{}}}
 	n.ctx, n.stop = context.WithCancelCause(ctx)
 	defer n.stop(nil)
 	_ = conn.SetReadDeadline(s.in(firstPacket))

@@ -24,14 +24,16 @@ type session struct {
 	client     string // its id
 	key        string // in Server.sessions
 	name       string // of the subscriptions that outlive the connection
-	outlives   bool
+	outlives   bool   // its filters are stored, in those subscriptions
 	expires    uint32 // seconds that they do; forever for any time
 	envelope   api.Envelope
 	call       api.Call      // of the connection as a whole
 	longest    int           // packet that the client takes; 0 for any
 	silence    time.Duration // that the client may keep; 0 for any
 	will       *api.Publication
-	registered bool // it is in Server.sessions
+	registered bool              // it is in Server.sessions
+	accepted   bool              // CONNACK was sent, or tried
+	previous   map[uint16]flight // what the previous connection left; nil when that is not known
 	feeds      map[string]*feed
 
 	ctx  context.Context // ends with the connection; the cause says why
@@ -79,13 +81,8 @@ func (n *session) take(p *packets.Packet) error {
 	case packets.Pubrel:
 		n.release(p.PacketID)
 		return n.answer(packets.Pubcomp, p.PacketID, packets.CodeSuccess)
-	case packets.Puback, packets.Pubcomp:
-		n.land(p.PacketID, true)
-	case packets.Pubrec:
-		if refused := p.ReasonCode >= packets.ErrUnspecifiedError.Code; !n.land(p.PacketID, refused) || refused {
-			return nil
-		}
-		return n.answer(packets.Pubrel, p.PacketID, packets.CodeSuccess)
+	case packets.Puback, packets.Pubrec, packets.Pubcomp:
+		return n.acknowledge(p)
 	case packets.Subscribe:
 		return n.subscribe(p)
 	case packets.Unsubscribe:
@@ -103,7 +100,6 @@ func (n *session) take(p *packets.Packet) error {
 	default:
 		return packets.ErrProtocolViolation
 	}
-	return nil
 }
 
 // write sends a packet.
@@ -205,61 +201,12 @@ func (n *session) leave() {
 	s := n.server
 	s.mu.Lock()
 	delete(s.sessions, n.key)
-	if n.outlives && len(n.held) > 0 && len(s.left) < leftMost {
-		s.left[n.key] = n.held
-	}
+	n.suspend()
 	s.mu.Unlock()
 	close(n.done)
 }
 
-// leftMost is how many clients may be away with a message of QoS 2 half way.
-const leftMost = 10_000
-
 // patience is the time for what outlives a connection.
 func (s *Server) patience() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), s.service.Limits().Deadline)
-}
-
-// flights are messages that were sent with QoS 1 or 2, and are not acknowledged.
-type flights struct {
-	slots  chan struct{} // as many as the client takes at once
-	flying sync.Mutex
-	open   map[uint16]func() // what to do when the client has the message; nil after that
-	last   uint16
-}
-
-// start gives a message its id, when the client has room for it.
-func (f *flights) start(ctx context.Context, received func()) (uint16, error) {
-	select {
-	case f.slots <- struct{}{}:
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-	f.flying.Lock()
-	defer f.flying.Unlock()
-	for {
-		f.last++
-		if _, taken := f.open[f.last]; !taken && f.last != 0 {
-			f.open[f.last] = received
-			return f.last, nil
-		}
-	}
-}
-
-// land takes an acknowledgement. The id is free again after the last one. It tells whether there was such a message.
-func (f *flights) land(id uint16, last bool) bool {
-	f.flying.Lock()
-	received, ok := f.open[id]
-	if ok {
-		f.open[id] = nil
-	}
-	if ok && last {
-		delete(f.open, id)
-		<-f.slots
-	}
-	f.flying.Unlock()
-	if received != nil {
-		received()
-	}
-	return ok
 }

@@ -75,28 +75,14 @@ func (n *session) add(ctx context.Context, s *packets.Subscription) (added bool,
 		name = s.Filter
 	}
 	f := n.feeds[name]
+	if f != nil && len(f.filters) == 0 { // it only stores shared filters, and its position may be far behind
+		if err := n.discard(ctx, f); err != nil {
+			return false, err
+		}
+		f = nil
+	}
 	if f != nil {
-		f.mu.Lock()
-		before, had := f.filters[filter]
-		if had || n.filters() < filtersMost {
-			f.filters[filter] = s.Qos
-		}
-		_, taken := f.filters[filter]
-		f.mu.Unlock()
-		if !taken {
-			return false, packets.ErrQuotaExceeded
-		}
-		if f.reader != nil && f.consumer == nil {
-			f.reader.want(filter, true)
-			return !had, nil
-		}
-		if had && before == s.Qos {
-			return false, nil
-		}
-		if group == "" {
-			f.reader.want(filter, true)
-		}
-		return !had, n.restate(ctx, stream)
+		return n.extend(ctx, f, filter, s.Qos)
 	}
 	if n.filters() >= filtersMost {
 		return false, packets.ErrQuotaExceeded
@@ -115,13 +101,57 @@ func (n *session) add(ctx context.Context, s *packets.Subscription) (added bool,
 	return true, nil
 }
 
-// restate stores which filters the session has in a stream, if it outlives the connection there.
+// extend adds a filter to a feed, or changes its QoS. It tells whether the filter is new.
+func (n *session) extend(ctx context.Context, f *feed, filter string, qos byte) (added bool, err error) {
+	f.mu.Lock()
+	before, had := f.filters[filter]
+	taken := had || n.filters() < filtersMost
+	if taken {
+		f.filters[filter] = qos
+	}
+	f.mu.Unlock()
+	switch {
+	case !taken:
+		return false, packets.ErrQuotaExceeded
+	case had && before == qos:
+		return false, nil
+	case f.reader != nil:
+		f.reader.want(filter, true)
+	}
+	return !had, n.restate(ctx, f.stream)
+}
+
+// restate stores which filters the session has in a stream, if it outlives the connection. A session with shared filters alone needs a
+// subscription of its own for that.
 func (n *session) restate(ctx context.Context, stream string) error {
-	f := n.feeds[stream]
-	if f == nil || !n.outlives {
+	f, shares := n.feeds[stream], n.outlives && len(n.sharedFilters(stream)) > 0
+	switch {
+	case f == nil && shares:
+		f = &feed{stream: stream, filters: map[string]byte{}}
+		err := n.open(ctx, f)
+		if err == nil {
+			n.feeds[stream] = f
+		} else if api.AsError(err).Code == api.TooManyOpen {
+			return nil // the group keeps the messages, and CONNACK will tell the client that it has no session
+		}
+		return err
+	case f != nil && len(f.filters) == 0 && !shares:
+		return n.discard(ctx, f)
+	case f == nil || !n.outlives:
 		return nil
 	}
 	return f.consumer.SetFilter(ctx, n.keep(f, 0))
+}
+
+// discard ends the feed of the client's own filters in a stream, and removes its subscription.
+func (n *session) discard(ctx context.Context, f *feed) error {
+	f.halt()
+	delete(n.feeds, f.stream)
+	if !n.outlives {
+		return nil
+	}
+	_, err := api.StreamsOf(n.server.service).Unsubscribe(ctx, &n.call, f.stream, n.name)
+	return err
 }
 
 func (n *session) filters() (count int) {
@@ -137,7 +167,8 @@ func (n *session) open(ctx context.Context, f *feed) (err error) {
 		return err
 	}
 	if n.outlives {
-		f.consumer, err = n.consume(ctx, api.ConsumerRequest{Stream: f.stream, Subscription: n.name, Make: true, Spec: &api.SubscriptionSpec{Filter: n.keep(f, 0)},
+		f.consumer, err = n.consume(ctx, api.ConsumerRequest{Stream: f.stream, Subscription: n.name, Make: true,
+			Change: func(p *api.SubscriptionSpec) { *p = api.SubscriptionSpec{Filter: n.keep(f, 0)} },
 			Wanted: func(key string) bool { _, ok := f.wants(topicOf(f.stream, key)); return ok }, Changed: f.reader.Changed})
 	}
 	if err != nil {
@@ -152,7 +183,7 @@ func (n *session) open(ctx context.Context, f *feed) (err error) {
 // with a filter for a part of the stream has that in its name.
 func (n *session) join(ctx context.Context, whole, stream string, qos byte) error {
 	group, filter, _ := shared(whole)
-	f := &feed{stream: stream, filters: map[string]byte{filter: qos}}
+	f := &feed{stream: stream, group: whole, filters: map[string]byte{filter: qos}}
 	if filter != "#" && filter != stream+"/#" {
 		group += ":" + strings.ReplaceAll(filter, "/", ":")
 	}
@@ -165,7 +196,7 @@ func (n *session) join(ctx context.Context, whole, stream string, qos byte) erro
 	streams := api.StreamsOf(n.server.service)
 	var err error
 	if f.consumer, err = streams.Consume(ctx, &n.call, r); err != nil && api.AsError(err).Code == api.SubscriptionNotFound {
-		r.Spec, r.Make = &api.SubscriptionSpec{Type: "shared"}, true
+		r.Change, r.Make = func(p *api.SubscriptionSpec) { p.Type = "shared" }, true
 		f.consumer, err = streams.Consume(ctx, &n.call, r)
 	}
 	if err != nil {
@@ -192,7 +223,7 @@ func (n *session) retained(s *packets.Subscription) error {
 		}
 		for i := range list {
 			if topic := topicOf(stream, list[i].Key); matches(s.Filter, topic) {
-				if err := n.send(n.ctx, &outgoing{topic, s.Qos, true, func() {}}, &list[i]); err != nil {
+				if err := n.send(n.ctx, &outgoing{topic: topic, qos: s.Qos, retained: true, received: func() {}}, &list[i]); err != nil {
 					return err
 				}
 			}
@@ -234,26 +265,16 @@ func (n *session) remove(ctx context.Context, filter string) (packets.Code, erro
 	f.mu.Lock()
 	_, had := f.filters[filter]
 	delete(f.filters, filter)
-	left := len(f.filters)
 	f.mu.Unlock()
 	if had && f.reader != nil {
 		f.reader.want(filter, false)
 	}
 	switch {
-	case name == filter && name != f.stream:
+	case f.group != "":
 		f.halt()
 		delete(n.feeds, name)
-		return packets.CodeSuccess, n.restate(ctx, f.stream)
 	case !had:
 		return packets.CodeNoSubscriptionExisted, nil
-	case left > 0:
-		return packets.CodeSuccess, n.restate(ctx, f.stream)
 	}
-	f.halt()
-	delete(n.feeds, name)
-	if !n.outlives {
-		return packets.CodeSuccess, nil
-	}
-	_, err := api.StreamsOf(n.server.service).Unsubscribe(ctx, &n.call, f.stream, n.name)
-	return packets.CodeSuccess, err
+	return packets.CodeSuccess, n.restate(ctx, f.stream)
 }

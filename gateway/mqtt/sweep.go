@@ -3,7 +3,6 @@ package mqtt
 import (
 	"context"
 	"encoding/json"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
 )
@@ -33,16 +32,18 @@ func (n *session) sweep(ctx context.Context, stream string) (swept bool, err err
 	now := n.server.clock.WallMs()
 	for i := range all {
 		one, k := &all[i], kept{}
-		if !strings.HasPrefix(one.Name, sessionStart) || one.Consumers > 0 || json.Unmarshal([]byte(one.Filter), &k) != nil || k.Expires == 0 {
+		if !api.IsSessionSubscription(one.Name) || one.Consumers > 0 || json.Unmarshal([]byte(one.Filter), &k) != nil || k.Expires == 0 {
 			continue
 		}
+		call := n.beside()
+		call.OwnSubscription = one.Name // the server ends the session, whatever this client may do
 		if k.Left == 0 {
 			k.Left = now
 			text, _ := json.Marshal(k)
 			one.Filter = string(text)
-			_, err = streams.Subscribe(ctx, &n.call, stream, one.Name, "", one.SubscriptionSpec)
+			_, err = streams.Subscribe(ctx, call, stream, one.Name, "", one.SubscriptionSpec)
 		} else if k.over(now) {
-			_, err = streams.Unsubscribe(ctx, &n.call, stream, one.Name)
+			_, err = streams.Unsubscribe(ctx, call, stream, one.Name)
 			swept = swept || err == nil
 		}
 		if err != nil && api.AsError(err).Code != api.SubscriptionInUse { // else the client is back

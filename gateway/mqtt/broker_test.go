@@ -1,0 +1,219 @@
+package mqtt
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const rootKey = "demo.root.secret"
+
+// broker is a location with one fabric in memory, which has the stream "news". It runs in a synctest bubble.
+type broker struct {
+	api.Planet
+	t       *testing.T
+	fabric  *fabric.Fabric
+	access  *access.Access
+	service *api.Service
+	server  *Server
+	serving sync.WaitGroup
+}
+
+func (b *broker) Fabric(string, string) (*fabric.Fabric, error) { return b.fabric, nil }
+func (b *broker) Local() api.Location                           { return api.Location{Name: "fra"} }
+func (b *broker) ListFabrics(string) []api.FabricInfo           { return nil }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newBroker(t *testing.T, limits api.Limits) *broker {
+	t.Helper()
+	machine, b := env.Real(), &broker{t: t}
+	var err error
+	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})
+	must(t, err)
+	must(t, b.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "demo/_system", Name: "fra"}))
+	b.access, err = access.Open(access.Config{System: b.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo"})
+	must(t, err)
+	_, err = b.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})
+	must(t, err)
+	b.service = api.New(api.Config{Planet: b, Access: b.access, Env: machine, Limits: limits})
+	t.Cleanup(func() {
+		b.serving.Wait()
+		b.service.Close()
+		b.access.Close()
+		must(t, b.fabric.Close())
+	})
+	b.restart()
+	_, err = api.StreamsOf(b.service).Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "news"})
+	must(t, err)
+	return b
+}
+
+// restart forgets what the server keeps in memory.
+func (b *broker) restart() {
+	var err error
+	b.server, err = New(Config{Service: b.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
+	must(b.t, err)
+}
+
+func (b *broker) call(key string) *api.Call {
+	var c api.Call
+	must(b.t, b.service.Begin(b.t.Context(), &c, &api.Envelope{Authorization: "apikey " + key}))
+	return &c
+}
+
+// key creates an API key with one right to the stream.
+func (b *broker) key(name, right string) string {
+	ctx := b.t.Context()
+	rules, err := value.Parse([]byte(`{"collections":{"news":["`+right+`"]}}`), value.DefaultLimits)
+	must(b.t, err)
+	must(b.t, b.access.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rules}))
+	key, err := b.access.CreateKey(ctx, "demo", "root", name, "")
+	must(b.t, err)
+	must(b.t, b.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: name, Key: true}, "_system", []string{name}))
+	return key
+}
+
+func (b *broker) publish(payloads ...string) {
+	for _, p := range payloads {
+		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte(p)}})
+		must(b.t, err)
+	}
+}
+
+// device is a client of MQTT 5 that a test moves packet by packet.
+type device struct {
+	t        *testing.T
+	conn     net.Conn
+	incoming chan *packets.Packet
+	ended    chan struct{} // closed when the server has finished with the connection
+	resumed  bool          // CONNACK said that a session is present
+}
+
+// connect continues the session of a client. An expiry of 0 leaves out the property.
+func (b *broker) connect(client, key string, expiry uint32) *device {
+	b.t.Helper()
+	near, far := net.Pipe()
+	d := &device{t: b.t, conn: near, incoming: make(chan *packets.Packet, 1000), ended: make(chan struct{})}
+	server := b.server
+	b.serving.Go(func() { defer close(d.ended); server.Serve(context.Background(), far) })
+	b.serving.Go(d.read)
+	b.t.Cleanup(d.cut)
+	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Connect}, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"),
+		ClientIdentifier: client, UsernameFlag: true, Username: []byte(keyUser), PasswordFlag: true, Password: []byte(key)}}
+	p.Properties.SessionExpiryInterval, p.Properties.SessionExpiryIntervalFlag = expiry, expiry > 0
+	d.write(p.ConnectEncode)
+	d.resumed = d.expect(packets.Connack).SessionPresent
+	return d
+}
+
+func (d *device) read() {
+	in := bufio.NewReader(d.conn)
+	for {
+		first, err := in.Peek(1)
+		if err != nil {
+			return
+		}
+		kind := first[0] >> 4
+		if kind != packets.Connack && kind != packets.Suback && kind != packets.Unsuback {
+			if p, err := read(in, 5, chunk); err == nil {
+				d.incoming <- p
+			}
+			continue
+		}
+		head, _ := in.Peek(2) // the server decodes none of these; they are shorter than 128 bytes
+		whole, _ := in.Peek(2 + int(head[1]))
+		p := &packets.Packet{FixedHeader: packets.FixedHeader{Type: kind}, SessionPresent: kind == packets.Connack && whole[2] == 1, ReasonCode: whole[len(whole)-1]}
+		if kind == packets.Connack {
+			p.ReasonCode = whole[3]
+		}
+		_, _ = in.Discard(len(whole))
+		d.incoming <- p
+	}
+}
+
+func (d *device) write(encode func(*bytes.Buffer) error) {
+	d.t.Helper()
+	var text bytes.Buffer
+	must(d.t, encode(&text))
+	_, err := d.conn.Write(text.Bytes())
+	must(d.t, err)
+}
+
+// cut breaks the connection.
+func (d *device) cut() {
+	_ = d.conn.Close()
+	<-d.ended
+}
+
+// next gives nil when the server sends nothing for ten seconds of virtual time.
+func (d *device) next() *packets.Packet {
+	select {
+	case p := <-d.incoming:
+		return p
+	case <-time.After(10 * time.Second):
+		return nil
+	}
+}
+
+func (d *device) expect(kind byte) *packets.Packet {
+	d.t.Helper()
+	p := d.next()
+	if p == nil || p.FixedHeader.Type != kind || p.ReasonCode >= packets.ErrUnspecifiedError.Code {
+		d.t.Fatalf("the device gets %+v, want a packet of type %d without an error", p, kind)
+	}
+	return p
+}
+
+func (d *device) answer(kind byte, id uint16) {
+	d.t.Helper()
+	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id}
+	if kind == packets.Pubrel {
+		p.FixedHeader.Qos = 1
+	}
+	d.write(func(to *bytes.Buffer) error { return encode(to, p) })
+}
+
+// subscribe gives the reason code of SUBACK.
+func (d *device) subscribe(filter string, qos byte) byte {
+	d.t.Helper()
+	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Subscribe, Qos: 1}, PacketID: 1, Filters: packets.Subscriptions{{Filter: filter, Qos: qos}}}
+	d.write(p.SubscribeEncode)
+	return d.next().ReasonCode
+}
+
+func (d *device) unsubscribe(filter string) {
+	d.t.Helper()
+	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Unsubscribe, Qos: 1}, PacketID: 1, Filters: packets.Subscriptions{{Filter: filter}}}
+	d.write(p.UnsubscribeEncode)
+	d.expect(packets.Unsuback)
+}
+
+// publish sends a message with QoS 2 and the packet id 1, and waits for PUBREC.
+func (d *device) publish(payload string) {
+	d.t.Helper()
+	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Publish, Qos: 2}, PacketID: 1, TopicName: "news/a", Payload: []byte(payload)}
+	d.write(p.PublishEncode)
+	d.expect(packets.Pubrec)
+}
