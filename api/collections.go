@@ -338,6 +338,9 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 	if err != nil {
 		return info, err
 	}
+	if err := awaitAllHomes(ctx, s, c, []string{name}); err != nil { // a stale copy lacks documents that must go
+		return info, err
+	}
 	if c.joined != nil {
 		return info, c.joined.truncate(name)
 	}

@@ -160,6 +160,7 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 			return AsError(err)
 		}
 		if !found {
+			j.state.Target(in, key) // a strong vertex may exist at its home
 			return Fail(DocumentNotFound, "%s %s", end.name, quote(v.Str()))
 		}
 	}

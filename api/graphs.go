@@ -39,8 +39,8 @@ func (s *Service) atomically(ctx context.Context, c *Call, o rows.CommitOptions,
 		err = f(&joined{transaction: &transaction{state: state}, rights: c.Rights})
 		if err == nil {
 			err = state.Commit(ctx, o)
-		} else if unsettled := state.Settle(ctx); unsettled != nil {
-			err = unsettled // what the error tells may not have happened
+		} else if unconfirmed := state.Confirm(ctx, o.Turn); unconfirmed != nil {
+			err = unconfirmed
 		}
 		ended := state
 		if err == nil {

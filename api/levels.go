@@ -84,12 +84,15 @@ func othersHave(ctx context.Context, s *Service, c *Call, want replication.Want)
 }
 
 // Concludes says whether the reply has to wait for other locations.
-func (c *Call) Concludes() bool { return c.stable || c.copies > 1 }
+func (c *Call) Concludes() bool { return c.stable || c.copies > 1 || c.joined != nil }
 
 // Conclude waits for what the request asks of other locations before it is answered: that they have what the reply shows,
 // or what it wrote.
 func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
-	if c.Fabric == nil || c.joined != nil {
+	if c.joined != nil {
+		return confirmJoined(ctx, c)
+	}
+	if c.Fabric == nil {
 		return nil
 	}
 	var unmet *replication.Unmet
@@ -109,14 +112,23 @@ func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
 	if c.copies < 2 || !wrote {
 		return nil
 	}
-	self, _ := fabric.Standing(c.Fabric)
-	held := c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: c.seen.At(self)}))
-	err := othersHave(ctx, s, c, replication.Want{Held: held, Copies: c.copies})
+	err := othersHave(ctx, s, c, replication.Want{Held: basisOf(c), Copies: c.copies})
 	if errors.As(err, &unmet) {
 		return unmetBy(err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone; to wait on, repeat it with the same Idempotency-Key",
 			c.copies, places(unmet))
 	}
 	return err
+}
+
+// basisOf is what must be on disk at other locations before a write is acknowledged. A repeat, or a write that changes nothing,
+// has no log entry of its own and rests on any earlier one. Entries of other locations have two copies already.
+func basisOf(c *Call) clock.Vector {
+	all := c.seen.Max(c.Fabric.Seen())
+	if c.copies > 2 {
+		return all.Max(c.replayed)
+	}
+	self := c.self()
+	return c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: all.At(self)}))
 }
 
 func unmetBy(cause error, format string, args ...any) error {

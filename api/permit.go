@@ -305,6 +305,7 @@ func (j *joined) writePart(w *fabric.Write) (WriteReply, error) {
 	}
 	ops := map[fabric.WriteOp]rows.WriteOp{fabric.Insert: rows.Insert, fabric.Update: rows.Update, fabric.Replace: rows.Replace,
 		fabric.Remove: rows.Remove, fabric.Upsert: rows.Overwrite, fabric.UpsertPatch: rows.Merge}
+	j.view().Target(in, w.Key)
 	done, err := j.view().Write(rows.Write{Op: ops[w.Op], Collection: in, Key: w.Key, Document: w.Document, IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
 	if err != nil {
 		return WriteReply{}, err
@@ -334,6 +335,11 @@ func (s *Service) commitPart(ctx context.Context, c *Call, t *fabric.Transaction
 			return done, err
 		}
 		if before {
+			v := c.Fabric.View()
+			defer shut(v)
+			if err := c.settle(ctx, v); err != nil { // the first commit may still be on its way to disk
+				return done, err
+			}
 			return repeated(ctx, c, t.Writes, done)
 		}
 	}

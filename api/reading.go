@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +37,7 @@ type demand struct {
 	known  clock.Vector   // what was here before the homes were looked up
 	whole  bool           // as of the home's snapshot, for documents that have no home
 	age    time.Duration  // the most that the copy here may lag behind, 0 for any
+	shared bool           // other locations may have become the home of what is read
 	what   string         // that is read, for messages
 }
 
@@ -55,7 +57,7 @@ func (s *Service) showing(ctx context.Context, c *Call, collection string, keys 
 		return nil // Begin has waited
 	}
 	if c.joined != nil {
-		return c.joined.shows(c)
+		return c.joined.showsKeys(c, collection, keys)
 	}
 	var met demand
 	for {
@@ -98,7 +100,7 @@ func (c *Call) demands(in *fabric.Collection, keys []string) (demand, error) {
 			`read them by key, declare "strong": {"home": "collection"}, or ask for bounded=500ms or stable`, quote(in.Name))
 	default:
 		homes, err := c.homesOf(in, keys)
-		d.strong, d.homes = true, homes
+		d.strong, d.shared, d.homes = true, true, homes
 		return d, err
 	}
 	return d, nil
@@ -163,6 +165,11 @@ func (s *Service) awaitDemand(ctx context.Context, c *Call, d *demand) error {
 			return err
 		}
 	}
+	if d.shared {
+		if err := fabric.AwaitMembership(ctx, c.Fabric, turnOf(c)); err != nil {
+			return AsError(err)
+		}
+	}
 	if !d.strong || len(d.homes) == 1 && d.homes[0] == c.self() {
 		return nil
 	}
@@ -189,10 +196,9 @@ func (t *transaction) shows(c *Call) error {
 // began opens the state of a transaction, once this location has what it must show.
 func (s *Service) began(ctx context.Context, c *Call, t *transaction, most int) (*rowset.Transaction, error) {
 	names := slices.Sorted(maps.Keys(t.reads))
-	if c.level.strong && len(names) == 0 {
-		return nil, Fail(BadParameter, "Selvedge-Consistency: strong; a transaction at this level names the collections that it reads and writes when it begins")
+	if t.newest = c.level.strong; t.newest && severalHomes(c, names) {
+		return beginGathering(ctx, s, c, t, names, most)
 	}
-	t.newest = c.level.strong
 	for q := newQuerying(s, c); ; {
 		state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: most, Strong: t.newest})
 		if err != nil {
@@ -219,6 +225,7 @@ type querying struct {
 	call    *Call
 	names   []string // collections that it reads
 	met     demand
+	awaited []string // strong collections that it found while it ran, and whose homes it has waited for
 }
 
 // newQuerying must precede the first snapshot: a materialized query that catches up afterwards is still behind in that snapshot.
@@ -232,6 +239,7 @@ type lateError struct {
 	demand
 	name  string
 	views []string // materialized queries whose rows are behind the session; then there is no demand
+	found string   // a strong collection whose homes are to be waited for; then there is no demand
 }
 
 func (e *lateError) Error() string {
@@ -278,16 +286,39 @@ func (q *querying) reads(names []string) error {
 	return nil
 }
 
-// finds is told of a collection that a query reads while it runs. A streamed query cannot start again, so a wait ends it. The check is therefore
-// skipped for streamed and strong queries whose plan names no collection, which it would mostly refuse.
+// finds is told of a collection that a query reads while it runs.
 func (q *querying) finds(collection string, streamed bool) error {
-	if slices.Contains(q.names, collection) || q.names == nil && (streamed || q.call.level.strong) {
+	if slices.Contains(q.names, collection) {
 		return nil
 	}
 	if streamed && behind(q.service, q.call, collection) == nil {
 		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return name == collection })
 	}
+	if q.names == nil && q.call.level.strong {
+		return q.findsByKey(collection)
+	}
 	return q.reads([]string{collection})
+}
+
+// findsByKey is finds for a query at the level strong whose plan names no collection. It reads single documents, so their homes may
+// differ. Collections that are not strong are shown as this location has them.
+func (q *querying) findsByKey(collection string) error {
+	if q.call.joined != nil {
+		return nil
+	}
+	if slices.Contains(q.behind, collection) {
+		return &lateError{name: quote(collection), views: []string{collection}}
+	}
+	if in, ok := q.call.Fabric.Collection(collection); ok && in.Promises.Strong() && !slices.Contains(q.awaited, collection) {
+		return &lateError{name: quote(collection), found: collection}
+	}
+	return nil
+}
+
+// callsReader says whether the text of a query may call a function that reads collections, such as DOCUMENT.
+func callsReader(text string) bool {
+	text = strings.ToUpper(text)
+	return slices.ContainsFunc(query.Functions(), func(f query.Function) bool { return f.Reads && strings.Contains(text, f.Name) })
 }
 
 // meet waits for what a query that was started too early has to show.
@@ -295,6 +326,10 @@ func (q *querying) meet(ctx context.Context, late *lateError) error {
 	if len(late.views) > 0 {
 		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return slices.Contains(late.views, name) })
 		return caughtUp(ctx, q.service, q.call, late.views)
+	}
+	if late.found != "" {
+		q.awaited = append(q.awaited, late.found)
+		return awaitAllHomes(ctx, q.service, q.call, []string{late.found})
 	}
 	q.met = late.demand
 	return q.service.meet(ctx, q.call, &late.demand)
@@ -330,7 +365,7 @@ func (c *Call) demandsOfAll(names []string) (demand, error) {
 				"read them one after the other, or ask for bounded=500ms or stable", quote(all.what), quote(d.what))
 		}
 		if d.strong {
-			all.strong, all.homes, all.what = true, d.homes, d.what
+			all.strong, all.shared, all.homes, all.what = true, all.shared || d.shared, d.homes, d.what
 		}
 		if d.age > 0 && (all.age == 0 || d.age < all.age) {
 			all.age = d.age
@@ -349,8 +384,9 @@ func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Exe
 	q := newQuerying(s, c)
 	var mu sync.Mutex // of q while the query runs, on several goroutines
 	planned := false  // what is read from then on was not known to the plan
+	unnamed := false  // the plan names no collection
 	r.Reads = func(names []string) error {
-		planned = true
+		planned, unnamed = true, len(names) == 0
 		return q.reads(names)
 	}
 	if reach := r.Access; reach != nil {
@@ -370,6 +406,11 @@ func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Exe
 	for {
 		planned = false
 		run, err := s.queries.Start(ctx, r)
+		if err == nil && unnamed && r.Options.Stream && callsReader(r.Text) {
+			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again
+				_ = run.Close() // it only frees
+			}
+		}
 		var late *lateError
 		if !errors.As(err, &late) {
 			return run, err

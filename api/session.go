@@ -56,7 +56,7 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 		return dst
 	}
 	var rowsBuf [sessionRowsPlain + 1]clock.Row
-	var sectionsBuf [sessionFabrics]section
+	var sectionsBuf [sessionFabrics + 1]section
 	rows := appendUnstable(rowsBuf[:0], c, c.seen)
 	if len(rows) > sessionRowsPlain {
 		rows = appendUnstable(rows[:0], c, fabric.Frontier(c.Fabric.Core(), c.seen))
@@ -214,20 +214,4 @@ func plainRows(r *codec.Reader) (rows clock.Vector) {
 		rows.Raise(clock.Origin(origin), clock.Time(at))
 	}
 	return rows
-}
-
-// splitSession parts the rows of one fabric from the sections of others, of
-// which the newest are kept.
-func splitSession(all []section, fabric uint64) (own clock.Vector, others []section) {
-	for _, t := range all {
-		if t.fabric == fabric {
-			own = own.Max(t.rows)
-		} else {
-			others = append(others, t)
-		}
-	}
-	if len(others) >= sessionFabrics {
-		others = others[len(others)-sessionFabrics+1:]
-	}
-	return own, others
 }

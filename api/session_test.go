@@ -2,6 +2,8 @@ package api
 
 import (
 	"reflect"
+	"slices"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -76,15 +78,29 @@ func TestTokensOfManyLocations(t *testing.T) {
 	}
 }
 
-func TestSplitSessionKeepsTheNewest(t *testing.T) {
+// TestSessionForgetsNoFabric writes to many fabrics in turn. The token covers each write, by its row or by the floor, and stays short.
+func TestSessionForgetsNoFabric(t *testing.T) {
 	t.Parallel()
-	var all []section
-	for i := range sessionFabrics + 1 {
-		all = append(all, section{fabric: uint64(i), rows: clock.VectorOf(clock.Row{Origin: 1, Time: clock.Time(i + 1)})})
+	const fabrics = 3 * overflowRows
+	hash := func(i int) uint64 { return fabricHash("demo", strconv.Itoa(i)) }
+	row := func(i int) clock.Row {
+		return clock.Row{Origin: clock.Origin(1 + i%3), Time: clock.TimeOf(int64(1_800_000_000_000 + i))}
 	}
-	own, others := splitSession(all, 3)
-	if own.At(1) != 4 || len(others) != sessionFabrics-1 || others[len(others)-1].fabric != sessionFabrics {
-		t.Errorf("own %v, others %v", own, others)
+	var all []section
+	for i := range fabrics {
+		_, others := splitSession(all, hash(i))
+		text := token(append(others, section{hash(i), clock.VectorOf(row(i))}))
+		var err error
+		if all, err = parseSession(text); err != nil || len(text) > 1500 {
+			t.Fatalf("a token of %d characters: %v", len(text), err)
+		}
+	}
+	for i := range fabrics {
+		own, others := splitSession(all, hash(i))
+		exact := slices.Equal(own, clock.VectorOf(row(i)))
+		if floor := others[len(others)-1].rows.At(floorOrigin); !exact && (i >= fabrics-overflowRows || floor < row(i).Time) {
+			t.Errorf("fabric %d has the rows %v and the floor %v, want %v", i, own, floor, row(i))
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -13,9 +14,9 @@ import (
 // transactions were faster, or the process of the functions was lost. revise puts the revisions of the commit into a text that has what was read
 // or written in the transaction.
 func step(ctx context.Context, s *Service, c *Call, done handled, do func() error) (revise func([]byte) []byte, err error) {
-	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size)})
+	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, lost := 1, 0; err == nil; attempt++ {
-		t := &transaction{owner: c.owner(), state: state}
+		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
 		c.joined = &joined{transaction: t, rights: c.Rights}
 		err = do()
 		c.joined = nil
@@ -31,8 +32,8 @@ func step(ctx context.Context, s *Service, c *Call, done handled, do func() erro
 			c.saw(c.Fabric.Seen())
 			return state.Revise, nil
 		}
-		if unsettled := state.Settle(ctx); unsettled != nil {
-			err = unsettled // what the error tells may not have happened
+		if !again(err) {
+			err = cmp.Or(state.Confirm(ctx, turnOf(c)), err)
 		}
 		ended := state
 		if errors.Is(err, sandbox.ErrLost) {
@@ -59,12 +60,8 @@ func commitStep(ctx context.Context, c *Call, t *transaction, positions []fabric
 	for _, p := range positions {
 		t.state.Tx().Position(p)
 	}
-	var o rows.CommitOptions
-	if c.work.Tenant != nil {
-		o.Turn = c.work.Tenant
-	}
 	began := c.work.Now()
-	err := t.state.Commit(ctx, o)
+	err := t.state.Commit(ctx, rows.CommitOptions{Turn: turnOf(c)})
 	c.work.Settled(c.work.Now() - began - writeWork)
 	return err
 }

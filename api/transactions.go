@@ -40,6 +40,8 @@ type transaction struct {
 	doomed        string        // why it cannot be committed
 	handled       handled       // messages that the commit acknowledges
 	newest        bool          // it began at the level strong
+	lagging       bool          // it began at the level strong without word from every home
+	copies        int           // the highest durability that one of its requests has asked for
 	cursors       []string
 }
 
@@ -62,6 +64,7 @@ type finished struct {
 type ending struct {
 	id, how string
 	owner   lease.Owner
+	copies  int // as in transaction
 }
 
 const finishedKept = 1024
@@ -73,15 +76,15 @@ func (f *finished) add(e ending) {
 	f.next++
 }
 
-func (f *finished) find(owner lease.Owner, id string) (string, bool) {
+func (f *finished) find(owner lease.Owner, id string) (ending, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.ring {
 		if f.ring[i].id == id && f.ring[i].owner == owner {
-			return f.ring[i].how, true
+			return f.ring[i], true
 		}
 	}
-	return "", false
+	return ending{}, false
 }
 
 // BeginTransaction opens a transaction on the state of now.
@@ -89,7 +92,7 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 	if c.joined != nil {
 		return "", Fail(TransactionOperation, "transactions do not nest")
 	}
-	t := &transaction{owner: c.owner(), strict: r.Strict, wait: r.LockTimeout, until: s.Monotonic() + s.limits.Transactions.Time}
+	t := &transaction{owner: c.owner(), strict: r.Strict, copies: c.copies, wait: r.LockTimeout, until: s.Monotonic() + s.limits.Transactions.Time}
 	most := s.limits.Transactions.Size
 	if r.MaxSize > 0 {
 		most = min(most, r.MaxSize)
@@ -173,11 +176,12 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 		return nil, Fail(TransactionAborted, "it was open for longer than %s", s.limits.Transactions.Time)
 	}
 	if err == nil {
+		h.Item.copies = max(h.Item.copies, c.copies)
 		return h, nil
 	}
 	e := leaseError(err, TransactionNotFound, TransactionBusy, "transactions", 0)
-	if how, ok := s.finished.find(owner, id); ok && e.Code == TransactionNotFound {
-		if how == TransactionUndone {
+	if end, ok := s.finished.find(owner, id); ok && e.Code == TransactionNotFound {
+		if end.how == TransactionUndone {
 			return nil, Fail(TransactionAborted, "%s was aborted", quote(id))
 		}
 		return nil, Fail(TransactionNotFound, "%s was committed", quote(id))
@@ -199,11 +203,14 @@ func (s *Service) Leave(c *Call) {
 func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (string, error) {
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
-		if how, ok := s.finished.find(c.owner(), id); ok && how == TransactionDone {
+		if end, ok := s.finished.find(c.owner(), id); ok && end.how == TransactionDone {
+			c.copies = max(c.copies, end.copies)
+			c.saw(c.Fabric.Seen())
 			return TransactionDone, nil
 		}
 		return "", err
 	}
+	c.copies = h.Item.copies
 	s.dropCursors(h.Item)
 	if why := h.Item.doomed; why != "" {
 		h.Return()
@@ -238,7 +245,7 @@ func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) err
 	if err != nil {
 		how = TransactionUndone
 	}
-	s.finished.add(ending{id: h.ID, how: how, owner: h.Item.owner})
+	s.finished.add(ending{id: h.ID, how: how, owner: h.Item.owner, copies: h.Item.copies})
 	h.Drop()
 	return err
 }
@@ -257,9 +264,9 @@ func failedCommit(err error) *Error {
 func (s *Service) AbortTransaction(ctx context.Context, c *Call, id string) (string, error) {
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
-		how, ok := s.finished.find(c.owner(), id)
+		end, ok := s.finished.find(c.owner(), id)
 		switch {
-		case ok && how == TransactionUndone:
+		case ok && end.how == TransactionUndone:
 			return TransactionUndone, nil
 		case ok:
 			return "", Fail(TransactionOperation, "%s was committed", quote(id))
@@ -277,16 +284,21 @@ func (s *Service) undo(h *lease.Held[*transaction]) {
 }
 
 // TransactionStatus tells how a transaction stands.
-func (s *Service) TransactionStatus(_ context.Context, c *Call, id string) (string, error) {
+func (s *Service) TransactionStatus(ctx context.Context, c *Call, id string) (string, error) {
 	for _, open := range s.transactions.List(c.owner()) {
 		if open == id {
 			return TransactionRunning, nil
 		}
 	}
-	if how, ok := s.finished.find(c.owner(), id); ok {
-		return how, nil
+	end, ok := s.finished.find(c.owner(), id)
+	if !ok {
+		return "", Fail(TransactionNotFound, "%s", quote(id))
 	}
-	return "", Fail(TransactionNotFound, "%s", quote(id))
+	if end.how != TransactionDone {
+		return end.how, nil
+	}
+	c.saw(c.Fabric.Seen())
+	return end.how, s.Conclude(ctx, c, true) // with Selvedge-Durability, "committed" means at that many locations
 }
 
 // Transactions lists the caller's open transactions.
@@ -329,7 +341,7 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 	if !ok {
 		return nil, Fail(CollectionNotFound, "%s", quote(name))
 	}
-	if of, ok := j.state.Tx().View().Collection(name); ok && j.newest && !j.reads[name] && of.Promises.Strong() {
+	if of, ok := j.state.Tx().View().Collection(name); ok && j.newest && j.reads != nil && !j.reads[name] && of.Promises.Strong() {
 		return nil, Fail(TransactionCollection, "%s is strong and not declared: a transaction at the level strong names the strong collections that it reads when it begins", quote(name))
 	}
 	return in, nil

@@ -61,6 +61,9 @@ func (c *Core) Recall(v clock.Vector) Recalled {
 // Recall is that of the core.
 func (f *Fabric) Recall(v clock.Vector) Recalled { return f.Core().Recall(v) }
 
+// WatermarkOf is the time up to which every entry of every location is applied here.
+func WatermarkOf(f *Fabric) clock.Time { return f.Core().state.Load().watermark }
+
 // Standing tells who this location is and who takes part in the fabric, as is on disk.
 func Standing(f *Fabric) (self clock.Origin, members member.Table) {
 	durable := f.Core().durable.Load()

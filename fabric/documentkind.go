@@ -46,7 +46,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(failed)
 		} else if !here {
 			if w.Op == lapse {
-				p.needs.lacks = nil // the home has gone elsewhere, and publishes the expiry there
+				p.needs.lacks, p.needs.unconfirmed = nil, false // the home publishes the expiry
 			}
 			return nil
 		}
@@ -63,6 +63,12 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	switch w.Op {
 	case expel:
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
+		return nil
+	case expect:
+		if d.oldRev() != w.IfRev {
+			return failure(RevConflict, "the document has been written since it was read").in(w.Collection, key)
+		}
+		p.results = append(p.results, r)
 		return nil
 	case disown:
 		d.disowned()
@@ -104,12 +110,16 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 		return TxWritten{}, t.noted(failed)
 	}
 	t.state.Reads, t.state.results = t.state.Reads[:0], t.state.results[:0]
+	if w.Key != "" { // no other location has a document with a generated key
+		t.Target(w.Collection, w.Key)
+	}
 	before := *d
 	out, err := t.write(d, &w)
 	if err != nil {
 		*d = before
 		return TxWritten{}, t.noted(err)
 	}
+	t.targets.accept(d)
 	return out, nil
 }
 

@@ -30,6 +30,9 @@ type needs struct {
 	lacks  []need
 	short  []shortage // bounded counters that it would change by more than the rights here allow
 	spends bool       // it changes bounded counters
+	// unconfirmed says that a home is here by what is on disk, while this location may have been evicted (restart.go).
+	unconfirmed bool
+	scanned     []*schema.Collection // strong ones of which it has read more than single documents
 	// beside says that the transaction looked into an index, where it sees only what is visible. So it must be prepared
 	// beside others: in order, something of the open group could be missing.
 	beside bool
@@ -93,7 +96,9 @@ func (c promising) ownFor(t thing, document string) (bool, error) {
 }
 
 // Lacks says whether the transaction needs something that another location owns. It cannot be sequenced then.
-func (p *Prepared) Lacks() bool { return len(p.needs.lacks)+len(p.needs.short) > 0 }
+func (p *Prepared) Lacks() bool {
+	return len(p.needs.lacks)+len(p.needs.short) > 0 || p.needs.unconfirmed
+}
 
 // atHome says whether a write can be judged here. Of a strong document only its home knows what it is now.
 func (c promising) atHome(collection *schema.Collection, key string) (bool, error) {
@@ -103,7 +108,11 @@ func (c promising) atHome(collection *schema.Collection, key string) (bool, erro
 	if collection.Promises.Home == schema.HomeCollection {
 		key = "" // one document does not decide where the home of all goes
 	}
-	return c.ownFor(homeOf(collection, key), key)
+	here, err := c.ownFor(homeOf(collection, key), key)
+	if here && c.owners.unconfirmed.Load() {
+		here, c.p.needs.unconfirmed = false, true
+	}
+	return here, err
 }
 
 // reserveValues checks the unique keys that the transaction's documents have after it, and needs the right to use those that

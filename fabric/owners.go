@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -98,6 +99,8 @@ type owners struct {
 	reserved map[string]bool
 	busy     map[string]keeping // homes that this location does not give away, by name
 	wake     chan struct{}      // has room for one: something has changed
+	// unconfirmed is set from the start until another member has answered (restart.go).
+	unconfirmed atomic.Bool
 	// live has the keys of the asks for which a commit of this process waits. Other asks of this location are from before a restart,
 	// or could not be taken back: they hold nothing up, and prepareAnswers removes them.
 	live map[string]bool

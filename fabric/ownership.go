@@ -22,7 +22,7 @@ type acquisition func(context.Context) error
 // up, or the commit never ends.
 func (p *pipeline) missing(t *Prepared, c *committing) acquisition {
 	for _, kind := range [...]func(*pipeline, *Prepared, *committing) acquisition{
-		(*pipeline).holdings, (*pipeline).rights, (*pipeline).rightOfWay,
+		(*pipeline).membership, (*pipeline).holdings, (*pipeline).rights, (*pipeline).rightOfWay,
 	} {
 		if acquire := kind(p, t, c); acquire != nil {
 			return acquire

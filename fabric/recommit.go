@@ -19,7 +19,7 @@ import (
 //
 // It becomes one when each place that it wrote still holds what the transaction had seen there. Where that is unknown, nobody
 // may have written to the document since. Operations that only add to what is there (counters, sets, extremes), points of
-// time series and messages need no more than the document or the collection.
+// time series and messages need no more than the document or the collection. The strong documents that it read must be unchanged.
 //
 // New collections and indexes are made again (redeclare). What is never committed again: other changes to the schema, those to
 // members, writes to collections of the system's own, and what came of messages of a global subscription: those are delivered again.
@@ -105,6 +105,7 @@ type unsent struct {
 	other  []codec.Change // Points, Messages and Truncate
 	client [][]byte       // hashes of the idempotency keys of clients
 	schema []*unsentDocument
+	reads  []strongRead
 }
 
 // unsentDocument is what it did to one document.
@@ -152,7 +153,9 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsent, error) {
 		}
 	}
 	for i := range before {
-		if d := old.document(&before[i]); d != nil {
+		if listsReads(&before[i]) {
+			old.reads = decodeReads(&before[i])
+		} else if d := old.document(&before[i]); d != nil {
 			d.before = append(d.before, before[i].Ops...)
 		}
 	}
@@ -207,6 +210,9 @@ func (r *Recommit) plan(old *unsent) (p replan, err error) {
 	v := r.Fabric.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
 	if p.outcome, p.done, err = old.committed(v); p.done || err != nil {
+		return p, err
+	}
+	if p.writes, p.refusal, err = old.checkReads(v); p.refusal != "" || err != nil {
 		return p, err
 	}
 	for _, d := range old.docs {

@@ -70,6 +70,10 @@ func Open(cfg Config) (*Fabric, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	f := &Fabric{cfg: cfg, stop: stop}
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
+	if cfg.Fresh != nil && mayBeEvicted(core) {
+		core.owners.unconfirmed.Store(true)
+		f.upkeep.Go(func() { confirmMembership(ctx, f, core) })
+	}
 	f.upkeep.Go(func() { f.keepUp(ctx) })
 	f.upkeep.Go(func() { answerAsks(ctx, f) })
 	return f, nil

@@ -28,6 +28,8 @@ type TxOptions struct {
 	// Strong makes it strictly serializable with others at all locations, as far as documents are strong: when it writes, it also
 	// owns the homes of those that it has read.
 	Strong bool
+	// ConfirmReads is for a Strong transaction whose snapshot may be stale: it owns these homes even if it writes nothing or fails.
+	ConfirmReads bool
 }
 
 // Tx is an interactive transaction: it reads one state and what it wrote itself, and writes to memory until it is
@@ -50,7 +52,8 @@ type Tx struct {
 	pending clock.Stamp      // stands where the commit's stamp will
 	marker  string           // as it is in a _rev
 	limit   int
-	strong  bool  // TxOptions.Strong
+	options TxOptions
+	targets txTargets
 	kept    int   // bytes of document contents
 	until   int64 // something that was read expires then, 0 for nothing
 	since   int64 // something that was read counts as expired since then
@@ -141,7 +144,7 @@ func (c *Core) BeginTx(wallMs int64, o TxOptions) *Tx {
 	now := max(v.state.now, clock.Time(c.vouched.Load()))
 	v.wallMs = max(v.wallMs, now.Next().Millis())
 	t := &Tx{core: c, view: v, reader: overlay.New(v.reader, c.random()), written: map[*writing]*inTx{}, added: map[uint32]int64{},
-		counted: map[uint32]bool{}, limit: o.MaxBytes, strong: o.Strong}
+		counted: map[uint32]bool{}, limit: o.MaxBytes, options: o}
 	v.reader, v.tx = t.reader, t
 	t.state = Prepared{schema: v.state.schema, seen: v.state, wallMs: wallMs, judgedMs: v.wallMs, reader: t.reader}
 	// No hybrid time is that late, so that nothing else bears this stamp.
@@ -464,6 +467,7 @@ func (t *Tx) Truncate(collection string) error {
 			return err
 		}
 	}
+	t.Target(collection, "")
 	var failed error
 	err := t.view.Each(collection, "", false, func(d Document) bool {
 		w := NewWrite(Remove, collection, d.Key, value.Value{})

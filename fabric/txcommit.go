@@ -67,7 +67,7 @@ func (t *Tx) Again(ctx context.Context) (*Tx, error) {
 	if err := queue.Await(ctx, t.claim, t.claimed()); err != nil {
 		return nil, timedOut(ctx, "nothing was written; other transactions work on the same documents, and are served in order")
 	}
-	next, err := t.fabric.Begin(TxOptions{MaxBytes: t.limit, Strong: t.strong})
+	next, err := t.fabric.Begin(t.options)
 	if err != nil {
 		return nil, err
 	}
@@ -87,23 +87,32 @@ func (t *Tx) claimed() []sequencer.Scanned {
 
 // txEnding is what is committed, and what is compared then.
 type txEnding struct {
-	request Transaction
-	scanned sequencer.Scanned
+	request   Transaction
+	scanned   sequencer.Scanned
+	unchanged []target // that the request does not write, and whose homes are needed all the same
+	validates bool     // the reads are compared even if there is nothing to write
 }
 
 // conclude makes out what the transaction comes to, and says whether that is nothing.
 func (t *Tx) conclude(o TxCommit) (nothing bool) {
-	t.ending = &txEnding{Transaction{Writes: append(t.net(), t.points...), Idempotency: o.Idempotency, interactive: true},
-		sequencer.Scanned{Since: t.view.state.number, Ranges: t.reader.Read()}}
+	writes := append(t.net(), t.points...)
+	t.ending = &txEnding{request: Transaction{Writes: writes, Idempotency: o.Idempotency, interactive: true}, scanned: t.readSet(),
+		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
 	t.streams.into(&t.ending.request)
-	for n := range t.counted {
-		t.ending.scanned.Counts = append(t.ending.scanned.Counts, n)
-	}
 	return t.ending.nothing()
 }
 
+// readSet is all that the transaction has read so far.
+func (t *Tx) readSet() sequencer.Scanned {
+	out := sequencer.Scanned{Since: t.view.state.number, Ranges: t.reader.Read()}
+	for n := range t.counted {
+		out.Counts = append(out.Counts, n)
+	}
+	return out
+}
+
 func (e *txEnding) nothing() bool {
-	return len(e.request.Writes)+len(e.request.Messages)+len(e.request.Positions) == 0
+	return !e.validates && len(e.request.Writes)+len(e.request.Messages)+len(e.request.Positions) == 0
 }
 
 // Prepare is for who drives a Core himself: it gives what is to be sequenced, nil when the transaction comes to nothing. It
@@ -146,7 +155,7 @@ func (t *Tx) net() []Write {
 // even upkeep may have touched them.
 func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, error) {
 	if core != t.core {
-		return nil, failure(Conflict, "the fabric was replaced by a snapshot of another location while the transaction was open: try again")
+		return nil, replacedCore()
 	}
 	p := core.begin(wall, inOrder)
 	if known {
@@ -155,21 +164,24 @@ func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, er
 	if err := t.standing(p.schema); err != nil {
 		return nil, err
 	}
-	if !inOrder {
-		if err := t.look(core); err != nil {
+	if !inOrder && t.fabric != nil && core.state.Load().written-t.view.state.written >= lookFrom {
+		if err := t.compare(core, false); err != nil {
 			return nil, err
 		}
 	}
-	err := core.prepareInto(p, t.ending.request)
+	err := t.prepareRequest(promising{core, p})
+	if CodeOf(err) != "" || len(p.needs.short) > 0 {
+		// The writes were computed from the snapshot. A promise that they break proves nothing if the snapshot is out of date.
+		if conflict := t.compare(core, inOrder); conflict != nil {
+			return nil, conflict
+		}
+	}
 	switch CodeOf(err) {
 	case UniqueViolated, NotFound:
 		if repeats, failed := t.repeats(); repeats || failed != nil {
 			return nil, cmp.Or(failed, err)
 		}
 		return nil, failure(Conflict, "another transaction came between: %v", err).from(err)
-	}
-	if err == nil {
-		err = t.ownRead(promising{core, p})
 	}
 	if err != nil {
 		return nil, err
@@ -188,6 +200,26 @@ func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, er
 		p.Quiet, p.Scanned = p.Quiet || p.Empty(), &t.ending.scanned
 	}
 	return p, nil
+}
+
+func replacedCore() error {
+	return failure(Conflict, "the fabric was replaced by a snapshot of another location while the transaction was open: try again")
+}
+
+// prepareRequest prepares the writes. The homes of the other strong documents come first, so that nothing is judged before all are here.
+func (t *Tx) prepareRequest(c promising) error {
+	if err := c.ownTargets(t.ending.unchanged); err != nil {
+		return err
+	}
+	if err := t.ownRead(c); err != nil {
+		return err
+	}
+	err := c.prepareInto(c.p, t.ending.request)
+	if c.p.replay != nil {
+		c.p.needs = needs{} // a repeat is answered from its record
+	}
+	logReads(c.p, &t.ending.request)
+	return err
 }
 
 // repeats says whether a document that the transaction wrote has a value of a unique key that another document has as well, by what the
@@ -219,14 +251,16 @@ func (t *Tx) repeats() (found bool, err error) {
 // half a microsecond, and nothing else is sequenced while it does.
 const lookFrom = 4096
 
-// look compares what others have written so far.
-func (t *Tx) look(core *Core) error {
-	if t.fabric == nil || core.state.Load().written-t.view.state.written < lookFrom {
-		return nil
-	}
+// compare returns a conflict if another commit has written what the transaction read.
+func (t *Tx) compare(core *Core, inOrder bool) error {
 	var seen sequencer.Look
 	var s *schema.Schema
-	t.fabric.pipeline.between(func(*Core) { seen, s = core.seq.Look(&t.ending.scanned), core.schema })
+	take := func(*Core) { seen, s = core.seq.Look(&t.ending.scanned), core.schema }
+	if inOrder || t.fabric == nil { // the caller is the sequencing side
+		take(core)
+	} else {
+		t.fabric.pipeline.between(take)
+	}
 	return overtaken(seen.Compare(&t.ending.scanned), s)
 }
 

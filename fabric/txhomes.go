@@ -15,23 +15,23 @@ import (
 // those that it writes. Otherwise two locations could each write what the other one has read, and neither would notice. When a
 // home comes here, all that was written there is applied, so that what was read is compared with it.
 func (t *Tx) ownRead(c promising) error {
-	if !t.strong || c.p.replay != nil {
+	if !t.options.Strong {
 		return nil
 	}
 	for _, in := range c.p.schema.WithUpkeep() {
 		if !in.Promises.Strong() || !t.touched(in) {
 			continue
 		}
-		keys := []string{""}
-		if in.Promises.Home != schema.HomeCollection {
-			var whole bool
-			if keys, whole = t.keysRead(in); !whole {
-				return failure(BadArgument, `the transaction is at the level strong and has read more of %s than single documents, each of which has a home of its own: `+
-					`read them by key, or declare "strong": {"home": "collection"}`, in.Name).in(in.Name, "")
-			}
+		keys, byKey := t.keysRead(in)
+		if !byKey && in.Promises.Home != schema.HomeCollection {
+			return failure(BadArgument, `the transaction is at the level strong and has read more of %s than single documents, each of which has a home of its own: `+
+				`read them by key, or declare "strong": {"home": "collection"}`, in.Name).in(in.Name, "")
+		}
+		if !byKey {
+			keys = []string{""}
 		}
 		for _, key := range keys {
-			if _, err := c.ownFor(homeOf(in, key), key); err != nil {
+			if err := c.ownDocument(in, key); err != nil {
 				return err
 			}
 		}

@@ -15,8 +15,8 @@ import (
 // incarnation is over and its data is gone. Writes must have ended, and be flushed.
 //
 // A record is the log record of the transaction, which can be read alone. In the place of changes to local collections it has
-// the values that the transaction wrote over, as far as the history holds them. Its dependencies include the own log up to the
-// time: what others know of it after that may be of a fork, if the disk was an old copy.
+// the values that the transaction wrote over, as far as the history holds them, and its strong reads (recommitreads.go).
+// Its dependencies include the own log up to the time: what others know of it after that may be of a fork, if the disk was an old copy.
 func EachUnsent(f *Fabric, after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
 	v := f.View()
 	defer func() { _ = v.Close() }()
@@ -45,7 +45,11 @@ func EachUnsent(f *Fabric, after clock.Time, visit func(stamp clock.Stamp, recor
 			return corrupt(key, err)
 		}
 		past = e.Past()
-		e.Local, e.Deps = codec.AppendChanges(nil, before[t]), e.Deps.With(self, after)
+		reads, err := loggedReads(e.Local)
+		if err != nil {
+			return corrupt(key, err)
+		}
+		e.Local, e.Deps = codec.AppendChanges(nil, append(reads, before[t]...)), e.Deps.With(self, after)
 		return visit(e.Stamp, codec.AppendLogRecord(nil, &e, codec.Past{}, true))
 	})
 }

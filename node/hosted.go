@@ -373,7 +373,7 @@ func (h *hosted) installed() {
 	h.salvaging.Lock()
 	h.salvaged = false
 	h.salvaging.Unlock()
-	h.fabric.AllowWrites("rejected")
+	h.fabric.AllowWrites(fabric.RejectedGate)
 	h.fabric.AllowWrites("joining")
 	h.rejectedFor.Store(0)
 	h.rejoining.Store(false)

@@ -76,7 +76,7 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	if h.salvaged {
 		return nil
 	}
-	h.fabric.RefuseWrites("rejected", "this incarnation must not go on: what only this location has is being salvaged")
+	h.fabric.RefuseWrites(fabric.RejectedGate, "this incarnation must not go on: what only this location has is being salvaged")
 	if err := h.fabric.Flush(ctx); err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -141,7 +142,7 @@ func (n *Node) rivalled(peer string) {
 
 // mustEnd does what replication does when it learns the same.
 func (h *hosted) mustEnd(r replication.Rejected) {
-	h.fabric.RefuseWrites("rejected", r.Text)
+	h.fabric.RefuseWrites(fabric.RejectedGate, r.Text)
 	h.rejected(r)
 }
 

@@ -327,8 +327,11 @@ func (x *Execution) attempt(ctx context.Context, t rows.Transaction) error {
 	}
 	run := x.begin(t, t)
 	if err := x.all(ctx, run); err != nil {
-		if unsettled := t.Settle(ctx); unsettled != nil && ctx.Err() == nil {
-			return unsettled // what the error tells may not have happened
+		if ctx.Err() != nil || x.about.killed.Load() {
+			return err
+		}
+		if unconfirmed := t.Confirm(ctx, x.r.Turn); unconfirmed != nil {
+			return unconfirmed
 		}
 		return err
 	}
@@ -417,6 +420,9 @@ func (x *Execution) Next(ctx context.Context, dst []byte, max int) (text []byte,
 	dst, n = x.buffer.take(dst, max)
 	return dst, n, x.stream || x.buffer.left() > 0, nil
 }
+
+// Prefetch computes up to n rows of a stream and keeps them for Next.
+func (x *Execution) Prefetch(ctx context.Context, n int) error { return x.take(ctx, n) }
 
 // take makes sure that up to n rows are in the buffer.
 func (x *Execution) take(ctx context.Context, n int) error {

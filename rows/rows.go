@@ -291,6 +291,12 @@ type Written struct {
 type Transaction interface {
 	Snapshot
 	Write(w Write) (Written, error)
+	// Target announces a write that the caller may refuse or skip after it has read the document. The store then checks that
+	// the document was current, as it does for Write.
+	Target(c *Collection, key string)
+	// Confirm runs before an error of the transaction is reported. It fails if the error may come from a stale or not yet durable
+	// state; with a conflict, the caller runs the transaction again.
+	Confirm(ctx context.Context, turn Turn) error
 	// Commit makes the writes happen. Revise then puts the revisions in place of their placeholders in a JSON text.
 	Commit(ctx context.Context, c CommitOptions) error
 	Revise(text []byte) []byte

@@ -77,6 +77,14 @@ func (t *Transaction) Write(w rows.Write) (rows.Written, error) {
 	return rows.Written{Key: done.Key, Old: whole(done.Old), New: whole(done.New)}, nil
 }
 
+// Target implements rows.Transaction.
+func (t *Transaction) Target(c *rows.Collection, key string) { t.tx.Target(c.Name, key) }
+
+// Confirm implements rows.Transaction.
+func (t *Transaction) Confirm(ctx context.Context, turn rows.Turn) error {
+	return t.tx.Confirm(ctx, turn)
+}
+
 func operation(op rows.WriteOp) fabric.WriteOp {
 	switch op {
 	case rows.Insert:

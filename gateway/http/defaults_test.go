@@ -39,6 +39,8 @@ func TestDefaultConsistency(t *testing.T) {
 		{"POST", "/cursor", queryOf("FOR d IN c FOR p IN pairs RETURN d"), 500},
 		{"POST", "/cursor", queryOf("FOR p IN plain RETURN DOCUMENT(CONCAT('c/', p._key))"), 500},
 		{"POST", "/cursor", queryOf("FOR n IN 1..2 RETURN DOCUMENT(CONCAT('c/', n))"), 500},
+		{"POST", "/cursor", `{"query":"RETURN DOCUMENT('c/k')","options":{"stream":true}}`, 500},
+		{"POST", "/cursor", `{"query":"RETURN DOCUMENT('plain/k')","options":{"stream":true}}`, 0},
 		{"POST", "/cursor", queryOf("FOR d IN c INSERT {} INTO plain"), 500},
 	} {
 		w.awaited.Store(nil)

@@ -170,7 +170,7 @@ func (q *request) anew(ctx context.Context, write func(ctx context.Context, call
 	defer cancel()
 	var call api.Call
 	e := q.envelope
-	e.Session, e.Consistency, e.Durability, e.Address, e.Idempotency = "", "", "", "", ""
+	e.Session, e.Consistency, e.Address, e.Idempotency = "", "", "", ""
 	if err := q.server.service.Begin(ctx, &call, &e); err != nil {
 		return err
 	}
@@ -178,5 +178,8 @@ func (q *request) anew(ctx context.Context, write func(ctx context.Context, call
 	if err := q.server.service.Admit(ctx, &call, api.ClassWrites, true); err != nil {
 		return err
 	}
-	return write(ctx, &call)
+	if err := write(ctx, &call); err != nil {
+		return err
+	}
+	return q.server.service.Conclude(ctx, &call, true)
 }

@@ -48,11 +48,15 @@ func TestStrongReads(t *testing.T) {
 		{"POST", "/cursor", queryOf("FOR d IN one RETURN d"), ""},
 		{"POST", "/cursor", queryOf("FOR d IN one FOR p IN plain RETURN [d, p]"), ""},
 		{"POST", "/cursor", queryOf("FOR d IN one RETURN DOCUMENT('plain/k')"), ""},
+		{"POST", "/cursor", queryOf("RETURN [DOCUMENT('each/k'), DOCUMENT('plain/k')]"), ""},
+		{"POST", "/cursor", `{"query":"RETURN DOCUMENT('one/k')","options":{"stream":true}}`, ""},
 		{"POST", "/cursor", queryOf("FOR d IN each RETURN d"), "read them by key"},
 		{"POST", "/cursor", queryOf("FOR d IN plain RETURN d"), "is not strong"},
 		{"POST", "/cursor", queryOf("FOR d IN one INSERT {} INTO plain"), "write without the header"},
 		{"POST", "/transaction/begin", `{"collections":{"read":["one"]}}`, ""},
-		{"POST", "/transaction/begin", `{"collections":{}}`, "names the collections"},
+		{"POST", "/transaction/begin", `{"collections":{"read":["each"]}}`, ""},
+		{"POST", "/transaction/begin", `{"collections":{}}`, ""},
+		{"POST", "/transaction/begin", `{"collections":{"read":["plain"]}}`, "is not strong"},
 	} {
 		w.awaited.Store(nil)
 		a := w.call(c.method, base+c.path, c.body, "Selvedge-Consistency", "strong")

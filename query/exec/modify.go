@@ -241,6 +241,7 @@ func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) 
 		if key.Kind() != value.KindString {
 			break
 		}
+		m.t.Transaction.Target(m.collection, key.Str())
 		if _, found, err := m.t.Transaction.Get(m.collection, key.Str()); err != nil || found {
 			m.t.stats.WritesIgnored++
 			return rows.Written{}, err

@@ -37,6 +37,12 @@ func (t *transaction) Commit(context.Context, rows.CommitOptions) error {
 // Revise changes nothing: revisions are known at once.
 func (t *transaction) Revise(text []byte) []byte { return text }
 
+// Target implements rows.Transaction. The data has one copy, which is never stale.
+func (t *transaction) Target(*rows.Collection, string) {}
+
+// Confirm implements rows.Transaction.
+func (t *transaction) Confirm(ctx context.Context, _ rows.Turn) error { return t.Settle(ctx) }
+
 // Again starts over, in no order.
 func (t *transaction) Again(ctx context.Context) (rows.Transaction, error) { return t.data.Begin(ctx) }
 

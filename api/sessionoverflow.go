@@ -1,0 +1,90 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/replication"
+)
+
+// A token has sections for eight fabrics. The rows of older ones move to a ninth section, the overflow, where the origin of a row is 24 bits
+// of its fabric's hash followed by 8 bits of the real origin. When the overflow is full, its oldest rows collapse into one time, the floor,
+// which applies to every fabric. Older locations take the overflow for the section of another fabric.
+const (
+	overflowFabric = math.MaxUint64
+	overflowRows   = 64
+	originBits     = 8
+	floorOrigin    = clock.Origin(1)
+)
+
+// overflowBase is the first origin of a fabric's rows in the overflow.
+func overflowBase(fabric uint64) clock.Origin {
+	return max(clock.Origin(fabric^fabric>>32)<<originBits, 1<<originBits)
+}
+
+// splitSession parts the rows of one fabric from the sections of others, and leaves room for a section of that fabric.
+func splitSession(all []section, fabric uint64) (own clock.Vector, others []section) {
+	var overflow clock.Vector
+	base := overflowBase(fabric)
+	for _, t := range all {
+		switch t.fabric {
+		case fabric:
+			own = own.Max(t.rows)
+		case overflowFabric:
+			for _, r := range t.rows {
+				if r.Origin > base && r.Origin-base < 1<<originBits {
+					own = own.Max(clock.VectorOf(clock.Row{Origin: r.Origin - base, Time: r.Time}))
+				} else {
+					overflow.Raise(r.Origin, r.Time)
+				}
+			}
+		default:
+			others = append(others, t)
+		}
+	}
+	for ; len(others) >= sessionFabrics; others = others[1:] {
+		for _, r := range others[0].rows {
+			if r.Origin < 1<<originBits {
+				overflow.Raise(overflowBase(others[0].fabric)+r.Origin, r.Time)
+			} else {
+				overflow.Raise(floorOrigin, r.Time)
+			}
+		}
+	}
+	if len(overflow) > 0 {
+		others = append(others, section{overflowFabric, collapse(overflow)})
+	}
+	return own, others
+}
+
+// collapse replaces the oldest rows of an overflow that is too long by the floor.
+func collapse(overflow clock.Vector) clock.Vector {
+	if len(overflow) <= overflowRows {
+		return overflow
+	}
+	byAge := slices.SortedFunc(slices.Values(overflow), func(a, b clock.Row) int { return cmp.Compare(a.Time, b.Time) })
+	floor := byAge[len(byAge)-overflowRows].Time
+	overflow = slices.DeleteFunc(overflow, func(r clock.Row) bool { return r.Time <= floor })
+	overflow.Raise(floorOrigin, floor)
+	return overflow
+}
+
+// awaitFloor waits until this location has every write of the call's fabric up to the floor of the session.
+func awaitFloor(ctx context.Context, s *Service, c *Call) error {
+	last := len(c.tokens) - 1
+	if last < 0 || c.tokens[last].fabric != overflowFabric || c.tokens[last].rows.At(floorOrigin) <= fabric.WatermarkOf(c.Fabric) {
+		return nil
+	}
+	err := othersHave(ctx, s, c, replication.Want{Fresh: true, Now: true})
+	var unmet *replication.Unmet
+	if errors.As(err, &unmet) {
+		return unmetBy(err, "the session has used too many fabrics to say what it has seen of this one, so the request waited for %s; "+
+			"use a session per fabric, or Selvedge-Consistency: eventual", places(unmet))
+	}
+	return err
+}

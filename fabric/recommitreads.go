@@ -1,0 +1,105 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Recommit must know which strong documents a transaction depended on, or it would commit write skew. The log record lists them in
+// its local part, which is never sent or applied, as one change of the document _owners/reads:
+//
+//	[[COLLECTION, GENERATION, KEY, DIGEST], ...]
+//
+// DIGEST is a hash of the content before the transaction, 0 for an absent document. An empty KEY stands for a scan.
+const readsKey = "reads"
+
+// strongRead is one item of that list.
+type strongRead struct {
+	documentID
+	digest int64
+}
+
+func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1) } // exact as a JSON number
+
+// logReads adds the list to a transaction. A write that changes a document without a precondition depends on nothing, unless the
+// transaction is interactive.
+func logReads(p *Prepared, t *Transaction) {
+	if len(p.Body) == 0 || len(p.needs.things) == 0 || p.Lacks() {
+		return
+	}
+	var list []value.Value
+	add := func(in *schema.Collection, key string, digest int64) {
+		id := in.Identity()
+		list = append(list, value.Array(value.String(id.Name), value.Int(int64(id.Generation)), value.String(key), value.Int(digest)))
+	}
+	conditional := t.interactive || slices.ContainsFunc(t.Writes, func(w Write) bool { return w.IfRev != "" })
+	for _, d := range p.docs {
+		switch {
+		case !d.collection.Promises.Strong() || d.changed && !conditional:
+		case d.existed:
+			add(d.collection, d.key, contentDigest(codec.RecordText(d.old)))
+		default:
+			add(d.collection, d.key, 0)
+		}
+	}
+	for _, in := range p.needs.scanned {
+		add(in, "", 0)
+	}
+	if len(list) > 0 {
+		p.Local = codec.AppendChange(p.Local, codec.Change{Kind: codec.Document, Collection: OwnersCollection, Key: readsKey,
+			Ops: []crdt.Op{{Kind: crdt.OpAssign, Path: value.Path{readsKey}, Value: value.Array(list...)}}})
+	}
+}
+
+func listsReads(ch *codec.Change) bool {
+	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
+}
+
+// loggedReads keeps only the list of the local part of a log record.
+func loggedReads(local []byte) ([]codec.Change, error) {
+	changes, err := codec.DecodeChanges(local)
+	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !listsReads(&ch) }), err
+}
+
+func decodeReads(ch *codec.Change) (out []strongRead) {
+	for _, item := range ch.Ops[0].Value.Items() {
+		if parts := item.Items(); len(parts) >= 4 {
+			generation, _ := parts[1].Int64()
+			digest, _ := parts[3].Int64()
+			out = append(out, strongRead{documentID{parts[0].Str(), uint32(generation), parts[2].Str()}, digest})
+		}
+	}
+	return out
+}
+
+// checkReads returns why an old transaction must be refused, or else the writes that make its new commit check the same at the homes.
+func (t *unsent) checkReads(v *View) (guards []Write, refusal string, err error) {
+	for _, r := range t.reads {
+		in, ok := v.state.schema.Identified(schema.Identity{Name: r.collection, Generation: r.generation})
+		if !ok {
+			return nil, "the collection " + r.collection + " that it read does not exist", nil
+		}
+		if r.key == "" {
+			return nil, "it scanned the strong collection " + in.Name + ", where others may have written since", nil
+		}
+		d, found, err := v.Get(in.Name, r.key)
+		if err != nil {
+			return nil, "", err
+		}
+		guard, digest := Write{Op: expect, Collection: in.Name, Key: r.key}, int64(0)
+		if found {
+			guard.IfRev, digest = d.Rev(), contentDigest(d.Text)
+		}
+		if digest != r.digest {
+			return nil, "the document " + in.Name + "/" + r.key + " that it read has been written since", nil
+		}
+		guards = append(guards, guard)
+	}
+	return guards, "", nil
+}

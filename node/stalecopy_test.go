@@ -1,0 +1,265 @@
+package node_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// strongShop starts a planet with the fabric shop. Its first location declares the collections, given as requests, and is their home.
+func strongShop(t *testing.T, locations string, collections ...string) (d *node.Dev, fra, syd caller) {
+	t.Helper()
+	d = startDev(t, locations, t.TempDir())
+	t.Cleanup(func() { closeDev(t, d) })
+	if err := d.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	for name := range strings.SplitSeq(locations, ",") {
+		at(t, d, name, "shop")
+	}
+	fra, syd = caller{t, d.Node("fra")}, caller{t, d.Node("syd")}
+	for _, body := range collections {
+		fra.wants(200, "", "POST", "collection", body)
+		for name := range strings.SplitSeq(locations, ",") {
+			eventually(t, body+" at "+name, func() bool {
+				in, ok := at(t, d, name, "shop").Collection(field(t, body, "name"))
+				return ok && (!in.Promises.Strong() || in.Active(schema.StrongName))
+			})
+		}
+	}
+	return d, fra, syd
+}
+
+// exchange sends a request from any goroutine, and returns the status followed by the body.
+func (c caller) exchange(method, path, body string, headers ...string) string {
+	r, err := http.NewRequestWithContext(within(c.t), method, c.to.URL()+"/_fabric/shop/_api/"+path, strings.NewReader(body))
+	if err != nil {
+		return err.Error()
+	}
+	r.Header.Set("Authorization", "apikey "+key)
+	r.Header.Set("Selvedge-Deadline", "20s")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	reply, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err.Error()
+	}
+	defer func() { _ = reply.Body.Close() }()
+	data, err := io.ReadAll(reply.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(reply.StatusCode, " ", string(data))
+}
+
+// cutOff cuts syd from fra once both have the same state.
+func cutOff(t *testing.T, d *node.Dev) {
+	t.Helper()
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	if err := d.Links().Cut("fra", "syd", false); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// staleWrite is a request at a location whose copy of lamp/KEY is stale. "" stands for an absent document.
+type staleWrite struct {
+	key, stale, current string
+	method, path, body  string
+	headers             []string
+	status, result      string
+}
+
+func staleWrites(restricted string) []staleWrite {
+	const off, on = `{"on":false}`, `{"on":true}`
+	query := func(key, stale, current, text, status, result string) staleWrite {
+		return staleWrite{key, stale, current, "POST", "cursor", fmt.Sprintf(`{"query":%q}`, text), nil, status, result}
+	}
+	script := func(key, stale, current, code, status, result string) staleWrite {
+		action := fmt.Sprintf(`{"collections":{"write":["lamp"]},"action":%q}`, "function () { const lamp = require('@arangodb').db.lamp; "+code+" }")
+		return staleWrite{key, stale, current, "POST", "transaction", action, nil, status, result}
+	}
+	as := []string{"Authorization", restricted}
+	return []staleWrite{
+		query("same", off, on, `UPDATE "same" WITH {on: false} IN lamp`, "201", off),
+		query("half", off, on, `UPDATE "half" WITH {on: false} IN lamp INSERT {} INTO log`, "201", off),
+		query("absent", "", on, `UPDATE "absent" WITH {on: false} IN lamp`, "201", off),
+		query("gone", off, "", `INSERT {_key: "gone", on: true} INTO lamp`, "201", on),
+		query("ignored", off, "", `INSERT {_key: "ignored", on: true} INTO lamp OPTIONS {overwriteMode: "ignore"}`, "201", on),
+		query("quiet", "", on, `REMOVE "quiet" IN lamp OPTIONS {ignoreErrors: true}`, "201", ""),
+		query("deleted", off, "", `UPDATE "deleted" WITH {on: false} IN lamp`, "404", ""),
+		query("grown", `{"n":1}`, `{"n":5}`, `UPDATE "grown" WITH {n: DOCUMENT("lamp/grown").n + 1} IN lamp`, "201", `{"n":6}`),
+		script("script", off, on, `lamp.update("script", {on: false})`, "200", off),
+		script("thrown", "", on, `lamp.update("thrown", {on: false})`, "200", off),
+		script("caught", "", on, `try { lamp.update("caught", {on: false}) } catch (e) {}`, "200", off),
+		{"role", "", on, "PATCH", "document/lamp/role", off, as, "202", off},
+		{"role-same", off, on, "PATCH", "document/lamp/role-same", off, as, "202", off},
+		{"vertex", "", on, "DELETE", "graph/g/vertex/lamp/vertex", "", nil, "202", ""},
+		{"end", "", on, "POST", "graph/g/edge/wire", `{"_from":"lamp/end","_to":"lamp/end"}`, nil, "202", on},
+	}
+}
+
+// setLamp makes lamp/KEY hold a document, or nothing.
+func (c caller) setLamp(key, doc string) {
+	c.t.Helper()
+	if doc == "" {
+		c.exchange("DELETE", "document/lamp/"+key, "")
+		return
+	}
+	c.wants(202, "", "POST", "document/lamp?overwrite=true", fmt.Sprintf(`{"_key":%q,%s`, key, doc[1:]))
+}
+
+// TestStrongWritesAreJudgedByTheCurrentDocument starts each request during a cut, so that it runs on a stale copy.
+func TestStrongWritesAreJudgedByTheCurrentDocument(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
+	fra.wants(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
+	fra.wants(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
+	restricted := "apikey " + field(t, fra.from("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
+	fra.wants(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
+	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+	writes := staleWrites(restricted)
+	for _, w := range writes {
+		fra.setLamp(w.key, w.stale)
+	}
+	cutOff(t, d)
+	for _, w := range writes {
+		fra.setLamp(w.key, w.current)
+	}
+	var requests sync.WaitGroup
+	answered := make(chan struct{}, len(writes))
+	for _, w := range writes {
+		requests.Go(func() {
+			if got := syd.exchange(w.method, w.path, w.body, w.headers...); !strings.HasPrefix(got, w.status) {
+				t.Errorf("%s: %.300s; want %s", w.key, got, w.status)
+			}
+			answered <- struct{}{}
+		})
+	}
+	shop := at(t, d, "syd", "shop")
+	eventually(t, "each request is answered or waits for a home", func() bool {
+		lamp, _ := shop.Collection("lamp")
+		homes, err := fabric.HomesOf(shop, lamp)
+		return err == nil && homes.Waiting[shop.Status().Self]+len(answered) >= len(writes)
+	})
+	d.Links().HealAll()
+	requests.Wait()
+	same(t, at(t, d, "fra", "shop"), shop)
+	for _, w := range writes {
+		if got := text(t, shop, "lamp", w.key); got != w.result {
+			t.Errorf("%s is %q, want %q", w.key, got, w.result)
+		}
+	}
+	fra.wants(200, `"count":1,`, "GET", "collection/log/count", "")
+}
+
+// begin opens an interactive transaction and returns its id.
+func (c caller) begin(body string, headers ...string) string {
+	c.t.Helper()
+	text, _ := c.wants(201, "running", "POST", "transaction/begin", body, headers...)
+	return field(c.t, text, "result", "id")
+}
+
+const inTransaction = "X-Gdn-Trxid"
+
+func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
+	fra.setLamp("same", `{"on":false}`)
+	fra.setLamp("gone", `{"on":false}`)
+	cutOff(t, d)
+	fra.setLamp("same", `{"on":true}`)
+	fra.setLamp("gone", "")
+	fra.setLamp("new", `{"on":true}`)
+	fra.wants(202, "", "POST", "document/empty", `{}`)
+	var ids [6]string
+	for i := range ids {
+		ids[i] = syd.begin(`{"collections":{"write":["lamp","empty"]}}`)
+	}
+	syd.wants(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
+	syd.wants(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "100ms")
+	syd.wants(504, "fra", "PUT", "collection/empty/truncate", "", "Selvedge-Deadline", "100ms")
+	d.Links().HealAll()
+
+	const conflict = `"errorNum":1200`
+	syd.wants(409, conflict, "PUT", "transaction/"+ids[0], "")
+	syd.wants(409, conflict, "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1])
+	syd.wants(409, conflict, "POST", "document/lamp", `{"_key":"gone"}`, inTransaction, ids[2])
+	syd.wants(409, conflict, "DELETE", "document/lamp", `["new"]`, inTransaction, ids[3])
+	syd.wants(200, "", "PUT", "collection/empty/truncate", "", inTransaction, ids[4])
+	syd.wants(409, conflict, "PUT", "transaction/"+ids[4], "")
+
+	// A refusal that the home confirms leaves the transaction usable.
+	syd.wants(404, "", "PATCH", "document/lamp/never", `{}`, inTransaction, ids[5])
+	syd.wants(202, "", "POST", "document/lamp", `{"_key":"never"}`, inTransaction, ids[5])
+	syd.wants(200, "committed", "PUT", "transaction/"+ids[5], "")
+}
+
+// TestRepeatedWritesMeetTheirDurability repeats writes at an isolated location: no repeat may report the second copy.
+func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd", `{"name":"c"}`)
+	fra.wants(202, "", "POST", "streams/s", "")
+	fra.wants(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	const durability, collections = "Selvedge-Durability", `{"collections":{"write":["c"]}}`
+	atCommit, atBegin, atWrite := syd.begin(collections), syd.begin(collections, durability, "2"), syd.begin(collections)
+	cutOff(t, d)
+	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
+	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
+	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
+	requests := [][]string{
+		{"PUT", "transaction/" + atCommit, "", durability, "2"},
+		{"PUT", "transaction/" + atBegin, ""},
+		{"PUT", "transaction/" + atWrite, ""},
+		{"POST", "document/c", `{}`, durability, "2", "Idempotency-Key", "one"},
+		{"POST", "document/c?overwrite=true", `{"_key":"same"}`, durability, "2"},
+		{"POST", "document/c?overwriteMode=ignore", `[{"_key":"a"},{"_key":"b"}]`, durability, "2"},
+		{"POST", "import?collection=c&onDuplicate=ignore", `{"_key":"row"}`, durability, "2"},
+		{"POST", "cursor", `{"query":"UPSERT {_key: 'q'} INSERT {_key: 'q'} UPDATE {} IN c"}`, durability, "2"},
+		{"POST", "streams/s/messages", `[{"value":1}]`, durability, "2", "Idempotency-Key", "two"},
+		{"POST", "functions/f/call", `{}`, durability, "2", "Idempotency-Key", "three"},
+	}
+	var all sync.WaitGroup
+	for _, r := range requests {
+		all.Go(func() {
+			for attempt := range 2 {
+				if got := syd.exchange(r[0], r[1], r[2], append([]string{"Selvedge-Deadline", "300ms"}, r[3:]...)...); !strings.HasPrefix(got, "504") {
+					t.Errorf("attempt %d of %s %s: %.300s; want 504", attempt+1, r[0], r[1], got)
+				}
+			}
+		})
+	}
+	all.Wait()
+	d.Links().HealAll()
+	for _, r := range requests {
+		if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
+			t.Errorf("%s %s after the cut: %.300s", r[0], r[1], got)
+		}
+	}
+}
+
+// TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats has the first write at another location, and wants three copies.
+func TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd,tok", `{"name":"c"}`)
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
+	for _, other := range []string{"fra", "syd"} {
+		if err := d.Links().Cut("tok", other, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fra.wants(202, "", "POST", "document/c", `{"_key":"k"}`)
+	eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
+	syd.wants(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3", "Selvedge-Deadline", "300ms")
+	d.Links().HealAll()
+	syd.wants(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+}
