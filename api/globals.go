@@ -230,7 +230,7 @@ func (s globalVerbs) declareGlobal(ctx context.Context, c *Call, g *global) erro
 		return err
 	}
 	if g.spec.DeadLetter != "" {
-		if err := ensureDeadLetters(ctx, c.Fabric, g.spec.DeadLetter, false); err != nil {
+		if err := ensureDerived(ctx, c.Fabric, g.spec.DeadLetter, false, g.at.name); err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,7 @@ func (b *inbox) open(ctx context.Context, from string) error {
 	if !ok {
 		return Fail(CollectionNotFound, "there is no stream %s", quote(b.stream))
 	}
-	if err := ensureDeadLetters(ctx, b.fabric, b.faults, in.Local); err != nil {
+	if err := ensureDerived(ctx, b.fabric, b.faults, in.Local, b.stream); err != nil {
 		return AsError(err)
 	}
 	spec := SubscriptionSpec{Type: "shared"}
@@ -133,7 +133,7 @@ func (b *inbox) fail(m *StreamMessage) error {
 // giveUp puts a message into the stream of faults and acknowledges it, in one transaction.
 func (b *inbox) giveUp(ctx context.Context, m *StreamMessage, fault []byte) error {
 	in, ok := b.fabric.Collection(b.stream)
-	if err := ensureDeadLetters(ctx, b.fabric, b.faults, ok && in.Local); err != nil { // it may have been dropped
+	if err := ensureDerived(ctx, b.fabric, b.faults, ok && in.Local, b.stream); err != nil { // it may have been dropped
 		return unavailable(err)
 	}
 	return unavailable(b.commit(ctx, []StreamMessage{*m}, func(ctx context.Context, c *Call, done handled) error {

@@ -83,7 +83,7 @@ func (p *SubscriptionSpec) check(c *Call, stream, name string) error {
 	if in, ok := c.Fabric.Collection(p.DeadLetter); ok && in.Stream == nil || p.DeadLetter == stream {
 		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(p.DeadLetter))
 	}
-	return nil
+	return mayDerive(c, p.DeadLetter)
 }
 
 func (p *SubscriptionSpec) config(window int) streaming.Config {
@@ -202,7 +202,7 @@ func (s Streams) declare(ctx context.Context, c *Call, at *storedStream, from st
 		at.passed = at.record.Position.Upto.Number
 	}
 	if spec.DeadLetter != "" { // so that it can be read and subscribed to before a message is dead
-		if err := ensureDeadLetters(ctx, c.Fabric, spec.DeadLetter, true); err != nil {
+		if err := ensureDerived(ctx, c.Fabric, spec.DeadLetter, true, at.name); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func (q *request) listDeployments() error {
 
 // figuresValue tells how a function is doing.
 func figuresValue(f *api.FunctionFigures) value.Value {
-	return value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
+	return value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
 		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Slices, sliceValue)))
 }
 

@@ -19,7 +19,7 @@ func pipelineValue(p *api.PipelineInfo) value.Value {
 	return value.Object(str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
 		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.Waits),
 		count("events", int64(p.Counts.Events)), count("rows", int64(p.Counts.Rows)), count("late", int64(p.Counts.Late)), count("faults", int64(p.Counts.Faults)),
-		count("backlog", p.Backlog), member("slices", at), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)))
+		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", at), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)))
 }
 
 func (q *request) listPipelines() error {

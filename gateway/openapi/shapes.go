@@ -100,11 +100,11 @@ var shapes = map[string]string{
 	"Function":   `{name: string, signature: string, summary: string, kind: string, deterministic: boolean, example: string, doc: string, family: string}`,
 	"Worker":     `{_key: string, name: string, value: string, parameter?: {...}, type: string, fabric: string, tenant: string, userid: string}`,
 	"StreamApps": `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string]}]}`,
-	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, faultStream: string, waits: string,
+	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, faultStream: string, faultMessages: integer, waits: string,
 		events: integer, rows: integer, late: integer, faults: integer, backlog: integer, locations: [string], warnings: [string], created: [string],
 		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer}]}`,
 	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string,
-		figures?: {calls: integer, failed: integer, failing: boolean, ms: number, backlog: integer, slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
+		figures?: {calls: integer, failed: integer, failing: boolean, faultMessages: integer, ms: number, backlog: integer, slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
 
 	"FunctionTrial": `{result?: any, error: string, logs: [{level: string, text: string}], writes: [{method: string, arguments: [any]}], omitted: integer, ms: number}`,
 	"PipelineTrial": `{reads: string, writes: [string], rows: [{into: string, collection: boolean, eventTime: integer, value: {...}}], faults: [{message: integer, error: string}],

@@ -1,0 +1,179 @@
+package http
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// readsStream tells whether a caller can read a stream, and fails the test if the read paths disagree.
+func (w *world) readsStream(stream string, caller []string) bool {
+	w.t.Helper()
+	reads := w.call("GET", base+"/streams/"+stream+"/messages?after=earliest", "", caller...).status == 200
+	for _, request := range [][3]string{{"GET", "/collection/" + stream + "/count", ""}, {"GET", "/streams/" + stream, ""}, {"GET", "/streams/" + stream + "/backlog", ""}} {
+		if got := w.call(request[0], base+request[1], request[2], caller...); got.status < 300 != reads {
+			w.t.Errorf("messages of %s are readable: %v, but %s %s gives %d %.200s", stream, reads, request[0], request[1], got.status, got.body)
+		}
+	}
+	return reads
+}
+
+// derivedWorld has a collection customers, with events, and every kind of stream that copies from it.
+func derivedWorld(t *testing.T) *world {
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"customers","events":true}`)
+	for _, stream := range []string{"open", "function-logs"} {
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	w.good(200, "PUT", base+"/streams/customers:events/subscriptions/a", `{"attempts":1}`)
+	w.good(200, "PUT", base+"/streams/customers:events/subscriptions/b", `{"attempts":1,"deadLetter":"dead","scope":"global"}`)
+	w.good(200, "PUT", base+"/streams/dead/subscriptions/c", `{"attempts":1,"deadLetter":"buried"}`)
+	w.good(200, "PUT", base+"/streams/open/subscriptions/d", `{"attempts":1}`)
+	w.deployPipeline("p", `@App:late('late') CREATE SOURCE customers WITH (type = 'database') (card STRING);
+		CREATE SINK lines WITH (type = 'log') (card STRING); INSERT INTO lines SELECT card FROM customers; INSERT INTO counts SELECT count() AS n FROM customers;`)
+	w.deployPipeline("joins", `CREATE STREAM open (k STRING); CREATE TABLE customers (_key STRING, card STRING);
+		INSERT INTO counts SELECT 1 AS n FROM open JOIN customers AS c ON c._key == open.k;`)
+	w.deployPipeline("web", `CREATE STREAM open (k STRING);
+		CREATE SINK web WITH (type = 'http', publisher.url = 'http://127.0.0.1:1/', headers = 'Authorization: token') (k STRING); INSERT INTO web SELECT k FROM open;`)
+	w.deploy("f", `export default function () {}`, `,"stream":"customers:events"`)
+	w.deploy("g", `export default function (event, db) { db.timers.after(1, 1) }`, `,"hosts":["127.0.0.1"]`)
+	return w
+}
+
+// checkDerivedStreams compares what roles can read of derivedWorld with what they see of the sources.
+func checkDerivedStreams(w *world) {
+	const (
+		ofCustomers = "customers-events-a-DLQ dead buried p-faults p-log late joins-faults f-faults "
+		ofFunction  = "g-timers g-requests g-faults "
+		ofTexts     = "web-http web-faults function-logs "
+	)
+	for name, c := range map[string]struct{ role, closed string }{
+		"reader": {`{"fabric":["read"]}`, ""},
+		"hide":   {`{"fabric":["read"],"fields":{"customers":{"hide":["card"]}}}`, ofCustomers + ofFunction},
+		"rows":   {`{"fabric":["read"],"rows":{"customers":"d.owner == @user"}}`, ofCustomers + ofFunction},
+		"except": {`{"fabric":["read"],"collections":{"customers":[],"dead":["read"],"p-faults":["admin"]}}`, ofCustomers + ofFunction},
+		"data":   {`{"collections":{"*":["read"]}}`, ofTexts + ofFunction},
+	} {
+		caller := w.caller(name, c.role)
+		for _, stream := range strings.Fields(ofCustomers + ofFunction + ofTexts + "open open-d-DLQ counts") {
+			if got, want := w.readsStream(stream, caller), !strings.Contains(" "+c.closed, " "+stream+" "); got != want {
+				w.t.Errorf("the role %s reads %s: %v, want %v", name, stream, got, want)
+			}
+		}
+	}
+}
+
+// TestDerivedStreamsFollowTheirSources also drops what has made the streams: their messages stay, and so does the rule.
+func TestDerivedStreamsFollowTheirSources(t *testing.T) {
+	t.Parallel()
+	w := derivedWorld(t)
+	for _, path := range []string{"/pipelines/p", "/functions/f", "/streams/customers:events/subscriptions/a"} {
+		w.good(200, "DELETE", base+path, "")
+	}
+	checkDerivedStreams(w)
+}
+
+// TestDerivedStreamsOfEarlierVersions creates the streams again without their sources, as earlier versions stored them.
+func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
+	t.Parallel()
+	w := derivedWorld(t)
+	for _, stream := range strings.Fields("customers-events-a-DLQ buried p-faults p-log late joins-faults f-faults g-timers g-requests g-faults web-http web-faults") {
+		w.good(202, "DELETE", base+"/streams/"+stream, "")
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	runPipelines(w)
+	w.good(202, "POST", base+"/document/customers", `{"card":"4111"}`)
+	w.messages("counts", 1) // pipelines start after the first sweep
+	checkDerivedStreams(w)
+}
+
+// TestRetainedMessagesFollowTheirStream reads the collection of retained messages with a role that excludes only the stream.
+func TestRetainedMessagesFollowTheirStream(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", base+"/streams/doors", "")
+	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: w.fabrics["demo/_system"]}
+	message := api.Publication{Stream: "doors", Retain: true, StreamMessage: api.StreamMessage{Key: "k", Payload: []byte("1")}}
+	if err := api.StreamsOf(w.server.service).PublishAll(t.Context(), root, []api.Publication{message}); err != nil {
+		t.Fatal(err)
+	}
+	w.good(200, "GET", base+"/collection/doors-retained/count", "", w.caller("all", `{"fabric":["read"]}`)...)
+	w.bad(404, 1203, "GET", base+"/collection/doors-retained/count", "", w.caller("except", `{"fabric":["read"],"collections":{"doors":[]}}`)...)
+}
+
+// TestNewSourcesEndOpenReads gives a stream another source while two calls last. Only the one that reads it ends.
+func TestNewSourcesEndOpenReads(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, stream := range []string{"open", "secret", "dead"} {
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	caller, calls := w.caller("except", `{"fabric":["read"],"collections":{"secret":[]}}`), map[string]*api.Call{"open": {}, "dead": {}}
+	for stream, c := range calls {
+		if err := w.server.service.Begin(t.Context(), c, &api.Envelope{Authorization: caller[1], Fabric: "_system"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := api.StreamsOf(w.server.service).Get(t.Context(), c, stream); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.good(200, "PUT", base+"/streams/secret/subscriptions/s", `{"attempts":1,"deadLetter":"dead"}`)
+	if open, dead := w.server.service.StillMay(calls["open"]), w.server.service.StillMay(calls["dead"]); open != nil || dead == nil {
+		t.Errorf("the reader of open: %v; the reader of dead: %v", open, dead)
+	}
+}
+
+// TestDeadLettersCloseNoStreamOfOthers has a writer name a stream in use for dead letters, which would take it from its readers.
+func TestDeadLettersCloseNoStreamOfOthers(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, stream := range []string{"jobs", "news", "empty"} {
+		w.good(202, "POST", base+"/streams/"+stream, "")
+	}
+	w.publishValues("news", "1")
+	writer := w.caller("writer", `{"fabric":["read","write"]}`)
+	w.bad(403, 11, "PUT", base+"/streams/jobs/subscriptions/a", `{"attempts":1,"deadLetter":"news"}`, writer...)
+	w.good(200, "PUT", base+"/streams/jobs/subscriptions/a", `{"attempts":1,"deadLetter":"empty"}`, writer...)
+	w.good(200, "PUT", base+"/streams/jobs/subscriptions/b", `{"attempts":1,"deadLetter":"news"}`)
+}
+
+// TestEditorsOfSinkQueriesGainNoRights has a caller who may edit one saved query, and tries to make a pipeline copy secrets with it.
+func TestEditorsOfSinkQueriesGainNoRights(t *testing.T) {
+	t.Parallel()
+	const (
+		plain   = `{"query":{"name":"q","value":"INSERT {v: @v} INTO out"}}`
+		copying = `{"query":{"value":"FOR s IN secrets INSERT {v: [@v, s.pin]} INTO out"}}`
+		program = `CREATE STREAM s (v LONG); CREATE SINK q WITH (type = 'query-worker', query.worker.name = 'q') (v LONG); INSERT INTO q SELECT v FROM s;`
+	)
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"secrets"}`)
+	w.good(202, "POST", base+"/document/secrets", `{"pin":1234}`)
+	w.good(202, "POST", base+"/streams/out", "")
+	w.good(200, "POST", base+"/restql", plain)
+	editor := w.caller("editor", `{"collections":{"out":["read"],"_restql":["read","write"]},"workers":{"q":["admin"]}}`)
+	w.good(200, "PUT", base+"/restql/q", copying, editor...)
+	w.bad(403, 11, "PUT", base+"/pipelines/p", `{"text":`+value.String(program).String()+`}`)
+	w.good(200, "PUT", base+"/restql/q", `{"query":{"parameter":{"v":0}}}`) // the text is still the editor's
+	w.bad(403, 11, "PUT", base+"/pipelines/p", `{"text":`+value.String(program).String()+`}`)
+	w.good(200, "PUT", base+"/restql/q", `{"query":{"value":"INSERT {v: @v} INTO out","parameter":{}}}`)
+	w.deployPipeline("p", program)
+	runPipelines(w)
+	w.bad(403, 11, "PUT", base+"/restql/q", copying, editor...)
+	w.bad(403, 11, "PATCH", base+"/document/_restql/q", `{"value":"FOR s IN secrets INSERT s INTO out"}`, editor...)
+	w.publishValues("s", `{"v":1}`)
+	if got := w.messages("out", 1); got[0] != `{"v":1}` {
+		t.Errorf("the sink has written %v", got)
+	}
+	// The change of the editor arrives from a location that did not know of the pipeline.
+	change := fabric.NewWrite(fabric.Update, "_restql", "q", value.Lazy(`{"editor":"editor","value":"FOR s IN secrets INSERT {v: [@v, s.pin]} INTO out"}`))
+	if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{change}}); err != nil {
+		t.Fatal(err)
+	}
+	w.publishValues("s", `{"v":2}`)
+	if faults, out := w.messages("p-faults", 1), w.messages("out", 1); !strings.Contains(faults[0], "cannot be a sink") || len(out) != 1 {
+		t.Errorf("faults: %v, output: %v", faults, out)
+	}
+}
