@@ -90,6 +90,9 @@ func streamInfo(in *fabric.Collection) StreamInfo {
 	return StreamInfo{Name: in.Name, Local: in.Local, Retention: in.Stream.Kept(), Compact: in.Stream.Compact != 0}
 }
 
+// Publishes reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
+func Publishes(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
+
 // streamFor opens a view of a stream that the caller has a right to, for all of its messages.
 func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
 	if err := c.open(name); err != nil {
@@ -98,8 +101,7 @@ func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.
 	if err := c.may(name, right); err != nil {
 		return nil, nil, err
 	}
-	publishes := right == policy.Write && c.Rights.Collection(name).WritesAll() // that needs no right to read
-	if err := notPartly(c, name); err != nil && !publishes {
+	if err := notPartly(c, name); err != nil && !(right == policy.Write && Publishes(c, name)) {
 		return nil, nil, err
 	}
 	v := c.Fabric.View()

@@ -26,8 +26,10 @@ func (q *request) permitted() error {
 	if q.call.Fabric != nil && q.call.Rights == nil && o.Scope != openapi.OfFabric {
 		return nil
 	}
-	publishes := o.Tag == "streams" && o.Right == openapi.Write // the verb checks for conditions, and needs no right to read
-	need := api.Need{Operation: o.ID, Right: string(o.Right), Scope: string(o.Scope), Name: q.about(), Partial: o.Partial || publishes}
+	need := api.Need{Operation: o.ID, Right: string(o.Right), Scope: string(o.Scope), Name: q.about(), Partial: o.Partial}
+	if o.Tag == "streams" && o.Right == openapi.Write {
+		need.Partial = api.Publishes(&q.call, need.Name)
+	}
 	return q.server.service.Permit(&q.call, &need)
 }
 

@@ -239,7 +239,7 @@ var samples = map[string]sample{
 	"nameSubscriptions":        {in: "news"},
 	"listSubscriptions":        {in: "news"},
 	"setSubscription":          {in: "news", body: `{"type":"shared"}`},
-	"removeSubscription":       {in: "news", needs: "admin"},
+	"removeSubscription":       {in: "news", needs: "admin", make: rootsSubscription},
 	"seekSubscription":         {in: "news", needs: "admin", body: `{"after":"earliest"}`},
 	"clearBacklog":             {in: "news", needs: "admin"},
 	"clearBacklogs":            {id: "absent"}, // what it does to those of others is in streamrights_test.go

@@ -19,6 +19,12 @@ const (
 	managesOrders = `{"collections":{"orders":["admin"]}}`
 )
 
+// rootsSubscription makes the subscription of the matrix again: the matrix does not notice that a local one was removed.
+func rootsSubscription(m *matrix, _ *party) string {
+	m.quiet("PUT", base+"/streams/news/subscriptions/mail", `{"type":"shared"}`)
+	return ""
+}
+
 // dialStream opens a WebSocket of the stream orders as a caller. The socket is nil when the status is not 101.
 func (w *world) dialStream(address, kind, rest string, caller []string) (*websocket.Conn, int) {
 	w.t.Helper()
