@@ -74,6 +74,7 @@ func Make(roles []Role, attributes value.Value) (*Rights, error) {
 			r.workers[name] |= roles[i].worker(name)
 		}
 	}
+	r.hideSavedQueries()
 	r.print(roles)
 	return r, nil
 }

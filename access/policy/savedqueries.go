@@ -1,0 +1,15 @@
+package policy
+
+// savedQueries is the system collection that holds each query worker under its name.
+const savedQueries = "_restql"
+
+// hideSavedQueries makes the documents of query workers as readable as the workers are, on every read path. A role that names
+// the collection grants it as it is.
+func (r *Rights) hideSavedQueries() {
+	if _, named := r.collections[savedQueries]; named || !r.system.right.Has(Read) || r.ReadsAllWorkers() {
+		return
+	}
+	c := *r.system
+	c.seesAll, c.seesKey = false, func(name string) bool { return r.Worker(name).Has(Read) }
+	r.collections[savedQueries] = &c
+}
