@@ -8,6 +8,7 @@ import { busy, failure } from '../../app/states.js'
 import { table } from '../../app/table.js'
 import { visible } from '../../app/text.js'
 import { hold } from '../../app/unload.js'
+import { chips } from './chips.js'
 import { copyField } from './copy.js'
 import { rolesCell } from './holding.js'
 import { ticketDialog } from './tickets.js'
@@ -105,7 +106,24 @@ function userActions(work, user) {
     user.user !== 'root' && small('Remove', `system-user-remove-${user.user}`, () => removeUser(work, user), 'danger'))
 }
 
+/**
+ * The choice of roles for a new user or key: {node, members()}. The members go into the request that creates it.
+ * @param {any} work @param {string} without what it may do when no role is chosen
+ */
+function firstRoles({ context, signal }, without) {
+  const warning = h('p', { class: 'access-warning', data: { testid: 'access-all-rights' } }, without)
+  const pick = chips({ label: `Roles in the fabric ${visible(context.fabric)}`, testid: 'access-new-roles', options: [], changed: (chosen) => { warning.hidden = chosen.length > 0 } })
+  pick.node.hidden = context.user !== 'root' // only root gives the first roles
+  if (!pick.node.hidden) {
+    context.api.call('GET', '/role', { signal }).then(({ result }) => pick.offer(result.map((one) => one.name)), (error) => {
+      if (!aborted(error)) context.toast('bad', error.message)
+    })
+  }
+  return { node: h('div', { class: 'col' }, pick.node, warning), members: () => (pick.chosen.length > 0 ? { roles: { [context.fabric]: pick.chosen } } : {}) }
+}
+
 function userDialog(work) {
+  const roles = firstRoles(work, 'Without a role, the user has all rights in all fabrics.')
   const name = input('User', 'system-user-name', { required: true, spellcheck: 'false' })
   const shown = input('Name', 'system-user-display')
   const email = input('E-mail', 'system-user-email', { type: 'email' })
@@ -113,11 +131,12 @@ function userDialog(work) {
   dialog({
     title: 'New user',
     testid: 'system-user-dialog',
-    body: h('div', { class: 'col' }, name.node, shown.node, email.node, password.node),
+    body: h('div', { class: 'col' }, name.node, shown.node, email.node, password.node, roles.node),
     actions: [{ label: 'Cancel', kind: '' }, {
       label: 'Create user', kind: 'primary', testid: 'system-user-save',
       run: async () => {
-        const body = { user: name.input.value.trim(), displayName: shown.input.value.trim(), passwd: password.input.value, active: true }
+        /** @type {Record<string, any>} */
+        const body = { user: name.input.value.trim(), displayName: shown.input.value.trim(), passwd: password.input.value, active: true, ...roles.members() }
         if (email.input.value.trim()) body.email = email.input.value.trim()
         await work.api.call('POST', '/user', { body, signal: work.signal })
         return done(work, 'users', `The user ${visible(body.user)} was created.`)
@@ -169,15 +188,16 @@ function passwordDialog(work, user) {
 }
 
 function keyDialog(work) {
+  const roles = firstRoles(work, `Without a role, the key has all rights of ${visible(work.context.user ?? 'your user')}.`)
   const id = input('Id of the key', 'system-key-id', { required: true, spellcheck: 'false', pattern: '[A-Za-z_][A-Za-z0-9_\\-]{0,99}', title: 'Letters, digits, _ and -, starting with a letter or _' })
   dialog({
     title: 'New API key',
     testid: 'system-key-dialog',
-    body: h('div', { class: 'col' }, id.node, h('p', { class: 'muted' }, `It has the permissions of ${visible(work.context.user ?? 'your user')}.`)),
+    body: h('div', { class: 'col' }, id.node, roles.node),
     actions: [{ label: 'Cancel', kind: '' }, {
       label: 'Create key', kind: 'primary', testid: 'system-key-save',
       run: async () => {
-        const reply = await work.api.call('POST', '/key', { body: { keyid: id.input.value.trim() }, signal: work.signal })
+        const reply = await work.api.call('POST', '/key', { body: { keyid: id.input.value.trim(), ...roles.members() }, signal: work.signal })
         secretDialog(work, reply)
         return done(work, 'keys', null)
       },

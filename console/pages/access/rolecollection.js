@@ -6,7 +6,7 @@ import { visible } from '../../app/text.js'
 import { chips } from './chips.js'
 import { pathText } from './condition.js'
 import { rowsField } from './rolerows.js'
-import { levelOf, levels } from './words.js'
+import { levelOf, levels, rightsTo } from './words.js'
 
 const own = ['_key', '_id', '_rev', '_from', '_to'] // cannot be hidden
 
@@ -31,7 +31,7 @@ export function collectionPart({ of, rules, schema, context, signal, changed, re
       changed()
     },
   }, levels.map(([value, label]) => h('option', { value }, label)))
-  right.value = levelOf(rules.collections?.[of] ?? ['read'])
+  right.value = levelOf(rightsTo(rules, of))
   const fields = { ...rules.fields?.[of] }
   const say = (part, chosen) => {
     if (chosen.length > 0) fields[part] = chosen

@@ -8,14 +8,15 @@ import { schema as schemaOf } from '../query/schema.js'
 import { chips } from './chips.js'
 import { mark } from './faults.js'
 import { collectionPart } from './rolecollection.js'
-import { collectionsOf, levelOf, levels } from './words.js'
+import { collectionsOf, levelOf, levels, rulesOf } from './words.js'
 
 /**
  * Changes a role, or makes one when there is none yet.
  * @param {any} context @param {any} role @param {() => void} saved
  */
 export function roleForm(context, role, saved) {
-  const { name: before = '', ...rules } = structuredClone(role ?? {})
+  const before = role?.name ?? ''
+  const rules = structuredClone(rulesOf(role ?? {}))
   const life = new AbortController()
   const signal = AbortSignal.any([context.signal, life.signal])
   const name = h('input', { value: before, required: true, maxlength: 64, autocomplete: 'off', spellcheck: 'false', placeholder: 'clerk', data: { testid: 'access-role-name' } })
@@ -35,13 +36,15 @@ export function roleForm(context, role, saved) {
     actions: [{ label: 'Cancel', kind: '' }, {
       label: before ? 'Save role' : 'Create role', kind: 'primary', testid: 'access-role-save',
       run: async () => {
+        let reply
         try {
-          await context.api.call('PUT', `/role/${segment(name.value.trim())}`, { body: rules, signal })
+          reply = await context.api.call('PUT', `/role/${segment(name.value.trim())}`, { body: rules, signal })
         } catch (error) {
           if (error.status !== 400 || !mark(form, error)) throw error
           return false
         }
-        context.toast('good', `The role ${visible(name.value.trim())} was saved.`)
+        if (reply.warnings) context.toast('info', `The role ${visible(reply.name)} was saved with warnings: read them in the list.`)
+        else context.toast('good', `The role ${visible(reply.name)} was saved.`)
         saved()
         return true
       },

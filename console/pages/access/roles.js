@@ -7,7 +7,7 @@ import { plural, visible } from '../../app/text.js'
 import { holders } from './holders.js'
 import { roleForm } from './roleform.js'
 import { viewDialog } from './viewas.js'
-import { builtIn, sentences } from './words.js'
+import { builtIn, rulesOf, sentences } from './words.js'
 
 /** @param {HTMLElement} panel @param {any} context */
 export function rolesTab(panel, context) {
@@ -60,13 +60,21 @@ async function showHolders(context, having, free, signal) {
 
 const small = (words, testid, onclick, kind = '') => h('button', { class: ['button', 'small', kind], type: 'button', data: { testid }, onclick }, words)
 
+/** What the server says about a role: the operations that it denies without naming them, and its warnings. @param {any} role */
+function remarks({ name, implied, warnings = [] }) {
+  const denied = implied?.operations?.deny
+  return h('div', { class: 'col', hidden: !denied && warnings.length === 0, data: { testid: `access-role-remarks-${name}` } },
+    denied && h('p', { class: 'muted' }, `Also denied, as other forms of these operations: ${denied.join(', ')}`),
+    warnings.map((text) => h('p', { class: 'access-warning' }, h('strong', {}, 'Warning: '), h('bdi', {}, visible(text)))))
+}
+
 function roleItem(context, role, having, again) {
-  const { name, ...rules } = role
+  const { name } = role
   const fixed = builtIn[name]
   return h('li', { data: { testid: `access-role-${name}` } },
     h('div', { class: 'grow col' },
       h('div', { class: 'row' }, h('h3', {}, visible(name)), fixed && h('span', { class: 'badge' }, 'in every fabric')),
-      fixed ? h('p', {}, fixed) : h('ul', { class: 'access-sentences' }, sentences(rules).map((one) => h('li', {}, h('bdi', {}, one)))), having),
+      fixed ? h('p', {}, fixed) : h('ul', { class: 'access-sentences' }, sentences(rulesOf(role)).map((one) => h('li', {}, h('bdi', {}, one)))), remarks(role), having),
     h('div', { class: 'row access-actions' },
       small('View as', `access-view-${name}`, () => viewDialog(context, role)),
       !fixed && small('Change', `access-role-change-${name}`, () => roleForm(context, role, again)),

@@ -21,6 +21,17 @@ export function levelOf(rights) {
 const did = { read: 'reads', 'read write': 'reads and writes', write: 'writes, but does not read,', admin: 'does everything in', '': 'sees nothing of' }
 const nameOf = (collection, others) => (collection === '*' ? `all ${others}` : visible(collection))
 
+/** The rules of a role as the server answers it, without its name and the server's remarks. @param {Record<string, any>} role */
+export function rulesOf(role) {
+  return Object.fromEntries(Object.entries(role).filter(([name]) => !['name', 'implied', 'warnings'].includes(name)))
+}
+
+/** The rights to a collection that a role speaks of. An entry under fields or rows alone grants read access. @returns {string[]} */
+export function rightsTo(rules, collection) {
+  if (rules.fabric?.includes('admin')) return ['admin']
+  return rules.collections?.[collection] ?? rules.collections?.['*'] ?? rules.fabric ?? ['read']
+}
+
 /** The collections that a role speaks of, those with a name first. */
 export function collectionsOf(rules) {
   const all = new Set([...Object.keys(rules.collections ?? {}), ...Object.keys(rules.fields ?? {}), ...Object.keys(rules.rows ?? {})])
@@ -34,7 +45,7 @@ export function sentences(rules) {
   for (const of of named) {
     const { hide = [], change } = rules.fields?.[of] ?? {}
     out.push([
-      `${did[levelOf(rules.collections?.[of] ?? ['read'])]} ${nameOf(of, named.length > 1 ? 'other collections' : 'collections')}`,
+      `${did[levelOf(rightsTo(rules, of))]} ${nameOf(of, named.length > 1 ? 'other collections' : 'collections')}`,
       hide.length > 0 && `without ${hide.map((one) => visible(one)).join(', ')}`,
       change && `changes only ${change.map((one) => visible(one)).join(', ') || 'nothing'}`,
       rules.rows?.[of] && `only where ${visible(short(rules.rows[of], 120))}`,
