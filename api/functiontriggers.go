@@ -242,13 +242,20 @@ func (t *trigger) run(ctx context.Context) {
 // follow hands messages to the function, up to most in one transaction.
 func (t *trigger) follow(ctx context.Context, most int) {
 	for said := ""; ; {
-		err := worker.Run(ctx, t, most)
-		t.release()
+		r := round{trigger: t}
+		err := r.run(ctx, most)
 		if errors.Is(err, errOver) {
 			<-ctx.Done() // Work finds out soon
 		}
 		if ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, errRoundOver) {
+			if why := r.cause.Error(); why != said {
+				said = why
+				t.log.Warn("messages of a function wait for another location; those with other keys go on", "messages", len(r.deferred), "error", r.cause)
+			}
+			continue
 		}
 		if why := err.Error(); why != said && AsError(err).Code != ShuttingDown {
 			said = why

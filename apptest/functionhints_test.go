@@ -1,12 +1,15 @@
 package apptest
 
 import (
+	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
@@ -35,6 +38,16 @@ func TestFunctionHints(t *testing.T) {
 	says("fn rollback f 99", `no version "99"`, "selvedge fn show f")
 	says(`fn call f {"url":"`+url(port)+`"}`, "--host", "selvedge fn logs f")
 	says("fn call none", "selvedge fn list")
+	says("stream create later")
+	says("fn deploy f.js --name g")
+	says("fn deploy f.js --name g --stream later")
+	_, err := at(t, port).Stream("later").Publish(t.Context(), client.StreamMessage{Value: json.RawMessage("1"), Due: math.MaxInt32 * 1000})
+	must(t, err)
+	for _, line := range []string{"fn deploy f.js --name g", "fn deploy f.js --name g --stream orders:events", "fn rollback g", "fn webhook g https://example.org --stream orders:events"} {
+		says(line, "nothing was changed", "(1)", "--stream later", "--drop-backlog")
+	}
+	says("fn deploy f.js --name g --stream later --public", "is deployed")
+	says("fn deploy f.js --name g --drop-backlog", "is deployed")
 	says("fn deploy f.js", "is deployed", "--stream orders:events", "--public", "selvedge fn rollback f ")
 	until(t, "the subscription of the former trigger is removed", func() string {
 		if left, err := at(t, port).Stream("orders:events").Subscriptions(t.Context()); err != nil || len(left) > 0 {

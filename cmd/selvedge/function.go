@@ -81,7 +81,7 @@ type functionFlags struct {
 	name, stream, schedule string
 	roles, hosts, secrets  []string
 	attempts               int
-	public                 bool
+	public, dropBacklog    bool
 }
 
 func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
@@ -94,7 +94,7 @@ func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
 	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret, which selvedge fn secret set has set; can be repeated")
 	f.StringArrayVar(&o.roles, "role", nil, "let the function do what this role may, and no more; can be repeated")
-	return c
+	return dropBacklogFlag(c, &o.dropBacklog)
 }
 
 // read makes a function of a file.
@@ -127,6 +127,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			"the fabric as soon as it is there. With --stream it also handles the messages of a stream, with --schedule it runs by itself.\n" +
 			"A version has only the settings that its own command names: without --stream or --schedule the function loses the trigger of the version\n" +
 			"before, and does not handle the events in between later. The command lists what is removed; fn rollback brings it back.\n" +
+			"It refuses to remove a trigger that has unhandled messages, unless --drop-backlog is given.\n" +
 			"With --try nothing is deployed or written: the function runs for an event, and the command prints what it does.",
 		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
 		Args:    cobra.ExactArgs(1),
@@ -142,7 +143,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			if event != "" {
 				return a.tryFunction(cmd.Context(), c, f, event)
 			}
-			made, err := a.deployFunction(cmd.Context(), c, f)
+			made, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -240,7 +241,8 @@ func (a *app) tail(ctx context.Context, c *client.Client, name string, limit int
 }
 
 func (a *app) functionRollbackCommand() *cobra.Command {
-	return a.withClientFlags(&cobra.Command{
+	var dropBacklog bool
+	return dropBacklogFlag(a.withClientFlags(&cobra.Command{
 		Use:     "rollback FUNCTION [VERSION]",
 		Short:   "Use an earlier version of a function again",
 		Long:    "Use an earlier version of a function again: the one before the present one, or that which is named.",
@@ -251,13 +253,19 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			now, err := c.RollBackFunction(cmd.Context(), args[0], strings.Join(args[1:], ""))
+			version := strings.Join(args[1:], "")
+			if !dropBacklog {
+				if err := checkRollback(cmd.Context(), c, args[0], version); err != nil {
+					return functionFailure(args[0], err)
+				}
+			}
+			now, err := c.RollBackFunction(cmd.Context(), args[0], version)
 			if err != nil {
 				return functionFailure(args[0], err)
 			}
 			return a.done(map[string]any{"function": now.Name, "version": now.Version}, "%s uses version %s of %s", now.Name, now.Version, now.Deployed)
 		},
-	})
+	}), &dropBacklog)
 }
 
 func (a *app) functionDropCommand() *cobra.Command {
@@ -317,7 +325,7 @@ func (a *app) develop(ctx context.Context, c *client.Client, o *functionFlags, f
 	for before := ""; ; {
 		if f.Code != before {
 			before = f.Code
-			made, err := a.deployFunction(ctx, c, f)
+			made, err := a.deployFunction(ctx, c, f, o.dropBacklog)
 			switch refused := (*client.Error)(nil); {
 			case errors.As(err, &refused):
 				fmt.Fprintf(a.err, "%s: %v\n", file, err)

@@ -7,12 +7,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/selvedge-db/selvedge/client"
 )
 
 // deployFunction deploys a version, and tells on the standard error which settings of the version before it lacks.
-func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Deployment) (client.Deployment, error) {
+func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Deployment, dropBacklog bool) (client.Deployment, error) {
 	before, unknown := c.Deployment(ctx, f.Name)
+	if unknown == nil && !dropBacklog {
+		if err := checkBacklog(ctx, c, &before, &f); err != nil {
+			return client.Deployment{}, err
+		}
+	}
 	made, err := c.DeployFunction(ctx, f)
 	if err != nil || unknown != nil { // a new function has nothing to lose
 		return made, err
@@ -25,6 +32,43 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 		fmt.Fprintf(a.err, "To undo that, deploy again with the flags in brackets, or return to the version before: selvedge fn rollback %s %s\n", made.Name, before.Version)
 	}
 	return made, nil
+}
+
+// dropBacklogFlag adds the flag that skips checkBacklog.
+func dropBacklogFlag(c *cobra.Command, to *bool) *cobra.Command {
+	c.Flags().BoolVar(to, "drop-backlog", false, "take the stream or schedule from the function although it has messages that it has not handled")
+	return c
+}
+
+// checkBacklog refuses a version that lacks the trigger of the one in use while that has unhandled messages: they would never be handled.
+func checkBacklog(ctx context.Context, c *client.Client, before, next *client.Deployment) error {
+	if before.Stream == "" || before.Stream == next.Stream || before.Schedule != "" && next.Schedule != "" {
+		return nil
+	}
+	backlog, err := c.FunctionBacklog(ctx, before.Name)
+	if err != nil || backlog == 0 {
+		return err
+	}
+	flag := "--stream " + before.Stream
+	if before.Schedule != "" {
+		flag = "--schedule '" + before.Schedule + "'"
+	}
+	return advise(fmt.Errorf("nothing was changed: %s would lose the messages of %s that it has not handled yet (%d)", before.Name, before.Stream, backlog),
+		"keep them with a version that has %s, wait until they are handled, or add --drop-backlog", flag)
+}
+
+// checkRollback is checkBacklog for an earlier version: the one before that in use when none is named. The location reports one that is missing.
+func checkRollback(ctx context.Context, c *client.Client, name, version string) error {
+	before, err := c.Deployment(ctx, name)
+	if err != nil {
+		return err
+	}
+	for i := range before.Versions {
+		if next := &before.Versions[i]; next.Version == version || version == "" && i > 0 && before.Versions[i-1].Version == before.Version {
+			return checkBacklog(ctx, c, &before, next)
+		}
+	}
+	return nil
 }
 
 // removedSettings describes what a version had and the next one has not, each with the flag that sets it.

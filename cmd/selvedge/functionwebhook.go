@@ -19,6 +19,7 @@ type webhookFlags struct {
 	stream, collection, secret string
 	on                         []string
 	timeout                    time.Duration
+	dropBacklog                bool
 }
 
 func (a *app) functionWebhookCommand() *cobra.Command {
@@ -45,7 +46,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 				}
 			}
 			before, unknown := c.Deployment(cmd.Context(), f.Name)
-			made, err := a.deployFunction(cmd.Context(), c, f)
+			made, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
 			if err != nil {
 				return fmt.Errorf("webhook %s: %w", f.Name, err)
 			}
@@ -55,7 +56,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 			return a.done(map[string]any{"function": made.Name, "version": made.Version}, "%s is deployed, and calls %s for the messages of %s", made.Name, f.Hosts[0], f.Stream)
 		},
 	})
-	f := c.Flags()
+	f := dropBacklogFlag(c, &o.dropBacklog).Flags()
 	f.StringVar(&o.stream, "stream", "", "post the messages of this stream")
 	f.StringVar(&o.collection, "collection", "", "post the changes of this collection")
 	f.StringSliceVar(&o.on, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
