@@ -63,6 +63,18 @@ func (c *Call) parseCopies(text string) error {
 	return nil
 }
 
+// refuseCopies refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
+// what it keeps locally.
+func refuseCopies(c *Call, collection string) error {
+	if c.copies < 2 || c.inFunction {
+		return nil
+	}
+	if in, ok := c.Fabric.Collection(collection); ok && onlyHere(in) {
+		return Fail(BadParameter, "Selvedge-Durability: %d; %s is local, so no other location stores it: write without the header", c.copies, quote(collection))
+	}
+	return nil
+}
+
 // catchUp waits until the copy of the fabric here is as new as a bounded read wants it.
 func (s *Service) catchUp(ctx context.Context, c *Call, l level) error {
 	err := othersHave(ctx, s, c, replication.Want{Fresh: true, AgeMs: l.age.Milliseconds()})

@@ -239,6 +239,11 @@ func (j *joined) view() rows.Transaction {
 
 // carryOut commits writes as the caller may do them.
 func (s *Service) carryOut(ctx context.Context, c *Call, t fabric.Transaction) (fabric.Receipt, error) {
+	for i := range t.Messages {
+		if err := refuseCopies(c, t.Messages[i].Stream); err != nil {
+			return fabric.Receipt{}, err
+		}
+	}
 	if c.Rights != nil {
 		part := false
 		for i := range t.Writes {
@@ -305,7 +310,6 @@ func (j *joined) writePart(w *fabric.Write) (WriteReply, error) {
 	}
 	ops := map[fabric.WriteOp]rows.WriteOp{fabric.Insert: rows.Insert, fabric.Update: rows.Update, fabric.Replace: rows.Replace,
 		fabric.Remove: rows.Remove, fabric.Upsert: rows.Overwrite, fabric.UpsertPatch: rows.Merge}
-	j.view().Target(in, w.Key)
 	done, err := j.view().Write(rows.Write{Op: ops[w.Op], Collection: in, Key: w.Key, Document: w.Document, IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
 	if err != nil {
 		return WriteReply{}, err

@@ -111,8 +111,8 @@ func onlyHere(in *fabric.Collection) bool { return in.Local && !in.Derived }
 
 // written refuses writes at the level strong to collections that have no home: another location could write at the same time.
 func (c *Call) written(collection string) error {
-	if !c.level.strong {
-		return nil
+	if err := refuseCopies(c, collection); err != nil || !c.level.strong {
+		return err
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && !in.Promises.Strong() && !in.Local {
 		return Fail(BadParameter, `Selvedge-Consistency: strong; %s is not strong, so other locations may write the same documents at the same time: `+

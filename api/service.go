@@ -393,7 +393,11 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 		return err
 	}
 	own, others := splitSession(sections, fabricHash(c.Tenant, c.FabricName))
-	c.tokens = others
+	if c.tokens = others; wait {
+		if err := awaitFloor(ctx, s, c); err != nil {
+			return err
+		}
+	}
 	if len(own) == 0 {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (n *Node) replace(h *hosted, r replication.Rejected) {
 	n.go_(func(context.Context) {
 		if err := n.replaceNow(h, r); err != nil && h.lasts.Err() == nil {
 			n.log.Error("the location could not rejoin", "fabric", h.reg.ID, "error", err)
-			h.fabric.RefuseWrites("rejected", fmt.Sprintf("this incarnation must not go on (%s), and rejoining failed; the log of this location says why", r.Text))
+			h.fabric.RefuseWrites(fabric.RejectedGate, fmt.Sprintf("this incarnation must not go on (%s), and rejoining failed; the log of this location says why", r.Text))
 		}
 	})
 }
@@ -99,7 +99,7 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 	case cluster.Retire:
 		return x.while(ctx, x.retire)
 	case cluster.Out:
-		x.fabric.RefuseWrites("rejected", ErrEvicted.Error())
+		x.fabric.RefuseWrites(fabric.RejectedGate, ErrEvicted.Error())
 		n.isOut(x.hosted)
 	case cluster.Empty:
 		return x.while(ctx, x.empty)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coder/websocket"
+
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -102,6 +104,7 @@ func staleWrites(restricted string) []staleWrite {
 		script("caught", "", on, `try { lamp.update("caught", {on: false}) } catch (e) {}`, "200", off),
 		{"role", "", on, "PATCH", "document/lamp/role", off, as, "202", off},
 		{"role-same", off, on, "PATCH", "document/lamp/role-same", off, as, "202", off},
+		{"role-query", "", on, "POST", "cursor", `{"query":"UPDATE 'role-query' WITH {on: false} IN lamp"}`, as, "201", off},
 		{"vertex", "", on, "DELETE", "graph/g/vertex/lamp/vertex", "", nil, "202", ""},
 		{"end", "", on, "POST", "graph/g/edge/wire", `{"_from":"lamp/end","_to":"lamp/end"}`, nil, "202", on},
 	}
@@ -207,6 +210,8 @@ func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := strongShop(t, "fra,syd", `{"name":"c"}`)
+	syd.wants(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
+	syd.wants(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
 	fra.wants(202, "", "POST", "streams/s", "")
 	fra.wants(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
@@ -239,6 +244,7 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 		})
 	}
 	all.Wait()
+	syd.wants(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2", "Selvedge-Deadline", "100ms")
 	d.Links().HealAll()
 	for _, r := range requests {
 		if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
@@ -262,4 +268,29 @@ func TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats(t *testing.T) {
 	syd.wants(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3", "Selvedge-Deadline", "300ms")
 	d.Links().HealAll()
 	syd.wants(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+}
+
+func TestProducerSocketMeetsItsDurability(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd")
+	fra.wants(202, "", "POST", "streams/s", "")
+	cutOff(t, d)
+	url := "ws" + strings.TrimPrefix(syd.to.URL(), "http") + "/_ws/ws/v2/producer/persistent/demo/c8global.shop/s"
+	socket, _, err := websocket.Dial(within(t), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = socket.CloseNow() }()
+	shop := at(t, d, "syd", "shop")
+	self := shop.Status().Self
+	before := shop.Seen().At(self)
+	if err := socket.Write(within(t), websocket.MessageText, []byte(`{"payload":"YQ=="}`)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the message at syd", func() bool { return shop.Seen().At(self) > before })
+	d.Links().HealAll()
+	_, reply, err := socket.Read(within(t))
+	if copied := at(t, d, "fra", "shop").Seen().At(self) > before; err != nil || !copied || field(t, string(reply), "result") != "ok" {
+		t.Errorf("the reply is %s, %v; fra has the message: %v", reply, err, copied)
+	}
 }

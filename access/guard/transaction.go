@@ -105,6 +105,7 @@ func (t *transaction) allowed(p *policy.Collection, w rows.Write) (rows.Write, e
 	if !upsert && !p.Right().Has(policy.Read) {
 		return w, &policy.Denied{Missing: policy.Read, Text: "without the right to read, documents can only be inserted"}
 	}
+	t.inner.Target(w.Collection, key)
 	row, found, err := t.inner.Get(w.Collection, key)
 	if err != nil {
 		return w, err

@@ -1,0 +1,27 @@
+package http
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+)
+
+// TestSessionFloorAppliesToEveryFabric sends a session whose oldest fabric fits no row of the overflow, so that it becomes the floor.
+func TestSessionFloorAppliesToEveryFabric(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	w.unmet.Store(away)
+	seen := clock.VectorOf(clock.Row{Origin: clock.OriginOf(1, 1), Time: clock.TimeOf(time.Now().Add(time.Hour).UnixMilli())})
+	var tokens []string
+	for i := range 8 {
+		tokens = append(tokens, api.SessionToken("demo", "other"+strconv.Itoa(i), seen))
+	}
+	w.good(200, "GET", base+"/collection/c/count", "", "Selvedge-Session", strings.Join(tokens[:7], ","))
+	w.bad(504, 30004, "GET", base+"/collection/c/count", "", "Selvedge-Session", strings.Join(tokens, ","))
+	w.good(200, "GET", base+"/collection/c/count", "", "Selvedge-Session", strings.Join(tokens, ","), "Selvedge-Consistency", "eventual")
+}
