@@ -225,3 +225,12 @@ func (x *pipedSlice) stepOrHandOver(ctx context.Context, origin clock.Origin) (m
 
 // handoverPoll is how often a slice checks whether a handover can go on.
 const handoverPoll = 100 * time.Millisecond
+
+// knownUpto returns the time in Unix milliseconds up to which the slice has all messages.
+func (x *pipedSlice) knownUpto(origin clock.Origin) int64 {
+	upto := fabric.PublishedUpto(x.pipe.call.Fabric, origin).Millis()
+	if x.slice != nil && x.slice.timeLimit != 0 {
+		return min(upto, x.slice.timeLimit)
+	}
+	return upto
+}

@@ -54,7 +54,7 @@ func (x *pipedSlice) step(ctx context.Context, origin clock.Origin) (more bool, 
 	}
 	upto := int64(0)
 	if x.run.Wait() > 0 || x.pipe.plan.Program.Placement != pipeline.ByOrigin {
-		upto = fabric.PublishedUpto(x.pipe.call.Fabric, origin).Millis()
+		upto = x.knownUpto(origin)
 	}
 	if x.taken < len(x.events) {
 		upto = 0 // there may be later ones

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // flipInside inverts four bytes of the newest file that matches a pattern, in place, a quarter before its end.
@@ -130,14 +131,14 @@ func TestDiscardedTailIsReported(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra")
 	fillShop(s, 5)
-	crashed := filepath.Join(t.TempDir(), "crashed")
-	copyTree(t, s.config("fra").Data, crashed)
 	s.stop("fra")
-	copyTree(t, crashed, s.config("fra").Data)
+	if err := os.Remove(filepath.Join(s.config("fra").Data, pebble.CleanFile)); err != nil {
+		t.Fatal(err)
+	}
 	logs, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.log"))
 	info, err := os.Stat(slices.Max(logs))
 	if err == nil {
-		err = os.Truncate(slices.Max(logs), info.Size()-3)
+		err = os.Truncate(slices.Max(logs), info.Size()-14) // the mark of a closed log has 11 bytes
 	}
 	if err != nil {
 		t.Fatal(err)

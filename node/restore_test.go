@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -127,6 +128,28 @@ func TestRestoreKeepsTotalsAndWindowsOfPipelines(t *testing.T) {
 	if events, _ := info.Get("events"); events.String() != "6" {
 		t.Errorf("the pipeline reports %s, want 6 events", info)
 	}
+}
+
+// The time passes while the slice of the earlier incarnation still has a backlog and an open window. That must not close the window of a later message.
+func TestRestoreMakesNoMessageLate(t *testing.T) {
+	t.Parallel()
+	const program = `"text": "@App:lateness('10 ms') CREATE STREAM sales (sum LONG); INSERT INTO sums SELECT sum(sum) AS sum FROM sales WINDOW TUMBLING_TIME(1 ms);` +
+		` INSERT INTO days SELECT count() AS n FROM sales WINDOW TUMBLING_TIME(24 hour);"`
+	s := newShop(t, "fra")
+	s.shopRequest("fra", "PUT", "/pipelines/sums", `{`+program+`}`)
+	s.sell("fra", 1)
+	s.awaitMessages("fra", "sums", `{"sum":1}`)
+	s.shopRequest("fra", "PUT", "/pipelines/sums", `{"active": false, `+program+`}`)
+	s.stop("fra") // so the pipeline has ended before the next message
+	s.start("fra")
+	s.sell("fra", 2)
+	s.restoreFrom(s.backUp("fra"), "fra", false)
+	s.sell("fra", 3)
+	shop := s.at("fra", "shop")
+	published := shop.Seen().Newest().Millis()
+	eventually(t, "the end of the third window", func() bool { return fabric.PublishedUpto(shop, 0).Millis() > published+100 })
+	s.shopRequest("fra", "PUT", "/pipelines/sums", `{`+program+`}`)
+	s.awaitMessages("fra", "sums", `{"sum":1}`, `{"sum":2}`, `{"sum":3}`)
 }
 
 func TestRestoredMemberKeepsLocalData(t *testing.T) {
