@@ -57,10 +57,11 @@ export class Workers {
         return error.status === 404 ? [] : null // a member that does not have the fabric yet runs nothing
       }))),
     ])
-    // With the placement everywhere, each location counts for itself.
-    const everywhere = !pipelines.some((one) => one.placement === 'everywhere') ? [] : await Promise.all(others.map((place) => place.api.call('GET', '/pipelines', { signal, timeout: 8000 })
+    // Only the home of a slice knows why it does not go on. With the placement everywhere, each location also counts for itself.
+    const asked = others.filter((place) => pipelines.some((one) => one.placement === 'everywhere' || one.slices.some((slice) => slice.home === place.name && slice.backlog > 0)))
+    const elsewhere = await Promise.all(asked.map((place) => place.api.call('GET', '/pipelines', { signal, timeout: 8000 })
       .then((reply) => ({ name: place.name, list: reply.result }), () => ({ name: place.name, list: [] }))))
-    const counted = [{ name: here.name, list: pipelines }, ...everywhere]
+    const counted = [{ name: here.name, list: pipelines }, ...elsewhere]
     const told = [{ name: here.name, list: own }, ...others.map((place, i) => ({ name: place.name, list: rest[i] }))]
     const workers = [...own.map((one) => this.functionWorker(one, told)), ...pipelines.map((one) => this.pipelineWorker(one, counted))]
     return { workers: workers.sort((a, b) => (a.name < b.name ? -1 : 1)), silent: told.filter((one) => one.list === null).map((one) => one.name) }
@@ -72,8 +73,8 @@ export class Workers {
       const figures = list?.find((one) => one.name === f.name)?.figures
       if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, figures.failed), failing: failing(f, figures) })
     }
-    for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: slice.backlog, why: slice.waits ?? '' })
-    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, ...sum(at, f.figures.backlog) }
+    for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: slice.backlog, why: obstacle(slice) })
+    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, ...sum(at, f.figures.backlog, f.figures.faultMessages) }
   }
 
   pipelineWorker(p, told) {
@@ -83,10 +84,12 @@ export class Workers {
       if (own && (!p.locations?.length || p.locations.includes(name))) add(at, name, { ...nothing, ...this.counted(`pipeline ${p.name} ${name}`, own.events, own.faults), waiting: own.backlog, why: own.waits, bytes: NaN })
     }
     for (const slice of p.slices) { // one can move from a location to another, with all that it has counted
-      add(at, slice.home, { ...this.counted(`pipeline ${p.name} ${slice.name}`, slice.events, slice.faults), waiting: slice.backlog, why: slice.waits ?? '', bytes: slice.bytes })
+      const stalled = told.find(({ name }) => name === slice.home)?.list.find((one) => one.name === p.name)?.waits
+      const why = obstacle(slice) || (stalled ? `at ${slice.home}: ${stalled}` : '')
+      add(at, slice.home, { ...this.counted(`pipeline ${p.name} ${slice.name}`, slice.events, slice.faults), waiting: slice.backlog, why, bytes: slice.bytes })
     }
     const all = this.counted(`pipeline ${p.name}`, p.events, p.faults)
-    const worker = { kind: 'pipeline', name: p.name, runs: p.reads ? `messages of ${p.reads}` : 'the clock', about: p, at, ...sum(at, p.backlog), rate: all.rate, errors: p.faults }
+    const worker = { kind: 'pipeline', name: p.name, runs: p.reads ? `messages of ${p.reads}` : 'the clock', about: p, at, ...sum(at, p.backlog, Math.max(p.faults, p.faultMessages ?? 0)), rate: all.rate }
     if (!p.active) return { ...worker, state: 'stopped', why: '' }
     return p.waits ? { ...worker, state: 'waiting', why: p.waits } : worker
   }
@@ -112,6 +115,9 @@ function failing(f, { failing: last, calls, failed }) {
   return last && (Boolean(f.stream) || 2 * failed > calls)
 }
 
+/** The reason why messages of a slice wait. A home that is away holds nothing up while the slice has no messages. @param {{backlog: number, waits?: string}} slice */
+const obstacle = (slice) => (slice.backlog > 0 ? slice.waits ?? '' : '')
+
 const nothing = { rate: null, errors: 0, waiting: 0, why: '', bytes: 0, failing: false }
 
 // add adds figures to those of a location.
@@ -123,12 +129,16 @@ function add(at, place, more) {
   })
 }
 
-function sum(at, waiting) {
+/**
+ * Adds up the figures of all locations. Their counters miss some faults, such as those of sinks and those from before a restart.
+ * @param {Map<string, any>} at @param {number} waiting @param {number} faults
+ */
+function sum(at, waiting, faults = 0) {
   const all = [...at.values()]
   const rates = all.map((one) => one.rate).filter((rate) => rate !== null)
   const why = all.find((one) => one.why)?.why ?? ''
   return {
-    waiting, why, rate: rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null, errors: all.reduce((n, one) => n + one.errors, 0),
+    waiting, why, rate: rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null, errors: Math.max(faults, all.reduce((n, one) => n + one.errors, 0)),
     state: why ? 'waiting' : all.some((one) => one.failing) ? 'failing' : 'running',
   }
 }

@@ -1,0 +1,70 @@
+// The Compute page: the states and errors of functions and pipelines agree with what they do, and the form of a function is readable.
+
+import assert from 'node:assert/strict'
+import { start, test, until } from './harness.mjs'
+
+const { api } = await start({ locations: 'fra,syd,tok' })
+const [fra, syd] = [0, 1]
+
+const figure = (page, worker, name) => page.locator(`[data-worker="${worker}"][data-figure=${name}]`)
+const publish = (stream, value, at) => api('POST', `/streams/${stream}/messages`, [{ value }], { at })
+const arrived = (path, at) => until(async () => !(await api('GET', path, undefined, { at, fail: false })).error, `${path} has arrived`)
+const firstOf = async (stream, at) => (await api('GET', `/streams/${stream}/messages?after=earliest&wait=20`, undefined, { at })).result[0]?.value
+
+test('no part of the form of a function is drawn over another', { viewport: { width: 1440, height: 900 } }, async ({ page, open, shot, narrow }) => {
+  await open('compute/functions')
+  await page.getByTestId('compute-public').waitFor()
+  // The fields whose text or controls reach beyond their cell of the grid.
+  const overflowing = () => page.evaluate(() => [...document.querySelectorAll('.compute-settings > *')]
+    .filter((cell) => cell.scrollWidth > cell.clientWidth + 1).map((cell) => cell.textContent))
+  await shot(page, 'compute-form')
+  assert.deepEqual(await overflowing(), [])
+  await narrow()
+  assert.deepEqual(await overflowing(), [])
+})
+
+test('errors count the faults that no counter has', async ({ page, open, shot }) => {
+  await api('PUT', '/pipelines/calls', { text: `CREATE STREAM rings (n LONG);
+    CREATE SINK absent WITH (type = 'query-worker', query.worker.name = 'absent') (n LONG); INSERT INTO absent SELECT n FROM rings;` })
+  await publish('rings', { n: 1 }, fra)
+  assert.match((await firstOf('calls-faults', fra)).error, /absent/)
+  await api('POST', '/streams/signups')
+  await api('PUT', '/functions/enrol', { code: 'export default () => {}', stream: 'signups' })
+  await publish('enrol-faults', { error: 'from before the last start of the location' }, fra)
+  await open('compute')
+  await figure(page, 'pipeline calls', 'errors').getByText('1', { exact: true }).waitFor()
+  await figure(page, 'function enrol', 'errors').getByText('1', { exact: true }).waitFor()
+  await shot(page, 'compute-errors')
+})
+
+test('a pipeline that is stalled at another location is waiting, and runs again when it can', async ({ page, open, shot }) => {
+  await api('PUT', '/pipelines/copies', { text: 'CREATE STREAM sales (n LONG); CREATE TABLE ledger (n LONG); INSERT INTO ledger SELECT n FROM sales;', locations: ['syd'] })
+  await arrived('/pipelines/copies', syd)
+  await api('DELETE', '/collection/ledger', undefined, { at: syd })
+  await publish('sales', { n: 1 }, syd)
+  await open('compute')
+  const state = figure(page, 'pipeline copies', 'state')
+  await state.getByText('waiting').waitFor()
+  assert.match(await state.locator('.badge').getAttribute('title'), /syd.*ledger/)
+  await shot(page, 'compute-stalled')
+  await api('POST', '/collection', { name: 'ledger' }, { at: syd })
+  await state.getByText('running').waitFor()
+})
+
+test('a function runs while a location is away for which no message waits', async ({ page, open, shot }) => {
+  await api('POST', '/streams/jobs')
+  await api('POST', '/streams/done')
+  await api('PUT', '/functions/work', { code: "export default (event, db) => { db.publish('done', event.value) }", stream: 'jobs' })
+  await arrived('/functions/work', syd)
+  await publish('jobs', 1, syd)
+  assert.equal(await firstOf('done', fra), 1)
+  try {
+    for (const [from, to] of [['fra', 'syd'], ['syd', 'fra'], ['tok', 'syd'], ['syd', 'tok']]) await api('PUT', `/mesh/links/${from}/${to}`, { state: 'cut' })
+    await until(async () => (await api('GET', '/functions?figures=true')).result.some((one) => one.name === 'work' && one.figures.slices.some((slice) => slice.waits)), 'syd counts as down', 30_000)
+    await open('compute')
+    assert.equal(await figure(page, 'function work', 'state').textContent(), 'running')
+    await shot(page, 'compute-away')
+  } finally {
+    await api('DELETE', '/mesh/links')
+  }
+})
