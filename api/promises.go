@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -63,6 +64,25 @@ type PromisesInfo struct {
 
 func promisesOf(c *fabric.Collection) PromisesInfo {
 	return PromisesInfo{Strong: c.Promises.StrongValue(), Invariants: c.Promises.Invariants(), IsStrong: c.Promises.Strong(), States: c.States()}
+}
+
+// SetPropertiesAndWarn is Service.SetProperties with a warning for each promise that the change withdraws. It names only promises that
+// the caller may see.
+func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string, p PropertiesChange) (info CollectionInfo, warnings []string, err error) {
+	before, found := c.Fabric.Collection(name)
+	if info, err = s.SetProperties(ctx, c, name, p); err != nil || !found || p.Promises == (PromisesRequest{}) {
+		return info, nil, err
+	}
+	for _, state := range c.described(before).Promised.States {
+		switch promise := state.Name; {
+		case slices.ContainsFunc(info.Promised.States, func(kept schema.State) bool { return kept.Name == promise }):
+		case promise == schema.StrongName:
+			warnings = append(warnings, promise+" is withdrawn: every location writes the documents, and concurrent writes merge")
+		default:
+			warnings = append(warnings, promise+" is withdrawn: the request replaces all promises of this kind and does not list it")
+		}
+	}
+	return info, warnings, nil
 }
 
 // promise puts what a new collection promises into its description.

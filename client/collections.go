@@ -88,6 +88,8 @@ type Collection struct {
 	// Materialized is the query whose rows the collection holds, empty for a collection with documents of its own.
 	Materialized string  `json:"materialized,omitempty"`
 	Upkeep       *Upkeep `json:"upkeep,omitempty"` // of a materialized query, at the location that answered
+	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Upkeep tells how far the rows of a materialized query are.
@@ -139,7 +141,8 @@ func (c *Client) Properties(ctx context.Context, name string) (Collection, error
 
 // SetProperties changes what may change of a collection: waitForSync,
 // allowAsync, hasStream, events, schema, consistency, strong, invariants, and crdt declarations,
-// which can be added but never changed.
+// which can be added but never changed. A kind of invariants replaces those of its
+// kind: Collection.Warnings names the promises that are withdrawn.
 func (c *Client) SetProperties(ctx context.Context, name string, properties map[string]any) (Collection, error) {
 	return c.collection(ctx, &call{method: http.MethodPut, path: schemaPath(name) + "/properties",
 		body: properties, repeat: repeatSafe})
@@ -157,7 +160,8 @@ func (c *Client) DropCollection(ctx context.Context, name string) error {
 }
 
 // Truncate removes all documents of a collection. It is not sent again when the
-// answer was lost: it would take what was written since.
+// answer was lost: it would take what was written since. Without a
+// Config.Deadline it takes as long as the collection requires.
 func (c *Client) Truncate(ctx context.Context, name string) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: schemaPath(name) + "/truncate"}, nil)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -98,6 +99,9 @@ func (a *activation) step(c *Core, in *Collection) (more bool, err error) {
 	if !c.pub.stable.Dominates(a.settled) {
 		return false, nil
 	}
+	if building(in) {
+		return false, nil // the inspection uses the index, and so does every write of a new value
+	}
 	if a.done {
 		if mended, err := a.mended(c, in); err != nil || !mended {
 			return false, err
@@ -118,6 +122,9 @@ func (a *activation) step(c *Core, in *Collection) (more bool, err error) {
 	}
 	return err == nil && !a.done, err
 }
+
+// building says whether the index of a unique key is still being filled.
+func building(in *Collection) bool { return slices.ContainsFunc(in.Promises.Names(), in.Building) }
 
 // look notes which promises a document breaks.
 func (a *activation) look(key string, doc value.Value) error {
@@ -221,20 +228,22 @@ func activateRound(ctx context.Context, f *Fabric) (more bool) {
 }
 
 const (
-	activationWait  = 3 * time.Second // how long a declaration waits until its promises are active
+	activationWait  = 3 * time.Second // how long a declaration waits for other locations, after its own work
 	activationEvery = 5 * time.Millisecond
 )
 
 // AwaitPromises waits until the promises of a collection are active, or it is known why they are not, and the rights of its new
 // counters can be used, or it takes too long: they become active later then.
 func AwaitPromises(ctx context.Context, f *Fabric, collection string) {
+	defer deadline.Suspend(ctx)()
 	until := f.cfg.Env.Clock.Monotonic() + activationWait
 	for {
 		in, ok := f.Collection(collection)
 		if !ok || len(in.PendingRights) == 0 && !slices.ContainsFunc(in.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
 			return
 		}
-		if activateRound(ctx, f) {
+		if ctx.Err() == nil && (building(in) && f.upkeepRound(false) || activateRound(ctx, f)) {
+			until = f.cfg.Env.Clock.Monotonic() + activationWait
 			continue
 		}
 		if f.cfg.Env.Clock.Monotonic() >= until || env.Sleep(ctx, f.cfg.Env.Clock, activationEvery) != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
@@ -56,6 +57,7 @@ func (f *Fabric) Seen() clock.Vector { return f.Core().durable.Load().vector }
 
 // SchemaUpdate runs a schema change.
 func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
+	defer deadline.Suspend(ctx)() // a new reference or bound is compared with all documents
 	for {
 		before := SchemaOf(f)
 		_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
@@ -97,6 +99,7 @@ func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, decl
 
 // CreateIndex creates an index and waits until it is filled. created is false when an equal one stood already.
 func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexSpec) (x Index, created bool, err error) {
+	defer deadline.Suspend(ctx)()
 	var made Index
 	if spec.Unique {
 		err = f.createUnique(ctx, collection, spec, &made)
@@ -170,24 +173,30 @@ func (f *Fabric) DropIndex(ctx context.Context, collection, name string) (Index,
 	return dropped, err
 }
 
-// Truncate empties a collection.
+// Truncate empties a collection: in one log entry where that is possible, else in many transactions.
 func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 	if err := f.pipeline.gate.check(); err != nil {
 		return err
 	}
-	if in, ok := f.Collection(collection); ok && (in.Promises.Strong() || len(in.Promises.Unique) > 0 || in.EventStream != nil) {
-		return f.pipeline.empty(ctx, collection)
+	defer deadline.Suspend(ctx)()
+	in, ok := f.Collection(collection)
+	if ok && (in.Promises.Strong() || len(in.Promises.Unique) > 0 || in.EventStream != nil) {
+		return f.pipeline.truncateInBatches(ctx, in)
 	}
 	if err := f.markSystem(ctx); err != nil {
 		return err
 	}
-	return f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
+	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		if err := f.pipeline.admits(); err != nil {
 			return err
 		}
 		_, err := core.Truncate(collection, wall)
 		return err
 	})
+	if ok && CodeOf(err) == TooLarge {
+		return f.pipeline.truncateInBatches(ctx, in)
+	}
+	return err
 }
 
 // Changes opens a change feed.

@@ -96,7 +96,12 @@ func inspections(c *Core, in *Collection, promises map[string]uint64, stored fun
 		}
 	}
 	for _, fields := range in.Promises.Unique {
-		out[schema.NameOf(schema.Unique, fields...)] = repeats(fields, stored)
+		name := schema.NameOf(schema.Unique, fields...)
+		if x, ok := in.IndexNamed(schema.UniqueName(fields)); ok && x.Ready {
+			out[name] = indexedDuplicates(c, &x, fields)
+		} else {
+			out[name] = repeats(fields, stored)
+		}
 	}
 	inspectReferences(c, in, promises, out)
 	for name := range out {
@@ -107,7 +112,7 @@ func inspections(c *Core, in *Collection, promises map[string]uint64, stored fun
 	return out
 }
 
-// repeats finds documents that have the same values in some fields as one before them.
+// repeats finds documents that have the same values in some fields as one before them. It remembers the first valuesRemembered values.
 func repeats(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
 	first := map[uint64]string{}
 	return func(key string, doc value.Value) (bool, error) {
@@ -117,7 +122,9 @@ func repeats(fields []string, stored func(key string) (value.Value, bool, error)
 		}
 		other, taken := first[guard(mine)]
 		if !taken || other == key {
-			first[guard(mine)] = key
+			if len(first) < valuesRemembered {
+				first[guard(mine)] = key
+			}
 			return false, nil
 		}
 		now, there, err := stored(other) // it may have changed since

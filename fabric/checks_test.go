@@ -128,6 +128,8 @@ func TestBrokenPromisesStayPending(t *testing.T) {
 		for range 3 {
 			exchange(p.all)
 			a.learn(p.all)
+			a.upkeep() // fills the index of the unique key
+			b.upkeep()
 			a.activate()
 		}
 	}

@@ -82,32 +82,3 @@ func HomesOf(f *Fabric, in *Collection) (Homes, error) {
 	}
 	return out, nil
 }
-
-// empty removes the documents of a collection with promises one after another: each must be at home here for that. Transactions
-// are small, so that others are not held up for long.
-func (p *pipeline) empty(ctx context.Context, name string) error {
-	for last := ""; ; {
-		core := p.core.Load()
-		v := core.NewView(p.wall())
-		var writes []Write
-		size := 0
-		err := v.Each(name, last, false, func(d Document) bool {
-			w := NewWrite(Remove, name, d.Key, value.Value{})
-			w.IgnoreAbsent = true
-			writes, size = append(writes, w), size+len(d.Text)
-			return len(writes) < emptiedAtOnce && size < core.limits.BatchBytes/removedShare
-		})
-		_ = v.Close()
-		if err != nil || len(writes) == 0 {
-			return err
-		}
-		if _, err := p.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-			return core.prepare(Transaction{Writes: writes}, wall, inOrder)
-		}); err != nil {
-			return err
-		}
-		last = writes[len(writes)-1].Key
-	}
-}
-
-const emptiedAtOnce = 200

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -16,6 +17,7 @@ func CheckDeclaration(ctx context.Context, f *Fabric, collection string, d *Decl
 	if !ok {
 		return nil
 	}
+	defer deadline.Suspend(ctx)()
 	next := *in
 	next.Promises = in.Promises.Declared(*d)
 	fresh := map[string]uint64{}

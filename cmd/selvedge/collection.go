@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +23,8 @@ func (a *app) collectionCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE:    help,
 	}
-	c.AddCommand(a.collectionListCommand(), a.collectionShowCommand(), a.collectionCreateCommand(), a.collectionEventsCommand(), a.collectionTruncateCommand(), a.collectionDropCommand())
+	c.AddCommand(a.collectionListCommand(), a.collectionShowCommand(), a.collectionCreateCommand(), a.collectionEventsCommand(), a.collectionPromiseCommand(),
+		a.collectionTruncateCommand(), a.collectionDropCommand())
 	return c
 }
 
@@ -134,7 +135,7 @@ func (s *shownCollection) write(w io.Writer) {
 		line("rows", upkeepState(s.Upkeep))
 	}
 	for _, p := range s.Promises {
-		line("promises", p.Name+promiseState(&p))
+		line("promises", p.Name+" ("+promiseState(&p)+")")
 	}
 	for _, x := range s.Indexes {
 		options := indexOptions(x)
@@ -313,7 +314,7 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 	return sure.flag(a.withClientFlags(&cobra.Command{
 		Use:     "truncate COLLECTION",
 		Short:   "Remove all documents of a collection, and keep the collection",
-		Long:    "Remove all documents of a collection, and keep the collection. At a terminal it asks first; --yes does without.",
+		Long:    "Remove all documents of a collection, and keep the collection. At a terminal it asks first; --yes does without.\nIt shows its progress if it takes long. After an interruption, run it again to remove the rest.",
 		Example: "  selvedge collection truncate articles --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -324,7 +325,7 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 			if err := sure.ask(cmd.Context(), a, "Remove all documents of the collection "+args[0]+" of the fabric "+c.FabricName()+"?"); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
-			if err := c.Truncate(cmd.Context(), args[0]); err != nil {
+			if err := a.truncate(cmd.Context(), c, args[0]); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
 			return a.done(map[string]any{"truncated": args[0]}, "%s is empty", args[0])
@@ -426,8 +427,9 @@ func (a *app) indexCreateCommand() *cobra.Command {
 				return err
 			}
 			x.Fields = args[1:]
-			// The answer comes when the index is built, which may take long over many documents.
-			made, err := c.With(client.Levels{Deadline: 5 * time.Minute}).CreateIndex(cmd.Context(), args[0], x)
+			stop := a.whileWorking(cmd.Context(), func(ctx context.Context) string { return indexProgress(ctx, c, args[0]) })
+			made, err := c.CreateIndex(cmd.Context(), args[0], x)
+			stop()
 			if err != nil {
 				return fmt.Errorf("index of %s: %w", args[0], err)
 			}

@@ -12,7 +12,7 @@ import (
 const promisesHelp = "\nDocuments of a --strong collection are written and read at one location each, their home, so that everybody sees the latest\n" +
 	"write. --unique, --check, --reference and --increasing declare what must be true whichever locations write at once."
 
-// promiseFlags are what a new collection promises.
+// promiseFlags are what a collection is to promise.
 type promiseFlags struct {
 	strong                               bool
 	home                                 string
@@ -21,10 +21,14 @@ type promiseFlags struct {
 }
 
 func (p *promiseFlags) add(c *cobra.Command) {
+	p.addPromises(c)
+	c.Flags().StringVar(&p.consistency, "consistency", "", "level of reads that do not ask for one: session, bounded=500ms or stable; session without it")
+}
+
+func (p *promiseFlags) addPromises(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&p.strong, "strong", false, "give each document a home, which follows the requests")
 	f.StringVar(&p.home, "home", "", "strong, with this home: document, collection, or a field that names a location")
-	f.StringVar(&p.consistency, "consistency", "", "level of reads that do not ask for one: session, bounded=500ms or stable; session without it")
 	f.StringArrayVar(&p.unique, "unique", nil, "field whose values are unique; several with commas are unique together; may be repeated")
 	f.StringArrayVar(&p.check, "check", nil, "C8QL condition that every document fulfils, as 'end > start'; may be repeated")
 	f.StringSliceVar(&p.reference, "reference", nil, "fields with keys of other documents: FIELD=COLLECTION[:child],...; child: they go with the other")
@@ -56,10 +60,10 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	return nil
 }
 
-// promiseState is what is shown behind the name of a promise.
+// promiseState says how far a promise is.
 func promiseState(p *client.Promise) string {
 	if p.BrokenBy != nil {
-		return fmt.Sprintf(" (pending: %d documents break it, such as %s)", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
+		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
 	}
-	return " (" + p.State + ")"
+	return p.State
 }

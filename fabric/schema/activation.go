@@ -37,7 +37,7 @@ type State struct {
 func (c *Collection) States() []State {
 	var out []State
 	for _, name := range c.Promises.Names() {
-		s := State{Name: name, Active: c.Active(name)}
+		s := State{Name: name, Active: c.Active(name) && !c.Building(name)}
 		if s.Active {
 			s.Since = c.Activation.Since[name]
 		}
@@ -47,6 +47,14 @@ func (c *Collection) States() []State {
 		out = append(out, s)
 	}
 	return out
+}
+
+// Building says whether a promise is a unique key whose index is not filled yet at this location, so that new values are refused here.
+func (c *Collection) Building(name string) bool {
+	return slices.ContainsFunc(c.Promises.Unique, func(fields []string) bool {
+		x, ok := c.IndexNamed(UniqueName(fields))
+		return ok && !x.Ready && NameOf(Unique, fields...) == name
+	})
 }
 
 // Active says whether a promise holds here: no document breaks it, and none from elsewhere can any more.

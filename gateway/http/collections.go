@@ -214,6 +214,9 @@ func (q *request) setCollectionProperties() error {
 	if err != nil {
 		return err
 	}
-	c, err := q.server.service.SetProperties(q.ctx, &q.call, q.path.at(1), p)
+	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
+	if len(warnings) > 0 {
+		return q.collection(c, err, member("warnings", textArray(warnings)))
+	}
 	return q.collection(c, err)
 }

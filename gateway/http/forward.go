@@ -42,7 +42,10 @@ func (q *request) forward() (done bool, err error) {
 		return true, err
 	}
 	defer q.cancel()
-	deadline, _ := within.Deadline()
+	deadline, fixed := within.Deadline()
+	if !fixed { // the operation visits a whole collection
+		deadline = in(q.server.clock, q.server.service.Limits().DeadlineMax)
+	}
 	ctx, cancel := context.WithDeadline(q.hr.Context(), deadline.Add(forwardSlack))
 	defer cancel()
 	reads := q.hr.Method == http.MethodGet || q.hr.Method == http.MethodHead

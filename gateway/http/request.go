@@ -179,12 +179,12 @@ func (q *request) context() (context.Context, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(q.hr.Context(), d)
 	if given == "" {
-		ctx = api.FailFast(ctx)
+		q.ctx, q.cancel = q.byDefault(d)
+	} else {
+		q.ctx, q.cancel = context.WithTimeout(q.hr.Context(), d)
 	}
-	q.ctx, q.cancel = ctx, cancel
-	return ctx, nil
+	return q.ctx, nil
 }
 
 // header gives the first value of a header whose name is in canonical form.

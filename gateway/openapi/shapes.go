@@ -73,7 +73,7 @@ var shapes = map[string]string{
 	"Invariants":      `{unique?: [[string]], check?: [string], reference?: <string | {collection: string, onConflict?: string}>, increasing?: [string]}`,
 	"Promise":         `{name: string, state: string, since?: integer, brokenBy?: {count: integer, keys: [string]}}`,
 	"Cost":            `{promise: string, cost: string, collection?: string, location?: string, milliseconds?: number, down?: number, up?: number}`,
-	"CollectionReply": `{...Collection, ...Ok}`,
+	"CollectionReply": `{...Collection, ...Ok, warnings?: [string]}`,
 	"Figures": `{documents?: integer, indexes?: {count: integer}, points?: integer, series?: integer, chunks?: integer, chunkPoints?: integer,
 		chunkBytes?: integer, rollupBytes?: integer, arrivedBatches?: integer, arrivedBytes?: integer, otherBytes?: integer}`,
 	"Index": `{id: string, name: string, type: string, fields: [string], unique: boolean, sparse: boolean, deduplicate?: boolean, selectivityEstimate?: number,

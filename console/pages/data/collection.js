@@ -159,7 +159,7 @@ function truncate({ store, api, name, info, kind, signal, lost, kept }) {
     body: h('p', null, `This removes ${info.count === undefined ? 'all' : 'all ' + count(info.count)} ${KINDS[kind].word} of ${name}, at every location. ${kind === 'stream' ? 'Subscriptions' : 'Indexes and declared types'} stay. It cannot be undone. Export the data first if you may need it again.`),
     async run(own) {
       try {
-        await api.call('PUT', `/collection/${encodeURIComponent(name)}/truncate`, { signal: own })
+        await api.call('PUT', `/collection/${encodeURIComponent(name)}/truncate`, { timeout: 0, signal: own })
       } catch (error) {
         if (!lost(error)) throw error
         return

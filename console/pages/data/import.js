@@ -150,7 +150,7 @@ class Import {
       line.textContent = 'Reading the types of the columns'
       turned = await this.allTypes(upload.signal, read => { bar.value = read })
       began = performance.now()
-      if (emptyFirst) await host.api.call('PUT', `/collection/${encodeURIComponent(host.name)}/truncate`, { signal: this.life.signal })
+      if (emptyFirst) await host.api.call('PUT', `/collection/${encodeURIComponent(host.name)}/truncate`, { timeout: 0, signal: this.life.signal })
       await upload.run(fileRows(file, { ...this.fileOptions(), types: this.types() }, upload.signal))
     } catch (e) {
       error = e

@@ -43,7 +43,7 @@ export function promisesView(host) {
     try {
       const change = form.change()
       if (!change) throw Object.assign(new Error('The field is empty.'), { next: 'Enter a value like the example in it.' })
-      take(await host.api.call('PUT', path, { body: together([change], info.invariants), signal: life.signal }))
+      take(await host.api.call('PUT', path, { body: together([change], info.invariants), timeout: 0, signal: life.signal }))
       form.clear()
       host.context.announce('The promise is declared')
     } catch (error) {

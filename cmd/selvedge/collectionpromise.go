@@ -1,0 +1,238 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+func (a *app) collectionPromiseCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "promise",
+		Short: "List, add and drop the promises of a collection",
+		Example: "  selvedge collection promise add articles --unique slug\n  selvedge collection promise list articles\n" +
+			"  selvedge collection promise drop articles 'unique(slug)'",
+		Args: cobra.NoArgs,
+		RunE: help,
+	}
+	c.AddCommand(a.promiseListCommand(), a.promiseAddCommand(), a.promiseDropCommand())
+	return c
+}
+
+func (a *app) promiseListCommand() *cobra.Command {
+	return a.withClientFlags(&cobra.Command{
+		Use:     "list COLLECTION",
+		Short:   "List the promises of a collection and their states",
+		Example: "  selvedge collection promise list articles\n  selvedge collection promise list articles --output json",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			in, err := c.Properties(cmd.Context(), args[0])
+			if err != nil {
+				return fmt.Errorf("collection %s: %w", args[0], err)
+			}
+			return a.printPromises(in.Promises)
+		},
+	})
+}
+
+func (a *app) printPromises(list []client.Promise) error {
+	return a.print(append([]client.Promise{}, list...), func(w io.Writer) {
+		t := &table{head: []string{"PROMISE", "STATE"}}
+		for i := range list {
+			t.add(list[i].Name, promiseState(&list[i]))
+		}
+		t.print(w)
+	})
+}
+
+func (a *app) promiseAddCommand() *cobra.Command {
+	var flags promiseFlags
+	var wait time.Duration
+	c := a.withClientFlags(&cobra.Command{
+		Use:   "add COLLECTION",
+		Short: "Add promises to those that a collection has",
+		Long: "Add promises, and keep those that the collection has. The command checks the documents first. It then waits until the promises\n" +
+			"are active, which needs every location. If one is still pending after --wait, the command fails and the promise stays declared." + promisesHelp,
+		Example: "  selvedge collection promise add articles --unique slug --check 'LENGTH(slug) > 0'",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var added client.CollectionSpec
+			if err := flags.put(&added); err != nil {
+				return err
+			}
+			if added.Strong == "" && added.Invariants == nil {
+				return usagef("name a promise with --strong, --home, --unique, --check, --reference or --increasing")
+			}
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			in, err := c.Properties(cmd.Context(), args[0])
+			if err == nil {
+				in, err = a.declare(cmd.Context(), c, args[0], withPromises(&in, &added), nil)
+			}
+			if err == nil && wait > 0 {
+				in, err = a.awaitActive(cmd.Context(), c, in, wait)
+			}
+			if err != nil {
+				return fmt.Errorf("collection %s: %w", args[0], err)
+			}
+			return a.printPromises(in.Promises)
+		},
+	})
+	flags.addPromises(c)
+	c.Flags().DurationVar(&wait, "wait", 5*time.Minute, "how long to wait until the promises are active; 0 does not wait")
+	return c
+}
+
+// withPromises is the change that adds promises. The server replaces each kind that a change names, so the change repeats the present ones.
+func withPromises(in *client.Collection, added *client.CollectionSpec) map[string]any {
+	change := map[string]any{}
+	if added.Strong != "" {
+		change["strong"] = added.Strong
+	}
+	more := added.Invariants
+	if more == nil {
+		return change
+	}
+	var all client.Invariants
+	if len(more.Unique) > 0 {
+		all.Unique = union(in.Invariants.Unique, more.Unique, slices.Equal)
+	}
+	equal := func(a, b string) bool { return a == b }
+	if len(more.Check) > 0 {
+		all.Check = union(in.Invariants.Check, more.Check, equal)
+	}
+	if len(more.Increasing) > 0 {
+		all.Increasing = union(in.Invariants.Increasing, more.Increasing, equal)
+	}
+	if len(more.Reference) > 0 {
+		all.Reference = map[string]client.Reference{}
+		maps.Copy(all.Reference, in.Invariants.Reference)
+		maps.Copy(all.Reference, more.Reference)
+	}
+	change["invariants"] = all
+	return change
+}
+
+func union[T any](list, more []T, equal func(a, b T) bool) []T {
+	list = slices.Clone(list)
+	for _, one := range more {
+		if !slices.ContainsFunc(list, func(other T) bool { return equal(one, other) }) {
+			list = append(list, one)
+		}
+	}
+	return list
+}
+
+// declare sends a change of promises. It prints the warnings of the server, except those about the promises that were to be dropped.
+func (a *app) declare(ctx context.Context, c *client.Client, name string, change map[string]any, dropped []string) (client.Collection, error) {
+	stop := a.whileWorking(ctx, func(ctx context.Context) string {
+		return cmp.Or(indexProgress(ctx, c, name), "checking the documents of "+name)
+	})
+	in, err := c.SetProperties(ctx, name, change)
+	stop()
+	for _, warning := range in.Warnings {
+		if !slices.ContainsFunc(dropped, func(promise string) bool { return strings.HasPrefix(warning, promise+" ") }) {
+			fmt.Fprintf(a.err, "warning: %s\n", plain([]string{warning})[0])
+		}
+	}
+	return in, err
+}
+
+// awaitActive polls a collection until all its promises are active.
+func (a *app) awaitActive(ctx context.Context, c *client.Client, in client.Collection, wait time.Duration) (client.Collection, error) {
+	name := in.Name
+	defer a.whileWorking(ctx, func(ctx context.Context) string {
+		return cmp.Or(indexProgress(ctx, c, name), "waiting until every location obeys the promises and all documents are checked")
+	})()
+	for end := time.Now().Add(wait); ; {
+		i := slices.IndexFunc(in.Promises, func(p client.Promise) bool { return p.State != "active" })
+		if i < 0 {
+			return in, nil
+		}
+		if p := &in.Promises[i]; p.BrokenBy != nil {
+			return in, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "correct or remove these documents, and it becomes active")
+		} else if time.Now().After(end) {
+			return in, advise(fmt.Errorf("%s is declared, and still pending after %s", p.Name, wait), "it becomes active by itself; selvedge status shows whether a location is behind")
+		}
+		select {
+		case <-ctx.Done():
+			return in, ctx.Err()
+		case <-time.After(pollEvery):
+		}
+		var err error
+		if in, err = c.Properties(ctx, name); err != nil {
+			return in, err
+		}
+	}
+}
+
+func (a *app) promiseDropCommand() *cobra.Command {
+	return a.withClientFlags(&cobra.Command{
+		Use:     "drop COLLECTION PROMISE...",
+		Short:   "Withdraw promises of a collection, and keep the others",
+		Long:    "Withdraw promises by the names that `selvedge collection promise list` shows. The documents stay as they are.",
+		Example: "  selvedge collection promise drop articles 'unique(slug)'",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			name, dropped := args[0], args[1:]
+			in, err := c.Properties(cmd.Context(), name)
+			if err != nil {
+				return fmt.Errorf("collection %s: %w", name, err)
+			}
+			for _, promise := range dropped {
+				if !slices.ContainsFunc(in.Promises, func(p client.Promise) bool { return p.Name == promise }) {
+					return advise(fmt.Errorf("collection %s has no promise %q", name, promise), "selvedge collection promise list "+name+" shows the names")
+				}
+			}
+			if in, err = a.declare(cmd.Context(), c, name, withoutPromises(&in.Invariants, dropped), dropped); err != nil {
+				return fmt.Errorf("collection %s: %w", name, err)
+			}
+			return a.printPromises(in.Promises)
+		},
+	})
+}
+
+// withoutPromises is the change that withdraws promises by name. It names only the kinds that lose one.
+func withoutPromises(in *client.Invariants, dropped []string) map[string]any {
+	change, kinds := map[string]any{}, map[string]any{}
+	goes := func(kind, of string) bool { return slices.Contains(dropped, kind+"("+of+")") }
+	for _, name := range dropped {
+		switch kind, _, _ := strings.Cut(name, "("); kind {
+		case "strong":
+			change[kind] = false
+		case "unique":
+			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Unique), func(fields []string) bool { return goes(kind, strings.Join(fields, ",")) })
+		case "check":
+			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Check), func(text string) bool { return goes(kind, text) })
+		case "increasing":
+			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Increasing), func(field string) bool { return goes(kind, field) })
+		case "reference":
+			rest := maps.Clone(in.Reference)
+			maps.DeleteFunc(rest, func(field string, _ client.Reference) bool { return goes(kind, field) })
+			kinds[kind] = rest
+		}
+	}
+	if len(kinds) > 0 {
+		change["invariants"] = kinds
+	}
+	return change
+}

@@ -1,0 +1,31 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// valuesRemembered bounds the memory of the check that precedes the declaration of a unique key. Duplicates among later values are found
+// by the activation, which uses the index.
+const valuesRemembered = 500_000
+
+// indexedDuplicates finds documents whose unique value the index lists under another key first. It keeps nothing in memory.
+func indexedDuplicates(c *Core, x *schema.Index, fields []string) inspection {
+	return func(key string, doc value.Value) (bool, error) {
+		mine, whole := uniqueValue(fields, doc)
+		if !whole {
+			return false, nil
+		}
+		space := c.keys.IndexSpace(nil, x.Number)
+		skip := len(space)
+		lower := append(space, mine...)
+		entries, err := c.take(lower, layout.End(lower), 1)
+		if err != nil || len(entries) == 0 {
+			return false, err
+		}
+		first, err := index.Key(x, entries[0][skip:])
+		return err == nil && first != key, err
+	}
+}

@@ -1,0 +1,113 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// truncatedAtOnce keeps the transactions of a truncation small, so that other writers get their turns.
+const truncatedAtOnce = 500
+
+// truncation removes the documents of a collection in many transactions, in key order. It serves collections whose promises or events
+// apply to each document, and those that are too large for one step.
+type truncation struct {
+	pipeline *pipeline
+	name     string
+	last     string // the highest key at the start: writers that append keys must not keep the truncation running
+	removed  int
+}
+
+// truncateInBatches empties a collection. An error says how many documents are gone.
+func (p *pipeline) truncateInBatches(ctx context.Context, in *Collection) (err error) {
+	if p.between(func(core *Core) { err = unreferenced(core, in) }); err != nil {
+		return p.coded(err)
+	}
+	t := truncation{pipeline: p, name: in.Name}
+	v := p.core.Load().NewView(p.wall())
+	err = v.Each(t.name, "", true, func(d Document) bool { t.last = d.Key; return false })
+	if err = errors.Join(err, v.Close()); err != nil {
+		return p.coded(err)
+	}
+	err = t.removeAll(ctx)
+	if patch := withoutSelfReferences(in); CodeOf(err) == StillReferenced && patch.Len() > 0 {
+		// Documents of a later batch refer to those of this one, perhaps in a cycle.
+		if _, err = t.writeAll(ctx, Update, patch); err == nil {
+			err = t.removeAll(ctx)
+		}
+	}
+	var cause *Error
+	if t.removed == 0 || !errors.As(err, &cause) {
+		return err
+	}
+	stopped := *cause
+	stopped.Index = -1
+	stopped.Message = fmt.Sprintf("the truncation stopped after %d documents; repeat it to remove the rest. Its last batch: %s", t.removed, cause.Message)
+	return &stopped
+}
+
+func (t *truncation) removeAll(ctx context.Context) error {
+	n, err := t.writeAll(ctx, Remove, value.Value{})
+	t.removed += n
+	return err
+}
+
+// writeAll applies one operation to every document up to the last key, and counts the documents that it has committed.
+func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) (written int, err error) {
+	for after := ""; ; {
+		if ctx.Err() != nil {
+			return written, timedOut(ctx, "it was not begun")
+		}
+		core := t.pipeline.core.Load()
+		v := core.NewView(t.pipeline.wall())
+		var writes []Write
+		size := 0
+		err := v.Each(t.name, after, false, func(d Document) bool {
+			if d.Key > t.last {
+				return false
+			}
+			w := NewWrite(op, t.name, d.Key, doc)
+			w.IgnoreAbsent = true
+			writes, size = append(writes, w), size+len(d.Text)
+			return len(writes) < truncatedAtOnce && size < core.limits.BatchBytes/removedShare
+		})
+		if err = errors.Join(err, v.Close()); err != nil || len(writes) == 0 {
+			return written, t.pipeline.coded(err)
+		}
+		_, err = t.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+			return core.prepare(Transaction{Writes: writes}, wall, inOrder)
+		})
+		if op == Update && CodeOf(err) == NotFound {
+			continue // another writer has removed one of them
+		}
+		if err != nil {
+			return written, err
+		}
+		written, after = written+len(writes), writes[len(writes)-1].Key
+	}
+}
+
+// withoutSelfReferences is the patch that clears the fields by which the documents of a collection refer to each other.
+func withoutSelfReferences(in *Collection) value.Value {
+	patch := value.Object()
+	for _, r := range in.Promises.Reference {
+		if path, _, err := schema.FieldPath(r.Field); err == nil && r.Collection == in.Name {
+			patch = withNullAt(patch, path)
+		}
+	}
+	return patch
+}
+
+func withNullAt(doc value.Value, path value.Path) value.Value {
+	if len(path) == 0 {
+		return value.Null()
+	}
+	if doc.Kind() != value.KindObject {
+		doc = value.Object()
+	}
+	inner, _ := doc.Get(path[0])
+	return doc.With(path[0], withNullAt(inner, path[1:]))
+}

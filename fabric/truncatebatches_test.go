@@ -1,0 +1,49 @@
+package fabric_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+func TestLargeCollectionIsTruncatedInBatches(t *testing.T) {
+	t.Parallel()
+	f := openOn(t, memory.New(memory.Options{}), fabric.Limits{TruncateBytes: 2000})
+	create(t, f, "docs", nil)
+	for i := range 10 {
+		commit(t, f, write(t, fabric.Insert, "docs", fmt.Sprint(i), `{"v":"`+strings.Repeat("x", 500)+`"}`))
+	}
+	if err := f.Truncate(t.Context(), "docs"); err != nil {
+		t.Fatal(err)
+	}
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	if n, err := v.Count("docs"); n != 0 || err != nil {
+		t.Errorf("%d documents are left: %v", n, err)
+	}
+}
+
+// TestStoppedTruncationSaysHowFarItCame: the home of the last document is cut off.
+func TestStoppedTruncationSaysHowFarItCame(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		var writes []fabric.Write
+		for i := range 500 {
+			writes = append(writes, write(t, fabric.Insert, "c", fmt.Sprint(i), `{}`))
+		}
+		commit(t, all[0].Fabric, writes...)
+		took(t, all[1], write(t, fabric.Insert, "c", "last", `{}`))
+		time.Sleep(time.Second)
+		all[1].cut.Store(true)
+		if err := all[0].Truncate(t.Context(), "c"); fabric.CodeOf(err) != fabric.HomeUnreachable || !strings.Contains(err.Error(), "stopped after 500 documents") {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,91 @@
+// Package deadline has a deadline that long work can suspend. A request that truncates a large collection uses it: its waits stay
+// bounded, and its work takes as long as the collection requires.
+package deadline
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// suspendable is a context whose deadline can move, so its method Deadline reports only that of its parent.
+type suspendable struct {
+	context.Context
+	clock env.Clock
+	span  time.Duration
+	done  chan struct{}
+
+	mu          sync.Mutex
+	ends        time.Duration // monotonic
+	suspensions int
+	err         error
+}
+
+type key struct{}
+
+// After returns a context that ends after a span, like that of context.WithTimeout, unless Suspend stops the time.
+func After(parent context.Context, clock env.Clock, span time.Duration) (context.Context, context.CancelFunc) {
+	parent, cancel := context.WithCancel(parent)
+	s := &suspendable{Context: parent, clock: clock, span: span, done: make(chan struct{}), ends: clock.Monotonic() + span}
+	go func() {
+		for left := span; left > 0; {
+			left = s.remaining(env.Sleep(parent, clock, left))
+		}
+	}()
+	return s, cancel
+}
+
+// remaining is the time until the deadline can pass. It ends the context and returns 0 when the deadline has passed or the parent has ended.
+func (s *suspendable) remaining(parentErr error) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch left := s.ends - s.clock.Monotonic(); {
+	case parentErr != nil:
+		s.err = parentErr
+	case s.suspensions > 0:
+		return s.span
+	case left > 0:
+		return left
+	default:
+		s.err = context.DeadlineExceeded
+	}
+	close(s.done)
+	return 0
+}
+
+// Suspend stops the deadline of a context that comes from After. Calling resume begins its whole span again. Other contexts are not affected.
+func Suspend(ctx context.Context) (resume func()) {
+	s, ok := ctx.Value(key{}).(*suspendable)
+	if !ok {
+		return func() {}
+	}
+	s.adjust(1)
+	return func() { s.adjust(-1) }
+}
+
+func (s *suspendable) adjust(suspensions int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.suspensions += suspensions
+	s.ends = s.clock.Monotonic() + s.span
+}
+
+// Done implements context.Context.
+func (s *suspendable) Done() <-chan struct{} { return s.done }
+
+// Err implements context.Context.
+func (s *suspendable) Err() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
+}
+
+// Value implements context.Context.
+func (s *suspendable) Value(k any) any {
+	if k == (key{}) {
+		return s
+	}
+	return s.Context.Value(k)
+}
