@@ -271,7 +271,7 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 			now.visible = now.expiry > t.view.wallMs
 		}
 	}
-	if err := t.checkPromises(d, was); err != nil && !t.checks.only.defers(err, d, w.Fresh != "") {
+	if err := checkWrite(t, d, was); err != nil && !t.checks.only.defers(err, d, w.Fresh != "") {
 		return out, err
 	}
 	if err := t.fits(d, now, was); err != nil {

@@ -38,8 +38,8 @@ func ConfirmRefusals(ctx context.Context, t *Tx) error {
 // Constrained reports whether a collection can refuse a write because of other documents, earlier values or other locations.
 func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() }
 
-// checkPromises refuses a write that breaks a promise. d is the document after the write, was the document before it.
-func (t *Tx) checkPromises(d *writing, was *inTx) error {
+// checkWrite refuses a write that breaks a promise. d is the document after the write, was the document before it.
+func checkWrite(t *Tx, d *writing, was *inTx) error {
 	short := t.state.needs.short
 	t.state.needs.short = nil // the commit computes them again
 	if !t.checks.immediate || d.exists && was.visible && value.Identical(was.value, d.value) {
@@ -54,7 +54,7 @@ func (t *Tx) checkPromises(d *writing, was *inTx) error {
 		}
 	}
 	if !d.exists {
-		return t.checkUnreferenced(d)
+		return checkUnreferenced(t, d)
 	}
 	change := *d
 	change.oldValue, change.existed = was.value, was.visible
@@ -66,7 +66,7 @@ func (t *Tx) checkPromises(d *writing, was *inTx) error {
 	if err := t.core.checks.keep(d); err != nil {
 		return err
 	}
-	if err := t.checkUnique(&change); err != nil || len(d.collection.References) == 0 {
+	if err := checkUnique(t, &change); err != nil || len(d.collection.References) == 0 {
 		return err
 	}
 	v := newVisibility(t.core, func(dkey []byte) ([]byte, error) { return t.core.get(&t.state, dkey) }, nil, false)
@@ -75,7 +75,7 @@ func (t *Tx) checkPromises(d *writing, was *inTx) error {
 }
 
 // checkUnique refuses a new value of a unique key that another document has.
-func (t *Tx) checkUnique(d *writing) error {
+func checkUnique(t *Tx, d *writing) error {
 	for _, fields := range d.collection.Promises.Unique {
 		now, whole := uniqueValue(fields, d.value)
 		if before, had := uniqueValue(fields, d.oldValue); !whole || had && d.existed && slices.Equal(before, now) {
@@ -86,7 +86,7 @@ func (t *Tx) checkUnique(d *writing) error {
 			continue // the commit reports it
 		}
 		holder := ""
-		err := t.eachIndexed(&x, now, func(key string) (bool, error) {
+		err := eachIndexed(t, &x, now, func(key string) (bool, error) {
 			if key != d.key {
 				holder = key
 			}
@@ -103,11 +103,11 @@ func (t *Tx) checkUnique(d *writing) error {
 }
 
 // checkUnreferenced refuses the removal of a document that others refer to.
-func (t *Tx) checkUnreferenced(d *writing) error {
+func checkUnreferenced(t *Tx, d *writing) error {
 	for _, f := range d.collection.ReferencedBy {
 		first, count := "", 0
 		for _, form := range f.Forms(d.key) {
-			err := t.eachIndexed(f.Index, value.AppendKey(nil, form), func(key string) (bool, error) {
+			err := eachIndexed(t, f.Index, value.AppendKey(nil, form), func(key string) (bool, error) {
 				if f.From.Number == d.collection.Number && key == d.key {
 					return true, nil
 				}
@@ -131,7 +131,7 @@ func (t *Tx) checkUnreferenced(d *writing) error {
 }
 
 // eachIndexed visits the keys of the documents whose index entries begin with a prefix, as the transaction sees them.
-func (t *Tx) eachIndexed(x *schema.Index, prefix []byte, visit func(key string) (more bool, err error)) error {
+func eachIndexed(t *Tx, x *schema.Index, prefix []byte, visit func(key string) (more bool, err error)) error {
 	space := t.core.keys.IndexSpace(nil, x.Number)
 	lower := append(slices.Clone(space), prefix...)
 	it, err := t.reader.Scan(lower, layout.End(lower))

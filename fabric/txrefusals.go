@@ -76,7 +76,7 @@ func CheckWrites(t *Tx) error {
 		if _, err := t.record(d); err != nil { // it finds the counters that leave their bounds
 			return err
 		}
-		if err := t.checkPromises(d, t.present(d)); err != nil {
+		if err := checkWrite(t, d, t.present(d)); err != nil {
 			return err
 		}
 	}

@@ -45,10 +45,10 @@ func (r *Run) late() {
 }
 
 // closeDue tells whether a window may have results to give.
-func (r *Run) closeDue() bool { return r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose }
+func closeDue(r *Run) bool { return r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose }
 
 // closeLater leaves results of closed windows for the next step, because this one is full. They stay in the state until then.
-func (r *Run) closeLater() { r.nextClose = math.MinInt64 + 1 }
+func closeLater(r *Run) { r.nextClose = math.MinInt64 + 1 }
 
 // close closes the windows that the watermark has reached, in the order in which queries depend on each other. It leaves some for the next step
 // when the results of this one are many, and tells whether it did not.
@@ -58,7 +58,7 @@ func (r *Run) close() (whole bool) {
 		q := &r.plan.queries[i]
 		eachPart(r, q, func(h *held) {
 			if r.full() {
-				r.closeLater()
+				closeLater(r)
 				return
 			}
 			closeQuery(r, q, h)

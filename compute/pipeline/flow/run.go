@@ -144,7 +144,7 @@ func (r *Run) Do(s *Step) Result {
 	r.failed = nil
 	if out.More = out.Taken < len(s.Events); !out.More {
 		r.clocks.silence(s.Upto)
-		out.More = r.closeDue() && !r.close()
+		out.More = closeDue(r) && !r.close()
 	}
 	r.Events += uint64(out.Taken)
 	r.Rows += uint64(len(out.Rows))
@@ -192,7 +192,7 @@ func (r *Run) take(e *Event) bool {
 	if err != nil || !there { // only rows move clocks
 		return true
 	}
-	if r.clocks.saw(e.Origin, e.Input, e.At, at); r.closeDue() && (!r.close() || r.full()) {
+	if r.clocks.saw(e.Origin, e.Input, e.At, at); closeDue(r) && (!r.close() || r.full()) {
 		return false
 	}
 	r.share(r.plan.first[e.Input], row, moment{at, e.Depth})

@@ -72,7 +72,7 @@ func (r *Run) closeSessions(number int, in *gathering) {
 	slices.SortFunc(list, func(a, b ended) int { return cmp.Or(cmp.Compare(a.last, b.last), cmp.Compare(a.key, b.key)) })
 	for _, s := range list {
 		if r.full() {
-			r.closeLater()
+			closeLater(r)
 			return
 		}
 		if in.sessions[s.key] = in.sessions[s.key][1:]; len(in.sessions[s.key]) == 0 {

@@ -211,7 +211,7 @@ func (r *Run) closeFirst(q *query, in *gathering, last int64) (closed bool) {
 		r.result(q.number, keys[i], g, w.start, last)
 	}
 	if len(w.groups) > 0 {
-		r.closeLater()
+		closeLater(r)
 		return false
 	}
 	in.open = slices.Delete(in.open, 0, 1)

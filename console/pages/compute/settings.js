@@ -63,7 +63,7 @@ export function settingsForm(context, draft, isNew, onChange) {
   const line = h('div', { class: 'compute-call', hidden: isNew || draft.trigger.on !== 'call' }, h('h3', {}, 'Call it'), h('code', { tabindex: 0, data: { testid: 'compute-curl' } }, callLine(context, draft)))
   const secrets = input('compute-secrets', { value: (draft.secrets ?? []).join(', '), placeholder: 'none', oninput: () => { draft.secrets = listOf(secrets.value) } })
   const open = h('input', { type: 'checkbox', checked: draft.public ?? false, data: { testid: 'compute-public' }, onchange: () => { draft.public = open.checked } })
-  form.append(field('It runs when', on), of, requests, field('It may read these secrets', secrets, 'selvedge fn secret set NAME sets one.'), field('It may do what these roles allow', roles), h('label', { class: 'check' }, open, 'Anybody may call it without a key'), field('Language', language), line)
+  form.append(field('It runs when', on), of, requests, field('It may read these secrets', secrets, 'selvedge fn secret set NAME sets one.'), field('It may do what these roles allow', roles), field('Language', language), h('label', { class: 'check' }, open, 'Anybody may call it without a key'), line)
   return {
     node: form, valid, found() {},
     typed() {
