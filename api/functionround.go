@@ -31,8 +31,16 @@ var (
 // run handles messages until it fails, or it is time to try the deferred ones again. It gives all messages back.
 func (r *round) run(ctx context.Context, most int) error {
 	err := worker.Run(fabric.FailFast(ctx), r, most) // the steps share one grace for an unreachable location
-	r.held = append(r.deferred, r.held...)
-	r.release()
+	held := append(r.deferred, r.held...)
+	r.held = held
+	if r.release(); len(r.deferred) == 0 {
+		return err
+	}
+	for i := range held { // without consumers the subscription is loaded again, which frees its window of the messages that are done
+		if k := r.service.streams.Consumer(held[i].holder.subscription, held[i].holder.consumer); k != nil {
+			k.Leave(false)
+		}
+	}
 	return err
 }
 
