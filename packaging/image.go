@@ -122,28 +122,31 @@ func writeImage(file string, t target, r release, tree string) error {
 	})
 }
 
-// imageFiles is the only layer: the program, its licences, its configuration and the folders that it writes to.
+// imageFiles is the only layer: the program, its licences, its configuration, the roots of TLS and the folders that it writes to.
 func imageFiles(r release, tree string) ([]byte, error) {
 	var out bytes.Buffer
 	files := tar.NewWriter(&out)
 	folder := func(name string, mode int64, owner int) error {
 		return files.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: mode, Uid: owner, Gid: owner, ModTime: r.time})
 	}
-	file := func(name, from string, mode int64) error {
-		text, err := os.ReadFile(from)
-		if err != nil {
-			return err
-		}
-		err = files.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: mode, Size: int64(len(text)), ModTime: r.time})
+	content := func(name string, text []byte, mode int64) error {
+		err := files.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: mode, Size: int64(len(text)), ModTime: r.time})
 		if err != nil {
 			return err
 		}
 		_, err = files.Write(text)
 		return err
 	}
+	file := func(name, from string, mode int64) error {
+		text, err := os.ReadFile(from)
+		if err != nil {
+			return err
+		}
+		return content(name, text, mode)
+	}
 	const licences = "usr/share/doc/selvedge"
 	var err error
-	for _, name := range []string{"etc", "etc/selvedge", "usr", "usr/bin", "usr/share", "usr/share/doc", licences, "var", "var/lib"} {
+	for _, name := range []string{"etc", "etc/selvedge", "etc/ssl", "etc/ssl/certs", "usr", "usr/bin", "usr/share", "usr/share/doc", licences, "var", "var/lib"} {
 		err = errors.Join(err, folder(name, 0o755, 0))
 	}
 	for _, name := range []string{"LICENSE", "THIRD-PARTY-LICENSES"} {
@@ -151,6 +154,7 @@ func imageFiles(r release, tree string) ([]byte, error) {
 	}
 	err = errors.Join(err,
 		folder("tmp", 0o1777, 0), folder(data[1:], 0o700, nobody),
+		content(certificatesFile, rootCertificates(), 0o644), content(path.Join(licences, "CA-CERTIFICATES"), []byte(certificatesNotice), 0o644),
 		file("etc/passwd", filepath.Join("image", "passwd"), 0o644),
 		file("etc/selvedge/selvedge.yaml", filepath.Join("image", "selvedge.yaml"), 0o644),
 		file("usr/bin/selvedge", filepath.Join(tree, "bin", "selvedge"), 0o755),

@@ -9,6 +9,7 @@ FROM scratch
 COPY --from=build /selvedge /usr/bin/selvedge
 COPY --from=build /scratch /tmp
 COPY --from=build --chown=65532:65532 /data /var/lib/selvedge
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY packaging/image/passwd /etc/passwd
 COPY packaging/image/selvedge.yaml /etc/selvedge/selvedge.yaml
 COPY LICENSE /usr/share/doc/selvedge/LICENSE
