@@ -199,7 +199,3 @@ func (a *app) serve(ctx context.Context, cfg node.Config) error {
 		return untilEnd(ctx, n, a.err)
 	})
 }
-
-func restore(ctx context.Context, backup, data string, alone bool, e node.EncryptionConfig) error {
-	return node.Restore(ctx, backup, data, alone, e)
-}

@@ -97,7 +97,7 @@ func (a *app) root() *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "serve", Title: "Server:"}, &cobra.Group{ID: "data", Title: "Data:"},
 		&cobra.Group{ID: "planet", Title: "Locations and access:"}, &cobra.Group{ID: "tool", Title: "This program:"})
 	root.SetHelpCommandGroupID("tool")
-	grouped(root, "serve", a.devCommand(), a.serveCommand(), a.backupCommand(), a.restoreCommand(), a.encryptionCommand(), a.simCommand(), a.benchCommand())
+	grouped(root, "serve", a.devCommand(), a.serveCommand(), a.backupCommand(), a.restoreCommand(), a.verifyCommand(), a.encryptionCommand(), a.simCommand(), a.benchCommand())
 	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(),
 		a.queryCommand(), a.workerCommand(), a.functionCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.pipelineCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
 	grouped(root, "planet", a.statusCommand(), a.topCommand(), a.eventsCommand(), a.auditCommand(), a.metricsCommand(), a.usageCommand(), a.locationCommand(), a.linkCommand(),

@@ -256,7 +256,7 @@ func (a *app) backupCommand() *cobra.Command {
 		Short: "Copy a location's data while it runs",
 		Long: "Copy all data of the location at --url, consistently and while it runs, to a folder on the location's own machine.\n" +
 			"The folder must not exist; a relative one is taken from here, and only where the location is on this machine. restore\n" +
-			"makes a location of it.",
+			"makes a location of it. The location verifies the copy, and deletes it if it is damaged.",
 		Example: "  selvedge backup ./fra-2026-01-31\n  selvedge backup ./syd-2026-01-31 --url http://127.0.0.1:8401",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -269,7 +269,7 @@ func (a *app) backupCommand() *cobra.Command {
 				return err
 			}
 			if progress.IsTerminal(a.err) {
-				fmt.Fprintln(a.err, "copying; this takes as long as it takes to read all of the location's data")
+				fmt.Fprintln(a.err, "copying and verifying; this takes as long as it takes to read all of the location's data")
 			}
 			if err := c.Backup(cmd.Context(), folder); err != nil {
 				return fmt.Errorf("backup: %w", err)
@@ -296,32 +296,38 @@ func backupFolder(folder, location string) (string, error) {
 }
 
 func (a *app) restoreCommand() *cobra.Command {
-	var data string
-	var alone bool
-	var encryption node.EncryptionConfig
+	var r node.Restorer
 	c := &cobra.Command{
 		Use:   "restore FOLDER --data DIR",
 		Short: "Restore a data folder from a backup",
 		Long: "Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location\n" +
 			"that starts on it is always a new incarnation: it takes up what the others have, and nothing that it had\n" +
 			"acknowledged after the backup is asked from it. When the other locations of its planet are gone for good, --alone\n" +
-			"lets it go on from the backup without them. An encrypted backup needs its key.",
+			"lets it go on from the backup without them. Local collections and subscriptions are those of the backup. A damaged\n" +
+			"backup is refused. An encrypted one needs its key.",
 		Example: "  selvedge restore ./fra-2026-01-31 --data ./restored",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if data == "" {
+			if r.Data == "" {
 				return usagef("--data is missing: the folder to make")
 			}
-			if err := restore(cmd.Context(), args[0], data, alone, encryption); err != nil {
+			bar := progress.OfBytes(a.err, "restored")
+			r.Backup, r.Progress = args[0], bar.Set
+			discarded, err := r.Run(cmd.Context())
+			if bar.Close(); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
-			return a.print(map[string]any{"data": data}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", data)
+			for _, tail := range discarded {
+				fmt.Fprintln(a.err, "warning: discarded", tail)
+			}
+			return a.print(map[string]any{"data": r.Data}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data)
 			})
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "folder to make (required)")
-	keyFileFlag(c, &encryption)
-	c.Flags().BoolVar(&alone, "alone", false, "the planet's other locations are gone for good")
+	c.Flags().StringVar(&r.Data, "data", "", "folder to make (required)")
+	keyFileFlag(c, &r.Encryption)
+	c.Flags().BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "accept the loss of all writes from the first damaged record of the write-ahead log on")
+	c.Flags().BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
 	return c
 }

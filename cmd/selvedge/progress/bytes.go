@@ -1,0 +1,53 @@
+package progress
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+)
+
+// Bytes is the progress of work on files, which learns its size after it has begun. One goroutine uses it.
+type Bytes struct {
+	out         io.Writer
+	verb        string
+	start, last time.Time
+	screen      *mpb.Progress
+	bar         *mpb.Bar
+}
+
+// OfBytes begins the progress of work on files.
+func OfBytes(out io.Writer, verb string) *Bytes {
+	now := time.Now()
+	return &Bytes{out: out, verb: verb, start: now, last: now}
+}
+
+// Set shows how much is done.
+func (b *Bytes) Set(done, total int64) {
+	if done == 0 || total == 0 {
+		return
+	}
+	if b.screen == nil && IsTerminal(b.out) {
+		b.screen = mpb.New(mpb.WithOutput(b.out), mpb.WithWidth(48))
+		b.bar = b.screen.AddBar(total, mpb.PrependDecorators(decor.Percentage(decor.WCSyncSpace)),
+			mpb.AppendDecorators(decor.AverageSpeed(decor.SizeB1024(0), "% .0f"), decor.OnComplete(decor.AverageETA(decor.ET_STYLE_GO, decor.WC{W: 8}), "")))
+	}
+	if b.bar != nil {
+		b.bar.SetCurrent(done)
+	} else if time.Since(b.last) >= ReportEvery {
+		b.last = time.Now()
+		took, share := time.Since(b.start), float64(done)/float64(total)
+		left := time.Duration(float64(took) * (1 - share) / share).Round(time.Second)
+		fmt.Fprintf(b.out, "%s %.0f %%, %.0f MiB/s, %s left\n", b.verb, share*100, float64(done>>20)/took.Seconds(), left)
+	}
+}
+
+// Close ends the bar.
+func (b *Bytes) Close() {
+	if b.bar != nil {
+		b.bar.Abort(false)
+		b.screen.Wait()
+	}
+}

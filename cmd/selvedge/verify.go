@@ -1,0 +1,68 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+func (a *app) verifyCommand() *cobra.Command {
+	var encryption node.EncryptionConfig
+	c := &cobra.Command{
+		Use:   "verify FOLDER",
+		Short: "Check a backup or a data folder for damage",
+		Long: "Check a backup, or the data folder of a location that does not run: read the manifest, the write-ahead log and every\n" +
+			"block of every table, and compare their checksums. It changes nothing, and ends with 1 if a file is damaged or missing.\n" +
+			"An encrypted folder needs its key.",
+		Example: "  selvedge backup ./fra-2026-02-28\n  selvedge verify ./fra-2026-02-28",
+		Args:    cobra.ExactArgs(1),
+		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+			return nil, cobra.ShellCompDirectiveFilterDirs
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bar := progress.OfBytes(a.err, "verified")
+			found, err := node.Verify(cmd.Context(), args[0], encryption, bar.Set)
+			bar.Close()
+			if err != nil {
+				return fmt.Errorf("verify: %w", err)
+			}
+			if err := a.printVerification(args[0], &found); err != nil {
+				return err
+			}
+			if len(found.Damage) > 0 {
+				return fmt.Errorf("verify: %s is damaged: use another backup, or replace the location with one that copies the data from the others", args[0])
+			}
+			return nil
+		},
+	}
+	keyFileFlag(c, &encryption)
+	return c
+}
+
+func (a *app) printVerification(folder string, found *node.Verification) error {
+	damaged := []map[string]string{}
+	for _, d := range found.Damage {
+		damaged = append(damaged, map[string]string{"file": d.File, "error": d.Err.Error()})
+	}
+	result := map[string]any{"folder": folder, "tables": found.Tables, "bytes": found.Bytes, "clean": found.Clean, "damaged": damaged,
+		"tails": append([]node.Tail{}, found.Tails...)}
+	return a.print(result, func(w io.Writer) {
+		for _, d := range found.Damage {
+			fmt.Fprintf(w, "damaged: %v\n", d)
+		}
+		for _, tail := range found.Tails {
+			fmt.Fprintf(w, "a start discards %s\n", tail)
+		}
+		if len(found.Damage) > 0 {
+			return
+		}
+		fmt.Fprintf(w, "no damage in %s (tables: %d, %s)\n", folder, found.Tables, binarySize(found.Bytes))
+		if !found.Clean {
+			fmt.Fprintln(w, "it has no record of a clean stop, so the length of its write-ahead log was not checked")
+		}
+	})
+}
