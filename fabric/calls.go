@@ -18,7 +18,11 @@ import (
 // for earlier. A transaction that changes nothing, or that is refused for what it read, returns when that is durable.
 func (f *Fabric) Commit(ctx context.Context, t Transaction) (Receipt, error) {
 	return f.pipeline.commit(ctx, committing{async: t.Async, turn: t.Turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		return core.prepare(t, wall, inOrder)
+		p, err := core.prepare(t, wall, inOrder)
+		if err == nil {
+			logReads(p, &t)
+		}
+		return p, err
 	})
 }
 

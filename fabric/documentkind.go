@@ -85,22 +85,30 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		p.results = append(p.results, r)
 		return nil
 	}
+	if err := d.assign(&w, content, generated); err != nil {
+		return err.in(w.Collection, key)
+	}
+	p.results = append(p.results, r)
+	return nil
+}
+
+// assign gives a document the content of a write, if its collection admits the result.
+func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	next := content
 	if d.exists && (w.Op == Update || w.Op == UpsertPatch) {
 		next = value.MergePatch(d.value, content, w.KeepNull, w.MergeObjects)
 	} else if !w.KeepNull && w.Op == UpsertPatch {
 		next = value.MergePatch(value.Object(), content, false, true)
 	}
-	if err := checkEdge(collection, next); err != nil {
-		return err.in(w.Collection, key)
+	if err := checkEdge(d.collection, next); err != nil {
+		return err
 	}
 	if !w.admitted {
 		if err := admit(d, next, generated); err != nil {
-			return err.in(w.Collection, key)
+			return err
 		}
 	}
 	d.value, d.exists, d.dirty = next, true, true
-	p.results = append(p.results, r)
 	return nil
 }
 

@@ -34,23 +34,7 @@ func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := newEnded(t)
-			commit := func(f *fabric.Fabric, text string) {
-				writes := w.writes(text)
-				for i := range writes {
-					writes[i].Collection = "s"
-				}
-				if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: writes}); err != nil {
-					t.Fatal(err)
-				}
-			}
-			w.both(func(f *fabric.Fabric) {
-				promises := schema.Promises{Owner: f.Status().Self, Home: c.home}
-				spec := fabric.CollectionSpec{Name: "s", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPromises: promises.Text()}}
-				if _, err := f.CreateCollection(t.Context(), spec, nil); err != nil {
-					t.Fatal(err)
-				}
-				commit(f, "insert a {\"on\":true}\ninsert b {\"on\":true}")
-			})
+			w.declareStrong(c.home)
 			sent := w.old.Seen().At(2)
 			tx, err := w.old.Begin(fabric.TxOptions{Strong: true})
 			if err == nil {
@@ -65,11 +49,46 @@ func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			commit(w.home, c.others)
+			w.commitStrong(w.home, c.others)
 			fates := w.redo(sent)
 			if written := text(t, w.home, "s", "a") == `{"on":false}`; !slices.Equal(fates, []fabric.Recommitted{c.want}) || written != (c.want == done) {
 				t.Errorf("the outcome is %v and a is %s, want %v", fates, text(t, w.home, "s", "a"), c.want)
 			}
 		})
+	}
+}
+
+// TestUnsentBatchNeedsTheDocumentsThatItLeftUnchanged has a batch of which one write changed nothing at the old location.
+func TestUnsentBatchNeedsTheDocumentsThatItLeftUnchanged(t *testing.T) {
+	t.Parallel()
+	w := newEnded(t)
+	w.declareStrong(schema.HomeDocument)
+	sent := w.old.Seen().At(2)
+	w.commitStrong(w.old, "update a {\"on\":false}\nupdate b {\"on\":true}")
+	w.commitStrong(w.home, `update b {"on":false}`)
+	if fates := w.redo(sent); !slices.Equal(fates, []fabric.Recommitted{fabric.Listed}) || text(t, w.home, "s", "a") != `{"on":true}` {
+		t.Errorf("the outcome is %v and a is %s: half of the batch was committed", fates, text(t, w.home, "s", "a"))
+	}
+}
+
+// declareStrong creates the strong collection s with the documents a and b, at both locations.
+func (w *ended) declareStrong(home string) {
+	w.both(func(f *fabric.Fabric) {
+		promises := schema.Promises{Owner: f.Status().Self, Home: home}
+		spec := fabric.CollectionSpec{Name: "s", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPromises: promises.Text()}}
+		if _, err := f.CreateCollection(w.t.Context(), spec, nil); err != nil {
+			w.t.Fatal(err)
+		}
+		w.commitStrong(f, "insert a {\"on\":true}\ninsert b {\"on\":true}")
+	})
+}
+
+func (w *ended) commitStrong(f *fabric.Fabric, text string) {
+	writes := w.writes(text)
+	for i := range writes {
+		writes[i].Collection = "s"
+	}
+	if _, err := f.Commit(w.t.Context(), fabric.Transaction{Writes: writes}); err != nil {
+		w.t.Fatal(err)
 	}
 }

@@ -45,7 +45,7 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 	}
 	receipt, err := t.fabric.pipeline.commit(ctx, how, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		defer func() { again = true }()
-		return t.prepare(core, wall, inOrder, !again && !inOrder)
+		return t.ending.prepare(core, wall, inOrder, !again && !inOrder)
 	})
 	if t.stamp = receipt.Stamp; CodeOf(err) != Conflict {
 		t.release()
@@ -64,7 +64,7 @@ func (t *Tx) Again(ctx context.Context) (*Tx, error) {
 	if t.claim == nil {
 		t.claim = queue.Enter()
 	}
-	if err := queue.Await(ctx, t.claim, t.claimed()); err != nil {
+	if err := queue.Await(ctx, t.claim, t.ending.claimed()); err != nil {
 		return nil, timedOut(ctx, "nothing was written; other transactions work on the same documents, and are served in order")
 	}
 	next, err := t.fabric.Begin(t.options)
@@ -76,17 +76,18 @@ func (t *Tx) Again(ctx context.Context) (*Tx, error) {
 }
 
 // claimed is what the transaction has read. A number of documents stands for the documents.
-func (t *Tx) claimed() []sequencer.Scanned {
-	out := []sequencer.Scanned{{Ranges: t.ending.scanned.Ranges}}
-	for n := range t.counted {
-		space := t.core.keys.DocumentSpace(n)
+func (e *txEnding) claimed() []sequencer.Scanned {
+	out := []sequencer.Scanned{{Ranges: e.scanned.Ranges}}
+	for n := range e.tx.counted {
+		space := e.tx.core.keys.DocumentSpace(n)
 		out = append(out, sequencer.Scanned{Ranges: []sequencer.Range{{Lower: space, Upper: layout.End(space)}}})
 	}
 	return out
 }
 
-// txEnding is what is committed, and what is compared then.
+// txEnding is the commit of a transaction: it prepares the writes and validates the reads.
 type txEnding struct {
+	tx        *Tx
 	request   Transaction
 	scanned   sequencer.Scanned
 	unchanged []target // that the request does not write, and whose homes are needed all the same
@@ -96,7 +97,7 @@ type txEnding struct {
 // conclude makes out what the transaction comes to, and says whether that is nothing.
 func (t *Tx) conclude(o TxCommit) (nothing bool) {
 	writes := append(t.net(), t.points...)
-	t.ending = &txEnding{request: Transaction{Writes: writes, Idempotency: o.Idempotency, interactive: true}, scanned: t.readSet(),
+	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: o.Idempotency, interactive: true}, scanned: t.readSet(),
 		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
 	t.streams.into(&t.ending.request)
 	return t.ending.nothing()
@@ -124,7 +125,7 @@ func (t *Tx) Prepare(core *Core, wallMs int64) (*Prepared, error) {
 	if t.ending.nothing() {
 		return nil, nil
 	}
-	return t.prepare(core, wallMs, false, false)
+	return t.ending.prepare(core, wallMs, false, false)
 }
 
 // net is what the transaction comes to: one write for each document that it changed.
@@ -153,32 +154,32 @@ func (t *Tx) net() []Write {
 // prepare prepares what the transaction comes to against the present. What was read is compared when it is sequenced;
 // what goes wrong before that does so because somebody came between. known spares reading the documents again: then not
 // even upkeep may have touched them.
-func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, error) {
-	if core != t.core {
+func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, error) {
+	if core != e.tx.core {
 		return nil, replacedCore()
 	}
 	p := core.begin(wall, inOrder)
 	if known {
-		p.known, p.Snapshot = &t.state, t.view.state.number
+		p.known, p.Snapshot = &e.tx.state, e.tx.view.state.number
 	}
-	if err := t.standing(p.schema); err != nil {
+	if err := e.standing(p.schema); err != nil {
 		return nil, err
 	}
-	if !inOrder && t.fabric != nil && core.state.Load().written-t.view.state.written >= lookFrom {
-		if err := t.compare(core, false); err != nil {
+	if !inOrder && e.tx.fabric != nil && core.state.Load().written-e.tx.view.state.written >= lookFrom {
+		if err := e.compare(core, false); err != nil {
 			return nil, err
 		}
 	}
-	err := t.prepareRequest(promising{core, p})
+	err := e.prepareRequest(promising{core, p})
 	if CodeOf(err) != "" || len(p.needs.short) > 0 {
 		// The writes were computed from the snapshot. A promise that they break proves nothing if the snapshot is out of date.
-		if conflict := t.compare(core, inOrder); conflict != nil {
+		if conflict := e.compare(core, inOrder); conflict != nil {
 			return nil, conflict
 		}
 	}
 	switch CodeOf(err) {
 	case UniqueViolated, NotFound:
-		if repeats, failed := t.repeats(); repeats || failed != nil {
+		if repeats, failed := e.repeats(); repeats || failed != nil {
 			return nil, cmp.Or(failed, err)
 		}
 		return nil, failure(Conflict, "another transaction came between: %v", err).from(err)
@@ -186,7 +187,7 @@ func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, er
 	if err != nil {
 		return nil, err
 	}
-	for _, until := range []int64{t.until, t.state.AliveUntil} {
+	for _, until := range []int64{e.tx.until, e.tx.state.AliveUntil} {
 		if until != 0 && p.judgedMs >= until {
 			return nil, failure(Conflict, "a document that the transaction read has expired meanwhile: try again")
 		}
@@ -194,10 +195,10 @@ func (t *Tx) prepare(core *Core, wall int64, inOrder, known bool) (*Prepared, er
 			p.AliveUntil = until
 		}
 	}
-	p.ExpiredSince = max(p.ExpiredSince, t.state.ExpiredSince, t.since)
+	p.ExpiredSince = max(p.ExpiredSince, e.tx.state.ExpiredSince, e.tx.since)
 	if p.replay == nil {
 		// Others may have written the very same: then there is nothing to write, and still something to compare.
-		p.Quiet, p.Scanned = p.Quiet || p.Empty(), &t.ending.scanned
+		p.Quiet, p.Scanned = p.Quiet || p.Empty(), &e.scanned
 	}
 	return p, nil
 }
@@ -207,34 +208,34 @@ func replacedCore() error {
 }
 
 // prepareRequest prepares the writes. The homes of the other strong documents come first, so that nothing is judged before all are here.
-func (t *Tx) prepareRequest(c promising) error {
-	if err := c.ownTargets(t.ending.unchanged); err != nil {
+func (e *txEnding) prepareRequest(c promising) error {
+	if err := c.ownTargets(e.unchanged); err != nil {
 		return err
 	}
-	if err := t.ownRead(c); err != nil {
+	if err := e.ownRead(c); err != nil {
 		return err
 	}
-	err := c.prepareInto(c.p, t.ending.request)
+	err := c.prepareInto(c.p, e.request)
 	if c.p.replay != nil {
 		c.p.needs = needs{} // a repeat is answered from its record
 	}
-	logReads(c.p, &t.ending.request)
+	logReads(c.p, &e.request)
 	return err
 }
 
 // repeats says whether a document that the transaction wrote has a value of a unique key that another document has as well, by what the
 // transaction itself has read. Then nobody came between. It is not asked for at each write: a later one may take the value from the other document.
-func (t *Tx) repeats() (found bool, err error) {
-	for d, now := range t.written {
+func (e *txEnding) repeats() (found bool, err error) {
+	for d, now := range e.tx.written {
 		for _, fields := range d.collection.Promises.Unique {
 			x, _ := d.collection.IndexNamed(schema.UniqueName(fields))
 			value, whole := uniqueValue(fields, now.value)
 			if !now.stored || !whole {
 				continue
 			}
-			space := t.core.keys.IndexSpace(nil, x.Number)
+			space := e.tx.core.keys.IndexSpace(nil, x.Number)
 			lower := append(slices.Clone(space), value...)
-			err := each(t.reader, lower, layout.End(lower), func(key, _ []byte) error {
+			err := each(e.tx.reader, lower, layout.End(lower), func(key, _ []byte) error {
 				other, err := index.Key(&x, key[len(space):])
 				found = found || other != d.key
 				return err
@@ -252,28 +253,28 @@ func (t *Tx) repeats() (found bool, err error) {
 const lookFrom = 4096
 
 // compare returns a conflict if another commit has written what the transaction read.
-func (t *Tx) compare(core *Core, inOrder bool) error {
+func (e *txEnding) compare(core *Core, inOrder bool) error {
 	var seen sequencer.Look
 	var s *schema.Schema
-	take := func(*Core) { seen, s = core.seq.Look(&t.ending.scanned), core.schema }
-	if inOrder || t.fabric == nil { // the caller is the sequencing side
+	take := func(*Core) { seen, s = core.seq.Look(&e.scanned), core.schema }
+	if inOrder || e.tx.fabric == nil { // the caller is the sequencing side
 		take(core)
 	} else {
-		t.fabric.pipeline.between(take)
+		e.tx.fabric.pipeline.between(take)
 	}
-	return overtaken(seen.Compare(&t.ending.scanned), s)
+	return overtaken(seen.Compare(&e.scanned), s)
 }
 
 // standing checks that the collections that were read, and their list, are still what they were.
-func (t *Tx) standing(now *schema.Schema) error {
-	was := t.view.state.schema
+func (e *txEnding) standing(now *schema.Schema) error {
+	was := e.tx.view.state.schema
 	if now == was {
 		return nil
 	}
-	if t.listed && !sameList(was, now) {
+	if e.tx.listed && !sameList(was, now) {
 		return failure(Conflict, "the list of collections, which the transaction read, has changed since").in("_collections", "")
 	}
-	for d := range t.written {
+	for d := range e.tx.written {
 		if fresh, ok := now.Numbered(d.collection.Number); ok && fresh.Extra[schema.ExtraSchema] != d.collection.Extra[schema.ExtraSchema] {
 			return failure(Conflict, "the schema of collection %s has changed since the transaction began: try again", fresh.Name).in(fresh.Name, "")
 		}
@@ -281,43 +282,43 @@ func (t *Tx) standing(now *schema.Schema) error {
 	unkept := false
 	for _, old := range was.All() {
 		fresh, ok := now.Numbered(old.Number)
-		if fresh == old || !t.touched(old) {
+		if fresh == old || !e.touched(old) {
 			continue
 		}
 		if !ok || !sameExpiry(old, fresh) {
 			return failure(Conflict, "collection %s was dropped, or expires by another rule, since the transaction began", old.Name).in(old.Name, "")
 		}
-		unkept = t.unkept(old, fresh) || unkept
+		unkept = e.unkept(old, fresh) || unkept
 	}
 	if unkept {
 		// What was compared before did not know of these.
-		t.ending.scanned.Since, t.ending.scanned.Ranges = t.view.state.number, t.reader.Read()
+		e.scanned.Since, e.scanned.Ranges = e.tx.view.state.number, e.tx.reader.Read()
 	}
 	return nil
 }
 
 // touched says whether the transaction depends on what a collection is.
-func (t *Tx) touched(c *schema.Collection) bool {
-	if t.counted[c.Number] || t.streams.touches(c) || slices.ContainsFunc(t.points, func(w Write) bool { return w.Collection == c.Name }) || t.reads(t.core.keys.DocumentSpace(c.Number)) {
+func (e *txEnding) touched(c *schema.Collection) bool {
+	if e.tx.counted[c.Number] || e.tx.streams.touches(c) || slices.ContainsFunc(e.tx.points, func(w Write) bool { return w.Collection == c.Name }) || e.reads(e.tx.core.keys.DocumentSpace(c.Number)) {
 		return true
 	}
-	return slices.ContainsFunc(c.Indexes, func(x schema.Index) bool { return t.reads(t.core.keys.IndexSpace(nil, x.Number)) })
+	return slices.ContainsFunc(c.Indexes, func(x schema.Index) bool { return e.reads(e.tx.core.keys.IndexSpace(nil, x.Number)) })
 }
 
-func (t *Tx) reads(space []byte) bool {
-	return t.ending.scanned.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)})
+func (e *txEnding) reads(space []byte) bool {
+	return e.scanned.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)})
 }
 
 // unkept looks for indexes that were read and are gone: nobody notes there what changes any more, so that all documents
 // count as read.
-func (t *Tx) unkept(old, fresh *schema.Collection) (some bool) {
+func (e *txEnding) unkept(old, fresh *schema.Collection) (some bool) {
 	for _, x := range old.Indexes {
 		here := func(y schema.Index) bool { return y.Number == x.Number }
-		if slices.ContainsFunc(fresh.Indexes, here) || !t.reads(t.core.keys.IndexSpace(nil, x.Number)) {
+		if slices.ContainsFunc(fresh.Indexes, here) || !e.reads(e.tx.core.keys.IndexSpace(nil, x.Number)) {
 			continue
 		}
-		space := t.core.keys.DocumentSpace(old.Number)
-		t.reader.NoteRange(space, layout.End(space))
+		space := e.tx.core.keys.DocumentSpace(old.Number)
+		e.tx.reader.NoteRange(space, layout.End(space))
 		some = true
 	}
 	return some

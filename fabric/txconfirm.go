@@ -67,7 +67,11 @@ func (s *txTargets) unchanged(writes []Write) []target {
 // Confirm is for a transaction that has failed before its commit. It returns nil when the failure may be reported: it does not come
 // from a stale copy of a strong document, or from a state that a crash could take back. After Conflict the caller runs the transaction again.
 func (t *Tx) Confirm(ctx context.Context, turn rows.Turn) error {
-	if err := t.confirm(ctx, turn, t.targets.list, t.options.ConfirmReads); err != nil {
+	err := t.confirm(ctx, turn, t.targets.list, t.options.ConfirmReads)
+	if CodeOf(err) == BadArgument { // it has scanned, perhaps only to check a unique key: its own error says more
+		err = t.confirm(ctx, turn, t.targets.list, false)
+	}
+	if err != nil {
 		return err
 	}
 	return t.fabric.Settle(ctx, t.view.Number())
@@ -92,9 +96,9 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 	if t.over || len(targets) == 0 && !reads {
 		return nil
 	}
-	scanned := t.targetSet(targets)
+	scanned := targetSet(t.view, targets)
 	if reads {
-		t.ending = &txEnding{scanned: t.readSet()}
+		t.ending = &txEnding{tx: t, scanned: t.readSet()}
 		scanned = &t.ending.scanned
 	}
 	_, err := t.fabric.pipeline.commit(ctx, committing{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
@@ -104,7 +108,7 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		c := promising{core, core.begin(wall, inOrder)}
 		err := c.ownTargets(targets)
 		if err == nil && reads {
-			err = t.ownRead(c)
+			err = t.ending.ownRead(c)
 		}
 		if err == nil && !c.p.Lacks() {
 			err = c.handOn()
@@ -116,11 +120,11 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 }
 
 // targetSet is the read set that consists of some targets.
-func (t *Tx) targetSet(targets []target) *sequencer.Scanned {
-	out := &sequencer.Scanned{Since: t.view.state.number}
+func targetSet(v *View, targets []target) *sequencer.Scanned {
+	out := &sequencer.Scanned{Since: v.state.number}
 	for _, one := range targets {
 		if one.key != "" {
-			out.Ranges = append(out.Ranges, sequencer.Point(t.core.keys.Document(nil, one.collection.Number, one.key)))
+			out.Ranges = append(out.Ranges, sequencer.Point(v.core.keys.Document(nil, one.collection.Number, one.key)))
 		}
 	}
 	slices.SortFunc(out.Ranges, func(a, b sequencer.Range) int { return bytes.Compare(a.Lower, b.Lower) })

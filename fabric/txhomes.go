@@ -14,15 +14,15 @@ import (
 // ownRead notes that a transaction at the level strong needs the homes of the strong documents that it has read, and not only of
 // those that it writes. Otherwise two locations could each write what the other one has read, and neither would notice. When a
 // home comes here, all that was written there is applied, so that what was read is compared with it.
-func (t *Tx) ownRead(c promising) error {
-	if !t.options.Strong {
+func (e *txEnding) ownRead(c promising) error {
+	if !e.tx.options.Strong {
 		return nil
 	}
 	for _, in := range c.p.schema.WithUpkeep() {
-		if !in.Promises.Strong() || !t.touched(in) {
+		if !in.Promises.Strong() || !e.touched(in) {
 			continue
 		}
-		keys, byKey := t.keysRead(in)
+		keys, byKey := e.keysRead(in)
 		if !byKey && in.Promises.Home != schema.HomeCollection {
 			return failure(BadArgument, `the transaction is at the level strong and has read more of %s than single documents, each of which has a home of its own: `+
 				`read them by key, or declare "strong": {"home": "collection"}`, in.Name).in(in.Name, "")
@@ -41,15 +41,15 @@ func (t *Tx) ownRead(c promising) error {
 
 // keysRead lists the documents of a collection that were read. It is not whole when stretches of them were read, index entries or
 // their number.
-func (t *Tx) keysRead(in *schema.Collection) (keys []string, whole bool) {
+func (e *txEnding) keysRead(in *schema.Collection) (keys []string, whole bool) {
 	for i := range in.Indexes {
-		if t.reads(t.core.keys.IndexSpace(nil, in.Indexes[i].Number)) {
+		if e.reads(e.tx.core.keys.IndexSpace(nil, in.Indexes[i].Number)) {
 			return nil, false
 		}
 	}
-	space := t.core.keys.DocumentSpace(in.Number)
+	space := e.tx.core.keys.DocumentSpace(in.Number)
 	one := sequencer.Scanned{Ranges: make([]sequencer.Range, 1)}
-	for _, r := range t.ending.scanned.Ranges {
+	for _, r := range e.scanned.Ranges {
 		if one.Ranges[0] = r; !one.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)}) {
 			continue
 		}
@@ -58,7 +58,7 @@ func (t *Tx) keysRead(in *schema.Collection) (keys []string, whole bool) {
 		}
 		keys = append(keys, string(r.Lower[len(space):]))
 	}
-	return keys, !t.counted[in.Number]
+	return keys, !e.tx.counted[in.Number]
 }
 
 // HomeMoved says whether the one home of all documents of a collection has come to where it is by something that a vector does not

@@ -15,7 +15,7 @@ const consistency = "Selvedge-Consistency"
 // TestStrongTransactionsOverDocumentHomes has two transactions that each read what the other one writes.
 func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true}`)
+	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"unique":[["name"]]}}`)
 	fra.setLamp("a", `{"on":true}`)
 	fra.setLamp("b", `{"on":true}`)
 	here, there := fra.begin(`{"collections":{}}`, consistency, "strong"), syd.begin(`{"collections":{"write":["lamp"]}}`, consistency, "strong")
@@ -43,7 +43,9 @@ func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
 	again := syd.begin(`{"collections":{"write":["lamp"]}}`, consistency, "strong")
 	syd.wants(200, `"on":false`, "GET", "document/lamp/a", "", inTransaction, again)
 	syd.wants(202, "", "PATCH", "document/lamp/b", `{"seen":true}`, inTransaction, again)
+	syd.wants(202, "", "POST", "document/lamp", `{"name":"desk"}`, inTransaction, again)
 	syd.wants(200, "committed", "PUT", "transaction/"+again, "")
+	syd.wants(409, `"errorNum":1210`, "POST", "transaction", `{"action":"function () { require('@arangodb').db.lamp.insert({name: 'desk'}) }"}`, consistency, "strong")
 }
 
 // TestRestartedLocationDoesNotActAsAHomeUntilItIsAnswered evicts a home while it is stopped, and starts it where nobody can tell it so.
