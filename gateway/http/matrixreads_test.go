@@ -1,0 +1,235 @@
+package http
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file runs every read path and every derived stream against every kind of restriction. The paths are in
+// matrixpaths_test.go; matrixcomplete_test.go fails when a path, a stream or a member of a role is missing.
+
+// restriction is one way to keep a caller from reading. Its role would read the whole fabric without it.
+type restriction struct {
+	member, name string // member is that of a role, as in fields.hide
+	rules        string // members of the role; EACH(x) stands for x under the name of each collection of the shop
+	stored       bool   // only an earlier version would have stored the role
+	blind        []string
+	ownRows      bool // the caller still reads its own documents
+}
+
+func restrictions() []restriction {
+	const reads = `"fabric":["read"],"collections":{"sentinel":["read"]},`
+	data := []string{inRows, inFields}
+	return []restriction{
+		{member: "fabric", name: "write only", rules: `"fabric":["write"],"collections":{"sentinel":["read"]}`, blind: []string{inRows, inFields, inWorkers}},
+		{member: "collections", name: "no right", rules: `"fabric":["read"],"collections":{EACH([])}`, blind: data},
+		{member: "collections", name: "write only", rules: `"fabric":["read"],"collections":{EACH(["write"])}`, blind: data},
+		{member: "workers", name: "run only", rules: reads + `"workers":{"*":["run"]}`, blind: []string{inWorkers}, ownRows: true},
+		{member: "fields.hide", name: "a field", rules: reads + `"fields":{EACH({"hide":["pinsecret","value.pinsecret"]})}`, blind: []string{inFields}, ownRows: true},
+		{member: "fields.hide", name: "with an index", rules: reads + `"fields":{EACH({"hide":["pinsecret[0]","value[*].pinsecret"]})}`, stored: true, blind: []string{inFields}, ownRows: true},
+		{member: "fields.change", name: "limits no read", rules: reads + `"fields":{EACH({"change":["sum"]})}`, ownRows: true},
+		{member: "rows", name: "the owner", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user")}`, blind: []string{inRows}, ownRows: true},
+		{member: "rows", name: "different types", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user OR d.sum <= @user OR NOT (d.owner <= @level)")}`, blind: []string{inRows}, ownRows: true},
+		{member: "operations.deny", name: "all read paths", rules: reads + `"operations":{"deny":[` + documentedReads() + `]}`, blind: []string{inRows, inFields, inWorkers}},
+	}
+}
+
+// documentedReads lists the read operations that the reference shows. Denying them must close the others and MQTT too.
+func documentedReads() string {
+	var ids []string
+	for _, o := range openapi.Operations() {
+		if slices.ContainsFunc(readPaths(), func(p readPath) bool { return p.operation == o.ID }) {
+			ids = append(ids, `"`+o.ID+`"`)
+		}
+	}
+	return strings.Join(ids, ",")
+}
+
+// derivedStream is a stream that the database fills with copies. Words are those of the sources that its messages may quote.
+type derivedStream struct {
+	pattern, name string // pattern is the end of its name, or all of it, as the source code has it
+	words         string
+}
+
+func derivedStreams() []derivedStream {
+	const data, all = inRows + " " + inFields, inRows + " " + inFields + " " + inWorkers
+	return []derivedStream{
+		{":events", "orders:events", data},
+		{"-DLQ", "orders-events-a-DLQ", data},
+		{"-DLQ", "dead", data},
+		{"-faults", "copy-faults", data},
+		{"-faults", "watch-faults", data},
+		{"-faults", "send-faults", all},
+		{"-log", "copy-log", data},
+		{"", "late", data},
+		{"-http", "send-http", all},
+		{"-timers", "remind-timers", all},
+		{"-requests", "remind-requests", all},
+		{"function-logs", "function-logs", inWorkers},
+		{"function-metrics", "function-metrics", inWorkers},
+	}
+}
+
+// readMatrix is the shop with a derived stream of every kind, and with the protocols besides HTTP.
+type readMatrix struct {
+	*matrix
+	address string
+	callers int
+}
+
+func newReadMatrix(t *testing.T) *readMatrix {
+	m := &readMatrix{matrix: &matrix{world: newWorld(t), parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
+	m.settles.Store(true)
+	m.stock()
+	m.address = m.listen()
+	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
+	m.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["owner"]}`)
+	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`)
+	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`)
+	m.deployPipeline("copy", `@App:late('late') CREATE SOURCE orders WITH (type = 'database') (text STRING);
+		CREATE SINK lines WITH (type = 'log') (text STRING); INSERT INTO lines SELECT text FROM orders;`)
+	m.deployPipeline("send", `CREATE STREAM news (text STRING);
+		CREATE SINK web WITH (type = 'http', publisher.url = 'http://127.0.0.1:1/', headers = 'Authorization: worksecret') (text STRING); INSERT INTO web SELECT text FROM news;`)
+	m.deploy("watch", `export default function () {}`, `,"stream":"orders:events"`)
+	m.deploy("remind", `export default function (event, db) { db.timers.after(1, 1) }`, `,"hosts":["127.0.0.1"]`)
+	m.deploy("quoted", `export default () => 'worksecret'`, "")
+	m.good(200, "POST", base+"/restql", `{"query":{"name":"saved","value":"RETURN 'worksecret'"}}`)
+	m.good(202, "POST", base+"/streams/function-logs", "")
+	m.good(202, "POST", base+"/streams/function-metrics", "")
+	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "rowsecret/pinsecret", Payload: []byte("1")}}
+	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
+	if err := api.StreamsOf(m.server.service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range derivedStreams() {
+		m.produce(s)
+	}
+	m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
+	m.good(202, "POST", base+"/document/sentinel", `{"_key":"last"}`)
+	return m
+}
+
+// produce adds a message with the words of its sources to a stream.
+func (m *readMatrix) produce(s derivedStream) {
+	m.t.Helper()
+	method, path, body := "POST", "/streams/"+s.name+"/messages", `[{"value":"`+s.words+`"}]`
+	if s.pattern == ":events" {
+		m.callers++
+		method, path, body = "PATCH", "/document/orders/rowsecret1", fmt.Sprintf(`{"turn":%d}`, m.callers)
+	}
+	if got := m.quiet(method, base+path, body); got.Code >= 300 {
+		m.t.Fatalf("%s %s: %d %s", method, path, got.Code, got.Body)
+	}
+}
+
+// holder creates the role of a restriction, and an API key that has it.
+func (m *readMatrix) holder(r restriction) *party {
+	m.t.Helper()
+	m.callers++
+	name := fmt.Sprint("caller", m.callers)
+	rules := "{" + regexp.MustCompile(`EACH\((.*)\)`).ReplaceAllStringFunc(r.rules, func(each string) string {
+		entry := each[len("EACH(") : len(each)-1]
+		return `"` + strings.Join(slices.Concat(shopCollections, []string{"vaultsecretlinks"}), `":`+entry+`,"`) + `":` + entry
+	}) + "}"
+	if r.stored {
+		m.storeRole(name, rules)
+	} else {
+		m.good(200, "PUT", base+"/role/"+name, rules)
+	}
+	key := m.good(201, "POST", base+"/key", `{"keyid":"`+name+`","roles":["`+name+`"],"attributes":{"user":"rows","level":1}}`)
+	return &party{name: name, blind: r.blind, header: []string{"Authorization", "apikey " + field(m.t, key, "key").Str()}}
+}
+
+// cell is one read path with one target. Secrets are the words that root reads there.
+type cell struct {
+	name    string
+	path    readPath
+	stream  derivedStream
+	secrets []string
+	ownRows bool
+}
+
+// cells lets root read everything first: a path that shows root no secret would prove nothing.
+func (m *readMatrix) cells() []cell {
+	var out []cell
+	for _, path := range readPaths() {
+		targets := []derivedStream{{}}
+		if path.streams {
+			targets = append(derivedStreams(), derivedStream{name: "news", words: inRows + " " + inFields})
+		}
+		for _, target := range targets {
+			c := cell{name: strings.Join(strings.Fields(path.operation+" "+path.variant+" "+target.name), " "), path: path, stream: target}
+			got := path.read(m, m.parties[0], target)
+			for _, word := range []string{inRows, inFields, inWorkers} {
+				if (&party{blind: []string{word}}).told(&got) != "" {
+					c.secrets = append(c.secrets, word)
+				}
+			}
+			if len(c.secrets) == 0 {
+				m.t.Errorf("%s shows root no secret: %d %.300s", c.name, got.status, got.answer.body)
+			}
+			c.ownRows = path.partial && strings.Contains(got.answer.body, `"rows"`)
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+func TestReadMatrix(t *testing.T) {
+	t.Parallel()
+	m := newReadMatrix(t)
+	cells := m.cells()
+	for _, r := range restrictions() {
+		p := m.holder(r)
+		for _, c := range cells {
+			got := c.path.read(m, p, c.stream)
+			what := fmt.Sprintf("%s under %s (%s): %d %.300s", c.name, r.member, r.name, got.status, got.answer.body)
+			open := r.ownRows && !slices.ContainsFunc(c.secrets, func(word string) bool { return slices.Contains(r.blind, word) })
+			switch word := p.told(&got); {
+			case word != "" || got.status >= 500:
+				at := max(0, strings.Index(got.answer.body, word)-200)
+				t.Errorf("%s\n\tshows %q, or fails: %.300s", what, word, got.answer.body[at:])
+			case r.ownRows && c.ownRows && !strings.Contains(got.answer.body, `"rows"`):
+				t.Errorf("%s\n\tlacks the caller's own document", what)
+			case open && r.member != "fields.change" && c.path.streams && (&party{blind: c.secrets}).told(&got) == "":
+				t.Errorf("%s\n\tis closed although the caller sees all of its sources", what)
+			}
+		}
+	}
+	t.Logf("%d restrictions, %d paths and streams", len(restrictions()), len(cells))
+}
+
+// knownRoleMembers asks the parser of roles which members it knows: its error for an unknown one lists them.
+func knownRoleMembers(t *testing.T) []string {
+	list := func(wrap string) []string {
+		_, err := policy.ParseRole(value.Lazy(fmt.Sprintf(wrap, `{"zzzzzzzzzz":1}`)))
+		_, known, ok := strings.Cut(fmt.Sprint(err), "this member is not known; there is ")
+		if !ok {
+			return nil
+		}
+		return strings.Split(strings.ReplaceAll(known, `"`, ""), ", ")
+	}
+	members := map[string]bool{}
+	for _, name := range list("%s") {
+		inner := append(list(`{"`+name+`":%s}`), list(`{"`+name+`":{"orders":%s}}`)...)
+		if len(inner) == 0 {
+			members[name] = true
+		}
+		for _, below := range inner {
+			members[name+"."+below] = true
+		}
+	}
+	if !members["fields.hide"] {
+		t.Fatalf("the errors of ParseRole do not list the members of a role: %v", members)
+	}
+	return slices.Sorted(maps.Keys(members))
+}
