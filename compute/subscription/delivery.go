@@ -115,17 +115,23 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		if !ok {
 			return Delivery{}, false
 		}
-		if m.behindRetry(number) {
-			m.dropCandidate(repeated)
-			m.park(number)
+		it := m.at(number)
+		var c *consumer
+		parked := m.blocked.park(it.key, number)
+		if !parked {
+			if c = m.choose(it); c == nil {
+				return Delivery{}, false
+			}
+		}
+		if repeated {
+			m.again = m.again[1:]
+		} else {
+			m.fresh++
+		}
+		if parked {
+			m.unbind(number)
 			continue
 		}
-		it := m.at(number)
-		c := m.choose(it)
-		if c == nil {
-			return Delivery{}, false
-		}
-		m.dropCandidate(repeated)
 		if c.has >= c.most { // KeyShared: no other consumer may have it
 			at, _ := slices.BinarySearch(c.queue, number)
 			c.queue = slices.Insert(c.queue, at, number)
@@ -158,15 +164,6 @@ func (m *Machine) candidate() (number uint64, repeated, ok bool) {
 		}
 	}
 	return 0, false, false
-}
-
-// dropCandidate moves past the message that candidate gave.
-func (m *Machine) dropCandidate(repeated bool) {
-	if repeated {
-		m.again = m.again[1:]
-	} else {
-		m.fresh++
-	}
 }
 
 // choose finds the consumer of a message; nil if there is none now.
@@ -223,16 +220,30 @@ func mix(x uint64) uint64 {
 // unqueue lets Next look at messages again for which a consumer has room now.
 func (m *Machine) unqueue(c *consumer) {
 	n := min(len(c.queue), max(0, c.most-c.has))
-	for _, number := range c.queue[:n] {
-		m.repeat(number)
-	}
+	m.repeat(c.queue[:n]...)
 	c.queue = c.queue[n:]
 }
 
-// repeat puts a message before those that Next has not looked at.
-func (m *Machine) repeat(number uint64) {
-	m.mixed = m.mixed || len(m.again) > 0 && m.again[len(m.again)-1] >= number
-	m.again = append(m.again, number)
+// repeat puts messages before those that Next has not looked at.
+func (m *Machine) repeat(numbers ...uint64) {
+	for _, number := range numbers {
+		m.mixed = m.mixed || len(m.again) > 0 && m.again[len(m.again)-1] >= number
+		m.again = append(m.again, number)
+	}
+}
+
+// unbind takes a waiting message from the consumer of its key. The next message in the consumer's queue gets its place.
+func (m *Machine) unbind(number uint64) {
+	it := m.at(number)
+	c := it.consumer
+	if c == nil || it.state != waiting {
+		return
+	}
+	if at, found := slices.BinarySearch(c.queue, number); found {
+		c.queue = slices.Delete(c.queue, at, at+1)
+	}
+	m.release(it)
+	m.unqueue(c)
 }
 
 // release takes a message from its consumer.
@@ -297,7 +308,7 @@ func (m *Machine) finish(it *item) {
 		if m.Mode == KeyShared {
 			number, _ := m.find(it.id)
 			m.unbind(number)
-			m.unblockKey(it.key, number)
+			m.repeat(m.blocked.unblock(it.key, number)...)
 		}
 		m.release(it)
 		it.state = done
@@ -327,16 +338,7 @@ func (m *Machine) fail(number uint64, delay time.Duration) {
 	it.state, it.change = counted, m.changes
 	it.until = m.now + max(delay, m.backoff(it.failed))
 	m.unstored = append(m.unstored, number)
-	m.blockKey(it.key, number)
-}
-
-// backoff is the delay after so many failed attempts.
-func (m *Machine) backoff(failed uint16) time.Duration {
-	d := m.Backoff
-	for ; failed > 1 && d < m.BackoffMost; failed-- {
-		d *= 2
-	}
-	return min(d, m.BackoffMost)
+	m.blocked.block(it.key, number)
 }
 
 // resume goes on with a message whose failed attempt is stored.
@@ -350,7 +352,7 @@ func (m *Machine) resume(number uint64, it *item) {
 		m.wake = min(m.wake, it.until)
 	default:
 		it.state = waiting
-		m.unblockKey(it.key, number)
+		m.repeat(m.blocked.unblock(it.key, number)...)
 		m.repeat(number)
 	}
 }

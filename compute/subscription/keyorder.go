@@ -2,72 +2,55 @@ package subscription
 
 import "slices"
 
-// keyRetries keeps the order of one key of a KeyShared subscription while messages of it await a retry.
-type keyRetries struct {
+// blockedKeys has the keys of a KeyShared subscription of which a message awaits a retry. It is nil in other modes, and blocks nothing then.
+type blockedKeys map[uint64]*blockedKey
+
+type blockedKey struct {
 	awaiting []uint64 // failed messages that cannot be delivered yet, in order
 	parked   []uint64 // later messages, which Next has set aside
 }
 
-// blockKey notes that a message awaits a retry.
-func (m *Machine) blockKey(key, number uint64) {
-	if m.Mode != KeyShared || key == 0 {
+// block notes that a message awaits a retry.
+func (b blockedKeys) block(key, number uint64) {
+	if b == nil || key == 0 {
 		return
 	}
-	k := m.blocked[key]
+	k := b[key]
 	if k == nil {
-		k = &keyRetries{}
-		m.blocked[key] = k
+		k = &blockedKey{}
+		b[key] = k
 	}
 	if at, found := slices.BinarySearch(k.awaiting, number); !found {
 		k.awaiting = slices.Insert(k.awaiting, at, number)
 	}
 }
 
-// unblockKey notes that a message is done or can be delivered. If it was the first of its key that awaited a retry, Next sees the
-// parked messages again, and parks those that are behind another retry.
-func (m *Machine) unblockKey(key, number uint64) {
-	k := m.blocked[key]
+// unblock notes that a message is done or can be delivered. If it was the first of its key that awaited a retry, it gives the parked
+// messages. Next parks those again that are behind another retry.
+func (b blockedKeys) unblock(key, number uint64) (parked []uint64) {
+	k := b[key]
 	if k == nil {
-		return
+		return nil
 	}
 	at, found := slices.BinarySearch(k.awaiting, number)
 	if !found {
-		return
+		return nil
 	}
 	if k.awaiting = slices.Delete(k.awaiting, at, at+1); len(k.awaiting) == 0 {
-		delete(m.blocked, key)
+		delete(b, key)
 	}
 	if at == 0 {
-		for _, parked := range k.parked {
-			m.repeat(parked)
-		}
-		k.parked = nil
+		parked, k.parked = k.parked, nil
 	}
+	return parked
 }
 
-// behindRetry reports whether an earlier message of the same key awaits a retry.
-func (m *Machine) behindRetry(number uint64) bool {
-	k := m.blocked[m.at(number).key]
-	return k != nil && k.awaiting[0] < number
-}
-
-// park sets aside a message that is behind a retry.
-func (m *Machine) park(number uint64) {
-	m.unbind(number)
-	k := m.blocked[m.at(number).key]
+// park sets a message aside if an earlier one of its key awaits a retry, and reports whether it did.
+func (b blockedKeys) park(key, number uint64) bool {
+	k := b[key]
+	if k == nil || k.awaiting[0] >= number {
+		return false
+	}
 	k.parked = append(k.parked, number)
-}
-
-// unbind takes a waiting message from the consumer of its key. The next message in the consumer's queue gets its place.
-func (m *Machine) unbind(number uint64) {
-	it := m.at(number)
-	c := it.consumer
-	if c == nil || it.state != waiting {
-		return
-	}
-	if at, found := slices.BinarySearch(c.queue, number); found {
-		c.queue = slices.Delete(c.queue, at, at+1)
-	}
-	m.release(it)
-	m.unqueue(c)
+	return true
 }

@@ -53,6 +53,15 @@ type Config struct {
 	Window      int    // messages in memory: delivered, delayed, or waiting
 }
 
+// backoff is the delay after so many failed attempts.
+func (c *Config) backoff(failed uint16) time.Duration {
+	d := c.Backoff
+	for ; failed > 1 && d < c.BackoffMost; failed-- {
+		d *= 2
+	}
+	return min(d, c.BackoffMost)
+}
+
 // Message is what the machine needs to know of a message.
 type Message struct {
 	ID    ID
@@ -123,7 +132,7 @@ type Machine struct {
 	consumers []*consumer // in the order of joining
 	turn      int         // Shared: the consumer that is asked first
 	owners    map[uint64]*owner
-	blocked   map[uint64]*keyRetries // KeyShared: the keys of which a message awaits a retry
+	blocked   blockedKeys
 
 	items []item        // the window, in order; the first is not done
 	first uint64        // number of items[0]
@@ -148,7 +157,10 @@ type Retries map[ID]time.Duration
 
 // New starts a machine at a stored position. The zero Position is the beginning of the stream.
 func New(c Config, p Position) *Machine {
-	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, blocked: map[uint64]*keyRetries{}, passed: p.Upto, before: p.Upto}
+	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, passed: p.Upto, before: p.Upto}
+	if c.Mode == KeyShared {
+		m.blocked = blockedKeys{}
+	}
 	if len(p.Left) > 0 {
 		m.left = make(map[ID]uint16, len(p.Left))
 		for _, l := range p.Left {
@@ -190,7 +202,7 @@ func (m *Machine) Offer(messages []Message) {
 		case it.failed > 0 && m.retries[one.ID] > m.now:
 			it.state, it.until = delayed, m.retries[one.ID]
 			m.wake = min(m.wake, it.until)
-			m.blockKey(it.key, m.first+uint64(len(m.items)))
+			m.blocked.block(it.key, m.first+uint64(len(m.items)))
 		}
 		m.items = append(m.items, it)
 		if m.passed.Less(one.ID) {
@@ -265,7 +277,7 @@ func (m *Machine) Tick(now time.Duration) {
 		switch {
 		case it.state == delayed && it.until <= m.now:
 			it.state = waiting
-			m.unblockKey(it.key, number)
+			m.repeat(m.blocked.unblock(it.key, number)...)
 			if number < m.fresh {
 				m.repeat(number)
 			}
