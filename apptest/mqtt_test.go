@@ -152,7 +152,7 @@ func TestMQTTRefuses(t *testing.T) {
 			t.Fatalf("%s: %s", line, out)
 		}
 		if line == "key create device" {
-			key, _, _ = strings.Cut(out, "\n")
+			key = regexp.MustCompile(`(?m)^demo\.device\.\S+`).FindString(out) // a note on its rights comes with it
 		}
 	}
 	device := []string{"-u", "apikey", "-P", key}

@@ -1,6 +1,8 @@
 package http
 
 import (
+	"io"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -76,6 +78,30 @@ func TestWaitsEndWithTickets(t *testing.T) {
 			if a := w.call(c[0], base+c[1], c[2], "Authorization", "Bearer "+ticket, "Selvedge-Consistency", c[3], "Selvedge-Deadline", "1m"); a.status != 401 {
 				t.Errorf("%v: %d %s", c, a.status, a.body)
 			}
+		}
+	})
+}
+
+// A write whose body arrives after its key was removed is refused.
+func TestSlowBodiesEndWithKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(202, "POST", ordersStream, "")
+		ann := w.caller("ann", writesOrders)
+		body, sender := io.Pipe()
+		hr, reply := httptest.NewRequest("POST", "http://localhost"+ordersStream+"/publish", body), httptest.NewRecorder()
+		hr.Header.Set(ann[0], ann[1])
+		go func() {
+			time.Sleep(2 * time.Second) // virtual time
+			if err := w.access.DropKey(t.Context(), "demo", "ann"); err != nil {
+				t.Error(err)
+			}
+			_, _ = io.WriteString(sender, "late") // the reply tells what became of it
+			_ = sender.Close()
+		}()
+		if w.server.ServeHTTP(reply, hr); reply.Code != 401 {
+			t.Errorf("%d %s", reply.Code, reply.Body)
 		}
 	})
 }

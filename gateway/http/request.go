@@ -376,7 +376,7 @@ func (q *request) read() ([]byte, error) {
 			_ = control.SetReadDeadline(time.Time{})
 			q.body, q.whole = buf, true
 			q.call.Received(len(buf))
-			return textinput.UTF8(buf), nil
+			return textinput.UTF8(buf), q.reauthenticate()
 		}
 		if err != nil {
 			return nil, api.Fail(api.BadParameter, "the body ended early: %v", err)
