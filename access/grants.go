@@ -127,6 +127,8 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	switch s.Kind {
 	case KindCollection:
 		right = r.Collection(s.Name).Right()
+	case KindStream:
+		right = r.KnowingStreams(func(string) bool { return true }).Collection(s.Name).Right()
 	case KindWorker:
 		right = r.Worker(s.Name)
 	}

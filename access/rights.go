@@ -164,14 +164,29 @@ func (b *rolebook) make(tenant, fabric string, has standing) (*policy.Rights, er
 			roles = append(roles, r)
 		}
 	}
-	if has.levels != nil {
-		r, err := policy.ParseRole(roleOfLevels(has.levels))
+	attributes := has.attributes.With("tenant", value.String(tenant))
+	rights, err := rightsWithLevels(roles, has.levels, attributes)
+	levels := streamLevels(has.levels)
+	if err != nil || levels == nil {
+		return rights, err
+	}
+	streams, err := rightsWithLevels(roles, levels, attributes)
+	if err != nil {
+		return nil, err
+	}
+	return rights.WithStreams(streams), nil
+}
+
+// rightsWithLevels adds access levels, which may be nil, to roles.
+func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes value.Value) (*policy.Rights, error) {
+	if levels != nil {
+		r, err := policy.ParseRole(roleOfLevels(levels))
 		if err != nil {
 			return nil, fmt.Errorf("grants: %w", err)
 		}
-		roles = append(roles, r)
+		roles = append(slices.Clip(roles), r)
 	}
-	return policy.Make(roles, has.attributes.With("tenant", value.String(tenant)))
+	return policy.Make(roles, attributes)
 }
 
 // parsed reads a role of a fabric; false when there is none.
@@ -214,6 +229,9 @@ func roleOfLevels(levels map[string]Level) value.Value {
 	of := func(l Level) value.Value {
 		if l == ReadWrite {
 			return rights(l, full...)
+		}
+		if l == WriteOnly {
+			return rights(l, "write")
 		}
 		return rights(l, "read")
 	}

@@ -58,6 +58,10 @@ func limitRights(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
 	}
+	rights = rights.KnowingStreams(func(name string) bool {
+		in, ok := f.Collection(name)
+		return ok && in.Stream != nil
+	})
 	l := &derivedLimit{fabric: f, roles: rights}
 	return rights.Limited(&policy.Limit{Withdrawn: l.withdrawn, Tightened: l.tightened})
 }

@@ -112,7 +112,7 @@ func (s *Service) Level(_ context.Context, c *Call, h Holder, of Subject) (Level
 	return l, s.there(c, of)
 }
 
-// there refuses fabrics and collections that do not exist for the caller. Streams are not there yet, and keep what is said of them.
+// there refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
 func (s *Service) there(c *Call, of Subject) error {
 	if of.Fabric == access.Default {
 		return nil

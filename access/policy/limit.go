@@ -41,7 +41,7 @@ func (r *Rights) SeesEverything() bool {
 			return false
 		}
 	}
-	return r.other.SeesAll()
+	return r.other.SeesAll() && r.streams.SeesEverything()
 }
 
 // ReadsAllWorkers says that the text of every saved query, function and pipeline may be read.

@@ -12,7 +12,7 @@ func (r *Rights) Nothing() bool {
 	for _, right := range r.workers {
 		some |= right
 	}
-	return some == 0
+	return some == 0 && (r.streams == nil || r.streams.Nothing())
 }
 
 // ChangesAll says that documents may be written whatever is in them, be they seen or not.

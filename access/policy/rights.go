@@ -24,7 +24,9 @@ type Rights struct {
 	parameters  value.Value // the same for plans
 	shape       string
 	fingerprint string
-	limit       *Limit // nil for none
+	limit       *Limit                 // nil for none
+	streams     *Rights                // nil if streams have the rights of collections
+	isStream    func(name string) bool // nil without streams
 }
 
 // Make puts the roles of a caller together. Attributes are an object of what conditions may ask of the caller.
@@ -114,18 +116,16 @@ func (r *Rights) Collection(name string) *Collection {
 	if r == nil {
 		return everything
 	}
+	isStream := r.isStream != nil && r.isStream(name)
 	if publisher, ok := rows.PublisherOf(name); ok {
+		if isStream && !r.streams.granted(name).right.Has(Read) {
+			return &Collection{}
+		}
 		name = publisher
+	} else if isStream {
+		return r.limit.apply(name, r.streams.granted(name))
 	}
-	c, named := r.collections[name]
-	switch {
-	case named:
-	case system(name):
-		c = r.system
-	default:
-		c = r.other
-	}
-	return r.limit.apply(name, c)
+	return r.limit.apply(name, r.granted(name))
 }
 
 // Worker is the right to a query worker.

@@ -18,6 +18,9 @@ func (r *Rights) Without(collections []string) *Rights {
 	if r != nil {
 		out = *r
 	}
+	if out.streams != nil {
+		out.streams = out.streams.Without(collections)
+	}
 	kept := out.collections
 	out.collections = make(map[string]*Collection, len(kept)+len(collections))
 	maps.Copy(out.collections, kept)

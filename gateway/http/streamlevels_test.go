@@ -1,0 +1,47 @@
+package http
+
+import "testing"
+
+// TestStreamLevels gives the access levels of the reference system on streams. They decide about streams, and never about collections.
+func TestStreamLevels(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.user("ann")
+	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
+	w.good(202, "POST", base+"/document/orders", `{"_key":"k"}`)
+	for _, name := range []string{"open", "closed", "inbox", "news"} {
+		w.good(202, "POST", base+"/streams/"+name, "")
+	}
+	grant := func(subject, level string) {
+		t.Helper()
+		w.good(200, "PUT", "/_api/user/ann/database/_system"+subject, `{"grant":"`+level+`"}`)
+	}
+	expect := func(stream string, reads, publishes bool) {
+		t.Helper()
+		if a := w.call("GET", base+"/streams/"+stream+"/messages?after=earliest", "", ann...); (a.status == 200) != reads {
+			t.Errorf("reading %s: %d %s", stream, a.status, a.body)
+		}
+		if a := w.call("POST", base+"/streams/"+stream+"/messages", `[{"value":1}]`, ann...); (a.status == 202) != publishes {
+			t.Errorf("publishing to %s: %d %s", stream, a.status, a.body)
+		}
+	}
+	grant("/stream/closed", "none")
+	grant("/stream/c8globals.inbox", "wo")
+	grant("/stream/news", "ro")
+	expect("open", true, true)
+	expect("closed", false, false)
+	expect("inbox", false, true)
+	expect("news", true, false)
+
+	grant("/stream/*", "none")
+	expect("open", false, false)
+	expect("news", true, false)
+	w.good(200, "GET", base+"/document/orders/k", "", ann...)
+
+	grant("", "none")
+	grant("/stream/*", "rw")
+	grant("/stream/orders", "rw")
+	expect("open", true, true)
+	expect("closed", false, false)
+	w.bad(404, 1203, "GET", base+"/document/orders/k", "", ann...)
+}
