@@ -44,7 +44,7 @@ func rest(ctx context.Context, turn rows.Turn, wait func(context.Context) error)
 func (p *pipeline) commit(ctx context.Context, c committing, prepare prepareFunc) (Receipt, error) {
 	defer func() { p.takeBack(c.asks) }()
 	concludes := false
-	for lost, ceilings := 0, 0; ; {
+	for lost := 0; ; {
 		if err := p.gate.check(); err != nil {
 			return Receipt{}, err
 		}
@@ -75,6 +75,10 @@ func (p *pipeline) commit(ctx context.Context, c committing, prepare prepareFunc
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
+		// The refusal has renewed the ceiling. Preparing a large transaction again could take longer than the new one lasts.
+		for n := 0; errors.Is(err, clock.ErrCeiling) && n < ceilingAttempts; n++ {
+			stamp, err = p.submit(ctx, r, c.turn)
+		}
 		switch {
 		case err == nil && r.prepared.Empty():
 			return p.unchanged(ctx, core, r.prepared)
@@ -85,8 +89,6 @@ func (p *pipeline) commit(ctx context.Context, c committing, prepare prepareFunc
 			receipt := r.prepared.Receipt(stamp)
 			receipt.Vector = core.durable.Load().with(stamp)
 			return receipt, nil
-		case errors.Is(err, clock.ErrCeiling) && ceilings < ceilingAttempts:
-			ceilings++
 		case !errors.Is(err, sequencer.ErrStale):
 			return Receipt{}, p.coded(err)
 		default:
