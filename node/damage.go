@@ -22,14 +22,19 @@ const (
 	damageReason   = "a file of the store is damaged, and requests that need it fail: " + replaceDamaged
 )
 
-// storeDamaged reports a damaged file. Every tenant can read events, so the details stay in the log.
-func (n *Node) storeDamaged(damage pebble.Damage) {
+// damageWatch finds and reports damage in the store of a location.
+type damageWatch struct{ node *Node }
+
+// report announces a damaged file. Every tenant can read events, so the details stay in the log.
+func (w damageWatch) report(damage pebble.Damage) {
+	n := w.node
 	n.log.Error(damageReason, "file", damage.File, "error", damage.Err)
 	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, replaceDamaged)
 }
 
 // reportDiscarded reports what opening the store has dropped.
-func (n *Node) reportDiscarded() {
+func (w damageWatch) reportDiscarded() {
+	n := w.node
 	for _, tail := range n.db.Discarded() {
 		if tail.Records > 0 {
 			n.log.Error("the store has discarded records that may have been acknowledged: check the disk", "tail", tail.String())
@@ -42,7 +47,8 @@ func (n *Node) reportDiscarded() {
 }
 
 // scrub finds damage in data that no request reads.
-func (n *Node) scrub(ctx context.Context) {
+func (w damageWatch) scrub(ctx context.Context) {
+	n := w.node
 	for {
 		if err := n.db.Scrub(ctx); err != nil && ctx.Err() == nil {
 			n.log.Warn("the check of the store's tables ended early", "error", err)

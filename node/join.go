@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // Joining a fabric is a call to its anchor, which commits the join entry. Whoever is called and is not the anchor
@@ -86,7 +87,7 @@ func (n *Node) resume(ctx context.Context, reg registration) error {
 	}
 	if reg.Self == 0 {
 		// What is here, if anything, belongs to an incarnation that has ended.
-		if err := n.clearForJoin(reg); err != nil {
+		if err := reg.clearForJoin(n.db); err != nil {
 			return err
 		}
 		return n.join(ctx, reg)
@@ -209,12 +210,13 @@ func (n *Node) destroy(number uint32) error {
 	return err
 }
 
-// clearForJoin deletes the data of an incarnation that has ended.
-func (n *Node) clearForJoin(reg registration) error {
-	if !reg.KeepLocal {
-		return n.destroy(reg.Number)
+// clearForJoin deletes the data of the incarnation that has ended.
+func (reg registration) clearForJoin(db kv.DB) error {
+	destroy := fabric.Destroy
+	if reg.KeepLocal {
+		destroy = fabric.DestroyReplicated
 	}
-	pending, err := fabric.DestroyReplicated(n.db, reg.Number)
+	pending, err := destroy(db, reg.Number)
 	if err == nil {
 		err = pending.Wait()
 	}

@@ -223,7 +223,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 		return nil, err
 	}
 	n.go_(n.meter.run)
-	n.go_(n.scrub)
+	n.go_(damageWatch{n}.scrub)
 	checkDisk := n.awaitRoom
 	if n.db.ReadOnly() == nil {
 		checkDisk = func() { n.guard.checkDisk(s.fs, cfg.Data, cfg.Limits.DiskReserve) }
@@ -250,7 +250,7 @@ func (n *Node) go_(work func(context.Context)) {
 
 func (n *Node) openStore() error {
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
-		OnFatal: n.storeFailed, OnDamage: n.storeDamaged, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
+		OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
 		return fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)
 	}
@@ -258,7 +258,7 @@ func (n *Node) openStore() error {
 		return adviseOnDamage(err, n.cfg.Data)
 	}
 	n.db, n.registry = db, newRegistry(db)
-	n.reportDiscarded()
+	damageWatch{n}.reportDiscarded()
 	id, found, err := n.registry.identity()
 	if err != nil {
 		return err

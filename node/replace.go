@@ -153,7 +153,7 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	if err := n.registry.set(reg); err != nil {
 		return err
 	}
-	if err := n.clearForJoin(reg); err != nil {
+	if err := reg.clearForJoin(n.db); err != nil {
 		return err
 	}
 	return n.joined(reg, reply)

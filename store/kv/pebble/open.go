@@ -73,7 +73,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	tails, err := newDB(dir, lock, o, ring, saved).checkTails()
+	tails, err := newDB(dir, lock, o, ring, saved).folder(dir).checkTails()
 	if err != nil {
 		return nil, mark(err)
 	}

@@ -61,11 +61,21 @@ func (d Damage) Error() string { return d.File + ": " + d.Err.Error() }
 // Unwrap marks all damage as kv.ErrCorrupt.
 func (d Damage) Unwrap() []error { return []error{kv.ErrCorrupt, d.Err} }
 
+// storeFolder reads the files of a store or of its checkpoint without the library.
+type storeFolder struct {
+	disk       disk.FS // as the bytes are stored
+	files      disk.FS // decrypted
+	dir        string
+	reusesLogs bool
+}
+
+func (d *DB) folder(dir string) storeFolder {
+	return storeFolder{d.disk, d.Files(), dir, d.vault.ring == nil || d.vault.files.Plaintext() || !d.vault.saved}
+}
+
 // tailCheck is the state of the two files of a store that grow at their ends.
 type tailCheck struct {
-	files         disk.FS
-	dir           string
-	reusesLogs    bool
+	storeFolder
 	names         []string   // in dir
 	log, manifest string     // empty when there is none
 	clean         cleanState // zero after a crash
@@ -81,10 +91,10 @@ func logNumber(name string) (uint32, bool) {
 
 func newerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
 
-// findTails finds the newest log and the manifest of a directory, and what CleanFile says of them.
-func (d *DB) findTails(dir string) (*tailCheck, error) {
-	c := &tailCheck{files: d.Files(), dir: dir, reusesLogs: d.vault.ring == nil || d.vault.files.Plaintext() || !d.vault.saved}
-	names, err := d.disk.List(dir)
+// findTails finds the newest log and the manifest, and what CleanFile says of them.
+func (f storeFolder) findTails() (*tailCheck, error) {
+	c := &tailCheck{storeFolder: f}
+	names, err := f.disk.List(f.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -94,19 +104,19 @@ func (d *DB) findTails(dir string) (*tailCheck, error) {
 			c.log = name
 		}
 	}
-	described, err := pebble.Peek(dir, d.disk)
+	described, err := pebble.Peek(f.dir, f.disk)
 	if err != nil {
 		return nil, err
 	}
 	if described.Exists {
-		c.manifest = d.disk.PathBase(described.ManifestFilename)
+		c.manifest = f.disk.PathBase(described.ManifestFilename)
 	} else if slices.ContainsFunc(names, isTable) {
 		c.damage = append(c.damage, Damage{"marker.manifest", errors.New("the file that names the manifest is missing")})
 	}
 	if !slices.Contains(names, CleanFile) {
 		return c, nil
 	}
-	text, err := disk.ReadFile(d.disk, d.disk.PathJoin(dir, CleanFile), 1<<10)
+	text, err := disk.ReadFile(f.disk, f.disk.PathJoin(f.dir, CleanFile), 1<<10)
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +130,8 @@ func (d *DB) findTails(dir string) (*tailCheck, error) {
 }
 
 // checkTails reads the newest log and the manifest before the library does, which would drop their invalid ends without a word.
-func (d *DB) checkTails() (*tailCheck, error) {
-	c, err := d.findTails(d.dir)
+func (f storeFolder) checkTails() (*tailCheck, error) {
+	c, err := f.findTails()
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +233,7 @@ func (d *DB) markClean() error {
 
 // markCheckpoint writes CleanFile for a checkpoint that began when the store's log had the given name and length.
 func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
-	c, err := d.findTails(dir)
+	c, err := d.folder(dir).findTails()
 	if err != nil {
 		return err
 	}
@@ -308,7 +318,7 @@ func (d *DB) discardDamagedLog() (Tail, error) {
 	if err != nil {
 		return Tail{}, err
 	}
-	c, err := d.findTails(d.dir)
+	c, err := d.folder(d.dir).findTails()
 	if err != nil {
 		return Tail{}, err
 	}

@@ -48,7 +48,7 @@ func Verify(ctx context.Context, dir string, o Options, progress func(done, tota
 		return r, err
 	}
 	defer func() { err = errors.Join(err, d.lock.Close()) }()
-	c, err := d.checkTails()
+	c, err := d.folder(dir).checkTails()
 	if err != nil {
 		return r, mark(err)
 	}
@@ -68,7 +68,7 @@ func Verify(ctx context.Context, dir string, o Options, progress func(done, tota
 		if err := ctx.Err(); err != nil {
 			return r, err
 		}
-		if err := d.checkTable(t.name); isDamage(err) || errors.Is(err, fs.ErrNotExist) {
+		if err := c.checkTable(t.name); isDamage(err) || errors.Is(err, fs.ErrNotExist) {
 			r.Damage = append(r.Damage, Damage{t.name, err})
 		} else if err != nil {
 			return r, err
@@ -150,13 +150,13 @@ func isDamage(err error) bool {
 }
 
 // checkTable reads every block of a table from the disk, past the cache.
-func (d *DB) checkTable(name string) (err error) {
+func (f storeFolder) checkTable(name string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("the table cannot be decoded: %v", r)
 		}
 	}()
-	file, err := d.Files().Open(d.disk.PathJoin(d.dir, name))
+	file, err := f.files.Open(f.files.PathJoin(f.dir, name))
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (d *DB) scrubTable(name string) error {
 		return err
 	}
 	defer d.leave()
-	err := d.checkTable(name)
+	err := d.folder(d.dir).checkTable(name)
 	if isDamage(err) {
 		d.reportDamage(Damage{name, err})
 		return nil
