@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
@@ -282,11 +283,17 @@ func (c *Call) told(err error) error {
 	v := c.Fabric.View()
 	defer shut(v)
 	for _, in := range v.Collections() {
-		if !c.Rights.Collection(in.Name).SeesAll() {
+		if hidesData(c.Rights, in.Name) {
 			return guard.Untold(err)
 		}
 	}
 	return err
+}
+
+// hidesData tells whether the error of a write could quote something of a collection that the caller does not see. No promise
+// involves saved queries.
+func hidesData(rights *policy.Rights, collection string) bool {
+	return collection != queryworker.Collection && !rights.Collection(collection).SeesAll()
 }
 
 // told is the same in a transaction.
@@ -295,7 +302,7 @@ func (j *joined) told(err error) error {
 		return err
 	}
 	for _, in := range j.state.Collections() {
-		if !j.rights.Collection(in.Name).SeesAll() {
+		if hidesData(j.rights, in.Name) {
 			return guard.Untold(err)
 		}
 	}

@@ -121,6 +121,9 @@ func (r *Rights) Collection(name string) *Collection {
 		if isStream && !r.streams.granted(name).right.Has(Read) {
 			return &Collection{}
 		}
+		if own, restricted := r.collections[name]; restricted && !own.SeesAll() { // only roles of earlier versions have such an entry
+			return &Collection{}
+		}
 		name = publisher
 	} else if isStream {
 		return r.limit.apply(name, r.streams.granted(name))

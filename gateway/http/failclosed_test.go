@@ -202,3 +202,31 @@ func TestAuditLogHasNoUserData(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredRestrictionsOfEventsCloseTheStream(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"orders","events":true}`)
+	for name, rest := range map[string]string{"rows": `"rows":{"orders:events":"d.owner == @user"}`, "none": `"collections":{"orders:events":[]}`} {
+		rules := `{"fabric":["read"],` + rest + "}"
+		w.bad(400, 10, "PUT", base+"/role/"+name, rules)
+		holder := w.storeRole(name, rules)
+		w.good(200, "GET", base+"/export/orders", "", holder...)
+		w.bad(404, 1203, "GET", base+"/streams/orders:events/messages", "", holder...)
+	}
+}
+
+// A query worker that may only be run takes no detail out of the errors about data.
+func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/restql", `{"query":{"name":"report","value":"RETURN 1"}}`)
+	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["mail"]]}}`)
+	w.good(202, "POST", base+"/document/c", `{"_key":"first","mail":"a"}`)
+	w.good(200, "PUT", base+"/role/r", `{"fabric":["read","write"],"workers":{"report":["run"]}}`)
+	want := w.quiet("POST", base+"/document/c", `{"_key":"second","mail":"a"}`)
+	got := w.quiet("POST", base+"/document/c", `{"_key":"second","mail":"a"}`, w.ticketWith(`{"roles":["r"]}`)...)
+	if got.Code != 409 || got.Body.String() != want.Body.String() {
+		t.Errorf("got %s, root gets %s", got.Body, want.Body)
+	}
+}
