@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"math"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/maintaining"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -339,6 +341,9 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 		return info, err
 	}
 	if err := awaitAllHomes(ctx, s, c, []string{name}); err != nil { // a stale copy lacks documents that must go
+		if unmet := (*replication.Unmet)(nil); errors.As(err, &unmet) {
+			err = Fail(HomeUnreachable, "nothing was removed: documents of %s have their home at %s, which did not answer", quote(name), places(unmet))
+		}
 		return info, err
 	}
 	if c.joined != nil {

@@ -28,7 +28,7 @@ func awaitHomes(ctx context.Context, s *Service, c *Call, d *demand) error {
 	case errors.Is(cause, fabric.ErrInherited):
 		return nil
 	case errors.Is(cause, fabric.ErrUnreachable):
-		return unmetBy(cause, "this location cannot show the newest state of %s: %s may have written to it and is unreachable; "+
+		return unmetBy(errors.Join(cause, unmet), "this location cannot show the newest state of %s: %s may have written to it and is unreachable; "+
 			"Selvedge-Deadline makes the request wait, and Selvedge-Consistency: session shows what is here", quote(d.what), places(unmet))
 	}
 	return unmetBy(err, "this location cannot show the newest state of %s: it waited for %s, which may have written to it; "+

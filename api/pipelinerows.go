@@ -46,10 +46,13 @@ func (w *rowWriter) attach(step *flow.Step) {
 	others, own := step.Find, joinedTables{view: w.tx.View()}
 	step.Write = w.write
 	step.Find = func(table, field string, is value.Value, visit func(value.Value) bool) (bool, error) {
-		if slices.Contains(w.constrained, table) {
-			return own.find(table, field, is, visit)
+		if !slices.Contains(w.constrained, table) {
+			return others(table, field, is, visit)
 		}
-		return others(table, field, is, visit)
+		if field == "_key" && is.Kind() == value.KindString && is.Str() != "" {
+			w.tx.Target(table, is.Str()) // only its home knows whether a strong document is there to change
+		}
+		return own.find(table, field, is, visit)
 	}
 }
 

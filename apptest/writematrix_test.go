@@ -272,7 +272,10 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 		m.write(t, c, s)
 	})
 	m.setLinks(t, object{"state": "up", "oneWayMs": 0})
-	m.each(func(c *matrixCell) { m.awaitWorker(t, c, s) })
+	m.each(func(c *matrixCell) {
+		m.awaitWorker(t, c, s)
+		m.awaitCommit(t, c, s)
+	})
 	m.converge(t)
 	var committedUndecided atomic.Int64
 	m.each(func(c *matrixCell) {
@@ -406,6 +409,19 @@ func (m *writeMatrix) awaitWorker(t *testing.T, c *matrixCell, s situation) {
 	c.repeat = c.first
 }
 
+// awaitCommit waits for the end of an interactive commit, which goes on after its deadline.
+func (m *writeMatrix) awaitCommit(t *testing.T, c *matrixCell, s situation) {
+	if c.write.transaction == "" || outcomeOf(c.first) != undecided {
+		return
+	}
+	writer, _ := m.locations(s)
+	if !eventually(func() bool {
+		return outcomeOf(writer.send("PUT", "/transaction/"+c.write.transaction, nil)) != undecided
+	}) {
+		t.Errorf("%s: the commit does not end after the cut", c)
+	}
+}
+
 // results lists what is right for the first write of a cell.
 func (c *matrixCell) results(s situation) (results []writeResult) {
 	waits := c.path.worker != "" // for the end of the cut
@@ -431,6 +447,9 @@ func (c *matrixCell) results(s situation) (results []writeResult) {
 			}
 		}
 		results = append(results, writeResult{undecided, c.valueBefore()})
+		if c.write.transaction != "" { // the commit may have outlasted the cut
+			results = append(results, writeResult{undecided, c.scenario.informed[0].value})
+		}
 	}
 	return results
 }

@@ -396,7 +396,7 @@ func outcomeOf(r restReply) outcome {
 		return violation
 	case 30020, 30029:
 		return unreachable
-	case 30004:
+	case 30004, 18: // 18 answers the repeat of a commit that is still running
 		return undecided
 	}
 	return "an unexpected error"

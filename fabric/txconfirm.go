@@ -32,7 +32,7 @@ type txTargets struct {
 // read the document first and may refuse or skip the write.
 func (t *Tx) Target(collection, key string) {
 	in, ok := t.view.state.schema.Collection(collection)
-	if !ok || !in.Promises.Strong() {
+	if !ok || !in.Promises.Strong() || key != "" && t.core.checkKey(key) != nil { // no location has a document with an illegal key
 		return
 	}
 	if t.targets.refused == nil {
