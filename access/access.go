@@ -2,12 +2,12 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -113,6 +113,8 @@ type Access struct {
 	naming sync.Mutex // one at a time looks whether an e-mail address is free and takes it
 	stop   context.CancelFunc
 	done   chan struct{}
+
+	unobserve func()
 }
 
 // Open starts following the system fabric. Close ends that.
@@ -127,67 +129,48 @@ func Open(cfg Config) (*Access, error) {
 	}
 	a.random.fill(a.pepper[:])
 	a.cache.reset()
+	a.unobserve = fabric.Observe(cfg.System, a.invalidate)
 	ctx, stop := context.WithCancel(context.Background())
 	a.stop = stop
-	feed, err := changes(cfg.System)
-	if err != nil {
-		stop()
-		return nil, fmt.Errorf("access: following the system fabric: %w", err)
-	}
-	go a.follow(ctx, feed)
+	go func() {
+		defer close(a.done)
+		a.alarm.run(ctx, a.clock)
+	}()
 	return a, nil
 }
 
 // Close ends the following; it returns when the goroutine is gone.
 func (a *Access) Close() {
+	a.unobserve()
 	a.stop()
 	<-a.done
 }
 
-// changes follows a fabric from now on.
-func changes(f *fabric.Fabric) (*fabric.Feed, error) {
-	now, err := fabric.ParseToken("now")
-	if err != nil {
-		return nil, err
-	}
-	return fabric.ChangesOnly(f.Core(), now, Reserved)
-}
+// maxSingleDrops bounds the work for one group of commits, because a drop visits all cached rights.
+const maxSingleDrops = 8
 
-// follow drops from the cache what changes. A feed that ends by itself is
-// opened again behind an emptied cache; when that fails nothing is cached any
-// more, so that answers stay right.
-func (a *Access) follow(ctx context.Context, feed *fabric.Feed) {
-	defer close(a.done)
-	var ringing sync.WaitGroup
-	ringing.Go(func() { a.alarm.run(ctx, a.clock) })
-	defer ringing.Wait()
-	for ctx.Err() == nil {
-		a.drain(ctx, feed)
-		if ctx.Err() != nil {
-			return
-		}
-		next, err := changes(a.system)
-		if err != nil {
-			a.cache.off()
-			return
-		}
-		feed = next
+// invalidate drops from the cache what a group of the system fabric has changed. It runs as part of applying the group, so a request
+// that begins when a later write is visible never gets the earlier rights.
+func (a *Access) invalidate(r *changelog.Record) {
+	if r == nil || !a.dropChanged(r) {
 		a.cache.drop("", "")
 		a.alarm.set()
 	}
 }
 
-func (a *Access) drain(ctx context.Context, feed *fabric.Feed) {
-	for {
-		m, err := feed.Next(ctx)
-		if err != nil {
-			return
-		}
-		for _, c := range m.Changes {
-			if Reserved(c.Collection) {
-				a.cache.drop(c.Collection, c.Key)
+// dropChanged drops the entries that a record changes, and reports false if they are too many.
+func (a *Access) dropChanged(r *changelog.Record) bool {
+	drops := 0
+	for i := range r.Transactions {
+		for k := range r.Transactions[i].Changes {
+			if c := &r.Transactions[i].Changes[k]; Reserved(c.Name) {
+				if drops++; drops > maxSingleDrops {
+					return false
+				}
+				a.cache.drop(c.Name, c.Key)
 				a.alarm.set()
 			}
 		}
 	}
+	return true
 }

@@ -120,7 +120,6 @@ func (a *Access) makeSecret(ctx context.Context) error {
 	a.random.fill(secret[:])
 	doc := value.Object(value.Member{Name: "secret", Value: value.String(base64.RawStdEncoding.EncodeToString(secret[:]))})
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, configCollection, secretKey, doc)}})
-	a.cache.drop(configCollection, secretKey)
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return nil
 	}
@@ -173,7 +172,6 @@ func (a *Access) makeRootKey(ctx context.Context, tenant, id, secret string) (st
 	}
 	w, whole := a.keyWrite(fabric.Upsert, tenant, RootUser, id, secret)
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	a.cache.drop(w.Collection, w.Key)
 	return whole, err
 }
 

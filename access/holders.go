@@ -103,7 +103,6 @@ func (b *rolebook) hold(ctx context.Context, h Holder, patch ...value.Member) er
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
 	w.KeepNull = false
 	_, err := b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	b.cache.drop(collection, key)
 	switch fabric.CodeOf(err) {
 	case fabric.NotFound, fabric.BadKey:
 		return h.missing()

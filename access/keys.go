@@ -175,6 +175,5 @@ func (a *Access) DropKey(ctx context.Context, tenant, id string) error {
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrKeyNotFound, id)
 	}
-	a.cache.drop(keysCollection, tenant+":"+id)
 	return err
 }

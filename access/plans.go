@@ -187,6 +187,5 @@ func (p Plans) Drop(ctx context.Context, name string) error {
 
 func (p Plans) commit(ctx context.Context, w fabric.Write) error {
 	_, err := p.records.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	p.records.cache.drop(w.Collection, w.Key)
 	return err
 }

@@ -138,7 +138,6 @@ type cache struct {
 	rights  map[asked]known
 	emails  map[string]userName // of all users, by address as emailKey writes it; nil when it is to be read
 	secret  []byte
-	disable bool
 	plans   atomic.Uint64 // counts drops that may be about plans of tenants
 }
 
@@ -150,13 +149,6 @@ func (c *cache) reset() {
 	c.users, c.keys, c.secret = make(map[string]*user), make(map[string]*apiKey), nil
 	c.emails, c.rights, c.tenants = nil, make(map[asked]known), make(map[string]*Tenant)
 	c.turn++
-}
-
-func (c *cache) off() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.disable = true
-	c.reset()
 }
 
 func (c *cache) drop(collection, key string) {
@@ -190,7 +182,7 @@ func (c *cache) drop(collection, key string) {
 func (c *cache) keep(turn uint64, store func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.turn == turn && !c.disable {
+	if c.turn == turn {
 		if len(c.users) > cacheMost || len(c.keys) > cacheMost || len(c.tenants) > cacheMost {
 			c.reset()
 		}

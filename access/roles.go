@@ -65,7 +65,6 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, in string, r Role) error
 			_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 		}
 	}
-	b.cache.drop(w.Collection, w.Key)
 	return err
 }
 
@@ -123,7 +122,6 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, in, name string) error 
 	}
 	key := roleKey(tenant, in, name)
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, rolesCollection, key, value.Null())}})
-	b.cache.drop(rolesCollection, key)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrRoleNotFound, name)
 	}
@@ -180,8 +178,5 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, in string) error {
 		return err
 	}
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: writes})
-	for _, w := range writes {
-		b.cache.drop(w.Collection, w.Key)
-	}
 	return err
 }

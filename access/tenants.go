@@ -214,7 +214,6 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, place fu
 	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: []fabric.Write{
 		fabric.NewWrite(fabric.Insert, tenantsCollection, t.Name, t.document()),
 		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash))}})
-	a.cache.drop(usersCollection, t.Name+":"+RootUser)
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrTenantExists, t.Name)
 	}
@@ -278,7 +277,6 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 	w := fabric.NewWrite(op, tenantsCollection, name, value.Object(patch...))
 	w.KeepNull = false
 	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	a.cache.drop(tenantsCollection, name)
 	switch {
 	case fabric.CodeOf(err) == fabric.NotFound:
 		return t, fmt.Errorf("%w: %s", ErrTenantNotFound, name)
@@ -342,9 +340,6 @@ func (y Tenancy) commitAll(ctx context.Context, writes []fabric.Write) error {
 	for part := range slices.Chunk(writes, 1000) {
 		if _, err := a.system.Commit(ctx, fabric.Transaction{Writes: part}); err != nil {
 			return err
-		}
-		for _, w := range part {
-			a.cache.drop(w.Collection, w.Key)
 		}
 	}
 	return nil

@@ -236,7 +236,6 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	}
 	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{
 		fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, value.Object(append(u.document(hash).Members(), more...)...))}})
-	a.cache.drop(usersCollection, u.Tenant+":"+u.Name) // addresses are remembered
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrUserExists, u.Name)
 	}
@@ -279,7 +278,6 @@ func (a *Access) ChangeUser(ctx context.Context, tenant, name string, c UserChan
 		}
 	}
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	a.cache.drop(usersCollection, tenant+":"+name)
 	switch {
 	case fabric.CodeOf(err) == fabric.NotFound:
 		return User{}, fmt.Errorf("%w: %s", ErrUserNotFound, name)
@@ -307,9 +305,6 @@ func (a *Access) DropUser(ctx context.Context, tenant, name string) error {
 		}
 	}
 	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: writes})
-	for _, w := range writes {
-		a.cache.drop(w.Collection, w.Key)
-	}
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrUserNotFound, name)
 	}

@@ -387,7 +387,9 @@ func (p *pipeline) waitDurable(ctx context.Context, number uint64) error {
 // replace lets another core go on. It is called between groups, when everything applied before is durable, so that a
 // caller that waits for a commit of the old core gets its answer.
 func (p *pipeline) replace(core *Core) {
+	core.observers = p.core.Load().observers
 	old := p.core.Swap(core)
+	core.observers.notify(nil)
 	old.retired.retire(historyGone())
 	old.followers.shut()
 	old.held.Shut()
