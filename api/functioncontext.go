@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -97,24 +96,15 @@ func mayFireTimers(c *Call, name string) error {
 		quote(name+timersEnd), quote(name), quote(c.FabricName))
 }
 
-var triggerPattern = regexp.MustCompile(`\btrigger\b`)
-
-// checkPosingEvent protects code that recognizes its timers by event.stream, and never reads its trigger: it refuses a call with such an event,
-// unless the caller administers the fabric.
-func checkPosingEvent(ctx context.Context, c *Call, fn *Deployment, event []byte) error {
-	stream := fn.Name + timersEnd
-	if !bytes.Contains(event, []byte(stream)) || administers(c) == nil {
+// checkEventStream protects code that recognizes its timers by event.stream: it refuses a call with such an event, unless the caller
+// administers the fabric.
+func checkEventStream(c *Call, fn *Deployment, event []byte) error {
+	if !bytes.Contains(event, []byte(timersEnd)) || administers(c) == nil {
 		return nil
 	}
+	stream := fn.Name + timersEnd
 	if named, _ := value.Lazy(event).Get("stream"); named.Str() != stream {
 		return nil
 	}
-	code, err := fn.Code(ctx, c.Fabric)
-	if err != nil {
-		return functionError(err, fn.Name)
-	}
-	if fn.Language != function.WebAssembly && triggerPattern.MatchString(code.Source) {
-		return nil
-	}
-	return Fail(Forbidden, "the function would take an event with the stream %s for one of its timers: leave out `stream`", quote(stream))
+	return Fail(Forbidden, "the function could take an event with the stream %s for one of its timers: leave out `stream`", quote(stream))
 }

@@ -22,7 +22,7 @@ func (f Functions) Call(ctx context.Context, c *Call, name string, event []byte)
 	if err != nil {
 		return nil, functionError(err, name)
 	}
-	if err := checkPosingEvent(ctx, c, &fn, event); err != nil {
+	if err := checkEventStream(c, &fn, event); err != nil {
 		return nil, err
 	}
 	return f.call(ctx, c, &fn, invocationBy(c), event)

@@ -23,7 +23,7 @@ func TestFunctionKnowsItsCaller(t *testing.T) {
 	const code = `export default (event, db, { trigger, caller }) => [trigger, caller]`
 	clerk := w.caller("clerk", `{"workers":{"who":["run"]}}`)
 	w.deploy("who", code, `,"public":true,"roles":["read"]`)
-	const forged = `{"stream":"who-timers","trigger":{"type":"timer"},"caller":{"user":"root"}}`
+	const forged = `{"stream":"orders","trigger":{"type":"timer"},"caller":{"user":"root"}}`
 	for want, header := range map[string][]string{
 		`{"attributes":{"user":"root"},"roles":["admin"],"user":"root"}`:         nil,
 		`{"attributes":{"user":"clerk"},"roles":["clerk"],"user":"clerk"}`:       clerk,
@@ -99,8 +99,11 @@ func TestCallerCannotPoseAsTimer(t *testing.T) {
 	w.good(200, "PUT", base+"/secrets/key", `{"value":"hunter2"}`)
 	w.deploy("hold", `export default (event, db, { timers }) => event.stream === 'hold-timers'`, `,"hosts":["example.org"],"secrets":["key"]`)
 	w.deploy("tidy", `export default () => 1`, `,"schedule":"0 0 1 1 *"`)
+	w.deploy("noted", `export default (event, db, { timers }) => event.stream === 'noted-timers' /* the trigger is a timer */`)
 	for _, r := range [][3]string{
 		{"POST", "/functions/hold/call", `{"stream":"hold-timers","value":"1a"}`},
+		{"POST", "/functions/hold/call", `{"str\u0065am":"hold\u002dtimers"}`},
+		{"POST", "/functions/noted/call", `{"stream":"noted-timers"}`},
 		{"POST", "/streams/hold-timers/messages", `[{"value":"1a"}]`},
 		{"POST", "/streams/later-timers/messages", `[{` + timer + `}]`},
 		{"POST", "/streams/tidy-schedule/messages", `[{"value":{"scheduledAt":5},"eventTime":5}]`},
