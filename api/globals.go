@@ -168,6 +168,9 @@ func (s globalVerbs) shareOnce(ctx context.Context, c *Call, at *storedStream, f
 			return SubscriptionInfo{}, streamError(err)
 		}
 	}
+	if err := s.admitDeadLetters(c, &spec); err != nil {
+		return SubscriptionInfo{}, err
+	}
 	g.spec = spec
 	if g.rev != "" {
 		err = s.declareGlobal(ctx, c, g)
@@ -246,12 +249,11 @@ func (s globalVerbs) declareGlobal(ctx context.Context, c *Call, g *global) erro
 
 // oneMoreGlobal refuses a global subscription beyond the limits.
 func (s globalVerbs) oneMoreGlobal(c *Call, g *global) error {
-	var n subscriptionCount
-	creator := creatorOf(c)
-	if err := eachGlobal(g.at, func(other *global, _ string) error { n.add(creator, &other.spec); return nil }); err != nil {
+	all, byCreator := 0, map[string]int{}
+	if err := eachGlobal(g.at, func(other *global, _ string) error { all++; byCreator[other.spec.Creator]++; return nil }); err != nil {
 		return err
 	}
-	return n.admit(c, g.at.name, s.service.limits.Streams.Subscriptions)
+	return admitSubscription(c, g.at.name, all, s.service.limits.Streams.Subscriptions, func(creator string) (int, error) { return byCreator[creator], nil })
 }
 
 // eachGlobal visits the global subscriptions of a stream.

@@ -34,6 +34,7 @@ type SubscriptionInfo struct {
 	Backlog   int64       // messages that are not acknowledged
 	Skipped   int64       // messages that retention removed before they were
 	Slices    []SliceInfo // of a global subscription: those with a home
+	Worker    bool        // it belongs to a function or pipeline, so no caller can use or change it
 }
 
 var subscriptionTypes = map[string]subscription.Mode{"exclusive": subscription.Exclusive, "failover": subscription.Failover,
@@ -150,10 +151,13 @@ func (s Streams) declareLocal(ctx context.Context, c *Call, at *storedStream, fr
 		return err
 	}
 	spec, err := revise(c, at, stored, change)
-	switch {
-	case err != nil || stored != nil && *stored == spec:
+	if err != nil || stored != nil && *stored == spec {
 		return err
-	case stored != nil:
+	}
+	if err := s.admitDeadLetters(c, &spec); err != nil {
+		return err
+	}
+	if stored != nil {
 		return s.declare(ctx, c, at, "", spec)
 	}
 	return s.createSubscription(ctx, c, at, func() error {
@@ -171,18 +175,20 @@ func (s Streams) oneMoreLocal(c *Call, at *storedStream) error {
 		return err
 	}
 	defer shut(v)
-	var n subscriptionCount
-	var failed error
-	creator, limited := creatorOf(c), !administersStream(c, at.name)
-	err = v.Positions(in, func(p fabric.Position) bool {
-		var r subscriptionRecord
-		if limited { // the creator matters to no other caller
-			r, failed = readSubscription(p.Data)
-		}
-		n.add(creator, &r.SubscriptionSpec)
-		return failed == nil
+	all := 0
+	if err := v.Positions(in, func(fabric.Position) bool { all++; return true }); err != nil {
+		return err
+	}
+	return admitSubscription(c, at.name, all, s.service.limits.Streams.Subscriptions, func(creator string) (own int, failed error) {
+		err := v.Positions(in, func(p fabric.Position) bool {
+			var r subscriptionRecord
+			if r, failed = readSubscription(p.Data); r.Creator == creator {
+				own++
+			}
+			return failed == nil
+		})
+		return own, cmp.Or(err, failed)
 	})
-	return cmp.Or(err, failed, n.admit(c, at.name, s.service.limits.Streams.Subscriptions))
 }
 
 // declare stores the declaration of a subscription that has no consumers, and moves it to a place unless that is empty.
@@ -270,6 +276,9 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, stream, only string
 	if err != nil {
 		return nil, AsError(err)
 	}
+	for i := range out {
+		out[i].Worker = notOfWorker(stream, out[i].Name, &out[i].SubscriptionSpec) != nil
+	}
 	return out, c.settle(ctx, v)
 }
 
@@ -337,7 +346,7 @@ func (s Streams) OnAll(ctx context.Context, c *Call, name string, verb func(stre
 			err = failed
 		}
 		for k := range list {
-			if name == "" && notOfWorker(streams[i].Name, list[k].Name, &list[k].SubscriptionSpec) != nil {
+			if name == "" && list[k].Worker {
 				continue
 			}
 			if failed := verb(streams[i].Name, list[k].Name); err == nil {

@@ -117,30 +117,30 @@ func subscriptionFor(c *Call, stream, name string, may func(*Call, *storedStream
 	return at, key, err
 }
 
-// subscriptionCount counts the subscriptions of one scope of a stream.
-type subscriptionCount struct {
-	all, own int // own are those that the caller created
+// admitSubscription refuses one more subscription of a stream that has so many of that scope. Up to the limit every caller is admitted.
+// Beyond it, a tenth more is for callers who have created few, and another tenth for administrators and workers, so that one
+// caller cannot lock out the others. countOwn counts those that the caller has created.
+func admitSubscription(c *Call, stream string, all, limit int, countOwn func(creator string) (int, error)) error {
+	if all < limit {
+		return nil
+	}
+	own, err := countOwn(creatorOf(c))
+	if err != nil {
+		return err
+	}
+	reserve := (limit + 9) / 10
+	if all < limit+reserve && own < reserve || administersStream(c, stream) && all < limit+2*reserve && own < limit {
+		return nil
+	}
+	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), all)
 }
 
-func (n *subscriptionCount) add(creator string, spec *SubscriptionSpec) {
-	if n.all++; spec.Creator == creator {
-		n.own++
+// admitDeadLetters refuses a declaration whose dead-letter stream would be one collection more than the plan of the tenant allows.
+func (s Streams) admitDeadLetters(c *Call, spec *SubscriptionSpec) error {
+	if _, exists := c.Fabric.Collection(spec.DeadLetter); exists || spec.DeadLetter == "" {
+		return nil
 	}
-}
-
-// admit refuses one more subscription beyond the limit. A caller without admin gets half of the limit and none of its last tenth, so
-// that other readers, administrators and workers find room.
-func (n *subscriptionCount) admit(c *Call, stream string, limit int) error {
-	switch {
-	case n.all >= limit:
-		return Fail(TooManyOpen, "the stream %s has %d subscriptions, and cannot have more: remove those that nobody uses", quote(stream), n.all)
-	case administersStream(c, stream):
-	case n.own >= limit/2:
-		return Fail(TooManyOpen, "the caller has %d subscriptions of the stream %s, the limit without the right to admin it: remove some", n.own, quote(stream))
-	case n.all >= limit*9/10:
-		return Fail(TooManyOpen, "the stream %s has %d subscriptions, and further ones need the right to admin it: remove those that nobody uses", quote(stream), n.all)
-	}
-	return nil
+	return oneMore(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) })
 }
 
 // createSubscription runs create, which counts the subscriptions of a stream and adds one. Callers without admin take turns, because

@@ -121,6 +121,14 @@ test('subscriptions of all locations, replay and skip with what they do', async 
   await page.locator('[data-backlog=sender-tok]').waitFor({ state: 'detached' })
 })
 
+test('the subscription of a pipeline offers no action that would be refused', async ({ page, open }) => {
+  await api('PUT', '/pipelines/tally', { text: 'CREATE STREAM votes (n LONG); CREATE TABLE ballots (n LONG); INSERT INTO ballots SELECT n FROM votes;' })
+  await open('data/votes?tab=subscriptions')
+  await id(page, 'data-subscriptions').getByText('pipeline-tally', { exact: true }).click()
+  await id(page, 'data-subscription-worker').waitFor()
+  for (const action of ['data-replay', 'data-skip', 'data-unsubscribe']) assert.equal(await id(page, action).count(), 0)
+})
+
 test('the layer Streams has the backlog of each location', async ({ page, open, axe, shot, narrow }) => {
   await api('POST', '/streams/bookings')
   await until(async () => (await api('GET', '/streams/bookings', undefined, { at: 1, fail: false })).code === 200, 'the stream in Sydney')

@@ -191,7 +191,7 @@ func TestReadersLeaveRoomForSubscriptions(t *testing.T) {
 			}
 			counts = append(counts, n)
 		}
-		if fmt.Sprint(counts) != "[5 4 0 1]" {
+		if fmt.Sprint(counts) != "[10 1 0 1]" {
 			t.Errorf("%s: three callers without admin and then root created %v subscriptions", scope, counts)
 		}
 	}

@@ -311,6 +311,9 @@ func subscriptionValue(s *api.SubscriptionInfo) value.Value {
 	if s.DeadLetter != "" {
 		out = out.With("deadLetter", value.String(s.DeadLetter))
 	}
+	if s.Worker {
+		out = out.With("worker", value.Bool(true))
+	}
 	if s.Private {
 		out = out.With("private", value.Bool(true))
 	}

@@ -196,8 +196,9 @@ func TestSessionsArePrivate(t *testing.T) {
 				t.Errorf("another reader gets %v", err)
 			}
 		}
+		b.connect("door", bob, 3600).subscribe("news/#", 1)
 		if code := d.subscribe("news/#", 1); code != packets.ErrQuotaExceeded.Code {
-			t.Errorf("the last subscription went to a reader: %#x", code)
+			t.Errorf("a second session of a reader went beyond the limit: %#x", code)
 		}
 		time.Sleep(2 * time.Minute) // virtual time
 		if code := d.subscribe("news/#", 1); code != 1 {

@@ -57,7 +57,7 @@ var shapes = map[string]string{
 	"Stream":      `{_key: string, topic: string, db: string, tenant: string, local: boolean, type: integer, retention: string, compact: boolean}`,
 	"Publication": `{value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer}`,
 	"Message":     `{id: string, publishedAt: string, value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer, failed?: integer}`,
-	"Subscription": `{name: string, type: string, ackTimeout: integer, retryDelay: integer, attempts: integer, deadLetter?: string, private?: boolean, consumers: integer, backlog: integer,
+	"Subscription": `{name: string, type: string, ackTimeout: integer, retryDelay: integer, attempts: integer, deadLetter?: string, private?: boolean, worker?: boolean, consumers: integer, backlog: integer,
 		skipped: integer, scope: string, slices?: [{name: string, home: string, backlog: integer, waits?: string}]}`,
 	"Increase":   `{...Ok, field: string, sealed: string | null, final: boolean, value: any}`,
 	"Document":   `{_id?: string, _key?: string, _rev?: string, ...}`,

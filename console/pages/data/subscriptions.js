@@ -94,7 +94,8 @@ function open(host, s, done) {
         ['Time to acknowledge', s.ackTimeout ? ms(s.ackTimeout) : 'as long as the consumer is connected'], ['Deliveries', s.attempts > 0 ? `up to ${s.attempts}, then the message goes to ${s.deadLetter}` : 'until the message is acknowledged'],
         ...(s.skipped > 0 ? [['Removed by the retention', plural(s.skipped, 'message')]] : []),
       ].map(([name, value]) => [h('dt', null, name), h('dd', null, visible(value))])),
-      h('div', { class: 'row' }, act('data-replay', 'Replay', () => seekDialog(host, s, 'replay', done)), act('data-skip', 'Skip the backlog', () => seekDialog(host, s, 'skip', done)),
+      s.worker ? h('p', { class: 'muted', data: { testid: 'data-subscription-worker' } }, 'This subscription belongs to a function or pipeline. Change or drop that under Compute.') : h('div', { class: 'row' },
+        act('data-replay', 'Replay', () => seekDialog(host, s, 'replay', done)), act('data-skip', 'Skip the backlog', () => seekDialog(host, s, 'skip', done)),
         act('data-unsubscribe', 'Remove', () => remove(host, s, done), 'danger'))),
   })
 }
