@@ -81,6 +81,9 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), "--discard-damaged-log") {
 		t.Fatalf("starting with a damaged log: %v", err)
 	}
+	if err := os.MkdirAll(filepath.Join(s.config("fra").Data, "SELVEDGE-ENGINE"), 0o700); err != nil { // as after the first call of a function
+		t.Fatal(err)
+	}
 	r := node.Restorer{Backup: s.config("fra").Data, Data: filepath.Join(t.TempDir(), "data")}
 	if _, err := r.Run(within(t)); !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("restore with a damaged log: %v", err)

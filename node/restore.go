@@ -26,6 +26,9 @@ type Restorer struct {
 	Progress func(done, total int64)
 }
 
+// lostAndFound is a folder of the file system, which a data folder has when it is a mount point.
+const lostAndFound = "lost+found"
+
 // Restore runs a Restorer that accepts no damage.
 func Restore(ctx context.Context, backup, data string, alone bool, e EncryptionConfig) error {
 	_, err := Restorer{Backup: backup, Data: data, Alone: alone, Encryption: e}.Run(ctx)
@@ -54,6 +57,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if r.Progress == nil {
 		r.Progress = func(int64, int64) {}
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == engineFolder || name == lostAndFound })
 	size, err := r.copyFiles(ctx, fs, names)
 	if err == nil {
 		discarded, err = r.verifyCopy(ctx, size)
