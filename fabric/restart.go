@@ -32,14 +32,19 @@ func mayBeEvicted(core *Core) bool {
 // confirmMembership asks the other members until one has answered, or none is left.
 func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	defer f.pipeline.changed.fire()
-	for f.Core() == core {
-		round, cancel := context.WithTimeout(ctx, membershipRound)
+	for span := membershipRound; f.Core() == core; {
+		round, cancel := context.WithTimeout(ctx, span)
 		silent, err := f.cfg.Fresh(round)
 		cancel()
 		others := len(core.state.Load().members.Counted()) - 1
 		if err == nil || others < 1 || errors.Is(err, context.DeadlineExceeded) && len(silent) < others {
 			core.owners.unconfirmed.Store(false)
 			return
+		}
+		if errors.Is(err, context.DeadlineExceeded) && len(f.pipeline.outage().Silent) < others {
+			span = min(2*span, patienceForHomes) // a member is connected, and a late answer counts for no later round
+		} else {
+			span = membershipRound
 		}
 		if env.Sleep(ctx, f.cfg.Env.Clock, membershipRetry) != nil {
 			return
