@@ -111,16 +111,20 @@ func appendUnstable(dst clock.Vector, c *Call, seen clock.Vector) clock.Vector {
 // appendToken appends the text of a token: its version, the number of sections, and of each the fabric and the rows.
 func appendToken(dst []byte, version byte, all []section) []byte {
 	var buf [320]byte
+	if version == sessionPacked {
+		all = limitRows(all, sessionRowsPacked)
+	} else {
+		all = limitRows(all, sessionRowsMost)
+	}
 	raw := binary.AppendUvarint(append(buf[:0], version), uint64(len(all)))
 	for _, t := range all {
 		raw = binary.BigEndian.AppendUint64(raw, t.fabric)
 		if version == sessionPacked {
-			raw = codec.AppendVector(raw, t.rows[:min(len(t.rows), sessionRowsPacked)])
+			raw = codec.AppendVector(raw, t.rows)
 			continue
 		}
-		rows := t.rows[:min(len(t.rows), sessionRowsMost)]
-		raw = binary.AppendUvarint(raw, uint64(len(rows)))
-		for _, r := range rows {
+		raw = binary.AppendUvarint(raw, uint64(len(t.rows)))
+		for _, r := range t.rows {
 			raw = binary.AppendUvarint(binary.AppendUvarint(raw, uint64(r.Origin)), uint64(r.Time))
 		}
 	}

@@ -78,6 +78,30 @@ func TestTokensOfManyLocations(t *testing.T) {
 	}
 }
 
+// TestSessionForgetsNoLocation has more rows than a section holds. The token covers each, by itself or by the floor.
+func TestSessionForgetsNoLocation(t *testing.T) {
+	t.Parallel()
+	for version, limit := range map[byte]int{sessionVersion: sessionRowsMost, sessionPacked: sessionRowsPacked} {
+		var rows clock.Vector
+		for o := 1; o <= limit+10; o++ {
+			rows.Raise(clock.Origin(o), clock.TimeOf(int64(1_800_000_000_000+o*7%1000)))
+		}
+		all, err := parseSession(string(appendToken(nil, version, []section{{1, slices.Clone(rows)}})))
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, others := splitSession(all, 1)
+		if len(others) != 1 || len(own) < limit-2 {
+			t.Fatalf("version %d: %d rows, and the other sections %v", version, len(own), others)
+		}
+		for _, r := range rows {
+			if max(own.At(r.Origin), others[0].rows.At(floorOrigin)) < r.Time {
+				t.Errorf("version %d has lost %v", version, r)
+			}
+		}
+	}
+}
+
 // TestSessionForgetsNoFabric writes to many fabrics in turn. The token covers each write, by its row or by the floor, and stays short.
 func TestSessionForgetsNoFabric(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -67,11 +66,40 @@ func collapse(overflow clock.Vector) clock.Vector {
 	if len(overflow) <= overflowRows {
 		return overflow
 	}
-	byAge := slices.SortedFunc(slices.Values(overflow), func(a, b clock.Row) int { return cmp.Compare(a.Time, b.Time) })
-	floor := byAge[len(byAge)-overflowRows].Time
-	overflow = slices.DeleteFunc(overflow, func(r clock.Row) bool { return r.Time <= floor })
+	overflow, floor := newestRows(overflow, overflowRows-1)
 	overflow.Raise(floorOrigin, floor)
 	return overflow
+}
+
+// newestRows copies at most n of more than n rows. The floor is the newest time of the others.
+func newestRows(rows clock.Vector, n int) (kept clock.Vector, floor clock.Time) {
+	times := make([]clock.Time, len(rows))
+	for i, r := range rows {
+		times[i] = r.Time
+	}
+	slices.Sort(times)
+	floor = times[len(times)-n-1]
+	for _, r := range rows {
+		if r.Time > floor {
+			kept = append(kept, r)
+		}
+	}
+	return kept, floor
+}
+
+// limitRows replaces the oldest rows of sections that are too long for a token by the floor.
+func limitRows(all []section, limit int) []section {
+	var floor clock.Time
+	for i := range all {
+		if len(all[i].rows) > limit {
+			kept, dropped := newestRows(all[i].rows, limit)
+			all[i].rows, floor = kept, max(floor, dropped)
+		}
+	}
+	if floor == 0 {
+		return all
+	}
+	return mergeSection(all, section{overflowFabric, clock.VectorOf(clock.Row{Origin: floorOrigin, Time: floor})})
 }
 
 // awaitFloor waits until this location has every write of the call's fabric up to the floor of the session.
