@@ -255,7 +255,7 @@ func dataRows() []Row {
 		{WriteConflict, 409, 1200, "write-write conflict", "Concurrent writes changed the same data, and nothing was written. Repeat the request.", 1},
 		{IndexNotFound, 404, 1212, "index not found", "GET /index?collection=C lists the indexes of a collection.", 0},
 		{IndexBuilding, 503, 30014, "the index is being built", "Wait until GET /index/ID shows `isBuilding` false; `progress` tells how far it is. Queries that do not need the index run without it.", 1},
-		{UniqueNeedsLocal, 400, 400, "attribute unique is not allowed for global collections", "Create the collection with `isLocal`, or the index without `unique`: locations accept writes without asking each other.", 0},
+		{UniqueNeedsLocal, 400, 400, "attribute unique is not allowed for global collections", "Declare a unique key instead: `selvedge collection promise add C --unique FIELD`, or `invariants.unique` in the properties. It holds across locations. An index with `unique` needs a collection with `isLocal`.", 0},
 		{NotExpressible, 400, 30002, "the change does not fit the declared type", "The field is declared as counter, set, max, min or multi. The message says which changes that type accepts.", 0},
 		{CRDTUnchangeable, 400, 30003, "a declaration can be added but not changed or removed", "Declare a new field with the type that is wanted, and copy the values.", 0},
 		{RenameRefused, 400, 30007, "collections cannot be renamed", "Locations identify collections by name. Create a new collection and import the documents into it.", 0},

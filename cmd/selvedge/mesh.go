@@ -464,8 +464,9 @@ func (a *app) locationEvictCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:   "evict LOCATION",
 		Short: "Close a location out of a fabric",
-		Long: "Close a location out of a fabric, because it is gone for good. The others settle what of it they keep; what it had\n" +
-			"acknowledged and not yet sent is lost to them. If it comes back, it joins as a new one and keeps a copy aside.",
+		Long: "Close a location out of a fabric, because it is gone for good. All other members must be reachable. Writes that only\n" +
+			"it has are missing until it comes back with its data folder and is put on the fabric's list of locations again. It then\n" +
+			"commits those again that do not conflict, and keeps all in a salvage file. An eviction from _system is one from the planet.",
 		Example: "  selvedge location evict syd --fabric shop",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

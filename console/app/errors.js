@@ -43,7 +43,7 @@ const steps = {
   'upgrade-needed': 'Upgrade every location of the fabric, then try again.',
   'write-conflict': 'Other clients were writing the same documents. Try again.',
   'index-not-found': 'Refresh the list of indexes.',
-  'unique-needs-local': 'Unique indexes need a local collection. Create one for these documents.',
+  'unique-needs-local': 'Unique indexes need a local collection. For this one, add a unique key to its promises.',
   'crdt-unchangeable': 'Declare a new field with the type that you need.',
   'document-too-large': 'Make the document smaller, or split it.',
   'body-too-large': 'Split the request into several.',
