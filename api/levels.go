@@ -96,16 +96,22 @@ func othersHave(ctx context.Context, s *Service, c *Call, want replication.Want)
 }
 
 // Concludes says whether the reply has to wait for other locations.
-func (c *Call) Concludes() bool { return c.stable || c.copies > 1 || c.joined != nil }
+func (c *Call) Concludes() bool {
+	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil
+}
 
 // Conclude waits for what the request asks of other locations before it is answered: that they have what the reply shows,
 // or what it wrote.
 func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
 	if c.joined != nil {
-		return confirmJoined(ctx, c)
+		return confirmJoined(ctx, c, wrote)
 	}
-	if c.Fabric == nil {
-		return nil
+	var err error
+	if c.system != nil {
+		c.work.Rest(ctx, func() { err = s.Conclude(ctx, c.system, wrote) })
+	}
+	if err != nil || c.Fabric == nil {
+		return err
 	}
 	var unmet *replication.Unmet
 	if c.stable {
@@ -124,7 +130,7 @@ func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
 	if c.copies < 2 || !wrote {
 		return nil
 	}
-	err := othersHave(ctx, s, c, replication.Want{Held: basisOf(c), Copies: c.copies})
+	err = othersHave(ctx, s, c, replication.Want{Held: basisOf(c), Copies: c.copies})
 	if errors.As(err, &unmet) {
 		return unmetBy(err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone; to wait on, repeat it with the same Idempotency-Key",
 			c.copies, places(unmet))

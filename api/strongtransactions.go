@@ -98,7 +98,7 @@ func (t *transaction) showsKeys(c *Call, collection string, keys []string) error
 
 // confirmJoined runs before the reply to a request in an interactive transaction. The reply must not refuse a write, or at the level
 // strong show a document, because of a stale copy.
-func confirmJoined(ctx context.Context, c *Call) error {
+func confirmJoined(ctx context.Context, c *Call, wrote bool) error {
 	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging)
 	if err == nil {
 		return nil
@@ -106,6 +106,8 @@ func confirmJoined(ctx context.Context, c *Call) error {
 	e := AsError(c.told(err))
 	if e.Code == WriteConflict {
 		e.Message += "; abort the transaction and begin it again"
+	} else if wrote { // the reply is an error, so the writes of the request must not be committed, nor be made twice by a repeat
+		c.joined.doom("a request in it could not be confirmed: " + e.Message)
 	}
 	e.Index = -1
 	return e

@@ -213,6 +213,9 @@ func (q *request) enter() error {
 	default:
 		err = q.identify()
 	}
+	if err == nil && writesSystem(o) {
+		err = api.DurabilityOfSystem(q.server.service, &q.call, q.envelope.Durability)
+	}
 	if err == nil {
 		err = q.admit()
 	}
@@ -227,6 +230,18 @@ func (q *request) enter() error {
 		return api.Fail(api.TransactionOperation, "%s %s; send it without the header %s", q.hr.Method, quote(q.hr.URL.Path), transactionHeader)
 	}
 	return nil
+}
+
+// writesSystem says whether an operation changes what the planet's system fabric holds.
+func writesSystem(o *openapi.Operation) bool {
+	if o.Method == http.MethodGet || o.Method == http.MethodHead || o.Data {
+		return false
+	}
+	switch first, _, _ := strings.Cut(strings.TrimPrefix(o.Path, "/"), "/"); first {
+	case "user", "key", "token", "role", "tenant", "plan", "database":
+		return o.ID != "validateKey"
+	}
+	return false
 }
 
 // begin authenticates and finds the fabric.

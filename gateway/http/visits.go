@@ -27,6 +27,9 @@ func (q *request) visitFunction() error {
 	if err != nil {
 		return err
 	}
+	if err := api.DurabilityOfVisit(&q.call, q.header(durabilityHeader)); err != nil {
+		return err
+	}
 	if err := q.admit(); err != nil {
 		return err
 	}
@@ -35,6 +38,9 @@ func (q *request) visitFunction() error {
 		return err
 	}
 	reply, err := q.functions().Answer(ctx, &q.call, &fn, event)
+	if err == nil {
+		err = q.server.service.Conclude(ctx, &q.call, true) // a function may write whatever the method is
+	}
 	if err != nil {
 		return err
 	}
