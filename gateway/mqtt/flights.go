@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 )
@@ -53,18 +54,28 @@ func (n *session) start(ctx context.Context, o *outgoing) (id uint16, resent boo
 		if id, resent, freed = n.assign(o, n.outlives); id != 0 {
 			return id, resent, nil
 		}
-		// Subscriptions repeat their messages before new ones, so those that still have an id may never come.
-		if err = n.releaseIDs(n.abandon()); err != nil {
-			break
-		}
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
+		err = n.awaitID(ctx, freed)
 	}
 	<-n.slots
 	return 0, false, err
+}
+
+// resendWait is how long the messages of an earlier connection keep their ids while another message needs one.
+const resendWait = 5 * time.Second
+
+// awaitID waits until an id may be free. A message of an earlier connection may never come again, because another member of its group
+// has taken it. Its id is not released at once: the message may also belong to a feed that has not begun, and would then arrive twice.
+func (n *session) awaitID(ctx context.Context, freed <-chan struct{}) error {
+	timer := n.server.clock.Timer(resendWait)
+	defer timer.Stop()
+	select {
+	case <-freed:
+		return nil
+	case <-timer.C():
+		return n.releaseIDs(n.abandon())
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // assign finds the id for a message. When all are in use it gives 0, and a channel that is closed when one is free.

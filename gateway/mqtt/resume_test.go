@@ -206,3 +206,54 @@ func TestSessionsArePrivate(t *testing.T) {
 		}
 	})
 }
+
+// All packet ids are under way for one stream when the connection breaks, and another stream has a message at the next connection.
+func TestOneStreamLeavesTheIDsOfAnother(t *testing.T) {
+	t.Parallel()
+	for range 8 { // the streams are resumed in any order
+		synctest.Test(t, func(t *testing.T) {
+			b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
+			streams := api.StreamsOf(b.service)
+			_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "sport"})
+			must(t, err)
+			d := b.connect("lamp", rootKey, 3600)
+			d.subscribe("news/#", 2)
+			d.subscribe("sport/#", 2)
+			for i := range sessionIDs {
+				b.publish(fmt.Sprint(i))
+				p := d.expect(packets.Publish)
+				r.held[p.PacketID] = string(p.Payload)
+			}
+			d.cut()
+			_, err = streams.Publish(t.Context(), b.call(rootKey), "sport", []api.StreamMessage{{Key: "a", Payload: []byte("goal")}})
+			must(t, err)
+			r.run(b.connect("lamp", rootKey, 3600), 0)
+			if len(r.got) != sessionIDs+1 {
+				t.Errorf("%d messages arrived as %d", sessionIDs+1, len(r.got))
+			}
+		})
+	}
+}
+
+// Another member of the group takes the messages that have all packet ids, so they never come again.
+func TestIDsOfMessagesThatWentElsewhereAreReleased(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
+		d := b.connect("lamp", rootKey, 3600)
+		d.subscribe("$share/group/news/#", 2)
+		for i := range sessionIDs {
+			b.publish(fmt.Sprint(i))
+			d.expect(packets.Publish)
+		}
+		d.cut()
+		other := b.connect("door", rootKey, 0)
+		other.subscribe("$share/group/news/#", 2)
+		(&receiver{held: map[uint16]string{}}).run(other, 0)
+		other.cut()
+		b.publish("next")
+		if r.run(b.connect("lamp", rootKey, 3600), 0); fmt.Sprint(r.got) != "[next]" {
+			t.Errorf("received %v", r.got)
+		}
+	})
+}
