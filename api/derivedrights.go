@@ -120,9 +120,14 @@ func (l *derivedLimit) sees(source string, visited map[string]bool) bool {
 		return true
 	}
 	visited[source] = true
+	if !l.roles.Collection(source).SeesAll() {
+		return false
+	}
 	if publisher, events := rows.PublisherOf(source); events {
 		source = publisher
 	}
-	in, ok := l.fabric.Collection(source)
-	return l.roles.Collection(source).SeesAll() && (!ok || l.seesSources(in, visited))
+	if in, ok := l.fabric.Collection(source); ok {
+		return l.seesSources(in, visited)
+	}
+	return l.roles.KnowingStreams(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream
 }

@@ -45,3 +45,21 @@ func TestStreamLevels(t *testing.T) {
 	expect("closed", false, false)
 	w.bad(404, 1203, "GET", base+"/document/orders/k", "", ann...)
 }
+
+func TestStreamLevelsCoverDeadLetters(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.user("ann")
+	w.good(200, "POST", base+"/collection", `{"name":"orders","events":true}`)
+	w.good(202, "POST", base+"/streams/closed", "")
+	for stream, dead := range map[string]string{"closed": "first", "orders:events": "second"} {
+		w.good(200, "PUT", "/_api/user/ann/database/_system/stream/"+stream, `{"grant":"none"}`)
+		w.good(200, "PUT", base+"/streams/"+stream+"/subscriptions/s", `{"attempts":1,"deadLetter":"`+dead+`"}`)
+	}
+	w.good(202, "DELETE", base+"/streams/closed", "") // its dead letters stay
+	for _, dead := range []string{"first", "second"} {
+		if a := w.call("GET", base+"/streams/"+dead+"/messages?after=earliest", "", ann...); a.status != 403 {
+			t.Errorf("reading %s: %d %s", dead, a.status, a.body)
+		}
+	}
+}
