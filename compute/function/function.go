@@ -274,7 +274,7 @@ func read(ctx context.Context, in *fabric.Fabric, collection, key string) (value
 func Find(ctx context.Context, in *fabric.Fabric, name string) (Function, error) {
 	head, found, err := read(ctx, in, Collection, name)
 	if err != nil || !found || strings.Contains(name, ":") {
-		return Function{}, errors.Join(err, ErrNotFound)
+		return Function{}, cmp.Or(err, ErrNotFound)
 	}
 	use := inUse(head)
 	f, err := Version(ctx, in, name, use.version)
@@ -302,7 +302,7 @@ func Version(ctx context.Context, in *fabric.Fabric, name, version string) (Func
 	key := name + ":" + version
 	doc, found, err := read(ctx, in, Collection, key)
 	if err != nil || !found {
-		return Function{}, errors.Join(err, ErrVersion)
+		return Function{}, cmp.Or(err, ErrVersion)
 	}
 	return decode(key, doc), nil
 }
@@ -311,7 +311,7 @@ func Version(ctx context.Context, in *fabric.Fabric, name, version string) (Func
 func (f *Function) Code(ctx context.Context, in *fabric.Fabric) (c Code, err error) {
 	doc, found, err := read(ctx, in, codes, f.Key())
 	if err != nil || !found {
-		return c, errors.Join(err, ErrVersion)
+		return c, cmp.Or(err, ErrVersion)
 	}
 	for name, to := range map[string]*string{"source": &c.Source, "written": &c.Written, "map": &c.Map} {
 		text, _ := doc.Get(name)

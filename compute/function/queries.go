@@ -1,8 +1,8 @@
 package function
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -35,7 +35,7 @@ func forQuery(doc value.Value) (f ForQueries) {
 func FindForQueries(ctx context.Context, in *fabric.Fabric, name string) (ForQueries, error) {
 	doc, found, err := read(ctx, in, forQueries, strings.ToLower(name))
 	if err != nil || !found {
-		return ForQueries{}, errors.Join(err, ErrNotFound)
+		return ForQueries{}, cmp.Or(err, ErrNotFound)
 	}
 	return forQuery(doc), nil
 }
@@ -87,7 +87,7 @@ func DropForQueries(ctx context.Context, in *fabric.Fabric, name string, group b
 		return true
 	})
 	if err != nil || len(t.Writes) == 0 {
-		return 0, nil, errors.Join(err, ErrNotFound)
+		return 0, nil, cmp.Or(err, ErrNotFound)
 	}
 	receipt, err := in.Commit(ctx, t)
 	return len(t.Writes), receipt.Vector, err

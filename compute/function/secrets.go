@@ -1,6 +1,7 @@
 package function
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func SetSecret(ctx context.Context, in *fabric.Fabric, s *Secret) (clock.Vector,
 func ReadSecret(ctx context.Context, in *fabric.Fabric, name string) (string, error) {
 	doc, found, err := read(ctx, in, codes, secretKey(name))
 	if err != nil || !found {
-		return "", errors.Join(err, ErrNoSecret)
+		return "", cmp.Or(err, ErrNoSecret)
 	}
 	text, _ := doc.Get("value")
 	return strings.Clone(text.Str()), nil
