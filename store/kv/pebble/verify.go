@@ -223,14 +223,10 @@ func (d *DB) scrubTable(name string) error {
 	}
 	defer d.leave()
 	err := d.folder(d.dir).checkTable(name)
-	if isDamage(err) {
-		d.reportDamage(Damage{name, err})
-		return nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	if !isDamage(err) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	tables, failed := tablesOf(d.db) // a compaction may have replaced it
+	tables, failed := tablesOf(d.db) // a compaction may have replaced it, or Forget may have destroyed its key
 	if slices.ContainsFunc(tables, func(t tableFile) bool { return t.name == name }) {
 		d.reportDamage(Damage{name, err})
 	}
