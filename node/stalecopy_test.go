@@ -188,7 +188,7 @@ func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 		ids[i] = syd.begin(`{"collections":{"write":["lamp","empty"]}}`)
 	}
 	syd.wants(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
-	syd.wants(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "100ms")
+	syd.wants(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
 	syd.wants(503, "fra", "PUT", "collection/empty/truncate", "", "Selvedge-Deadline", "100ms")
 	d.Links().HealAll()
 

@@ -31,7 +31,7 @@ func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
 
 	// Without its home a transaction begins, and cannot read.
 	isolated := syd.begin(`{"collections":{"read":["lamp"]}}`, consistency, "strong")
-	syd.wants(503, "home-unreachable", "GET", "document/lamp/a", "", inTransaction, isolated, "Selvedge-Deadline", "100ms")
+	syd.wants(503, "home-unreachable", "GET", "document/lamp/a", "", inTransaction, isolated, "Selvedge-Deadline", "")
 	syd.wants(504, "fra", "POST", "cursor", `{"query":"RETURN DOCUMENT('lamp/a').on"}`, consistency, "strong", "Selvedge-Deadline", "100ms")
 	const script = `{"action":"function () { return require('@arangodb').db.lamp.document('a').on }"}`
 	d.Links().HealAll()

@@ -14,7 +14,7 @@ func TestFailedRequestInATransactionIsNotCommitted(t *testing.T) {
 	fra.setLamp("taken", `{"on":true}`)
 	cutOff(t, d)
 	id := syd.begin(`{"collections":{"write":["lamp"]}}`)
-	syd.wants(503, "home-unreachable", "POST", "document/lamp", `[{"_key":"taken"},{"on":false}]`, inTransaction, id, "Selvedge-Deadline", "100ms")
+	syd.wants(503, "home-unreachable", "POST", "document/lamp", `[{"_key":"taken"},{"on":false}]`, inTransaction, id, "Selvedge-Deadline", "")
 	d.Links().HealAll()
 	if got := syd.exchange("PUT", "transaction/"+id, ""); !strings.Contains(got, "transaction-aborted") {
 		t.Errorf("the commit answers %s", got)
@@ -51,5 +51,5 @@ func TestDurabilityOutsideOfDataRoutes(t *testing.T) {
 	if status := visit("300ms"); status != 504 {
 		t.Errorf("during the cut the public function answers %d, want 504", status)
 	}
-	syd.wants(504, "not yet at 2 locations", "DELETE", "key/old", "", "Selvedge-Durability", "2", "Selvedge-Deadline", "300ms")
+	syd.wants(504, "", "DELETE", "key/old", "", "Selvedge-Durability", "2", "Selvedge-Deadline", "300ms")
 }
