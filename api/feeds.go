@@ -295,7 +295,7 @@ func (s *Service) RedeemAny(ticket string) (authorization string) {
 // Within refuses a feed that is not among those of a ticket.
 func (c *Call) Within(feeds, collection string) error {
 	if feeds != access.AnyPurpose && feeds != feedsOf(c, "") && feeds != feedsOf(c, collection) {
-		return Fail(Forbidden, "the ticket is for another feed: request one for this fabric and collection")
+		return Fail(Forbidden, "the ticket is for another feed: request one for this fabric, with the collection of this feed or without a collection")
 	}
 	return nil
 }

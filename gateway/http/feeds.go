@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -63,7 +64,7 @@ func (q *request) createFeedTicket() error {
 	return q.ok(http.StatusCreated, str("ticket", t.Text), str("since", t.Since))
 }
 
-// enterFeed is begin for feeds, which a ticket opens as well.
+// enterFeed is begin for feeds, which a ticket opens as well. A feed ticket has all rights of its maker, so the operation has to limit it.
 func (q *request) enterFeed() error {
 	ticket := q.query.get("ticket")
 	if ticket == "" {
@@ -77,7 +78,16 @@ func (q *request) enterFeed() error {
 	if err := q.begin(); err != nil {
 		return err
 	}
-	return q.call.Within(feeds, q.query.get("collection"))
+	switch q.operation.ID {
+	case "followChanges", "followChangesBySocket": // only these limit what they show to the collection
+		return q.call.Within(feeds, q.query.get("collection"))
+	case "followQuery", "followLongQuery", "followQueryBySocket", "enterRoom", "readBySocket":
+		return q.call.Within(feeds, "")
+	}
+	if feeds != access.AnyPurpose {
+		return api.Fail(api.Forbidden, "a feed ticket cannot publish or acknowledge messages: use a password of POST /apid/otp, or a ticket of POST /ticket")
+	}
+	return nil
 }
 
 // follow starts a feed. The function ends it.
