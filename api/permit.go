@@ -291,9 +291,9 @@ func (c *Call) told(err error) error {
 }
 
 // hidesData tells whether the error of a write could quote something of a collection that the caller does not see. No promise
-// involves saved queries.
+// involves saved queries or the definitions of graphs.
 func hidesData(rights *policy.Rights, collection string) bool {
-	return collection != queryworker.Collection && !rights.Collection(collection).SeesAll()
+	return collection != queryworker.Collection && collection != GraphsCollection && !rights.Collection(collection).SeesAll()
 }
 
 // told is the same in a transaction.

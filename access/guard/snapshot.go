@@ -87,27 +87,11 @@ func (s *snapshot) show(p *policy.Collection, doc *rows.Row) (rows.Row, bool) {
 			return *doc, false
 		}
 	case graphsListed:
-		if !s.graphSeen(value.Lazy(doc.Text)) {
+		if !s.rights.SeesGraph(value.Lazy(doc.Text)) {
 			return *doc, false
 		}
 	}
 	return p.ShowStored(doc)
-}
-
-// graphSeen tells whether all collections exist that the document of a graph names.
-func (s *snapshot) graphSeen(doc value.Value) bool {
-	seen := func(of value.Value, field string) bool {
-		list, _ := of.Get(field)
-		return !slices.ContainsFunc(list.Items(), func(name value.Value) bool { return !s.exists(name.Str()) })
-	}
-	definitions, _ := doc.Get("edgeDefinitions")
-	for _, d := range definitions.Items() {
-		name, _ := d.Get("collection")
-		if !s.exists(name.Str()) || !seen(d, "from") || !seen(d, "to") {
-			return false
-		}
-	}
-	return seen(doc, "orphanCollections")
 }
 
 // Collection implements rows.Reader.

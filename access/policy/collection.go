@@ -18,8 +18,8 @@ type Collection struct {
 	seesAll       bool     // every document, with every field
 	changesAll    bool
 	ever          *mask // what is hidden of some document
-	// seesKey, unless nil, hides documents by their keys, whatever the roles say of the collection.
-	seesKey func(key string) bool
+	// seesDocument, unless nil, hides documents by their keys or content, whatever the roles say of the collection.
+	seesDocument func(key string, doc value.Value) bool
 }
 
 // Denied is an error that says what is not allowed.
@@ -51,7 +51,7 @@ func (c *Collection) SeesAll() bool { return c.right.Has(Read) && c.seesAll }
 
 // SeesRows says that something of every document is seen.
 func (c *Collection) SeesRows() bool {
-	return c.right.Has(Read) && c.seesKey == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil }))
+	return c.right.Has(Read) && c.seesDocument == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil }))
 }
 
 // Nothing says that no document can be seen.
@@ -85,8 +85,8 @@ func (c *Collection) HidesFields() bool { return c.ever != nil }
 
 // Show gives a document as the caller sees it; false when it does not see it.
 func (c *Collection) Show(doc value.Value) (value.Value, bool) {
-	if c.seesKey != nil {
-		if key, _ := doc.Get("_key"); !c.seesKey(key.Str()) {
+	if c.seesDocument != nil {
+		if key, _ := doc.Get("_key"); !c.seesDocument(key.Str(), doc) {
 			return value.Null(), false
 		}
 	}
@@ -110,7 +110,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 // hidden of it.
 func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	hidden, ok := c.sees(func(b *predicate.Bound) bool { return b.HoldsOf(doc.Text, doc.Collection.Name, doc.Key) })
-	ok = ok && (c.seesKey == nil || c.seesKey(string(doc.Key)))
+	ok = ok && (c.seesDocument == nil || c.seesDocument(string(doc.Key), value.Lazy(doc.Text)))
 	out := *doc
 	if !ok || hidden == nil {
 		return out, ok

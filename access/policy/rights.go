@@ -77,6 +77,7 @@ func Make(roles []Role, attributes value.Value) (*Rights, error) {
 		}
 	}
 	r.hideSavedQueries()
+	r.hideGraphs()
 	r.print(roles)
 	return r, nil
 }

@@ -1,5 +1,7 @@
 package policy
 
+import "github.com/selvedge-db/selvedge/value"
+
 // savedQueries is the system collection that holds each query worker under its name.
 const savedQueries = "_restql"
 
@@ -10,6 +12,6 @@ func (r *Rights) hideSavedQueries() {
 		return
 	}
 	c := *r.system
-	c.seesAll, c.seesKey = false, func(name string) bool { return r.Worker(name).Has(Read) }
+	c.seesAll, c.seesDocument = false, func(name string, _ value.Value) bool { return r.Worker(name).Has(Read) }
 	r.collections[savedQueries] = &c
 }

@@ -1,0 +1,41 @@
+package policy
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// graphs is the system collection that holds the definition of each named graph.
+const graphs = "_graphs"
+
+// hideGraphs hides, on every read path, the definitions of graphs that name a collection which does not exist for the caller. A role that
+// names the collection grants it as it is.
+func (r *Rights) hideGraphs() {
+	hidesSome := r.other.right == 0
+	for _, c := range r.collections {
+		hidesSome = hidesSome || c.right == 0
+	}
+	if _, named := r.collections[graphs]; named || !r.system.right.Has(Read) || !hidesSome {
+		return
+	}
+	c := *r.system
+	c.seesAll, c.seesDocument = false, func(_ string, doc value.Value) bool { return r.SeesGraph(doc) }
+	r.collections[graphs] = &c
+}
+
+// SeesGraph reports whether every collection that the definition of a graph names exists for the caller.
+func (r *Rights) SeesGraph(doc value.Value) bool {
+	hidden := func(name value.Value) bool { return r.Collection(name.Str()).Right() == 0 }
+	namesHidden := func(of value.Value, field string) bool {
+		list, _ := of.Get(field)
+		return slices.ContainsFunc(list.Items(), hidden)
+	}
+	definitions, _ := doc.Get("edgeDefinitions")
+	for _, d := range definitions.Items() {
+		if name, _ := d.Get("collection"); hidden(name) || namesHidden(d, "from") || namesHidden(d, "to") {
+			return false
+		}
+	}
+	return !namesHidden(doc, "orphanCollections")
+}
