@@ -41,9 +41,12 @@ func (r functionReply) find(c *Call) ([]byte, error) {
 		return nil, err
 	}
 	if of, _ := content.Get("event"); of.Str() != r.event {
-		return nil, Fail(IdempotencyReused, "the first call with this key was of another function, or had another event")
+		return nil, Fail(IdempotencyReused, "the first call with this key was of another function or action, or had another event or other params")
 	}
-	result, _ := content.Get("result")
+	result, kept := content.Get("result")
+	if !kept {
+		return nil, Fail(IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept: read the data instead", replyMost)
+	}
 	return value.AppendJSON([]byte{}, result), nil
 }
 
@@ -59,8 +62,19 @@ func (r functionReply) keep(c *Call, result []byte, nowMs int64) error {
 	if err != nil {
 		return Fail(FunctionFailed, "the result cannot be kept for a repeated call: %v", err)
 	}
-	_, err = c.joined.state.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.key, value.Object(value.Member{Name: "event", Value: value.String(r.event)},
-		value.Member{Name: "result", Value: content}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})))
+	return r.store(c, &content, nowMs)
+}
+
+// store records the call in the transaction. result is nil when it is too large to keep.
+func (r functionReply) store(c *Call, result *value.Value, nowMs int64) error {
+	if r.key == "" {
+		return nil
+	}
+	doc := value.Object(value.Member{Name: "event", Value: value.String(r.event)}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
+	if result != nil {
+		doc = doc.With("result", *result)
+	}
+	_, err := c.joined.state.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.key, doc))
 	if fabric.CodeOf(err) == fabric.KeyExists { // it has expired, and is removed soon
 		return Fail(WriteConflict, "the call with this idempotency key has just expired")
 	}

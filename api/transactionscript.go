@@ -24,7 +24,8 @@ type Script struct {
 	Params value.Value // any JSON
 }
 
-// RunScript runs a transaction in JavaScript, and gives what its function returns, which is JSON.
+// RunScript runs a transaction in JavaScript, and gives what its function returns, which is JSON. A repeat with the same idempotency
+// key gets the result of the first run.
 func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, error) {
 	if len(s.Action) == 0 || len(s.Action) > function.SourceBytes {
 		return nil, Fail(BadParameter, "the action has %d bytes: want 1 to %d", len(s.Action), function.SourceBytes)
@@ -33,10 +34,27 @@ func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, e
 	fn := Deployment{Name: "action", Version: hex.EncodeToString(sum[:])}
 	code := function.Code{Source: "const action = (" + strings.TrimRight(s.Action, "; \t\r\n") + "\n)\n" + scriptModule}
 	p := programOf(c, &fn, func(context.Context) (function.Code, error) { return code, nil })
+	params := value.AppendJSON(nil, s.Params)
+	first := replyOfFunction(c, &Deployment{Name: "action:" + fn.Version}, params) // no function has such a name
+	if first.key != "" {
+		if err := function.ProvideReplies(ctx, c.Fabric); err != nil {
+			return nil, AsError(err)
+		}
+	}
 	var r quickjs.Result
-	revise, err := functionStep(ctx, f.service, c, nil, func() (err error) {
-		r, err = f.run(ctx, c, &p, value.AppendJSON(nil, s.Params), &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
-		return err
+	revise, err := functionStep(ctx, f.service, c, nil, func() error {
+		known, err := first.find(c)
+		if err != nil || known != nil {
+			r = quickjs.Result{Value: known}
+			return err
+		}
+		if r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn}); err != nil {
+			return err
+		}
+		if len(r.Value) > replyMost {
+			return first.store(c, nil, f.service.Now())
+		}
+		return first.keep(c, r.Value, f.service.Now())
 	})
 	if err != nil {
 		return nil, scriptError(c.told(err))

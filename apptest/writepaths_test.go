@@ -80,7 +80,7 @@ var writePaths = []writePath{
 	{name: "transaction", send: inTransaction(sendSingle), verbs: documentVerbs("commitTransaction")},
 	{name: "transaction if-match", conditional: true, send: inTransaction(sendSingle), verbs: verbsOf("commitTransaction", verbUpdate)},
 	{name: "query in a transaction", send: inTransaction(sendQuery), verbs: fewVerbs("commitTransaction")},
-	{name: "script", send: sendScript, verbs: fewVerbs("runScript")},
+	{name: "script", idempotent: true, send: sendScript, verbs: fewVerbs("runScript")},
 	{name: "function", idempotent: true, send: sendCall, verbs: documentVerbs("callFunction")},
 	{name: "triggered function", idempotent: true, worker: "function", send: sendMessage, verbs: fewVerbs("publishMessages")},
 	{name: "pipeline", idempotent: true, lenient: true, worker: "pipeline", send: sendMessage, verbs: verbsOf("publishMessages", verbUpsert, verbUpdate, verbRemove)},

@@ -241,6 +241,9 @@ func Deploy(ctx context.Context, in *fabric.Fabric, f *Function, code *Code) (cl
 	return receipt.Vector, err
 }
 
+// ProvideReplies creates the collection Replies in a fabric that has had no function yet.
+func ProvideReplies(ctx context.Context, in *fabric.Fabric) error { return provide(ctx, in, Replies) }
+
 // provide makes a collection of this package if it is not there.
 func provide(ctx context.Context, in *fabric.Fabric, name string) error {
 	if _, ok := in.Collection(name); ok {
