@@ -88,7 +88,7 @@ type Collection struct {
 	// Materialized is the query whose rows the collection holds, empty for a collection with documents of its own.
 	Materialized string  `json:"materialized,omitempty"`
 	Upkeep       *Upkeep `json:"upkeep,omitempty"` // of a materialized query, at the location that answered
-	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn.
+	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn, and for each misspelt property.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

@@ -171,7 +171,7 @@ func (q *request) createCollection() error {
 		return err
 	}
 	c, err := q.server.service.CreateCollection(q.ctx, &q.call, r)
-	return q.collection(c, err)
+	return q.collection(c, err, warningsMember(misspeltProperties(body))...)
 }
 
 // decodeProperties reads the body of PUT /collection/C/properties.
@@ -215,8 +215,5 @@ func (q *request) setCollectionProperties() error {
 		return err
 	}
 	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
-	if len(warnings) > 0 {
-		return q.collection(c, err, member("warnings", textArray(warnings)))
-	}
-	return q.collection(c, err)
+	return q.collection(c, err, warningsMember(append(warnings, misspeltProperties(body)...))...)
 }

@@ -1,0 +1,38 @@
+package http
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// collectionProperties are the members that have an effect when a collection is created or changed.
+var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "waitForSync", "allowAsync", "stream", "hasStream", "events", "keyOptions",
+	"crdt", "timeseries", "schema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants"}
+
+// misspeltProperties returns a warning for each member that was probably meant to have an effect. Drivers of other databases send members
+// of their own, so unknown members are not refused, and those that resemble no property get no warning.
+func misspeltProperties(body value.Value) (warnings []string) {
+	for _, m := range body.Members() {
+		switch {
+		case slices.Contains(collectionProperties, m.Name), m.Name == "isStream": // callers send back the properties that they have read
+		case slices.Contains([]string{"unique", "check", "reference", "increasing"}, m.Name):
+			warnings = append(warnings, fmt.Sprintf(`%q has no effect here; put it into "invariants"`, m.Name))
+		default:
+			if near := parse.Nearest(m.Name, collectionProperties); near != "" {
+				warnings = append(warnings, fmt.Sprintf("%q is unknown and has no effect; did you mean %q?", m.Name, near))
+			}
+		}
+	}
+	return warnings
+}
+
+// warningsMember is the member of a reply for warnings, or nothing if there are none.
+func warningsMember(warnings []string) []value.Member {
+	if len(warnings) == 0 {
+		return nil
+	}
+	return []value.Member{member("warnings", textArray(warnings))}
+}
