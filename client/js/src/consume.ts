@@ -9,7 +9,10 @@ export interface SubscriptionOptions {
    * was published if consumers are connected there, and else at another location that has some.
    */
   scope?: 'local' | 'global'
-  /** Who receives a message: `shared` (the default here) is one of all consumers; `exclusive`, `failover` and `key-shared` keep an order. */
+  /**
+   * Who receives a message: `shared` is one of all consumers; `exclusive`, `failover` and `key-shared` keep an order. If left out, a subscription
+   * keeps its type, and a new one is `shared`.
+   */
   type?: 'shared' | 'exclusive' | 'failover' | 'key-shared'
   /** Deliveries before a message goes to the dead-letter stream; any number if left out. */
   attempts?: number
@@ -41,15 +44,37 @@ type Handler<T> = (message: Message<T>, extend: Extend, lease: string, at: Core)
 
 const batchTime = 1_000 // that the messages of a pull should take
 
+/** Subscription has the path of a stream, and the name and the path of one of its subscriptions. */
+export interface Subscription { stream: string, name: string, place: string }
+
+/** declare creates or changes a subscription, and gives its location and its type. */
+async function declare(core: Core, { stream, name, place }: Subscription, options: SubscriptionOptions, signal: AbortSignal): Promise<[Core, string]> {
+  let type: string | undefined = options.type
+  if (type === undefined) { // without a type, the server makes a new subscription exclusive
+    const list: Call = { method: 'GET', path: `${stream}/backlog`, signal }
+    const { result } = await core.call<{ result: { name: string, type: string }[] }>(list).catch((error: unknown) => {
+      if (error instanceof SelvedgeError && error.status === 403) return { result: [] } // a role can deny the list and allow consuming
+      throw error
+    })
+    type = result.find((one) => one.name === name)?.type ?? 'shared'
+    core = core.with({ bound: list.at! })
+  }
+  const call: Call = { method: 'PUT', path: place, body: { ...options, type }, repeat: 'safe', signal }
+  await core.call(call)
+  return [core.with({ bound: call.at! }), type]
+}
+
 /**
- * consume hands over the messages of the subscription at `place`, one after another, until the signal ends it or the server refuses. It
+ * consume hands over the messages of a subscription, one after another, until the signal ends it or the server refuses. It
  * acknowledges them, unless `handle` does.
  */
-export async function consume<T>(core: Core, place: string, handle: Handler<T>, acknowledge: boolean, options: ConsumeOptions<T>): Promise<void> {
-  const { limit = 100, lease = 60, signal = new AbortController().signal, type = 'shared', onError = reporter(place), ...more } = options
-  const declare: Call = { method: 'PUT', path: place, body: { type, ...more }, repeat: 'safe', signal }
-  if (!await insist(() => core.call(declare), signal)) return
-  let at = core.with({ bound: declare.at! })
+export async function consume<T>(core: Core, subscription: Subscription, handle: Handler<T>, acknowledge: boolean, options: ConsumeOptions<T>): Promise<void> {
+  const { place } = subscription
+  const { limit = 100, lease = 60, signal = new AbortController().signal, onError = reporter(place), ...more } = options
+  const declared = await insist(() => declare(core, subscription, more, signal), signal)
+  if (!declared) return
+  let at = declared[0]
+  const keyed = declared[1] === 'key-shared'
   const { list } = core.locations
   const leave = (): void => { // a global subscription goes on elsewhere
     if (options.scope === 'global') at = core.with({ bound: list[(list.indexOf(at.settings.bound!) + 1) % list.length]! })
@@ -80,7 +105,7 @@ export async function consume<T>(core: Core, place: string, handle: Handler<T>, 
           if (acknowledge) answers.add('ids', message.id)
         } catch (error) {
           answers.add('failed', message.id)
-          if (type === 'key-shared' && message.key) blocked.add(message.key)
+          if (keyed && message.key) blocked.add(message.key)
           onError(error, message)
         }
       }

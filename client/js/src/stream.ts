@@ -1,6 +1,6 @@
 import type { Operation } from './client.js'
 import { unless, write } from './collection.js'
-import { consume, type ConsumeOptions, type Extend, insist } from './consume.js'
+import { consume, type ConsumeOptions, type Extend, insist, type Subscription } from './consume.js'
 import { type Call, type Core, path } from './core.js'
 import { Follower } from './follower.js'
 import { Room, type RoomEvents } from './room.js'
@@ -94,7 +94,7 @@ export class Stream<T = unknown> {
    * one.
    */
   async consume(subscription: string, handle: (message: Message<T>, extend: Extend) => unknown, options: ConsumeOptions<T> = {}): Promise<void> {
-    return consume(this.core, this.place(subscription), handle, true, options)
+    return consume(this.core, this.subscription(subscription), handle, true, options)
   }
 
   /**
@@ -102,7 +102,7 @@ export class Stream<T = unknown> {
    * acknowledges the message. If that fails, nothing is written, and the message is delivered again.
    */
   async consumeOnce(subscription: string, handle: (message: Message<T>, extend: Extend) => Operation[] | Promise<Operation[]>, options: ConsumeOptions<T> = {}): Promise<void> {
-    return consume<T>(this.core, this.place(subscription), async (message, extend, lease, at) => {
+    return consume<T>(this.core, this.subscription(subscription), async (message, extend, lease, at) => {
       const done: Operation = { op: 'ack', stream: this.collectionName, subscription, lease, ids: [message.id] }
       await at.call(write('POST', '/batch/atomic', { operations: [...await handle(message, extend), done] }))
     }, false, options)
@@ -115,6 +115,10 @@ export class Stream<T = unknown> {
    */
   room<G = unknown, M = unknown>(name: string, data?: G, events: RoomEvents<G, M> = {}): Room<G, M> {
     return new Room(this.core, this.stream + path('rooms', name), data, events)
+  }
+
+  private subscription(name: string): Subscription {
+    return { stream: this.stream, name, place: this.place(name) }
   }
 
   private place(subscription: string): string {
