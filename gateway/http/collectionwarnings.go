@@ -17,7 +17,7 @@ var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "wait
 func misspeltProperties(body value.Value) (warnings []string) {
 	for _, m := range body.Members() {
 		switch {
-		case slices.Contains(collectionProperties, m.Name), m.Name == "isStream": // callers send back the properties that they have read
+		case slices.Contains(collectionProperties, m.Name), m.Name == "isStream", m.Name == "code": // callers send back the properties that they have read
 		case slices.Contains([]string{"unique", "check", "reference", "increasing"}, m.Name):
 			warnings = append(warnings, fmt.Sprintf(`%q has no effect here; put it into "invariants"`, m.Name))
 		default:
