@@ -330,7 +330,7 @@ func queryRows() []Row {
 		{QueryAccessAfterWrite, 400, 1579, "access after data-modification", "Read the collection before the query changes it, or use two queries in a transaction.", 0},
 		{QueryNotFound, 404, 1591, "no such query runs", "The query may have ended. GET /query/current lists those that run at this location.", 0},
 		{QueryAssertion, 400, 1593, "assertion failed", "A condition of ASSERT or WARN in the query did not hold; the message is that of the query.", 0},
-		{ResourceLimit, 400, 32, "resource limit exceeded", "Make the query read or return less, or raise `memoryLimit` or `maxRuntime`. The configuration sets the upper limit.", 0},
+		{ResourceLimit, 400, 32, "resource limit exceeded", "The message names the limit. Read or return less; for the memory of a query, raise `memoryLimit` up to what the configuration allows.", 0},
 		{QueueFull, 503, 21003, "too many queries run", "Repeat the query after the time in `Retry-After`.", 1},
 		{QueryFailed, 400, 1599, "the query failed", "`errorNum` is the number of the AQL family for this error, and the message gives the cause.", 0},
 	}
