@@ -28,7 +28,7 @@ type damageWatch struct{ node *Node }
 // report announces a damaged file. Every tenant can read events, so the details stay in the log.
 func (w damageWatch) report(damage pebble.Damage) {
 	n := w.node
-	n.log.Error(damageReason, "file", damage.File, "error", damage.Err)
+	n.log.Error(damageReason, "file", damage.File, "error", damage.Err.Error()) // the error itself would print its stack
 	n.note(api.EventError, "corruption", "", "file %s of the store is damaged: %s", damage.File, replaceDamaged)
 }
 

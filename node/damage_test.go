@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -118,6 +119,8 @@ func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "backup")
 	if err := n.Backup(within(t), folder); err == nil || !strings.Contains(err.Error(), table) {
 		t.Fatalf("backup of a damaged store: %v", err)
+	} else if reply := string(api.AsError(err).AppendJSON(nil)); !strings.Contains(reply, "selvedge verify") {
+		t.Errorf("the reply is %s", reply)
 	}
 	if _, err := os.Stat(folder); err == nil {
 		t.Error("the damaged backup was left behind")

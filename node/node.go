@@ -182,6 +182,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	defer func() {
 		if err != nil {
 			_ = n.Close(context.WithoutCancel(ctx))
+			err = adviseOnDamage(err, cfg.Data)
 		}
 		if err != nil && errors.Is(context.Cause(ctx), ErrReopen) {
 			err = fmt.Errorf("%w: %w", ErrReopen, err)
@@ -255,7 +256,7 @@ func (n *Node) openStore() error {
 		return fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)
 	}
 	if err != nil {
-		return adviseOnDamage(err, n.cfg.Data)
+		return err
 	}
 	n.db, n.registry = db, newRegistry(db)
 	damageWatch{n}.reportDiscarded()

@@ -481,7 +481,8 @@ func (n *Node) Backup(_ context.Context, folder string) error {
 	}
 	err := n.db.Backup(n.ctx, folder)
 	if errors.Is(err, kv.ErrCorrupt) {
-		return api.Fail(api.Refused, "the backup was damaged, and is deleted: %v; back up another location, or restore an earlier backup", err)
+		return api.Fail(api.Refused, "the backup was damaged, and is deleted: %v; back up another location, or restore an earlier backup", err).
+			WithHelp("Check the disk. Then stop the location: `selvedge verify` with its data folder names the damaged files.")
 	}
 	return err
 }

@@ -1,7 +1,9 @@
 package pebble
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"strings"
 
@@ -23,6 +25,10 @@ const (
 
 // FormatFile is the name of the file of each store that holds the version as decimal text and a line end.
 const FormatFile = "SELVEDGE-FORMAT"
+
+// checkpointSign precedes the version in the FormatFile of a checkpoint that was never opened, and says that CleanFile must exist. A file of its
+// own could be lost together with CleanFile. Earlier versions read the sign as part of the number, so they open the checkpoint.
+const checkpointSign = "+"
 
 // readFormat gives the version of a directory's store, 0 where there is none yet. It refuses a directory that a newer
 // version wrote, and one that holds tables but no version: that is not ours.
@@ -66,4 +72,29 @@ func unclaimed(f disk.FS, dir string) error {
 
 func writeFormat(f disk.FS, dir string, version int) error {
 	return disk.WriteAtomic(f, f.PathJoin(dir, FormatFile), []byte(strconv.Itoa(version)+"\n"))
+}
+
+func writeCheckpointFormat(f disk.FS, dir string, version int) error {
+	return disk.WriteAtomic(f, f.PathJoin(dir, FormatFile), []byte(checkpointSign+strconv.Itoa(version)+"\n"))
+}
+
+// isCheckpoint reports whether the FormatFile of a directory has checkpointSign.
+func isCheckpoint(f disk.FS, dir string) (bool, error) {
+	text, err := disk.ReadFile(f, f.PathJoin(dir, FormatFile), 64)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return strings.HasPrefix(string(text), checkpointSign), err
+}
+
+// removeCheckpointSign turns a checkpoint into a store that may lack CleanFile.
+func removeCheckpointSign(f disk.FS, dir string) error {
+	if is, err := isCheckpoint(f, dir); err != nil || !is {
+		return err
+	}
+	version, err := readFormat(f, dir)
+	if err != nil {
+		return err
+	}
+	return writeFormat(f, dir, version)
 }

@@ -27,7 +27,8 @@
 // # Damage
 //
 // Close and Checkpoint leave CleanFile. With it, Open refuses a log or a manifest
-// that is shorter than it was, or has an invalid record. After a crash it refuses
+// that is shorter than it was, or has an invalid record. It also refuses a
+// checkpoint that has lost CleanFile. After a crash it refuses
 // an invalid record that later ones show to have been synced, and reports any
 // other end that it cannot read through Discarded. Tables are checked when they
 // are read, and by Scrub, Backup and Verify.
@@ -97,11 +98,12 @@ var _ kv.DB = (*DB)(nil)
 
 // mark adds the marks of package kv to an error of the library.
 func mark(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, kv.ErrCorrupt), errors.Is(err, kv.ErrSync):
+	if err == nil || errors.Is(err, kv.ErrCorrupt) || errors.Is(err, kv.ErrSync) {
 		return err
+	}
+	switch damage, found := damageOf(err); {
+	case found:
+		return damage
 	case pebble.IsCorruptionError(err):
 		return fmt.Errorf("%w: %w", kv.ErrCorrupt, err)
 	case disk.IsFull(err):
@@ -256,7 +258,7 @@ func (d *DB) Checkpoint(dir string) (err error) {
 	if err != nil {
 		return fmt.Errorf("checkpoint of %s into %s: %w", d.dir, dir, mark(err))
 	}
-	return writeFormat(d.disk, dir, version)
+	return writeCheckpointFormat(d.disk, dir, version)
 }
 
 // Compact rewrites the store so that deleted data gives its room back.

@@ -79,6 +79,7 @@ type tailCheck struct {
 	names         []string   // in dir
 	log, manifest string     // empty when there is none
 	clean         cleanState // zero after a crash
+	checkpoint    bool       // see checkpointSign
 	tails         []Tail
 	damage        []Damage
 }
@@ -113,7 +114,13 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 	} else if slices.ContainsFunc(names, isTable) {
 		c.damage = append(c.damage, Damage{"marker.manifest", errors.New("the file that names the manifest is missing")})
 	}
+	if c.checkpoint, err = isCheckpoint(f.disk, f.dir); err != nil {
+		return nil, err
+	}
 	if !slices.Contains(names, CleanFile) {
+		if c.checkpoint {
+			c.damage = append(c.damage, Damage{CleanFile, fmt.Errorf("this backup has lost the file, and without it nothing shows whether %w", ErrLogDamaged)})
+		}
 		return c, nil
 	}
 	text, err := disk.ReadFile(f.disk, f.disk.PathJoin(f.dir, CleanFile), 1<<10)
@@ -124,7 +131,7 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 		c.damage, c.clean = append(c.damage, Damage{CleanFile, fmt.Errorf("%w, or the record of its length is", ErrLogDamaged)}), cleanState{}
 	}
 	if newerLog(c.log, c.clean.Log) {
-		c.clean = cleanState{} // a version that does not know the file has opened the store since
+		c.clean, c.checkpoint = cleanState{}, false // a version that does not know the file has opened the store since
 	}
 	return c, nil
 }
@@ -169,6 +176,8 @@ func (c *tailCheck) checkLog() error {
 		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: it was closed with %d bytes, of which %d can be read", ErrLogDamaged, c.clean.LogBytes, s.intact)})
 	case s.synced:
 		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d was synced and cannot be read", ErrLogDamaged, s.intact)})
+	case c.checkpoint && s.size > s.intact:
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d cannot be read, and a backup has only whole records", ErrLogDamaged, s.intact)})
 	case c.reusesLogs:
 		c.discard(c.log, s, s.used)
 	default:
@@ -183,6 +192,9 @@ func (c *tailCheck) checkManifest() error {
 	}
 	s, read, err := c.scan(c.manifest)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && c.log != "":
+		c.damage = append(c.damage, Damage{c.manifest, missingError{}})
+		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // the library refuses this, unless the store was never finished: see restart
 	case !read:
@@ -262,6 +274,9 @@ func writeClean(f disk.FS, dir string, state cleanState) error {
 }
 
 func removeClean(f disk.FS, dir string) error {
+	if err := removeCheckpointSign(f, dir); err != nil {
+		return err
+	}
 	if err := f.Remove(f.PathJoin(dir, CleanFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

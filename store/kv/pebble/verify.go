@@ -58,7 +58,11 @@ func Verify(ctx context.Context, dir string, o Options, progress func(done, tota
 		return r, err
 	}
 	if err != nil && len(r.Damage) == 0 {
-		r.Damage = append(r.Damage, Damage{c.manifest, fmt.Errorf("the store does not open: %w", err)})
+		damage, found := damageOf(err)
+		if !found {
+			damage = Damage{c.manifest, fmt.Errorf("the store does not open: %w", err)}
+		}
+		r.Damage = append(r.Damage, damage)
 	}
 	var total int64
 	for _, t := range tables {

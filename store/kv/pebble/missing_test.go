@@ -1,0 +1,129 @@
+package pebble_test
+
+import (
+	"errors"
+	"path"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// newBackup returns a disk whose folder "store" is a backup of withTableAndLog.
+func newBackup(t *testing.T, options func(disk.FS) pebble.Options) disk.FS {
+	t.Helper()
+	source := disk.Memory()
+	db := withTableAndLog(t, options(source))
+	defer shut(t, db)
+	if err := db.Backup(t.Context(), "copy"); err != nil {
+		t.Fatal(err)
+	}
+	return cloneOf(t, source, "copy")
+}
+
+// removeNewest removes the last file that matches a pattern, and returns its name.
+func removeNewest(t *testing.T, f disk.FS, pattern string) string {
+	t.Helper()
+	name := newest(t, f, pattern)
+	if err := f.Remove(name); err != nil {
+		t.Fatal(err)
+	}
+	return path.Base(name)
+}
+
+func TestBackupNeedsItsCleanFile(t *testing.T) {
+	t.Parallel()
+	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+		source := newBackup(t, options)
+		for name, change := range map[string]func([]byte) []byte{
+			"whole":   func(b []byte) []byte { return b },
+			"half":    func(b []byte) []byte { return b[:len(b)/2] },
+			"emptied": func([]byte) []byte { return nil },
+		} {
+			f := cloneOf(t, source, "store")
+			removeNewest(t, f, pebble.CleanFile)
+			edit(t, f, "*.log", change)
+			if r := verify(t, options(f)); !errors.Is(r.Err(), pebble.ErrLogDamaged) || r.Damage[0].File != pebble.CleanFile {
+				t.Errorf("%s log: verified %+v", name, r)
+			}
+			wantRefusal(t, name+" log", options(f))
+			if name != "half" {
+				continue
+			}
+			if _, err := pebble.DiscardDamagedLog("store", options(f)); err != nil {
+				t.Fatal(err)
+			}
+			db := open(t, "store", options(f))
+			prefix(t, db, 20, 39)
+			shut(t, db)
+		}
+		db := open(t, "store", options(source))
+		defer shut(t, db)
+		if r := verify(t, options(crashCopy(t, source))); r.Err() != nil {
+			t.Errorf("a store that began as a backup needs no %s after a crash: %v", pebble.CleanFile, r.Err())
+		}
+	})
+}
+
+func TestTornTailOfABackup(t *testing.T) {
+	t.Parallel()
+	f := newBackup(t, small)
+	edit(t, f, "*.log", func(b []byte) []byte { return append(b, b[:40]...) })
+	if r := verify(t, small(f)); !errors.Is(r.Err(), pebble.ErrLogDamaged) {
+		t.Errorf("verified %+v", r)
+	}
+
+	// Earlier versions left the log as they had copied it during a write, and read the format file with Atoi.
+	removeNewest(t, f, pebble.CleanFile)
+	edit(t, f, pebble.FormatFile, func(b []byte) []byte {
+		version, err := strconv.Atoi(strings.TrimSuffix(string(b), "\n"))
+		if err != nil || version != pebble.FormatVersion {
+			t.Errorf("earlier versions cannot read the format %q", b)
+		}
+		return []byte(strconv.Itoa(version) + "\n")
+	})
+	if r := verify(t, small(f)); r.Err() != nil || len(r.Tails) != 1 {
+		t.Errorf("a backup of an earlier version: verified %+v", r)
+	}
+	db := open(t, "store", small(f))
+	prefix(t, db, 40, 40)
+	shut(t, db)
+}
+
+func TestMissingFileIsNamed(t *testing.T) {
+	t.Parallel()
+	source := newBackup(t, small)
+	for _, pattern := range []string{"*.sst", "*.log", "MANIFEST-*", "marker.format-version.*", "marker.manifest.*"} {
+		f := cloneOf(t, source, "store")
+		name := removeNewest(t, f, pattern)
+		names := func(err error) bool {
+			var damage pebble.Damage
+			return errors.As(err, &damage) && strings.HasPrefix(name, damage.File) && strings.HasSuffix(damage.Error(), "is missing")
+		}
+		if r := verify(t, small(f)); !names(r.Err()) {
+			t.Errorf("without %s: verified %+v", name, r)
+		}
+		db, err := pebble.Open("store", small(f))
+		if err == nil {
+			shut(t, db)
+		}
+		if !names(err) {
+			t.Errorf("without %s: opening gives %v", name, err)
+		}
+	}
+}
+
+func TestReadErrorNamesTheDamagedTable(t *testing.T) {
+	t.Parallel()
+	f := newBackup(t, small)
+	name := path.Base(newest(t, f, "*.sst"))
+	edit(t, f, name, flipAt(110))
+	db := open(t, "store", small(f))
+	defer shut(t, db)
+	if _, _, err := db.Get(key(1)); !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("reading gives %q", err)
+	}
+}
