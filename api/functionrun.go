@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -57,10 +58,19 @@ func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, why invoca
 func untoldFunction(c *Call, name string, err error) error {
 	e := AsError(err)
 	var thrown *quickjs.Error
-	if readsWorker(c, name) || e.Code == DeadlineExceeded || e.RetryAfter > 0 || errors.As(e.cause, &thrown) && thrown.Code == "" {
+	isThrown := errors.As(e.cause, &thrown)
+	switch {
+	case readsWorker(c, name), isThrown && thrown.Code == "":
 		return e
+	case !e.Undecided():
+		return Fail(FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
+			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
+	case !isThrown && e.Code != WriteConflict && fabric.CodeOf(e) == "":
+		return e // it is about the call, and names no document
 	}
-	return Fail(FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name)
+	out := Fail(e.Code, "%s: an operation on the database could not finish; the log of the function has the cause", name)
+	out.RetryAfter, out.InDoubt = e.RetryAfter, e.InDoubt
+	return out.WithHelp("Repeat the call later, with the same `Idempotency-Key`.")
 }
 
 // invoke runs a function once, in the transaction that the call takes part in.

@@ -117,8 +117,7 @@ func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
 	if c.stable {
 		err := othersHave(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere})
 		if errors.As(err, &unmet) && wrote {
-			return unmetBy(err, "this is not at every location yet: waited for %s. What the request wrote is committed and not undone; to wait on, repeat it "+
-				"with the same Idempotency-Key", places(unmet))
+			return unmetWrite(c, err, "this is not at every location yet: waited for %s. What the request wrote is committed and not undone", places(unmet))
 		}
 		if errors.As(err, &unmet) {
 			return unmetBy(err, "what was read is not at every location yet: waited for %s", places(unmet))
@@ -132,8 +131,7 @@ func (s *Service) Conclude(ctx context.Context, c *Call, wrote bool) error {
 	}
 	err = othersHave(ctx, s, c, replication.Want{Held: basisOf(c), Copies: c.copies})
 	if errors.As(err, &unmet) {
-		return unmetBy(err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone; to wait on, repeat it with the same Idempotency-Key",
-			c.copies, places(unmet))
+		return unmetWrite(c, err, "the write is committed and on disk here, but not yet at %d locations: waited for %s. It is not undone", c.copies, places(unmet))
 	}
 	return err
 }
@@ -147,6 +145,17 @@ func basisOf(c *Call) clock.Vector {
 	}
 	self := c.self()
 	return c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: all.At(self)}))
+}
+
+// repeatCommitHelp replaces the help of DeadlineExceeded: the id of a transaction does what an idempotency key does for other writes.
+const repeatCommitHelp = "Repeat PUT /transaction/ID: a transaction is committed only once. `Selvedge-Deadline` allows more time."
+
+// unmetWrite is unmetBy for a write that is committed, and says how to wait longer.
+func unmetWrite(c *Call, cause error, format string, args ...any) error {
+	if c.commits {
+		return AsError(unmetBy(cause, format+"; to wait on, repeat the commit", args...)).WithHelp(repeatCommitHelp)
+	}
+	return unmetBy(cause, format+"; to wait on, repeat it with the same Idempotency-Key", args...)
 }
 
 func unmetBy(cause error, format string, args ...any) error {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -145,7 +146,7 @@ func (m *pipelineMessenger) Handle(ctx context.Context, messages []StreamMessage
 	}
 	answer, err := m.service.functions.sender.Send(ctx, &r, m.pipe.name+"/"+one.ID)
 	if err == nil && !answer.Accepted() {
-		err = Fail(BadParameter, "the answer is %d: %.200q%s", answer.Status, answer.Body, answer.Redirect())
+		err = refusedSinkRequest(&answer)
 	}
 	if err != nil {
 		return err
@@ -154,6 +155,16 @@ func (m *pipelineMessenger) Handle(ctx context.Context, messages []StreamMessage
 		_, err := step(ctx, m.service, c, done, func() error { return nil })
 		return err
 	}))
+}
+
+// refusedSinkRequest is the error for an answer that a repeat would not change.
+func refusedSinkRequest(answer *requests.Answer) error {
+	e := Fail(BadParameter, "")
+	e.Message = fmt.Sprintf("the request of the sink was answered with %d, which is not tried again%s", answer.Status, answer.Redirect())
+	if len(answer.Body) > 0 {
+		e.Message += fmt.Sprintf("; the body of the answer is %.200q", answer.Body)
+	}
+	return e
 }
 
 // runQuery runs a saved query, and acknowledges the message in the same transaction.
@@ -176,7 +187,11 @@ func (m *pipelineMessenger) Failed(ctx context.Context, one StreamMessage, why e
 	if errors.Is(why, requests.ErrLater) && one.Failed+1 < sendAttempts {
 		return m.fail(&one)
 	}
-	fault := value.Object(value.Member{Name: "error", Value: value.String(why.Error())}, value.Member{Name: "event", Value: messageEvent(m.stream, &one)},
+	text := why.Error()
+	if e := (*Error)(nil); errors.As(why, &e) {
+		text = e.Message
+	}
+	fault := value.Object(value.Member{Name: "error", Value: value.String(text)}, value.Member{Name: "event", Value: messageEvent(m.stream, &one)},
 		value.Member{Name: "pipeline", Value: value.String(m.pipe.name)})
 	return m.giveUp(ctx, &one, value.AppendJSON(nil, fault))
 }

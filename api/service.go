@@ -263,6 +263,7 @@ type Call struct {
 	newest      bool         // what it shows is as the level strong wants it
 	stable      bool         // the reply waits until what it shows is everywhere
 	copies      int          // locations that a write is on disk at before the reply; 0 and 1 for this one
+	commits     bool         // it commits an interactive transaction, or asks how one ended
 	system      *Call        // counts the copies of a write to the system fabric, see DurabilityOfSystem
 	replayed    clock.Vector // commits of before that were answered again
 	remote      *remote      // set when it has to run at another location

@@ -61,7 +61,8 @@ func (s *storedStream) declaration() (*SubscriptionSpec, error) {
 func notOfWorker(stream, name string, stored *SubscriptionSpec) error {
 	switch {
 	case stored != nil && stored.Pipeline != "":
-		return Fail(SubscriptionInUse, "it is that of the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(stored.Pipeline))
+		return Fail(SubscriptionInUse, "it is that of the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(stored.Pipeline)).
+			WithHelp("Only the pipeline uses this subscription. DELETE /pipelines/NAME removes both.")
 	case strings.HasPrefix(name, functionPrefix), strings.HasPrefix(name, pipelinePrefix) && strings.HasSuffix(stream, pipelineRequests):
 		return Fail(Forbidden, "the subscription %s is reserved for a function or pipeline: use another name", quote(name))
 	}

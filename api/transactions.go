@@ -201,6 +201,7 @@ func (s *Service) Leave(c *Call) {
 // CommitTransaction makes what was written in a transaction happen. After a failure it is rolled back; but when the
 // caller's time is over it goes on, and who asks again is told how it ended.
 func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (string, error) {
+	c.commits = true
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
 		if end, ok := s.finished.find(c.owner(), id); ok && end.how == TransactionDone {
@@ -223,7 +224,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 	case <-ctx.Done():
 		e := AsError(ctx.Err())
 		e.Message += "; the transaction is being committed: ask again how it ended"
-		return "", e
+		return "", e.WithHelp(repeatCommitHelp)
 	}
 	if err != nil {
 		return "", failedCommit(c.told(err))
@@ -298,6 +299,7 @@ func (s *Service) TransactionStatus(ctx context.Context, c *Call, id string) (st
 		return end.how, nil
 	}
 	c.saw(c.Fabric.Seen())
+	c.commits = true
 	return end.how, s.Conclude(ctx, c, true) // with Selvedge-Durability, "committed" means at that many locations
 }
 

@@ -27,6 +27,9 @@ type Pipeline struct {
 	Locations []string            `json:"locations"` // to which it is limited; empty for all of the fabric
 	Warnings  []string            `json:"warnings"`  // what the change means that its author may not expect
 	Created   []string            `json:"created"`   // streams and collections that the deployment has made
+
+	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.
+	FaultMessages int64 `json:"faultMessages"`
 }
 
 // Pipelines lists the pipelines of the fabric.

@@ -34,8 +34,8 @@ func (p *pipeline) rights(t *Prepared, c *committing) acquisition {
 		defer stop()
 		behind, err := p.cfg.Fresh(wait)
 		if err != nil {
-			return failure(RightsUnreachable, "%v, as far as is known here: whether others have changed it meanwhile is not known, because %s did not answer",
-				s.refusal(), listed(behind)).in(s.doc.collection.Name, s.doc.key).from(cmp.Or(context.Cause(wait), err))
+			return failure(RightsUnreachable, "nothing was written: %s did not answer, and may have changed the counter; at this location %s",
+				listed(behind), s.refusal().Message).in(s.doc.collection.Name, s.doc.key).from(cmp.Or(context.Cause(wait), err))
 		}
 		c.fresh = true
 		return nil

@@ -35,7 +35,7 @@ func (s *shortage) beyond() bool {
 }
 
 // refusal is for a change that no location could make.
-func (s *shortage) refusal() error {
+func (s *shortage) refusal() *Error {
 	decimal := func(n int64) value.Value { return crdt.Decimal(n, s.scale) }
 	if s.side == crdt.Down {
 		return failure(OutOfBounds, "%s is %s and would go below %s: %s cannot be subtracted", s.path, decimal(s.after+s.wanted), decimal(s.bounds.Min), decimal(s.wanted)).

@@ -182,6 +182,11 @@ func Untold(err error) error {
 	if !errors.As(err, &e) {
 		return err
 	}
+	if e.Code == fabric.RightsUnreachable { // the copy keeps the cause, which says whether an outage is known
+		out := *e
+		out.Message = "nothing was written: a location that decides about a counter did not answer"
+		return &out
+	}
 	text := map[fabric.Code]string{
 		fabric.UniqueViolated:   "another document has the same value in a unique index",
 		fabric.ReferenceMissing: "it refers to a document that does not exist",

@@ -147,7 +147,7 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
-	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, p.Faults, p.FaultsTo)
+	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, max(p.Faults, p.FaultMessages), p.FaultsTo)
 	if p.Late > 0 {
 		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
 	}

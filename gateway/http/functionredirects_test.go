@@ -60,7 +60,7 @@ func TestRedirectedSinkIsFault(t *testing.T) {
 	runPipelines(w)
 	w.good(202, "POST", base+"/streams/s/messages", `[{"value":{"status":301}},{"value":{"status":302}},{"value":{"status":307}},{"value":{"status":308}}]`)
 	for _, fault := range w.messages("p-faults", 4) {
-		if !strings.Contains(fault, "redirects are not followed") || !strings.Contains(fault, "/moved") {
+		if !strings.Contains(fault, `"error":"the request of the sink was answered with 30`) || !strings.Contains(fault, "again; redirects are not followed") || !strings.Contains(fault, "/moved") {
 			t.Errorf("the fault is %s", fault)
 		}
 	}

@@ -1,0 +1,75 @@
+package node_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	s.stop("fra")
+	s.start("fra") // this turns the log into a table
+	s.stop("fra")
+	tables, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.sst"))
+	for _, table := range tables {
+		data, err := os.ReadFile(table)
+		if err == nil {
+			data[10] ^= 1
+			err = os.WriteFile(table, data, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	n, err := node.Start(within(t), s.config("fra"))
+	if err == nil {
+		s.nodes["fra"] = n
+	}
+	if !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), ".sst") || !strings.HasSuffix(err.Error(), "copies the data from the others") {
+		t.Errorf("starting with a damaged table: %v", err)
+	}
+}
+
+func TestErrorsDuringACut(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := strongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
+	fra.wants(202, "", "POST", "document/shows", `{"_key":"gala","left":0}`)
+	fra.wants(200, "", "PUT", "functions/book", `{"code":"export default (event, db) => { db.update('shows', 'gala', {left: -1}) }"}`)
+	fra.wants(200, "", "PUT", "role/runner", `{"workers":{"book":["run"]}}`)
+	ticket, _ := fra.wants(201, "", "POST", "ticket", `{"roles":["runner"]}`)
+	runner := []string{"Authorization", "bearer " + field(t, ticket, "ticket"), "Selvedge-Deadline", ""}
+	fra.wants(200, "", "PUT", "role/clerk", `{"fabric":["read","write"],"fields":{"shows":{"hide":["cost"]}}}`)
+	clerk, _ := fra.wants(201, "", "POST", "ticket", `{"roles":["clerk"]}`)
+	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+	syd.wants(409, "out-of-bounds", "POST", "functions/book/call", "{}")
+	cutOff(t, d)
+
+	text, _ := syd.wants(503, "left is 0", "POST", "functions/book/call", "{}", "Selvedge-Deadline", "")
+	if strings.Count(text, "shows/gala") != 1 {
+		t.Errorf("root gets %s", text)
+	}
+	text, _ = syd.wants(503, "rights-unreachable", "POST", "functions/book/call", "{}", runner...)
+	if strings.Contains(text, "gala") || strings.Contains(text, "left is") {
+		t.Errorf("a caller who may only run the function gets %s", text)
+	}
+	text, _ = syd.wants(503, "rights-unreachable", "PATCH", "document/shows/gala", `{"left":-1}`, "Authorization", "bearer "+field(t, clerk, "ticket"), "Selvedge-Deadline", "")
+	if strings.Contains(text, "left is") {
+		t.Errorf("a caller who sees a part of the collection gets %s", text)
+	}
+
+	id := syd.begin(`{"collections":{"write":["c"]}}`, "Selvedge-Durability", "2")
+	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, id)
+	for range 2 {
+		text, _ := syd.wants(504, "repeat the commit", "PUT", "transaction/"+id, "", "Selvedge-Deadline", "200ms")
+		if strings.Contains(text, "Idempotency-Key") {
+			t.Errorf("the commit gets %s", text)
+		}
+	}
+}
