@@ -5,7 +5,10 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -126,4 +129,49 @@ func TestReadErrorNamesTheDamagedTable(t *testing.T) {
 	if _, _, err := db.Get(key(1)); !errors.Is(err, kv.ErrCorrupt) || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "\n") {
 		t.Errorf("reading gives %q", err)
 	}
+}
+
+// heldFlush is a disk on which the first table waits before it is created.
+type heldFlush struct {
+	disk.FS
+	once           sync.Once
+	began, release chan struct{}
+}
+
+func (f *heldFlush) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasSuffix(name, ".sst") {
+		f.once.Do(func() { close(f.began); <-f.release })
+	}
+	return f.FS.Create(name, c)
+}
+
+// A backup that is made during a flush has the writes of that flush only in an earlier log.
+func TestBackupNeedsItsEarlierLogs(t *testing.T) {
+	t.Parallel()
+	source := &heldFlush{FS: disk.Memory(), began: make(chan struct{}), release: make(chan struct{})}
+	db := open(t, "store", small(source))
+	defer shut(t, db)
+	putBrief(t, db, 0, 20)
+	flushed := make(chan error)
+	go func() { flushed <- db.Compact(key(0), key(20)) }()
+	<-source.began
+	putBrief(t, db, 20, 40)
+	err := db.Backup(t.Context(), "copy")
+	close(source.release)
+	if err := errors.Join(err, <-flushed); err != nil {
+		t.Fatal(err)
+	}
+	const earlier = "000002.log"
+	missing, short := cloneOf(t, source, "copy"), cloneOf(t, source, "copy")
+	removeNewest(t, missing, earlier)
+	edit(t, short, earlier, func([]byte) []byte { return nil })
+	for name, f := range map[string]disk.FS{"missing": missing, "emptied": short} {
+		if r := verify(t, small(f)); len(r.Damage) != 1 || r.Damage[0].File != earlier {
+			t.Errorf("%s: verified %+v", name, r)
+		}
+		wantRefusal(t, name, small(f))
+	}
+	restored := open(t, "copy", small(source))
+	prefix(t, restored, 40, 40)
+	shut(t, restored)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,8 @@ type cleanState struct {
 	LogBytes      int64  `json:"logBytes"`
 	Manifest      string `json:"manifest"`
 	ManifestBytes int64  `json:"manifestBytes"`
+	// EarlierLogs has the sizes on disk of the other logs of a checkpoint. It has some when it was made during a flush.
+	EarlierLogs map[string]int64 `json:"earlierLogs,omitempty"`
 }
 
 // Tail is the end of a log or a manifest that cannot be read after a crash, and that opening the store discards.
@@ -123,7 +126,7 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 		}
 		return c, nil
 	}
-	text, err := disk.ReadFile(f.disk, f.disk.PathJoin(f.dir, CleanFile), 1<<10)
+	text, err := disk.ReadFile(f.disk, f.disk.PathJoin(f.dir, CleanFile), 64<<10)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +143,9 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 func (f storeFolder) checkTails() (*tailCheck, error) {
 	c, err := f.findTails()
 	if err != nil {
+		return nil, err
+	}
+	if err := c.checkEarlierLogs(); err != nil {
 		return nil, err
 	}
 	if c.clean.Log != "" && c.clean.Log != c.log && c.clean.LogBytes > 0 {
@@ -184,6 +190,36 @@ func (c *tailCheck) checkLog() error {
 		c.discard(c.log, s, s.size)
 	}
 	return err
+}
+
+// earlierLogs returns the size on disk of each log but the newest.
+func (c *tailCheck) earlierLogs() (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for _, name := range c.names {
+		if _, isLog := logNumber(name); isLog && name != c.log {
+			info, err := c.disk.Stat(c.disk.PathJoin(c.dir, name))
+			if err != nil {
+				return nil, err
+			}
+			sizes[name] = info.Size()
+		}
+	}
+	return sizes, nil
+}
+
+// checkEarlierLogs finds those that are missing or short. The library notices only an invalid record in them.
+func (c *tailCheck) checkEarlierLogs() error {
+	for _, name := range slices.Sorted(maps.Keys(c.clean.EarlierLogs)) {
+		switch info, err := c.disk.Stat(c.disk.PathJoin(c.dir, name)); {
+		case errors.Is(err, fs.ErrNotExist):
+			c.damage = append(c.damage, Damage{name, missingError{}})
+		case err != nil:
+			return err
+		case info.Size() < c.clean.EarlierLogs[name]:
+			c.damage = append(c.damage, Damage{name, fmt.Errorf("the file was written with %d bytes, and has %d", c.clean.EarlierLogs[name], info.Size())})
+		}
+	}
+	return nil
 }
 
 func (c *tailCheck) checkManifest() error {
@@ -236,7 +272,7 @@ func (d *DB) markClean() error {
 	if err != nil {
 		return err
 	}
-	err = writeClean(d.disk, d.dir, cleanState{log, logBytes, d.disk.PathBase(described.ManifestFilename), info.Size()})
+	err = writeClean(d.disk, d.dir, cleanState{log, logBytes, d.disk.PathBase(described.ManifestFilename), info.Size(), nil})
 	if disk.IsFull(err) {
 		return nil // the next start treats the stop as a crash
 	}
@@ -262,7 +298,11 @@ func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
 	if err != nil {
 		return err
 	}
-	return writeClean(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size()})
+	earlier, err := c.earlierLogs()
+	if err != nil {
+		return err
+	}
+	return writeClean(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size(), earlier})
 }
 
 func writeClean(f disk.FS, dir string, state cleanState) error {
