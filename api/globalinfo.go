@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/slicing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
 // SliceInfo describes a part of a global subscription, which one location handles at a time.
@@ -53,6 +54,7 @@ func (s globalVerbs) describeGlobal(c *Call, v *fabric.View, in *fabric.Collecti
 		return out, err
 	}
 	all := g.all()
+	_, members := fabric.Standing(g.at.fabric)
 	backlog, err := g.backlog(v, in, all)
 	if err != nil {
 		return out, err
@@ -76,7 +78,8 @@ func (s globalVerbs) describeGlobal(c *Call, v *fabric.View, in *fabric.Collecti
 		if one.Origin != 0 {
 			info.Name = state.Names[one.Origin]
 		}
-		info.Waits = waitsFor(&state, home)
+		holder, _ := members.ByOrigin(home)
+		info.Waits = waitsFor(&state, &holder)
 		if g.spec.Pipeline != "" {
 			kept, err := fabric.StateIn(doc)
 			if err != nil {
@@ -94,16 +97,18 @@ func (s globalVerbs) describeGlobal(c *Call, v *fabric.View, in *fabric.Collecti
 }
 
 // waitsFor says why the home of a slice cannot hand it over.
-func waitsFor(state *MeshState, home clock.Origin) string {
-	name := state.Names[home]
-	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == name })
+func waitsFor(state *MeshState, home *member.Member) string {
+	name := state.Names[home.Origin]
+	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == home.Name && l.Incarnation == home.Incarnation })
 	switch {
 	case i < 0:
 		return fmt.Sprintf("%s has left the fabric, and its heir is not named yet", name)
 	case state.Locations[i].Local || state.Locations[i].State == "up":
 		return ""
+	case state.Locations[i].State == "evicting":
+		return fmt.Sprintf("%s is being evicted: another location continues when that is complete", name)
 	}
-	return fmt.Sprintf("%s is %s: it has to come back, or to be evicted", name, state.Locations[i].State)
+	return fmt.Sprintf("%s is unreachable from here: check the location and its links; the slice continues when it is reachable again", name)
 }
 
 // backlog counts the messages of each slice that are not done.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -12,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/streaming"
 	"github.com/selvedge-db/selvedge/compute/subscription"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -125,17 +127,36 @@ const (
 
 // begin is what package streaming starts a slice with. The home of the slice is here.
 func (s globalVerbs) begin(c *Call, g *global, known *sharing, one slicing.Slice) (streaming.Start, error) {
-	name, book := g.named(c, one.Name), s.service.streams
+	busy, ended := s.occupancy(c, g, one)
 	begin := streaming.Start{Config: g.spec.config(s.service.limits.Streams.Window)}
-	x, failed, err := s.taken(g, known, one, func() bool { return book.Running(name) })
+	x, failed, err := s.taken(g, known, one, busy)
 	if err != nil {
 		return begin, err
 	}
 	begin.Stream, begin.Position, begin.Failed = x, x.position, failed
 	begin.Config.Wanted = func(m *streaming.Message) bool { return x.begun.Wanted(m.Stamp, m.ID.Index, m.Key) }
 	begin.Config.Moved = func() bool { return errors.Is(x.here(), streaming.ErrMoved) }
-	begin.Config.Ended = func() { fabric.HomesFree(x.core) }
+	begin.Config.Ended = ended
 	return begin, nil
+}
+
+// occupancy returns busy, which tells whether this location keeps the home of a slice, and ended, to be called when its last consumer has left.
+// A worker leaves between two pulls and joins again at once, so it keeps the slice of its own location for that moment.
+func (s globalVerbs) occupancy(c *Call, g *global, one slicing.Slice) (busy func() bool, ended func()) {
+	name, core, service := g.named(c, one.Name), g.at.core, s.service
+	if self, _ := fabric.Standing(g.at.fabric); c.OwnSubscription == "" || one.Origin != self {
+		return func() bool { return service.streams.Running(name) }, func() { fabric.HomesFree(core) }
+	}
+	var until atomic.Int64
+	busy = func() bool { return service.streams.Running(name) || int64(service.clock.Monotonic()) < until.Load() }
+	return busy, func() {
+		until.Store(int64(service.clock.Monotonic() + joinWithin))
+		service.globals.background(claimWithin, func(ctx context.Context) {
+			if env.Sleep(ctx, service.clock, joinWithin) == nil {
+				fabric.HomesFree(core)
+			}
+		})
+	}
 }
 
 // taken gives a slice whose home is here, and the failed attempts of messages after its position. The home stays while busy says so.
@@ -225,7 +246,7 @@ func (s globalVerbs) look(g *global, known *sharing, ready chan struct{}) error 
 			delete(known.elsewhere, one.Name)
 			continue
 		}
-		astray := term != "" && known.astray(one, home, self)
+		astray := known.astray(one, home, self, term != "")
 		if len(wanted) > 0 && (home != holder || !astray) {
 			continue
 		}

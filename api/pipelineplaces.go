@@ -152,9 +152,13 @@ func (k *sharing) belongs(one slicing.Slice) clock.Origin {
 	return one.Origin
 }
 
-// astray tells whether a slice that some location has handled is not where it should be, so that this one has to ask for it even if no messages wait.
-func (k *sharing) astray(one slicing.Slice, home, self clock.Origin) bool {
-	return k.placing != nil && (k.placing.homes[one.Name] == self || !slices.Contains(k.placing.may, home))
+// astray tells whether this location has to ask for a slice that it does not handle even if no messages wait. Without a list that is
+// its own slice, which it could not get during a cut. With a list it is a claimed slice that is not where it should be.
+func (k *sharing) astray(one slicing.Slice, home, self clock.Origin, claimed bool) bool {
+	if k.placing == nil {
+		return one.Origin == self
+	}
+	return claimed && (k.placing.homes[one.Name] == self || !slices.Contains(k.placing.may, home))
 }
 
 // arrangePlaces finds out where slices belong, as the fabric has its members at that time.
