@@ -300,6 +300,14 @@ func (c *Call) Within(feeds, collection string) error {
 	return nil
 }
 
+// RefuseFeedTicket refuses every ticket that is for feeds only, in operations that write.
+func RefuseFeedTicket(feeds string) error {
+	if feeds != access.AnyPurpose {
+		return Fail(Forbidden, "a feed ticket cannot publish or acknowledge messages: use a password of POST /apid/otp, or a ticket of POST /ticket")
+	}
+	return nil
+}
+
 // Token is the place at which the feed began, before its first message.
 func (f *Feed) Token() string { return f.opened }
 

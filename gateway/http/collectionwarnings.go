@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -21,7 +21,7 @@ func misspeltProperties(body value.Value) (warnings []string) {
 		case slices.Contains([]string{"unique", "check", "reference", "increasing"}, m.Name):
 			warnings = append(warnings, fmt.Sprintf(`%q has no effect here; put it into "invariants"`, m.Name))
 		default:
-			if near := parse.Nearest(m.Name, collectionProperties); near != "" {
+			if near := api.SimilarName(m.Name, collectionProperties); near != "" {
 				warnings = append(warnings, fmt.Sprintf("%q is unknown and has no effect; did you mean %q?", m.Name, near))
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -84,10 +83,7 @@ func (q *request) enterFeed() error {
 	case "followQuery", "followLongQuery", "followQueryBySocket", "enterRoom", "readBySocket":
 		return q.call.Within(feeds, "")
 	}
-	if feeds != access.AnyPurpose {
-		return api.Fail(api.Forbidden, "a feed ticket cannot publish or acknowledge messages: use a password of POST /apid/otp, or a ticket of POST /ticket")
-	}
-	return nil
+	return api.RefuseFeedTicket(feeds)
 }
 
 // follow starts a feed. The function ends it.
