@@ -115,7 +115,10 @@ function subscribe(host, done) {
     async run(signal) {
       const body = { type: type.value, after: after.value, attempts: Number(attempts.value), ...(at.value === '' && { scope: 'global' }) }
       const place = all.find(one => one.name === at.value) ?? all[0]
-      await place.api.call('PUT', `/streams/${encodeURIComponent(host.name)}/subscriptions/${encodeURIComponent(name.value.trim())}`, { body, signal })
+      const path = `/streams/${encodeURIComponent(host.name)}/subscriptions`
+      const { result } = await place.api.call('GET', path, { signal }) // PUT would replace the type of an existing one
+      if (result.includes(name.value.trim())) throw new Error(`The subscription ${name.value.trim()} exists. Choose another name, or remove it first.`)
+      await place.api.call('PUT', `${path}/${encodeURIComponent(name.value.trim())}`, { body, signal })
       host.context.toast('good', `The subscription ${name.value.trim()} was created`)
       done()
     },
