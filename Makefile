@@ -61,7 +61,7 @@ test: lint
 # Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
 # ask one request after the other, measure memory, or compare random runs with a model.
 UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReferencesTellNothingOfOthers|ContentIsHidden \
+	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReferencesTellNothingOfOthers|ContentIsHidden \
 	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
 	|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 race:

@@ -75,7 +75,7 @@ func Mutants() []Mutant {
 		{"copy-too-few", "a write is acknowledged one location too early", breaks(durability)},
 		{"removal-wins", "a document that is removed while another one refers to it goes at once", breaks(check.References, convergence)},
 		{"forgotten-parent", "a removed document is forgotten while references to it may be on their way", breaks(check.References, convergence)},
-		{"forgotten-handover", "who gives something away forgets that it did", breaks(check.Ownership, convergence)},
+		{"forgotten-handover", "who gives something away forgets that it did", breaks(check.Ownership, convergence, merge)},
 		{"early-heir", "the heir of an evicted location is named before the end of its log is known", breaks(check.Ownership, check.Bounds)},
 		{"halves", "fields that a check names merge each for itself", breaks(check.Invariants)},
 		{"active-when-declared", "a check counts as active when no document at the location that declares it breaks it", breaks(check.Invariants)},

@@ -261,7 +261,7 @@ func TestEventsOfCollections(t *testing.T) {
 // and locations are evicted.
 func TestGlobalSubscription(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for _, seed := range []uint64{0, 1, 2, 4} { // seeds in which an eviction meets a last step
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r, err := Run(Config{Seed: seed, Locations: 5, Duration: 40 * time.Second, CommitsPerSecond: 1, Merging: true, Global: true})

@@ -179,7 +179,7 @@ func TestAcknowledgeGlobalInTransactions(t *testing.T) {
 func TestRefusalsOfGlobal(t *testing.T) {
 	t.Parallel()
 	w := crewWorld(t, `"type":"shared"`)
-	for _, body := range []string{`{"scope":"global","type":"exclusive"}`, `{"type":"shared"}`, `{"scope":"planet"}`} {
+	for _, body := range []string{`{"scope":"global","type":"exclusive"}`, `{"scope":"local"}`, `{"scope":"planet"}`} {
 		w.bad(400, 10, "PUT", crew, body)
 	}
 	w.good(202, "POST", base+"/streams/inbox?global=false", "")
