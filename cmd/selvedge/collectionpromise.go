@@ -200,7 +200,7 @@ func (a *app) promiseDropCommand() *cobra.Command {
 			}
 			for _, promise := range dropped {
 				if !slices.ContainsFunc(in.Promises, func(p client.Promise) bool { return p.Name == promise }) {
-					return advise(fmt.Errorf("collection %s has no promise %q", name, promise), "selvedge collection promise list "+name+" shows the names")
+					return advise(fmt.Errorf("collection %s has no promise %q", name, promise), "selvedge collection promise list %s shows the names", name)
 				}
 			}
 			if in, err = a.declare(cmd.Context(), c, name, withoutPromises(&in.Invariants, dropped), dropped); err != nil {
