@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,7 +81,10 @@ func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var until time.Time // when the lease ends
 		pulls, done := 0, false
+		var mu sync.Mutex // the last extension and the acknowledgement come at the same moment
 		c, err := New(Config{HTTP: &http.Client{Transport: inMemory(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
 			switch _, verb, _ := strings.Cut(r.URL.Path, "/subscriptions/work/"); verb {
 			case "pull":
 				if pulls++; pulls > 1 {

@@ -94,6 +94,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 		return
 	}
 	n.version = first.ProtocolVersion
+	defer s.service.Leave(&n.call) // after hangUp has ended, whose last packet counts for the call
 	told := make(chan struct{})
 	cancel := context.AfterFunc(n.ctx, func() { defer close(told); n.hangUp() })
 	defer func() {
@@ -101,7 +102,6 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 			<-told
 		}
 	}()
-	defer s.service.Leave(&n.call)
 	defer func() { // also after a panic: else the client could not connect again
 		if n.registered {
 			n.leave()
