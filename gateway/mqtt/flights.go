@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -29,6 +30,7 @@ const (
 type flight struct {
 	state    flightState
 	message  string // names the delivery across connections; empty if no subscription repeats it
+	sequence uint64 // orders the deliveries of QoS 2 to a lasting session, whose ids are reused in any order
 	received func() // runs when the client has the message; nil if the flight is of an earlier connection
 }
 
@@ -102,6 +104,10 @@ func (f *flights) assign(o *outgoing, outlives bool) (id uint16, resent bool, fr
 		}
 	}
 	if id != 0 {
+		next.sequence = f.byID[id].sequence
+		for other := uint16(1); other <= sessionIDs && !resent; other++ {
+			next.sequence = max(next.sequence, f.byID[other].sequence+1)
+		}
 		f.byID[id] = next
 	} else if f.freed == nil {
 		f.freed = make(chan struct{})
@@ -161,7 +167,7 @@ func (f *flights) advance(id uint16, from flightState, last bool) bool {
 			f.freed = nil
 		}
 	case ok:
-		f.byID[id] = flight{state: awaitsPubcomp, received: one.received}
+		f.byID[id] = flight{state: awaitsPubcomp, sequence: one.sequence, received: one.received}
 	}
 	f.flying.Unlock()
 	if ok && from != awaitsPubcomp {
@@ -177,15 +183,17 @@ func (f *flights) unfinished() map[uint16]flight {
 		switch {
 		case one.state == awaitsPuback: // the subscription repeats the message
 		case one.state == awaitsPubcomp || one.message == "":
-			out[id] = flight{state: awaitsPubcomp}
+			out[id] = flight{state: awaitsPubcomp, sequence: one.sequence}
 		default:
-			out[id] = flight{state: awaitsResend, message: one.message}
+			out[id] = flight{state: awaitsResend, message: one.message, sequence: one.sequence}
 		}
 	}
 	return out
 }
 
-// unreleased gives the ids whose PUBREL has to be sent again.
+// unreleased gives the ids whose PUBREL has to be sent again, in the order of their messages: a client may deliver each at its PUBREL.
 func (f *flights) unreleased() []uint16 {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.byID)), func(id uint16) bool { return f.byID[id].state != awaitsPubcomp })
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(f.byID)), func(id uint16) bool { return f.byID[id].state != awaitsPubcomp })
+	slices.SortStableFunc(ids, func(a, b uint16) int { return cmp.Compare(f.byID[a].sequence, f.byID[b].sequence) })
+	return ids
 }
