@@ -155,6 +155,11 @@ var ErrNotAllowed = errors.New("connections to this address are not allowed")
 // NetTo gives the network with connections to some addresses alone. A name is looked up first, and what it stands for counts.
 func NetTo(allowed func(netip.Addr) bool) Net { return realNet{allowed} }
 
+// Lookup returns the addresses of a host, which is a name or an address.
+func Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
+	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+}
+
 type realNet struct {
 	allowed func(netip.Addr) bool // nil for all
 }

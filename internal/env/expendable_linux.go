@@ -2,7 +2,7 @@ package env
 
 import "os"
 
-// Expendable makes this process the first that the system ends when it has no memory left.
+// Expendable makes this process the first choice of the out-of-memory killer.
 func Expendable() {
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // without it the largest one is ended
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // on failure the system kills the largest process
 }

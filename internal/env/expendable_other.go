@@ -2,5 +2,5 @@
 
 package env
 
-// Expendable makes this process the first that the system ends when it has no memory left, where the system can do that.
+// Expendable does nothing: only Linux lets a process volunteer for the out-of-memory killer.
 func Expendable() {}

@@ -2,7 +2,7 @@
 
 package env
 
-// Memory is how many bytes of memory the machine has, zero where the system does not tell.
+// Memory returns 0, because the machine's memory is unknown on this system.
 func Memory() int { return 0 }
 
 // PreferHugePages asks the system for huge pages in the heap, where the system can do that.

@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Napper sleeps for less than a millisecond, to which the runtime rounds its own timers up when a processor is idle. Clocks of simulations do not know of it,
-// so nothing may depend on how long it takes. It belongs to one goroutine, and is to be closed.
+// Napper sleeps for less than a millisecond. The runtime rounds its own timers up to a millisecond when a processor is idle. Simulated clocks do not
+// control a Napper, so no result may depend on the length of a nap. It is for one goroutine, and must be closed.
 type Napper struct{ timer *os.File }
 
-// Nap sleeps. Where the system has no timer left it returns at once.
+// Nap sleeps for d. It returns immediately if the system cannot create a timer.
 func (n *Napper) Nap(d time.Duration) {
 	if n.timer == nil {
 		fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
@@ -41,10 +41,10 @@ func (n *Napper) wait(d time.Duration) error {
 	return err
 }
 
-// Close gives the timer back. The next nap takes another one.
+// Close releases the timer. The next Nap creates a new one.
 func (n *Napper) Close() {
 	if n.timer != nil {
-		_ = n.timer.Close() // there is nothing in it to lose
+		_ = n.timer.Close() // a timer has no data to lose
 		n.timer = nil
 	}
 }

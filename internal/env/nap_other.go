@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Napper lets others run: the runtime has no sleep of less than a millisecond here.
+// Napper only yields, because this system has no sleep shorter than a millisecond.
 type Napper struct{}
 
-// Nap lets others run.
+// Nap yields the processor.
 func (*Napper) Nap(time.Duration) { runtime.Gosched() }
 
 // Close does nothing.

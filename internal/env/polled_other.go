@@ -4,8 +4,8 @@ package env
 
 import "os"
 
-// Polled gives a pipe again as one whose reads hold no thread while they wait, where the system can do that.
+// Polled returns pipe unchanged, because this system cannot poll pipes.
 func Polled(pipe *os.File) *os.File { return pipe }
 
-// InheritedPipe gives a pipe that the parent has passed on, where the system can do that.
+// InheritedPipe returns nil, because this system does not pass pipes by number.
 func InheritedPipe(int) *os.File { return nil }

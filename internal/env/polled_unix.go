@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// Polled gives a pipe again as one whose reads hold no thread while they wait. The caller uses only what it gives.
+// Polled registers a pipe with the runtime's poller, so that a waiting read does not hold a thread. The caller must use
+// only the returned file.
 func Polled(pipe *os.File) *os.File {
 	fd := pipe.Fd()
 	if syscall.SetNonblock(int(fd), true) != nil {
@@ -16,8 +17,8 @@ func Polled(pipe *os.File) *os.File {
 	return os.NewFile(fd, pipe.Name())
 }
 
-// InheritedPipe gives a pipe that the parent has passed on under a number; nil when there is none. A read of it waits in its thread, which
-// the system wakes directly.
+// InheritedPipe returns the pipe that the parent passed as a file descriptor, or nil if there is none. Reads block their thread, which the
+// system wakes directly.
 func InheritedPipe(number int) *os.File {
 	var s syscall.Stat_t
 	if syscall.Fstat(number, &s) != nil || s.Mode&syscall.S_IFMT != syscall.S_IFIFO || syscall.SetNonblock(number, false) != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ProcessorTime is the time that the processors have spent on this process, zero where the system does not tell.
+// ProcessorTime returns the CPU time of this process, or 0 if it is unknown.
 func ProcessorTime() time.Duration {
 	var usage syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {

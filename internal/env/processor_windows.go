@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// ProcessorTime is the time that the processors have spent on this process, zero where the system does not tell.
+// ProcessorTime returns the CPU time of this process, or 0 if it is unknown.
 func ProcessorTime() time.Duration {
 	var started, ended, kernel, user windows.Filetime
 	if windows.GetProcessTimes(windows.CurrentProcess(), &started, &ended, &kernel, &user) != nil {

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Replies is the reading end of a pipe on which answers come soon. This system has none.
+// Replies is the reading end of a low-latency pipe. This system does not support it.
 type Replies struct {
 	io.ReadCloser
-	Within time.Duration
+	Timeout time.Duration
 }
 
 // RepliesOf closes the pipe, and fails.

@@ -11,54 +11,57 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directWait is how many milliseconds a read of Replies waits in its thread. For that long it may keep a processor of the runtime from other goroutines.
+// directWait is how many milliseconds a read of Replies blocks its thread. During that time it may keep other goroutines from one of the runtime's
+// processors.
 const directWait = 1
 
-// Replies is the reading end of a pipe on which answers usually come within microseconds. A read first waits in its thread, which the system wakes
-// directly. Only a longer wait goes through the poller of the runtime, which costs further threads their sleep at each answer.
+// Replies is the reading end of a pipe on which answers usually arrive within microseconds. A read first blocks its thread, which the system wakes
+// directly. Only a longer wait uses the runtime's poller, which wakes additional threads for each answer.
 type Replies struct {
-	// Within makes reads fail with os.ErrDeadlineExceeded after a time, which is that of the machine and no Clock's; 0 for never.
-	Within time.Duration
+	// Timeout is the timeout of a read, in real time and not that of a Clock; 0 means none. A read that exceeds it fails with
+	// os.ErrDeadlineExceeded.
+	Timeout time.Duration
 
 	pipe *os.File // does not block, and the poller does not watch it
 }
 
-// RepliesOf takes over a pipe, which it closes also after an error.
+// RepliesOf takes ownership of a pipe, and closes it even on failure.
 func RepliesOf(pipe *os.File) (*Replies, error) {
-	defer func() { _ = pipe.Close() }() // which takes it from the poller
-	own, err := duplicate(pipe, false)
+	defer func() { _ = pipe.Close() }() // this removes it from the poller
+	dup, err := duplicate(pipe, false)
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.SetNonblock(int(own.Fd()), true); err != nil {
-		return nil, errors.Join(err, own.Close())
+	if err := unix.SetNonblock(int(dup.Fd()), true); err != nil {
+		return nil, errors.Join(err, dup.Close())
 	}
-	return &Replies{pipe: own}, nil
+	return &Replies{pipe: dup}, nil
 }
 
-// duplicate opens a pipe again, for the poller to watch or not.
+// duplicate duplicates the descriptor of a pipe. polled selects whether the
+// runtime's poller watches it.
 func duplicate(pipe *os.File, polled bool) (out *os.File, err error) {
 	err = withDescriptor(pipe, func(fd int) error {
-		if err := unix.SetNonblock(fd, polled); err != nil { // os.NewFile decides by this
+		if err := unix.SetNonblock(fd, polled); err != nil { // os.NewFile polls only non-blocking descriptors
 			return err
 		}
-		again, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+		dup, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 		if err == nil {
-			out = os.NewFile(uintptr(again), pipe.Name())
+			out = os.NewFile(uintptr(dup), pipe.Name())
 		}
 		return err
 	})
 	return out, err
 }
 
-// withDescriptor calls a function with the descriptor of a file, which a concurrent Close leaves open until then.
+// withDescriptor calls do with the descriptor of a file. A concurrent Close waits until do returns.
 func withDescriptor(f *os.File, do func(fd int) error) error {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return err
 	}
-	if closed := raw.Control(func(fd uintptr) { err = do(int(fd)) }); closed != nil {
-		return closed
+	if controlErr := raw.Control(func(fd uintptr) { err = do(int(fd)) }); controlErr != nil {
+		return controlErr
 	}
 	return err
 }
@@ -66,7 +69,7 @@ func withDescriptor(f *os.File, do func(fd int) error) error {
 // Read implements io.Reader.
 func (r *Replies) Read(b []byte) (n int, err error) {
 	err = withDescriptor(r.pipe, func(fd int) (err error) {
-		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, directWait) // the read tells what came of it
+		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, directWait) // the read reports any error
 		n, err = unix.Read(fd, b)
 		return err
 	})
@@ -87,14 +90,14 @@ func (r *Replies) readPolled(b []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = polled.Close() }() // it only frees
-	if r.Within > 0 {
-		if err := polled.SetReadDeadline(time.Now().Add(r.Within)); err != nil {
+	defer func() { _ = polled.Close() }() // a duplicate has no data to lose
+	if r.Timeout > 0 {
+		if err := polled.SetReadDeadline(time.Now().Add(r.Timeout)); err != nil {
 			return 0, err
 		}
 	}
 	return polled.Read(b)
 }
 
-// Close closes the pipe. A read that is under way goes on until the writer closes its end.
+// Close closes the pipe. A read that is in progress continues until the writer closes its end.
 func (r *Replies) Close() error { return r.pipe.Close() }

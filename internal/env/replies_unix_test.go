@@ -22,11 +22,11 @@ func TestReplies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Within = time.Millisecond
+	r.Timeout = time.Millisecond
 	if _, err := r.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a silent pipe: %v", err)
 	}
-	r.Within = 0
+	r.Timeout = 0
 	want := bytes.Repeat([]byte("0123456789"), 100_000)
 	written := make(chan error, 1)
 	go func() {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ThreadTime is the time that the processors have spent on the calling thread, zero where the system does not tell.
+// ThreadTime returns the CPU time of the calling thread, or 0 if it is unknown.
 func ThreadTime() time.Duration {
 	var t unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) != nil {
@@ -15,21 +15,21 @@ func ThreadTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// ThreadClock gives what tells all threads the time that the processors have spent on the calling one. The clock stands in where the system does not.
+// ThreadClock returns a function with which any thread can read the CPU time of the calling thread. The Clock is the fallback on other systems.
 func ThreadClock(Clock) func() time.Duration {
-	const ofThread = 6 // see ProcessorTimeOf
-	id := int32(^unix.Gettid()<<3 | ofThread)
+	const threadClockType = 6 // see ProcessorTimeOf
+	id := int32(^unix.Gettid()<<3 | threadClockType)
 	return func() time.Duration {
 		var t unix.Timespec
-		_ = unix.ClockGettime(id, &t) // the thread lasts as long as its call
+		_ = unix.ClockGettime(id, &t) // the thread is alive while the function is in use
 		return time.Duration(t.Nano())
 	}
 }
 
-// ProcessorTimeOf is the time that the processors have spent on another process; ok is false where the system does not tell.
+// ProcessorTimeOf returns the CPU time of another process. ok is false if it is unknown.
 func ProcessorTimeOf(process int) (used time.Duration, ok bool) {
-	const ofAll = 2 // the clock of a process is its number, inverted, with this kind behind it
+	const processClockType = 2 // the clock ID of a process is its inverted PID, followed by this clock type
 	var t unix.Timespec
-	err := unix.ClockGettime(int32(^process<<3|ofAll), &t)
+	err := unix.ClockGettime(int32(^process<<3|processClockType), &t)
 	return time.Duration(t.Nano()), err == nil
 }

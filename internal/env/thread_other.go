@@ -4,11 +4,11 @@ package env
 
 import "time"
 
-// ThreadTime is the time that the processors have spent on the calling thread, zero where the system does not tell.
+// ThreadTime returns 0, because the CPU time of a thread is unknown on this system.
 func ThreadTime() time.Duration { return 0 }
 
-// ThreadClock gives what tells all threads the time that the processors have spent on the calling one. The clock stands in where the system does not.
+// ThreadClock returns the monotonic time of c, because the CPU time of a thread is unknown on this system.
 func ThreadClock(c Clock) func() time.Duration { return c.Monotonic }
 
-// ProcessorTimeOf is the time that the processors have spent on another process; ok is false where the system does not tell.
+// ProcessorTimeOf returns false, because the CPU time of another process is unknown on this system.
 func ProcessorTimeOf(int) (used time.Duration, ok bool) { return 0, false }

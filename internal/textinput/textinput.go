@@ -8,9 +8,7 @@ package textinput
 
 import (
 	"io"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -20,31 +18,17 @@ func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// firstOfMarks is the lowest byte with which a byte order mark begins. No JSON and no query begins with it or a higher one.
-const firstOfMarks = 0xEF
+// minBOMByte is the lowest byte with which a byte order mark begins. No JSON and no query begins with it or a higher one.
+const minBOMByte = 0xEF
 
-// UTF8 gives a text as UTF-8 without its byte order mark. Without a mark it is the text itself, otherwise a copy.
+// UTF8 returns a text as UTF-8 without its byte order mark. Without a mark it is the text itself, otherwise a copy.
 func UTF8(text []byte) []byte {
-	if len(text) == 0 || text[0] < firstOfMarks {
+	if len(text) == 0 || text[0] < minBOMByte {
 		return text
 	}
 	out, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	if err != nil { // neither converter refuses anything
+	if err != nil { // neither converter can fail
 		return text
 	}
 	return out
-}
-
-// Decode gives a text as UTF8 does, and one that is not valid UTF-8 as Windows-1252, in which spreadsheets of Western Europe
-// and the Americas save CSV: legacy says so. It is for texts whose reader can live with a wrong letter.
-func Decode(text []byte) (out []byte, legacy bool) {
-	out = UTF8(text)
-	if utf8.Valid(out) {
-		return out, false
-	}
-	decoded, err := charmap.Windows1252.NewDecoder().Bytes(out)
-	if err != nil { // the converter refuses nothing
-		return out, false
-	}
-	return decoded, true
 }

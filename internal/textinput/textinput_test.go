@@ -37,15 +37,3 @@ func TestTextIsUTF8WithoutMark(t *testing.T) {
 		t.Errorf("a broken input: %v", err)
 	}
 }
-
-func TestDecodeLegacy(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{"": "", "Zürich": "Zürich", "\xff\xfeZ\x00\xfc\x00": "Zü"} {
-		if out, legacy := Decode([]byte(in)); string(out) != want || legacy {
-			t.Errorf("%q gives %q, %v", in, out, legacy)
-		}
-	}
-	if out, legacy := Decode([]byte("Z\xfcrich \x80")); string(out) != "Zürich €" || !legacy {
-		t.Errorf("%q, %v", out, legacy)
-	}
-}

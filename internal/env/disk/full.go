@@ -7,18 +7,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Full is a file system that has no room left while there is a file of the machine under a name, so that a test can fill
-// the disk of another process and free it again.
+// Full is a file system that reports "no space" while a marker file exists, so that a test can fill and free the disk of
+// another process.
 type Full struct {
 	*Fault
-	sign string
+	marker string
 }
 
-// NewFull returns a view of below that is full while the file sign exists.
-func NewFull(below FS, sign string) Full {
-	f := Full{NewFault(below), sign}
+// NewFull returns a view of underlying that is full while the file named marker exists.
+func NewFull(underlying FS, marker string) Full {
+	f := Full{NewFault(underlying), marker}
 	f.Plan(func(_ int64, op Op) error {
-		if (op.Kind == "create" || op.Kind == "write" || op.Kind == "preallocate") && f.now() {
+		if (op.Kind == "create" || op.Kind == "write" || op.Kind == "preallocate") && f.isFull() {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -26,15 +26,15 @@ func NewFull(below FS, sign string) Full {
 	return f
 }
 
-func (f Full) now() bool {
-	_, err := os.Stat(f.sign)
+func (f Full) isFull() bool {
+	_, err := os.Stat(f.marker)
 	return err == nil
 }
 
 // GetDiskUsage implements FS.
 func (f Full) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := f.Fault.GetDiskUsage(path)
-	if err == nil && f.now() {
+	if err == nil && f.isFull() {
 		usage.AvailBytes = 0
 	}
 	return usage, err

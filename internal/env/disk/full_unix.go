@@ -4,5 +4,5 @@ package disk
 
 import "syscall"
 
-// errFull is what the system says when a disk has no room left.
+// errFull is the system's error for a full disk.
 const errFull = syscall.ENOSPC

@@ -2,5 +2,5 @@ package disk
 
 import "golang.org/x/sys/windows"
 
-// errFull is what the system says when a disk has no room left.
+// errFull is the system's error for a full disk.
 const errFull = windows.ERROR_DISK_FULL

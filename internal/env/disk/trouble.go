@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// Explain says in words why a file system refuses to let a folder be written, and what to do about it. Both are empty
-// for an error that has no common cause.
+// Explain returns the cause of an error from writing to a folder, and the action that repairs it. Both are empty for an
+// uncommon error.
 func Explain(err error) (cause, next string) {
 	is := func(numbers ...syscall.Errno) bool {
 		for _, n := range numbers {
@@ -36,14 +36,14 @@ func Explain(err error) (cause, next string) {
 	return "", ""
 }
 
-// TryRoom tells whether a file of so many bytes finds room, by making it and removing it again.
+// TryRoom checks that a file of the given size fits, by creating and removing it.
 func TryRoom(f FS, name string, size int64) error {
 	file, err := f.Create(name, category)
 	if err != nil {
 		return err
 	}
 	if err = file.Preallocate(0, size); !IsFull(err) {
-		// Not every file system can set room aside; what is written shows at least that something can be.
+		// Not every file system can preallocate, so a small write checks that there is at least some space.
 		_, err = file.Write(make([]byte, 4<<10))
 	}
 	return errors.Join(err, file.Close(), f.Remove(name))

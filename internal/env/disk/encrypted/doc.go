@@ -1,16 +1,16 @@
-// Package encrypted is a file system whose files are encrypted on the one below.
+// Package encrypted wraps a file system and encrypts the files that it stores there.
 //
 // # Keys
 //
-// Three layers, so that a key can be changed without touching the files:
+// There are three layers of keys, so that a key can be rotated without rewriting the files:
 //
 //   - the keys of the location, which the operator keeps (Keys), seal
 //   - the data keys of a folder, in its file SELVEDGE-KEYS (Ring), which seal
 //   - one key for each file, in the 96 bytes before its content.
 //
-// Another present key of the location means: the file SELVEDGE-KEYS is written anew, and new files get new data keys.
-// Files with old data keys go with time, or at once through Rewrite; a data key that no file needs is dropped from the
-// ring, and what a disk still holds of such files is lost for good.
+// When the location's current key changes, SELVEDGE-KEYS is rewritten and new files get new data keys. Files with old
+// data keys disappear over time, or immediately through Rewrite. A data key that no file needs is dropped from the
+// ring, which makes any remains of such files on the disk unreadable.
 //
 // # No nonce repeats under one key
 //
@@ -24,9 +24,9 @@
 //   - A data key is sealed under the location's key with AES-256-GCM and 96 random bits as nonce. That happens once for each
 //     data key and change of keys, far below the 2^32 times for which random nonces are safe.
 //
-// # What it does not give
+// # Limits
 //
-// The headers and the ring are authenticated, the content of files is not: counter mode lets whoever can write to the disk flip
-// bits, and checksums against accidents do not stop him. Names, sizes and times of files are visible. Files that are not
-// encrypted are read as they are, so that a folder can be encrypted step by step.
+// The headers and the ring are authenticated, but the content of files is not. In counter mode an attacker who can write to the
+// disk can flip bits, and checksums detect only accidents. Names, sizes and times of files are visible. Plain files are read as
+// they are, so that a folder can be encrypted gradually.
 package encrypted

@@ -13,30 +13,30 @@ import (
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
 
-// content encrypts what a file holds; nil leaves it as it is.
-type content struct{ block cipher.Block }
+// fileCipher encrypts and decrypts the content of one file. nil means plain text.
+type fileCipher struct{ block cipher.Block }
 
-func newContent(key []byte) *content { return &content{newBlock(key)} }
+func newFileCipher(key []byte) *fileCipher { return &fileCipher{newBlock(key)} }
 
-func fileBox(secret, salt []byte) cipher.AEAD {
-	box, err := cipher.NewGCM(newBlock(derive(secret, salt, "selvedge key of a file", keyBytes)))
+func fileKeyAEAD(secret, salt []byte) cipher.AEAD {
+	aead, err := cipher.NewGCM(newBlock(derive(secret, salt, "selvedge key of a file", keyBytes)))
 	invariant.Check(err == nil, "%v", err) // it fails only for other ciphers
-	return box
+	return aead
 }
 
-// stream begins at an offset of the content.
-func (c *content) stream(at int64) cipher.Stream {
+// stream returns the key stream from an offset of the content.
+func (c *fileCipher) stream(offset int64) cipher.Stream {
 	var counter, skipped [16]byte
-	binary.BigEndian.PutUint64(counter[8:], uint64(at)/16)
+	binary.BigEndian.PutUint64(counter[8:], uint64(offset)/16)
 	s := cipher.NewCTR(c.block, counter[:])
-	if n := at % 16; n > 0 {
+	if n := offset % 16; n > 0 {
 		s.XORKeyStream(skipped[:n], skipped[:n])
 	}
 	return s
 }
 
 // readAt reads from a file and decrypts in place.
-func (c *content) readAt(f io.ReaderAt, p []byte, off int64) (int, error) {
+func (c *fileCipher) readAt(f io.ReaderAt, p []byte, off int64) (int, error) {
 	if c == nil {
 		return f.ReadAt(p, off)
 	}
@@ -50,15 +50,15 @@ func (c *content) readAt(f io.ReaderAt, p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// shift is where the content begins.
-func (c *content) shift() int64 {
+// contentOffset is where the content begins.
+func (c *fileCipher) contentOffset() int64 {
 	if c == nil {
 		return 0
 	}
 	return headerBytes
 }
 
-// sizedInfo tells the size of the content.
+// sizedInfo reports the size of the content, without the header.
 type sizedInfo struct {
 	vfs.FileInfo
 	size int64
@@ -66,31 +66,31 @@ type sizedInfo struct {
 
 func (i sizedInfo) Size() int64 { return i.size }
 
-func (c *content) info(i vfs.FileInfo, err error) (vfs.FileInfo, error) {
+func (c *fileCipher) info(i vfs.FileInfo, err error) (vfs.FileInfo, error) {
 	if err != nil || c == nil {
 		return i, err
 	}
 	return sizedInfo{i, max(i.Size()-headerBytes, 0)}, nil
 }
 
-// writer is a file that is made: it is written from its beginning to its end. One without content stays empty.
+// writer is a new file, which is written sequentially. A file without content gets no header.
 type writer struct {
 	vfs.File
-	fs     *FS
-	name   string // that it will have
-	now    string // that it has
-	key    []byte
-	c      *content
-	stream cipher.Stream
-	size   int64
-	headed bool // it has a header
-	sealed bool // and that is the last one
-	failed error
+	fs          *FS
+	name        string // the final name
+	currentName string // differs from name during a Rewrite
+	key         []byte
+	c           *fileCipher
+	stream      cipher.Stream
+	size        int64
+	hasHeader   bool // a header was written
+	sealed      bool // the header is final
+	failed      error
 }
 
 func newWriter(fs *FS, f vfs.File, name string) *writer {
 	w := &writer{File: f, fs: fs, name: name, key: random(keyBytes)}
-	w.c = newContent(w.key)
+	w.c = newFileCipher(w.key)
 	w.stream = w.c.stream(0)
 	return w
 }
@@ -104,7 +104,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		return 0, nil
 	}
 	if w.size == 0 {
-		if w.failed = w.begin(); w.failed != nil {
+		if w.failed = w.writeHeader(); w.failed != nil {
 			return 0, w.failed
 		}
 	}
@@ -117,8 +117,8 @@ func (w *writer) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// begin writes the header, or keeps its place until it is known which group a file belongs to.
-func (w *writer) begin() error {
+// writeHeader writes the header, or reserves its space until the file's group is known.
+func (w *writer) writeHeader() error {
 	var h header
 	if w.fs.groupOf == nil || !w.fs.grouped(w.name) {
 		w.fs.ring.sealing.RLock()
@@ -133,14 +133,15 @@ func (w *writer) begin() error {
 	return err
 }
 
-// seal writes the header that begin left out. A file that is synced before it is whole has no group yet, and is asked again.
+// seal writes the header that writeHeader deferred. A file that is synced before it is complete has no group yet, so the
+// next sync tries again.
 func (w *writer) seal() error {
 	if w.sealed || w.size == 0 {
 		return nil
 	}
 	group, err := w.fs.groupOf(w.content(), w.size)
-	whole := err == nil
-	if !whole && w.headed {
+	complete := err == nil
+	if !complete && w.hasHeader {
 		return nil
 	}
 	w.fs.ring.sealing.RLock()
@@ -150,26 +151,26 @@ func (w *writer) seal() error {
 		return err
 	}
 	_, err = w.File.WriteAt(h[:], 0)
-	w.headed, w.sealed = err == nil, err == nil && whole
+	w.hasHeader, w.sealed = err == nil, err == nil && complete
 	return err
 }
 
-// content reads what was written.
-func (w *writer) content() io.ReaderAt { return decrypted{w.File, w.c} }
+// content returns a reader of the plain text written so far.
+func (w *writer) content() io.ReaderAt { return decryptingReader{w.File, w.c} }
 
-type decrypted struct {
+type decryptingReader struct {
 	f io.ReaderAt
-	c *content
+	c *fileCipher
 }
 
-func (d decrypted) ReadAt(p []byte, off int64) (int, error) { return d.c.readAt(d.f, p, off) }
+func (d decryptingReader) ReadAt(p []byte, off int64) (int, error) { return d.c.readAt(d.f, p, off) }
 
-// WriteAt implements vfs.File: it would use a part of the key stream twice.
+// WriteAt implements vfs.File. It always fails, because it would reuse a part of the key stream.
 func (w *writer) WriteAt([]byte, int64) (int, error) {
 	return 0, fmt.Errorf("write at an offset of %s: %w", w.name, vfs.ErrUnsupported)
 }
 
-// Read implements vfs.File. Nobody reads a file in order that is being written.
+// Read implements vfs.File. It always fails: the store never reads a file sequentially while writing it.
 func (w *writer) Read([]byte) (int, error) {
 	return 0, fmt.Errorf("read of %s while it is written: %w", w.name, vfs.ErrUnsupported)
 }
@@ -193,7 +194,7 @@ func (w *writer) SyncData() error {
 	return w.File.SyncData()
 }
 
-// SyncTo implements vfs.File. It promises nothing, so the header may come later.
+// SyncTo implements vfs.File. It does not guarantee durability, so the header may be written later.
 func (w *writer) SyncTo(length int64) (bool, error) { return w.File.SyncTo(length + headerBytes) }
 
 // Preallocate implements vfs.File.
@@ -203,28 +204,28 @@ func (w *writer) Preallocate(offset, length int64) error {
 
 // Close implements vfs.File.
 func (w *writer) Close() error {
-	defer w.fs.written(w)
+	defer w.fs.untrackWriter(w)
 	return w.File.Close()
 }
 
 // Stat implements vfs.File.
 func (w *writer) Stat() (vfs.FileInfo, error) { return w.c.info(w.File.Stat()) }
 
-// reader is a file that is read, encrypted or not. Rewrite puts another file with the same content below it.
+// reader is a file that is open for reading, encrypted or not. Rewrite can replace the underlying file.
 type reader struct {
-	fs     *FS
-	name   string
-	mu     sync.RWMutex
-	below  vfs.File
-	c      *content
-	closed bool
-	offset int64 // of Read
+	fs         *FS
+	name       string
+	mu         sync.RWMutex
+	underlying vfs.File
+	c          *fileCipher
+	closed     bool
+	offset     int64 // of Read
 }
 
 func (r *reader) ReadAt(p []byte, off int64) (int, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.c.readAt(r.below, p, off)
+	return r.c.readAt(r.underlying, p, off)
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -238,33 +239,33 @@ func (r *reader) Read(p []byte) (int, error) {
 func (r *reader) Prefetch(offset, length int64) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.below.Prefetch(offset+r.c.shift(), length)
+	return r.underlying.Prefetch(offset+r.c.contentOffset(), length)
 }
 
 func (r *reader) Stat() (vfs.FileInfo, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.c.info(r.below.Stat())
+	return r.c.info(r.underlying.Stat())
 }
 
-// swap puts another file below and closes the one that was there.
-func (r *reader) swap(below vfs.File, c *content) error {
+// swap replaces the underlying file and closes the old one.
+func (r *reader) swap(underlying vfs.File, c *fileCipher) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
-		return below.Close()
+		return underlying.Close()
 	}
-	old := r.below
-	r.below, r.c = below, c
+	old := r.underlying
+	r.underlying, r.c = underlying, c
 	return old.Close()
 }
 
 func (r *reader) Close() error {
-	r.fs.forget(r)
+	r.fs.untrackReader(r)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
-	return r.below.Close()
+	return r.underlying.Close()
 }
 
 func (r *reader) unsupported(what string) error {
@@ -278,5 +279,5 @@ func (r *reader) Sync() error                        { return nil }
 func (r *reader) SyncData() error                    { return nil }
 func (r *reader) SyncTo(int64) (bool, error)         { return false, nil }
 
-// Fd implements vfs.File: the file below may be exchanged.
+// Fd implements vfs.File. There is no stable descriptor, because the underlying file may be replaced.
 func (r *reader) Fd() uintptr { return vfs.InvalidFd }

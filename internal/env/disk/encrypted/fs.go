@@ -12,34 +12,34 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// FS encrypts the files that are made through it, and reads those that are encrypted and those that are not.
+// FS encrypts the files that it creates, and reads both encrypted and plain files.
 type FS struct {
 	disk.FS
 	ring *Ring
-	// grouped tells which files have a group, groupOf finds it and fails while such a file is not whole. Files of a group
-	// have a data key together. Both are nil where there are no groups.
+	// grouped reports whether a file belongs to a group. groupOf finds the group, and fails while the file is
+	// incomplete. The files of a group share a data key. Both are nil if there are no groups.
 	grouped func(name string) bool
 	groupOf func(content io.ReaderAt, size int64) (string, error)
 	mu      struct {
 		sync.Mutex
 		reading map[string]map[*reader]bool
-		writing map[string]*writer // by the name that the file has now
+		writing map[string]*writer // by current name
 	}
 }
 
 // New returns a view of a file system with the data keys of one folder.
-func New(below disk.FS, ring *Ring) *FS {
-	f := &FS{FS: below, ring: ring}
+func New(underlying disk.FS, ring *Ring) *FS {
+	f := &FS{FS: underlying, ring: ring}
 	f.mu.reading, f.mu.writing = map[string]map[*reader]bool{}, map[string]*writer{}
 	return f
 }
 
-// Group gives files data keys by group. It is called before the file system is used.
-func (f *FS) Group(grouped func(name string) bool, of func(content io.ReaderAt, size int64) (string, error)) {
-	f.grouped, f.groupOf = grouped, of
+// Group assigns data keys by group of files. It must be called before the file system is used.
+func (f *FS) Group(grouped func(name string) bool, groupOf func(content io.ReaderAt, size int64) (string, error)) {
+	f.grouped, f.groupOf = grouped, groupOf
 }
 
-// Plaintext says that new files are in plain text: the way back to a folder without keys.
+// Plaintext reports whether new files are written in plain text, which is how a folder is decrypted.
 func (f *FS) Plaintext() bool { return f.ring.location.plain }
 
 // Create implements vfs.FS.
@@ -47,37 +47,37 @@ func (f *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return f.create(name, name, c)
 }
 
-// create makes a file that is to have another name once it is whole.
+// create creates a file that will be renamed to final once it is complete.
 func (f *FS) create(name, final string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f.moved(name, "")
+	f.trackRename(name, "")
 	file, err := f.FS.Create(name, c)
 	if err != nil || f.ring.location.plain {
 		return file, err
 	}
 	w := newWriter(f, file, final)
-	w.now = name
+	w.currentName = name
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.writing[name] = w
 	return w, nil
 }
 
-// written notes that a file is not written any more.
-func (f *FS) written(w *writer) {
+// untrackWriter records that a file is no longer being written.
+func (f *FS) untrackWriter(w *writer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mu.writing[w.now] == w {
-		delete(f.mu.writing, w.now)
+	if f.mu.writing[w.currentName] == w {
+		delete(f.mu.writing, w.currentName)
 	}
 }
 
-func (f *FS) isWritten(name string) bool {
+func (f *FS) hasWriter(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mu.writing[name] != nil
 }
 
-// ReuseForWrite implements vfs.FS. A file that is written again would need another key, so a new one takes its place.
+// ReuseForWrite implements vfs.FS. It creates a new file, because new content needs a new key.
 func (f *FS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := f.Remove(oldname); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (f *FS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vf
 
 // OpenReadWrite implements vfs.FS, for files that are not there yet.
 func (f *FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
-	if there, err := disk.Exists(f.FS, name); err != nil || !there {
+	if exists, err := disk.Exists(f.FS, name); err != nil || !exists {
 		return f.Create(name, c)
 	}
 	return nil, fmt.Errorf("writing to %s, which exists: %w", name, vfs.ErrUnsupported)
@@ -103,14 +103,14 @@ func (f *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if err == nil && info.IsDir() {
 		return file, nil
 	}
-	var c *content
+	var c *fileCipher
 	if err == nil {
-		c, err = f.contentOf(file)
+		c, err = f.cipherOf(file)
 	}
 	if err != nil {
 		return nil, errors.Join(&fs.PathError{Op: "open", Path: name, Err: err}, file.Close())
 	}
-	r := &reader{fs: f, name: name, below: file, c: c}
+	r := &reader{fs: f, name: name, underlying: file, c: c}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.mu.reading[name] == nil {
@@ -128,7 +128,7 @@ func readHeader(file io.ReaderAt) (h header, encrypted bool, err error) {
 	return h, isHeader(h[:n]), nil
 }
 
-func (f *FS) contentOf(file io.ReaderAt) (*content, error) {
+func (f *FS) cipherOf(file io.ReaderAt) (*fileCipher, error) {
 	h, encrypted, err := readHeader(file)
 	if err != nil || !encrypted {
 		return nil, err
@@ -137,7 +137,7 @@ func (f *FS) contentOf(file io.ReaderAt) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newContent(key), nil
+	return newFileCipher(key), nil
 }
 
 // Stat implements vfs.FS.
@@ -146,16 +146,16 @@ func (f *FS) Stat(name string) (vfs.FileInfo, error) {
 	if err != nil || info.IsDir() || info.Size() < headerBytes {
 		return info, err
 	}
-	number, err := numberOf(f.FS, name)
+	number, err := keyNumberOf(f.FS, name)
 	if err != nil || number == 0 {
 		return info, err
 	}
 	return sizedInfo{info, info.Size() - headerBytes}, nil
 }
 
-// numberOf gives the number of the data key of a file, 0 for plain text.
-func numberOf(below disk.FS, name string) (uint32, error) {
-	file, err := below.Open(name)
+// keyNumberOf returns the number of the data key of a file, 0 for plain text.
+func keyNumberOf(underlying disk.FS, name string) (uint32, error) {
+	file, err := underlying.Open(name)
 	if err != nil {
 		return 0, err
 	}
@@ -166,8 +166,8 @@ func numberOf(below disk.FS, name string) (uint32, error) {
 	return h.number(), nil
 }
 
-// forget takes a reader off the list.
-func (f *FS) forget(r *reader) {
+// untrackReader records that a reader was closed.
+func (f *FS) untrackReader(r *reader) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.mu.reading[r.name], r)
@@ -176,14 +176,15 @@ func (f *FS) forget(r *reader) {
 	}
 }
 
-// moved notes that a name has gone, or that its file has another one: Rewrite exchanges the files of names.
-func (f *FS) moved(from, to string) {
+// trackRename moves the open readers of a file to its new name, by which Rewrite finds them. to is empty if the file
+// was removed.
+func (f *FS) trackRename(from, to string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.relabel(from, to)
+	f.trackRenameLocked(from, to)
 }
 
-func (f *FS) relabel(from, to string) {
+func (f *FS) trackRenameLocked(from, to string) {
 	delete(f.mu.reading, to)
 	if readers := f.mu.reading[from]; to != "" && readers != nil {
 		for r := range readers {
@@ -198,7 +199,7 @@ func (f *FS) relabel(from, to string) {
 func (f *FS) Remove(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.relabel(name, "")
+	f.trackRenameLocked(name, "")
 	return f.FS.Remove(name)
 }
 
@@ -209,7 +210,7 @@ func (f *FS) Rename(oldname, newname string) error {
 	if err := f.FS.Rename(oldname, newname); err != nil {
 		return err
 	}
-	f.relabel(oldname, newname)
+	f.trackRenameLocked(oldname, newname)
 	return nil
 }
 

@@ -15,28 +15,28 @@ import (
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
 
-// ErrKey marks what cannot be read with the keys that are given.
+// ErrKey marks data that none of the given keys can decrypt.
 var ErrKey = errors.New("no such key")
 
 // keyBytes is the length of all keys: AES-256.
 const keyBytes = 32
 
-// plainWord stands in the place of the present key when new files are to be in plain text.
-const plainWord = "none"
+// plainKeyword replaces the current key to request that new files are written in plain text.
+const plainKeyword = "none"
 
-// Keys are the keys of a location, as its operator keeps them. The first is the present one, the others only open what was
-// sealed with them.
+// Keys are the keys of a location, which its operator supplies. The first is the current key; the others are used only to
+// decrypt.
 type Keys struct {
-	plain bool // there is no present key: files go back to plain text
+	plain bool // there is no current key: files are converted to plain text
 	list  []locationKey
 }
 
 type locationKey struct {
-	name   string // tells keys apart, and nothing about them
+	name   string // identifies the key without revealing it
 	secret []byte
 }
 
-// NewKey makes a key up, in the form that ParseKeys reads.
+// NewKey generates a random key in the format that ParseKeys reads.
 func NewKey() string { return base64.StdEncoding.EncodeToString(random(keyBytes)) }
 
 func random(n int) []byte {
@@ -45,8 +45,9 @@ func random(n int) []byte {
 	return b
 }
 
-// ParseKeys reads keys, 32 bytes in base64 each, with white space or commas between. The word none in the first place means
-// that new files are to be in plain text. Lines that begin with # are left out.
+// ParseKeys reads keys of 32 bytes each in base64, separated by white space or
+// commas. If the first word is "none", new files are written in plain text.
+// Lines that begin with # are ignored.
 func ParseKeys(text string) (*Keys, error) {
 	k := &Keys{}
 	var words []string
@@ -56,7 +57,7 @@ func ParseKeys(text string) (*Keys, error) {
 		}
 	}
 	for i, word := range words {
-		if i == 0 && word == plainWord {
+		if i == 0 && word == plainKeyword {
 			k.plain = true
 			continue
 		}
@@ -64,7 +65,7 @@ func ParseKeys(text string) (*Keys, error) {
 		if err != nil || len(secret) != keyBytes {
 			return nil, fmt.Errorf("key %d of %d: want %d bytes in base64, as `selvedge encryption key` makes them", i+1, len(words), keyBytes)
 		}
-		k.list = append(k.list, locationKey{nameOf(secret), secret})
+		k.list = append(k.list, locationKey{fingerprint(secret), secret})
 	}
 	if len(k.list) == 0 {
 		return nil, errors.New("there is no key")
@@ -72,56 +73,57 @@ func ParseKeys(text string) (*Keys, error) {
 	return k, nil
 }
 
-// Plain says that new files are to be in plain text.
+// Plain reports whether new files are to be written in plain text.
 func (k *Keys) Plain() bool { return k.plain }
 
 // Names lists the names of the keys, for messages.
 func (k *Keys) Names() []string {
 	var names []string
-	for _, one := range k.list {
-		names = append(names, one.name)
+	for _, key := range k.list {
+		names = append(names, key.name)
 	}
 	return names
 }
 
 func (k *Keys) find(name string) (locationKey, bool) {
-	for _, one := range k.list {
-		if one.name == name {
-			return one, true
+	for _, key := range k.list {
+		if key.name == name {
+			return key, true
 		}
 	}
 	return locationKey{}, false
 }
 
-// nameOf is short enough for messages, and longer than it takes to tell the keys of one location apart.
-func nameOf(secret []byte) string {
+// fingerprint is short enough for messages, and long enough to distinguish the keys of one location.
+func fingerprint(secret []byte) string {
 	return hex.EncodeToString(derive(secret, nil, "selvedge name of a key", 8))
 }
 
-// derive makes a key, or something else, that tells nothing about the one that it is made from.
+// derive derives n bytes from secret with HKDF. They reveal nothing about secret.
 func derive(secret, salt []byte, purpose string, n int) []byte {
 	out, err := hkdf.Key(sha256.New, secret, salt, purpose, n)
-	invariant.Check(err == nil, "%v", err) // it fails only for lengths that nobody asks for
+	invariant.Check(err == nil, "%v", err) // it fails only for lengths far above those used here
 	return out
 }
 
 func newBlock(secret []byte) cipher.Block {
 	block, err := aes.NewCipher(secret)
-	invariant.Check(err == nil, "%v", err) // all keys have a length that it takes
+	invariant.Check(err == nil, "%v", err) // all keys have a valid length
 	return block
 }
 
-// seal encrypts a data key under a location's one, about and all.
-func (l locationKey) seal(text, about []byte) []byte {
-	return l.box().Seal(nil, nil, text, about)
+// seal encrypts a data key under the location's key, and authenticates
+// additionalData with it.
+func (l locationKey) seal(text, additionalData []byte) []byte {
+	return l.aead().Seal(nil, nil, text, additionalData)
 }
 
-func (l locationKey) open(sealed, about []byte) ([]byte, error) {
-	return l.box().Open(nil, nil, sealed, about)
+func (l locationKey) open(sealed, additionalData []byte) ([]byte, error) {
+	return l.aead().Open(nil, nil, sealed, additionalData)
 }
 
-// box has random nonces, which stand before what it seals.
-func (l locationKey) box() cipher.AEAD {
+// aead prepends a random nonce to each ciphertext.
+func (l locationKey) aead() cipher.AEAD {
 	box, err := cipher.NewGCMWithRandomNonce(newBlock(l.secret))
 	invariant.Check(err == nil, "%v", err) // it fails only for other ciphers
 	return box

@@ -13,25 +13,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// unfinished ends the name of a file that is to take the place of another one.
-const unfinished = ".rewritten"
+// rewriteSuffix marks the temporary file of a Rewrite.
+const rewriteSuffix = ".rewritten"
 
-// Stale is a file that is not encrypted as the present keys want it.
+// Stale is a file whose encryption does not match the current keys.
 type Stale struct {
 	Name string // with its folder
 	Size int64
 }
 
-// Stale lists the files of the folder that are to be rewritten, as far as mine takes them, and removes what an earlier Rewrite
-// left unfinished.
-func (f *FS) Stale(mine func(name string) bool) ([]Stale, error) {
+// Stale lists the files of the folder that include accepts and that must be rewritten. It removes the temporary files of an
+// interrupted Rewrite.
+func (f *FS) Stale(include func(name string) bool) ([]Stale, error) {
 	var out []Stale
-	err := each(f.FS, f.ring.dir, func(name string, number uint32, size int64) error {
-		if strings.HasSuffix(name, unfinished) {
+	err := eachFile(f.FS, f.ring.dir, func(name string, number uint32, size int64) error {
+		if strings.HasSuffix(name, rewriteSuffix) {
 			return f.Remove(name)
 		}
-		// A file that is being written may have no header yet, and looks like plain text; it gets a present key.
-		if size > 0 && mine(f.PathBase(name)) && !f.ring.right(number) && !f.isWritten(name) {
+		// A file that is being written may have no header yet and so appear to be plain text, but it will get a current
+		// key.
+		if size > 0 && include(f.PathBase(name)) && !f.ring.isCurrent(number) && !f.hasWriter(name) {
 			out = append(out, Stale{name, size})
 		}
 		return nil
@@ -39,18 +40,18 @@ func (f *FS) Stale(mine func(name string) bool) ([]Stale, error) {
 	return out, err
 }
 
-// each visits the files of a folder, with the number of their data key.
-func each(below disk.FS, dir string, visit func(name string, number uint32, size int64) error) error {
-	names, err := below.List(dir)
+// eachFile visits the files of a folder, with the number of their data key.
+func eachFile(underlying disk.FS, dir string, visit func(name string, number uint32, size int64) error) error {
+	names, err := underlying.List(dir)
 	if err != nil {
 		return err
 	}
 	for _, base := range names {
-		name := below.PathJoin(dir, base)
-		info, err := below.Stat(name)
+		name := underlying.PathJoin(dir, base)
+		info, err := underlying.Stat(name)
 		var number uint32
 		if err == nil && !info.IsDir() && info.Size() >= headerBytes {
-			number, err = numberOf(below, name)
+			number, err = keyNumberOf(underlying, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
 			continue
@@ -65,25 +66,25 @@ func each(below disk.FS, dir string, visit func(name string, number uint32, size
 	return nil
 }
 
-// Rewrite puts a file in the place of another one that has the same content and is encrypted as the present keys want it.
-// Nobody may be writing to it; who reads it goes on with the new one. A file that is removed meanwhile stays so.
+// Rewrite replaces a file with a copy that is encrypted as the current keys require. The file must have no writer. Open
+// readers continue with the copy. A file that is removed during the rewrite stays removed.
 func (f *FS) Rewrite(ctx context.Context, name string) error {
-	err := f.copyTo(ctx, name, name+unfinished)
+	err := f.copyTo(ctx, name, name+rewriteSuffix)
 	var readers []*reader
 	if err == nil {
-		readers, err = f.exchange(name)
+		readers, err = f.replaceFile(name)
 	}
 	if err != nil {
-		_ = f.Remove(name + unfinished) // if it is there
+		_ = f.Remove(name + rewriteSuffix) // it may not exist
 	}
 	for i := 0; err == nil && i < len(readers); i++ {
-		err = f.follow(readers[i], name)
+		err = f.reopen(readers[i], name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("encrypting %s anew: %w", name, err)
+		return fmt.Errorf("re-encrypting %s: %w", name, err)
 	}
 	return disk.SyncDir(f.FS, f.PathDir(name))
 }
@@ -98,33 +99,33 @@ func (f *FS) copyTo(ctx context.Context, name, to string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = io.CopyBuffer(struct{ io.Writer }{out}, during{ctx, in}, make([]byte, 256<<10)); err == nil {
+	if _, err = io.CopyBuffer(struct{ io.Writer }{out}, contextReader{ctx, in}, make([]byte, 256<<10)); err == nil {
 		err = out.Sync()
 	}
 	return errors.Join(err, out.Close())
 }
 
-// during reads until its context ends.
-type during struct {
+// contextReader fails reads once its context is done.
+type contextReader struct {
 	ctx context.Context
 	in  io.Reader
 }
 
-func (d during) Read(p []byte) (int, error) {
+func (d contextReader) Read(p []byte) (int, error) {
 	if err := d.ctx.Err(); err != nil {
 		return 0, err
 	}
 	return d.in.Read(p)
 }
 
-// exchange gives the new file its name, and those who read the old one.
-func (f *FS) exchange(name string) ([]*reader, error) {
+// replaceFile renames the copy over the original, and returns the original's open readers.
+func (f *FS) replaceFile(name string) ([]*reader, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, err := f.FS.Stat(name); err != nil {
-		return nil, err // removed meanwhile
+		return nil, err // removed during the rewrite
 	}
-	if err := f.FS.Rename(name+unfinished, name); err != nil {
+	if err := f.FS.Rename(name+rewriteSuffix, name); err != nil {
 		return nil, err
 	}
 	var readers []*reader
@@ -134,49 +135,50 @@ func (f *FS) exchange(name string) ([]*reader, error) {
 	return readers, nil
 }
 
-// follow lets a reader go on with the file that has its name now; the room of the old one is free when nobody reads it.
-func (f *FS) follow(r *reader, name string) error {
-	below, err := f.FS.Open(name)
+// reopen switches a reader to the file that now has its name. The space of the old file is freed when its last reader
+// has switched.
+func (f *FS) reopen(r *reader, name string) error {
+	underlying, err := f.FS.Open(name)
 	if err != nil {
 		return err
 	}
-	c, err := f.contentOf(below)
+	c, err := f.cipherOf(underlying)
 	if err != nil {
-		return errors.Join(err, below.Close())
+		return errors.Join(err, underlying.Close())
 	}
-	return r.swap(below, c)
+	return r.swap(underlying, c)
 }
 
-// Plain tells whether no file of a folder is encrypted: that of the ring, or a copy.
+// Plain reports whether all files in dir are plain text. dir is the ring's folder or a copy of it.
 func (f *FS) Plain(dir string) (bool, error) {
 	plain := true
-	err := each(f.FS, dir, func(_ string, number uint32, _ int64) error {
+	err := eachFile(f.FS, dir, func(_ string, number uint32, _ int64) error {
 		plain = plain && number == 0
 		return nil
 	})
 	return plain, err
 }
 
-// DropOld forgets the data keys that no file of the folder needs: old ones, and those of groups that are gone.
+// DropOld deletes the data keys that no file of the folder needs: rotated keys, and those of removed groups.
 func (f *FS) DropOld() error {
-	needed, err := f.needed()
+	needed, err := f.keysInUse()
 	if err != nil || !f.ring.retire(needed) {
 		return err
 	}
-	f.ring.settle()
-	if needed, err = f.needed(); err != nil {
+	f.ring.waitForHeaders()
+	if needed, err = f.keysInUse(); err != nil {
 		return err
 	}
-	if err := disk.SyncDir(f.FS, f.ring.dir); err != nil { // what was removed is not there after a crash either
+	if err := disk.SyncDir(f.FS, f.ring.dir); err != nil { // a crash must not bring back a file whose key is dropped
 		return err
 	}
 	return f.ring.drop(needed)
 }
 
-// needed are the numbers of the data keys that files have.
-func (f *FS) needed() (map[uint32]bool, error) {
+// keysInUse returns the numbers of the data keys that files use.
+func (f *FS) keysInUse() (map[uint32]bool, error) {
 	out := map[uint32]bool{}
-	return out, each(f.FS, f.ring.dir, func(_ string, number uint32, _ int64) error {
+	return out, eachFile(f.FS, f.ring.dir, func(_ string, number uint32, _ int64) error {
 		out[number] = true
 		return nil
 	})

@@ -21,30 +21,30 @@ const ringVersion = 1
 // maxRing bounds the file: some 150 bytes for each data key.
 const maxRing = 64 << 20
 
-// Ring is the data keys of a folder.
+// Ring holds the data keys of a folder.
 type Ring struct {
 	disk     disk.FS
 	dir      string
 	location *Keys
-	// sealing is held for reading while a file gets a data key and that is written to its header.
+	// sealing is read-locked from the choice of a file's data key until its header is written.
 	sealing sync.RWMutex
 	mu      struct {
 		sync.Mutex
-		next uint32
-		keys map[uint32]dataKey
-		held int             // copies of the folder that are being made
-		gone map[uint32]bool // data keys that are to go
+		next      uint32
+		keys      map[uint32]dataKey
+		held      int             // number of copies of the folder in progress
+		forgotten map[uint32]bool // data keys that wait to be dropped
 	}
 }
 
 // dataKey seals the keys of files.
 type dataKey struct {
 	secret []byte
-	group  string // of files; empty for those of no group
-	old    bool   // it seals no more
+	group  string // the group of files that use it; empty for none
+	old    bool   // not used for new files
 }
 
-// The form of the file: JSON, so that one can see which key of the location is needed.
+// The file is JSON, so that an operator can see which key of the location it needs.
 type (
 	ringRecord struct {
 		Version int          `json:"version"`
@@ -60,47 +60,47 @@ type (
 	}
 )
 
-func (d dataRecord) about() []byte {
+func (d dataRecord) additionalData() []byte {
 	return fmt.Appendf(nil, "selvedge data key %d %t %s", d.Number, d.Old, d.Group)
 }
 
 // NewRing makes a ring for a folder that has no encrypted files. Nothing is written before Save.
 func NewRing(f disk.FS, dir string, location *Keys) *Ring {
 	r := &Ring{disk: f, dir: dir, location: location}
-	r.mu.next, r.mu.keys, r.mu.gone = 1, map[uint32]dataKey{}, map[uint32]bool{}
+	r.mu.next, r.mu.keys, r.mu.forgotten = 1, map[uint32]dataKey{}, map[uint32]bool{}
 	return r
 }
 
-// LoadRing reads the ring of a folder. fresh says that it is as it was written: Save need not be called. When the present key
-// of the location has changed, all data keys are old from now on.
-func LoadRing(f disk.FS, dir string, location *Keys) (r *Ring, fresh bool, err error) {
+// LoadRing reads the ring of a folder. upToDate is true if the ring matches its file, so that Save is not needed. If the
+// location's current key has changed, all data keys become old.
+func LoadRing(f disk.FS, dir string, location *Keys) (r *Ring, upToDate bool, err error) {
 	record, err := readRing(f, dir)
 	if err != nil {
 		return nil, false, err
 	}
-	r, fresh = NewRing(f, dir, location), true
+	r, upToDate = NewRing(f, dir, location), true
 	r.mu.next = record.Next
-	for _, one := range record.Keys {
-		key, known := location.find(one.Under)
+	for _, stored := range record.Keys {
+		key, known := location.find(stored.Under)
 		if !known {
-			return nil, false, fmt.Errorf("%w: it is encrypted with key %s, and given are %s", ErrKey, one.Under, strings.Join(location.Names(), ", "))
+			return nil, false, fmt.Errorf("%w: it is encrypted with key %s, and given are %s", ErrKey, stored.Under, strings.Join(location.Names(), ", "))
 		}
-		secret, err := key.open(one.Sealed, one.about())
+		secret, err := key.open(stored.Sealed, stored.additionalData())
 		if err != nil || len(secret) != keyBytes {
-			return nil, false, fmt.Errorf("%s: data key %d is damaged: %w", f.PathJoin(dir, RingFile), one.Number, err)
+			return nil, false, fmt.Errorf("%s: data key %d is damaged: %w", f.PathJoin(dir, RingFile), stored.Number, err)
 		}
-		if !location.plain && one.Under != location.list[0].name {
-			one.Old, fresh = true, false
+		if !location.plain && stored.Under != location.list[0].name {
+			stored.Old, upToDate = true, false
 		}
-		r.mu.keys[one.Number] = dataKey{secret, one.Group, one.Old}
+		r.mu.keys[stored.Number] = dataKey{secret, stored.Group, stored.Old}
 	}
-	if !fresh {
+	if !upToDate {
 		for number, key := range r.mu.keys {
 			key.old = true
 			r.mu.keys[number] = key
 		}
 	}
-	return r, fresh, nil
+	return r, upToDate, nil
 }
 
 func readRing(f disk.FS, dir string) (ringRecord, error) {
@@ -119,7 +119,7 @@ func readRing(f disk.FS, dir string) (ringRecord, error) {
 	return record, nil
 }
 
-// Save writes the ring to its folder, SaveTo to another one, which then opens without this one.
+// Save writes the ring to its folder.
 func (r *Ring) Save() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,15 +133,15 @@ func (r *Ring) SaveTo(dir string) error {
 	return r.write(dir)
 }
 
-// write needs the lock, so that an older state never replaces a newer one.
+// write must be called with r.mu held, so that an older state never replaces a newer one.
 func (r *Ring) write(dir string) error {
 	record := ringRecord{Version: ringVersion, Next: r.mu.next}
-	with := r.location.list[0]
+	locationKey := r.location.list[0]
 	for _, number := range slices.Sorted(maps.Keys(r.mu.keys)) {
 		key := r.mu.keys[number]
-		one := dataRecord{Number: number, Under: with.name, Group: key.group, Old: key.old}
-		one.Sealed = with.seal(key.secret, one.about())
-		record.Keys = append(record.Keys, one)
+		stored := dataRecord{Number: number, Under: locationKey.name, Group: key.group, Old: key.old}
+		stored.Sealed = locationKey.seal(key.secret, stored.additionalData())
+		record.Keys = append(record.Keys, stored)
 	}
 	text, err := json.MarshalIndent(record, "", " ")
 	if err != nil {
@@ -150,8 +150,8 @@ func (r *Ring) write(dir string) error {
 	return disk.WriteAtomic(r.disk, r.disk.PathJoin(dir, RingFile), append(text, '\n'))
 }
 
-// present gives the data key that new files of a group get. One that is made is on disk before it is used.
-func (r *Ring) present(group string) (number uint32, secret []byte, err error) {
+// currentKey returns the data key for new files of a group. A new key is saved before it is used.
+func (r *Ring) currentKey(group string) (number uint32, secret []byte, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for number, key := range r.mu.keys {
@@ -176,30 +176,30 @@ func (r *Ring) secret(number uint32) (secret []byte, known bool) {
 	return key.secret, known
 }
 
-// right tells whether a file with a data key, 0 for plain text, may stay as it is.
-func (r *Ring) right(number uint32) bool {
+// isCurrent reports whether a file with the given data key (0 for plain text) needs no rewrite.
+func (r *Ring) isCurrent(number uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.location.plain || number == 0 {
 		return r.location.plain == (number == 0)
 	}
 	key, known := r.mu.keys[number]
-	return !known || !key.old // nobody can read one whose data key is gone
+	return !known || !key.old // a file whose data key is gone cannot be rewritten
 }
 
-// Forget destroys the data keys of a group, whose files nobody needs any more. While the folder is being copied, that waits for
-// the end of the copy. A file that the group gets later has another data key, which stays.
+// Forget destroys the data keys of a group whose files are no longer needed. If the folder is being copied, this is deferred
+// until the copy ends. Later files of the group get a new data key.
 func (r *Ring) Forget(group string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for number, key := range r.mu.keys {
 		if key.group == group {
-			r.mu.gone[number] = true
+			r.mu.forgotten[number] = true
 			key.old = true
 			r.mu.keys[number] = key
 		}
 	}
-	return r.bury()
+	return r.dropForgotten()
 }
 
 // Groups lists the groups that have a data key.
@@ -214,13 +214,13 @@ func (r *Ring) Groups() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// bury drops the data keys that are to go.
-func (r *Ring) bury() error {
+// dropForgotten drops the data keys that Forget has marked, unless the folder is being copied.
+func (r *Ring) dropForgotten() error {
 	if r.mu.held > 0 {
 		return nil
 	}
 	before := maps.Clone(r.mu.keys)
-	maps.DeleteFunc(r.mu.keys, func(number uint32, _ dataKey) bool { return r.mu.gone[number] })
+	maps.DeleteFunc(r.mu.keys, func(number uint32, _ dataKey) bool { return r.mu.forgotten[number] })
 	if len(before) == len(r.mu.keys) {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (r *Ring) bury() error {
 		r.mu.keys = before
 		return err
 	}
-	clear(r.mu.gone)
+	clear(r.mu.forgotten)
 	return nil
 }
 
@@ -241,24 +241,24 @@ func (r *Ring) Hold() (release func() error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.mu.held--
-		return r.bury()
+		return r.dropForgotten()
 	}
 }
 
-// retire makes the data keys of groups old that no file needs, and tells whether there is any old one. A group that lives gets
-// another one with its next file.
-func (r *Ring) retire(needed map[uint32]bool) (any bool) {
+// retire marks as old the group keys that no file needs, and reports whether the ring has any old key. A group that still
+// exists gets a new key with its next file.
+func (r *Ring) retire(needed map[uint32]bool) (anyOld bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for number, key := range r.mu.keys {
 		key.old = key.old || key.group != "" && !needed[number]
-		r.mu.keys[number], any = key, any || key.old
+		r.mu.keys[number], anyOld = key, anyOld || key.old
 	}
-	return any
+	return anyOld
 }
 
-// settle waits until every header that a data key was chosen for is written.
-func (r *Ring) settle() {
+// waitForHeaders waits until every file that has chosen a data key has written its header.
+func (r *Ring) waitForHeaders() {
 	r.sealing.Lock()
 	defer r.sealing.Unlock()
 }
@@ -282,45 +282,45 @@ func (r *Ring) drop(needed map[uint32]bool) error {
 	return nil
 }
 
-// header is what stands before the content of an encrypted file:
+// header precedes the content of an encrypted file:
 //
 //	magic 16 | number of the data key u32 | salt 28 | key of the file 32, sealed 16
 type header [headerBytes]byte
 
 const (
-	magic       = "selvedge-crypt-1" // no file of the store begins so, see isHeader
+	magic       = "selvedge-crypt-1" // no plain file of the store has this prefix; see isHeader
 	numberAt    = 16
 	saltAt      = numberAt + 4
 	sealedAt    = saltAt + 28
 	headerBytes = sealedAt + keyBytes + 16
 )
 
-// isHeader tells whether an encrypted file begins so. In a log of the store the seventh byte is a kind of chunk, below 32, and
-// in a table the first four are 0 or a length that no table has.
+// isHeader reports whether b begins an encrypted file. Plain files cannot match: the seventh byte of a store's log is a chunk
+// type below 32, and the first four bytes of a table are 0 or a much smaller length.
 func isHeader(b []byte) bool { return len(b) >= headerBytes && string(b[:numberAt]) == magic }
 
 func (h *header) number() uint32 { return binary.BigEndian.Uint32(h[numberAt:]) }
 
 // sealFile makes the header of a file with a key. It is called with sealing held.
 func (r *Ring) sealFile(key []byte, group string) (h header, err error) {
-	number, secret, err := r.present(group)
+	number, secret, err := r.currentKey(group)
 	if err != nil {
 		return h, err
 	}
 	copy(h[:], magic)
 	binary.BigEndian.PutUint32(h[numberAt:], number)
 	copy(h[saltAt:], random(sealedAt-saltAt))
-	fileBox(secret, h[saltAt:sealedAt]).Seal(h[:sealedAt], make([]byte, 12), key, h[:saltAt])
+	fileKeyAEAD(secret, h[saltAt:sealedAt]).Seal(h[:sealedAt], make([]byte, 12), key, h[:saltAt])
 	return h, nil
 }
 
-// openFile gives the key of a file.
+// openFile returns the key of a file.
 func (r *Ring) openFile(h *header) ([]byte, error) {
 	secret, known := r.secret(h.number())
 	if !known {
 		return nil, fmt.Errorf("%w: it is encrypted with data key %d, which %s does not have", ErrKey, h.number(), RingFile)
 	}
-	key, err := fileBox(secret, h[saltAt:sealedAt]).Open(nil, make([]byte, 12), h[sealedAt:], h[:saltAt])
+	key, err := fileKeyAEAD(secret, h[saltAt:sealedAt]).Open(nil, make([]byte, 12), h[sealedAt:], h[:saltAt])
 	if err != nil {
 		return nil, fmt.Errorf("its header is damaged: %w", err)
 	}

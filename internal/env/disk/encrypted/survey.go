@@ -7,11 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// Survey is how far the files of a folder are encrypted. It is made without any key.
+// Survey describes how much of a folder is encrypted. Making one needs no key.
 type Survey struct {
 	Key   string // name of the location's key that opens the folder; empty when nothing is encrypted
-	Files Amount // that are as they should be
-	Old   Amount // encrypted with a data key of before
+	Files Amount // encrypted with a current data key
+	Old   Amount // encrypted with an old data key
 	Plain Amount // in plain text
 }
 
@@ -26,8 +26,8 @@ func (a *Amount) add(size int64) {
 	a.Bytes += size
 }
 
-// Look surveys the files of a folder that mine takes.
-func Look(f disk.FS, dir string, mine func(name string) bool) (Survey, error) {
+// SurveyFolder surveys the files of a folder that include accepts.
+func SurveyFolder(f disk.FS, dir string, include func(name string) bool) (Survey, error) {
 	var s Survey
 	record, err := readRing(f, dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -37,9 +37,9 @@ func Look(f disk.FS, dir string, mine func(name string) bool) (Survey, error) {
 	for _, key := range record.Keys {
 		s.Key, old[key.Number] = key.Under, key.Old
 	}
-	return s, each(f, dir, func(name string, number uint32, size int64) error {
+	return s, eachFile(f, dir, func(name string, number uint32, size int64) error {
 		switch {
-		case size == 0 || !mine(f.PathBase(name)):
+		case size == 0 || !include(f.PathBase(name)):
 		case number == 0:
 			s.Plain.add(size)
 		case old[number]:

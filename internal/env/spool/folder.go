@@ -1,0 +1,98 @@
+package spool
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+)
+
+// Errors of Lease.Grow.
+var (
+	ErrQuota = errors.New("the owner's temporary files have reached their limit")
+	ErrRoom  = errors.New("the disk has too little free space")
+)
+
+// roomCheckBytes is how much a lease grows between two checks of the free space.
+const roomCheckBytes = 8 << 20
+
+// Folder shares the space for temporary files between owners. It is safe for concurrent use.
+type Folder struct {
+	Path    string // empty for the temporary folder of the system
+	Reserve int64  // bytes of the disk that stay free
+
+	mu   sync.Mutex
+	used map[string]int64 // bytes by owner
+}
+
+// Clear removes the temporary files that a crash has left, and no others. No process may be using the folder.
+func (f *Folder) Clear() error {
+	entries, err := os.ReadDir(f.Path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), namePrefix) {
+			err = errors.Join(err, os.Remove(filepath.Join(f.Path, entry.Name())))
+		}
+	}
+	return err
+}
+
+// Lease is the space that one job uses in a Folder.
+type Lease struct {
+	folder          *Folder
+	owner           string
+	quota           int64
+	size, nextCheck int64
+}
+
+// Lease creates the folder if it is missing, and gives an empty lease. All leases of an owner together hold at most quota bytes.
+func (f *Folder) Lease(owner string, quota int64) (*Lease, error) {
+	if f.Path != "" {
+		if err := os.MkdirAll(f.Path, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	return &Lease{folder: f, owner: owner, quota: quota}, nil
+}
+
+// Grow reserves more space. Call it before writing.
+func (l *Lease) Grow(bytes int) error {
+	f := l.folder
+	if l.size >= l.nextCheck {
+		usage, err := disk.Real().GetDiskUsage(cmp.Or(f.Path, os.TempDir()))
+		if err == nil && usage.AvailBytes < uint64(f.Reserve+roomCheckBytes) {
+			return ErrRoom
+		}
+		l.nextCheck = l.size + roomCheckBytes
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.used[l.owner]+int64(bytes) > l.quota {
+		return ErrQuota
+	}
+	if f.used == nil {
+		f.used = map[string]int64{}
+	}
+	f.used[l.owner] += int64(bytes)
+	l.size += int64(bytes)
+	return nil
+}
+
+// Release gives the space back.
+func (l *Lease) Release() {
+	f := l.folder
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if left := f.used[l.owner] - l.size; left > 0 {
+		f.used[l.owner] = left
+	} else {
+		delete(f.used, l.owner)
+	}
+	l.size = 0
+}

@@ -1,0 +1,210 @@
+package rowfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+const (
+	// streamSample is how many bytes of a non-seekable input are used to infer
+	// the types of its columns.
+	streamSample = 8 << 20
+	// dialectSample is how many bytes of any other input are used to detect its
+	// delimiter and header.
+	dialectSample = 1 << 20
+)
+
+// openCSV finds the dialect, the header and the types of the columns, and leaves the input at its first row.
+func (r *Reader) openCSV(in *textInput, o Options) error {
+	s := &csvSource{r: r, o: o, key: -1, id: -1}
+	if err := s.parseOptions(); err != nil {
+		return err
+	}
+	if delimiter := skipSeparatorLine(in.window); o.Delimiter == 0 {
+		s.o.Delimiter = delimiter
+	}
+	if o.Above != nil {
+		in.skipTo(in.line + *o.Above)
+	}
+	size := dialectSample
+	if !in.rereadable {
+		size = streamSample
+	}
+	text := in.peek(size)
+	truncated := len(text) == size || !in.final()
+	found, otherDelimiter := sniff(text, in.line, truncated, in.name, s.o)
+	if found.err != nil {
+		if in.err != nil && !in.final() {
+			return in.err
+		}
+		return found.err
+	}
+	names, err := s.nameColumns(found, in.charset)
+	if err != nil {
+		return err
+	}
+	firstLine := in.line
+	if found.header.rows > 0 {
+		firstLine = found.records[found.header.above+found.header.rows-1].lastLine + 1
+		r.detected.HeaderLine = found.records[found.header.above].line
+	}
+	if !endsWithReturn(text) {
+		found.width = len(names)
+	}
+	openBody := func(w *window) *bodyReader {
+		w.skipTo(firstLine)
+		return &bodyReader{source: newRecordReader(w, found.dialect, in.charset), names: names, allQuoted: s.headerQuoted && found.header.rows > 0}
+	}
+	s.warnOfHeader(found, otherDelimiter)
+	s.tally.columns, s.tally.delimiter, s.partial = make([]columnTally, len(names)), found.delimiter, truncated && !in.rereadable
+	scanned := windowOf(text, in.line)
+	if truncated && in.rereadable {
+		if scanned, err = in.reread(); err != nil {
+			return err
+		}
+	}
+	if err := s.scan(openBody(scanned)); err != nil {
+		return err
+	}
+	r.source, s.body, r.detected.Delimiter = s, openBody(in.window), string(rune(found.delimiter))
+	return s.chooseTypes()
+}
+
+func (s *csvSource) parseOptions() (err error) {
+	if s.o.Decimal != "" && s.o.Decimal != "." && s.o.Decimal != "," {
+		return fmt.Errorf("--decimal %q: want point or comma", s.o.Decimal)
+	}
+	if s.o.DateFormat != "" {
+		if s.tally.dates, err = parseDateFormat(s.o.DateFormat); err != nil {
+			return fmt.Errorf("--date-format %q: %w", s.o.DateFormat, err)
+		}
+	}
+	return nil
+}
+
+// headerNames returns the names of a header in UTF-8. A name keeps its blanks if an option spells it with them.
+func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
+	names, rec := slices.Clone(found.header.names), found.records[found.header.above+found.header.rows-1]
+	legacy, err := c.isLegacy([]byte(strings.Join(names, ",")), rec.line)
+	if err != nil {
+		return nil, fmt.Errorf("line %d: the header %w", rec.line, err)
+	}
+	for i, f := range rec.fields {
+		if exact := string(f.text); exact != "" && (s.o.Types[exact] != "" || s.o.Key == exact) && found.header.rows == 1 {
+			names[i] = exact
+		}
+		if legacy {
+			names[i] = string(appendLegacy(nil, []byte(names[i])))
+		}
+		if strings.Contains(names[i], "\x00") {
+			return nil, fmt.Errorf("line %d has zero bytes, so the input is binary data or its encoding is unknown: save it as CSV in UTF-8, or give --encoding", rec.line)
+		}
+		s.headerQuoted = s.headerQuoted && f.quoted
+	}
+	return names, nil
+}
+
+// nameColumns sets the columns, and returns their names as the input or the option spells them.
+func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err error) {
+	if names, s.headerQuoted = s.o.Columns, true; len(names) == 0 {
+		if names, err = s.headerNames(found, c); err != nil {
+			return nil, err
+		}
+	}
+	taken := map[string]bool{}
+	for i, name := range names {
+		if name != "" && taken[name] {
+			return nil, fmt.Errorf("column %q comes twice: rename one, or name all with --columns and pass over the header with --skip-lines; if the file has no header, give only --columns", name)
+		}
+		if taken[name] = true; strings.ToValidUTF8(name, "") != name {
+			return nil, fmt.Errorf("--columns: name %d is not valid UTF-8", i+1)
+		}
+	}
+	final := slices.Clone(names)
+	for i, name := range names {
+		if name == "" && len(s.o.Columns) == 0 {
+			final[i] = generatedName(i, taken)
+		}
+		s.columns = append(s.columns, column{name: final[i], member: append(AppendString(nil, final[i]), ':'), prefix: s.o.Prefix[name], generatedName: final[i] != name})
+	}
+	if s.o.Key != "" {
+		if s.key = slices.Index(final, s.o.Key); s.key < 0 {
+			return nil, fmt.Errorf("there is no column %q for the key", s.o.Key)
+		}
+	} else if !taken["_key"] {
+		s.id = slices.Index(names, "_id")
+	}
+	return names, checkTypes(s.o, final)
+}
+
+// scan counts the values of all rows in the tally, from which types are inferred. Rows that cannot be read do not count: reading the rows reports them.
+func (s *csvSource) scan(body *bodyReader) error {
+	for {
+		rec, err := body.next()
+		if err != nil {
+			if errors.Is(err, io.EOF) || errors.As(err, &syntaxError{}) {
+				return nil
+			}
+			return err
+		}
+		if rec.terminated || !s.partial {
+			s.tally.add(rec)
+		}
+	}
+}
+
+// chooseTypes infers the types of the columns, and reports them.
+func (s *csvSource) chooseTypes() error {
+	inf, profiles := newInference(&s.tally, s.o, s.headerQuoted)
+	d := &s.r.detected
+	var signs kindSet
+	hasDates := false
+	for i, p := range profiles {
+		c := &s.columns[i]
+		if c.name == "" {
+			continue
+		}
+		chosen := inf.choose(c.name, p)
+		c.kind, hasDates = chosen.kind, hasDates || chosen.kind.name == Date
+		s.warnOfColumn(i, p, chosen)
+		reported := c.kind.name
+		if reported == Mixed && !p.any(plainKinds) && (inf.option == 0 || !p.any(numberKinds)) {
+			reported = Text
+		} else if reported == DecimalComma {
+			signs |= sureComma
+		} else if reported == Number && p.any(needsPoint|ambiguous) {
+			signs |= surePoint
+		}
+		if !c.generatedName || p.total > 0 {
+			d.Columns = append(d.Columns, Column{c.name, reported})
+		}
+	}
+	if sign := signOf(signs, surePoint, sureComma); s.o.Decimal != "" || sign == 0 {
+		d.Decimal = s.o.Decimal
+	} else {
+		d.Decimal = string(rune(sign))
+	}
+	return s.checkDates(hasDates, profiles)
+}
+
+// checkDates refuses a date format that fits no column.
+func (s *csvSource) checkDates(hasDates bool, profiles []profile) error {
+	switch {
+	case s.tally.dates == nil || s.tally.lastLine == 0:
+		return nil
+	case hasDates && s.tally.dates.shortYear:
+		s.r.warnf("years of two digits are read as 1969 to 2068; write them with four digits if some lie outside")
+	}
+	if hasDates {
+		return nil
+	}
+	for i, p := range profiles {
+		if p.any(1 << localDate) {
+			return fmt.Errorf("--date-format %q fits no column: column %q has %s", s.o.DateFormat, s.columns[i].name, p.first(1<<localDate))
+		}
+	}
+	return fmt.Errorf("--date-format %q fits no column: correct it or leave it out", s.o.DateFormat)
+}

@@ -1,0 +1,126 @@
+package rowfile
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxColumnWarnings bounds the warnings about a wide table.
+const maxColumnWarnings = 20
+
+var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)
+
+// warnOfHeader reports what was assumed about the delimiter and the first lines.
+func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
+	h, r := found.header, s.r
+	if alternative != 0 {
+		r.warnf("both %q and %q could stand between the fields, and %[1]q is taken; --delimiter chooses", found.delimiter, alternative)
+	}
+	if found.padded {
+		r.warnf("a space follows each delimiter, so the spaces around fields are left out; quotes around a field keep them")
+	}
+	if h.rows == 0 {
+		return
+	}
+	line, names := r.detected.HeaderLine, h.names
+	switch bodyCells := found.cells[h.above+h.rows:]; {
+	case h.rows == 2:
+		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, line-1)
+	case h.above > 0:
+		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-1, found.records[0].line)
+	case slices.ContainsFunc(names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
+		r.warnf("line %d is taken for the names of the columns, though it has numbers; if it is a row, name the columns with --columns", line)
+	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):
+		r.warnf("line %d is taken for the names of the columns, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
+	case len(names) == 1 && s.o.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
+		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines passes over titles", line, s.columns[0].name)
+	case len(bodyCells) > 2 && filled(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > filled(bodyCells[0]):
+		r.warnf("line %d has words where the lines below have numbers; if it holds units or more names, remove it", found.body()[0].line)
+	}
+}
+
+// warnOfColumn issues the warning about a column, once per topic.
+func (s *csvSource) warnOfColumn(index int, p profile, chosen choice) {
+	c := &s.columns[index]
+	if c.generatedName && p.total > 0 && !c.announced {
+		c.announced = true
+		s.warnColumnf("column %d has values but no name, and is called %q; name it in the header, or leave it out with an empty name in --columns", index+1, c.name)
+	}
+	if c.name == "_id" && p.total > 0 && !c.announced && s.o.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
+		if c.announced = true; s.id < 0 || strings.Contains(p.first(^kindSet(0)).text, "/") {
+			s.warnColumnf("%s", lostID)
+		}
+	}
+	if chosen.warning != "" && chosen.topic != c.topic {
+		c.topic = chosen.topic
+		s.warnColumnf("%s", chosen.warning)
+	}
+}
+
+func (s *csvSource) warnColumnf(format string, args ...any) {
+	if s.warnings++; s.warnings <= maxColumnWarnings {
+		s.r.warnf(format, args...)
+	} else if s.warnings == maxColumnWarnings+1 {
+		s.r.warnf("more columns have warnings; --types gives columns their types")
+	}
+}
+
+// warnAtEnd reports the skipped lines, and the findings in the rest of a stream.
+func (s *csvSource) warnAtEnd() {
+	if s.partial {
+		s.warnOfLateValues()
+	}
+	s.body.warnOfSkipped(s.r)
+}
+
+// warnOfSkipped reports the lines that were skipped, and those that may not be rows.
+func (b *bodyReader) warnOfSkipped(r *Reader) {
+	if run := b.skipped.empty; run.count > 0 {
+		r.warnf("%s no values and no document", run.phrase("has", "have"))
+	}
+	if run := b.skipped.headers; run.count > 0 {
+		r.warnf("%s the names of the columns and no document", run.phrase("has", "have"))
+	}
+	if run := b.footer; run.count > 0 {
+		r.warnf("%s like a total or a note; such lines are read as rows, so remove those that are none", run.phrase("looks", "look"))
+	}
+	if b.rows == 0 {
+		r.warnf(noRows)
+	}
+}
+
+func (l lineRun) phrase(singular, plural string) string {
+	if l.count == 1 {
+		return fmt.Sprintf("line %d %s", l.first, singular)
+	}
+	return fmt.Sprintf("line %d and %d more %s", l.first, l.count-1, plural)
+}
+
+// warnOfLateValues compares the types that were inferred from the start of a stream with those of the whole stream.
+func (s *csvSource) warnOfLateValues() {
+	inf, profiles := newInference(&s.tally, s.o, s.headerQuoted)
+	for i, p := range profiles {
+		c := &s.columns[i]
+		if c.name == "" {
+			continue
+		}
+		chosen := inf.choose(c.name, p)
+		assumed, actual := c.kind, chosen.kind
+		switch {
+		case assumed.strict && actual.name == Text: // the values that do not fit were bad rows
+		case assumed.decimal == actual.decimal && assumed.quoting == actual.quoting && (assumed.name == actual.name || isNumeric(assumed) && isNumeric(actual)):
+			s.warnOfColumn(i, p, chosen)
+		default:
+			s.warnOfColumn(i, p, choice{})
+			late := slices.MaxFunc(append(p.groups, valueGroup{}), func(a, b valueGroup) int { return cmp.Compare(a.first.line, b.first.line) })
+			s.r.warnf("column %q was read as %s by the first %d MiB of the input, but later values, as %s, make it %s; import from a file, or give its type with --types",
+				c.name, assumed.name, streamSample>>20, late.first, actual.name)
+		}
+	}
+}
+
+// isNumeric reports whether a column of this type reads JSON numbers as numbers.
+func isNumeric(t columnType) bool { return t.name == Number || t.name == Mixed }

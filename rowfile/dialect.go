@@ -1,0 +1,207 @@
+package rowfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// sample is the beginning of an input, read in one dialect.
+type sample struct {
+	dialect
+	records []record
+	cells   [][]string // the fields of the records, unquoted ones trimmed
+	header  header
+	err     error // why there is no header
+	fitting int   // records from the header on that have its width
+}
+
+// readSample reads the first records of a text that begins in the given line.
+// truncated means that the input continues after the text.
+func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sample {
+	s := &sample{dialect: d}
+	for in := newRecordReader(windowOf(text, line), d, nil); len(s.records) < headerRecords; {
+		rec, err := in.next()
+		if err != nil || truncated && !rec.terminated && len(s.records) > 0 {
+			if errors.As(err, &syntaxError{}) {
+				s.err = err
+			}
+			break
+		}
+		cells := make([]string, len(rec.fields))
+		for i, f := range rec.fields {
+			if cells[i] = string(f.text); !f.quoted {
+				cells[i] = string(trimBlanks(f.text))
+			}
+		}
+		if len(s.records) > 0 || filled(cells) > 0 || len(o.Columns) > 0 { // any number of empty lines may come first
+			s.records, s.cells = append(s.records, rec.clone()), append(s.cells, cells)
+		}
+	}
+	switch {
+	case len(o.Columns) > 0:
+		s.header, s.err = header{names: o.Columns}, nil
+	case len(s.records) == 0:
+		s.err = cmp.Or(s.err, errNoHeader)
+	default:
+		s.findHeader(o.Above != nil)
+	}
+	for _, rec := range s.records[s.header.above:] {
+		if rec.problem == nil && len(rec.fields) == len(s.header.names) {
+			s.fitting++
+		}
+	}
+	return s
+}
+
+// findHeader takes the first record as the header if an option gives the number of lines above it.
+func (s *sample) findHeader(useFirstRecord bool) {
+	s.header, s.err = header{rows: 1, names: s.cells[0]}, nil
+	if !useFirstRecord {
+		s.header, s.err = findHeader(s.cells)
+	}
+	if rec := s.records[s.header.above]; s.err != nil {
+		s.err = oneNameError(rec.line, rec.lastLine, len(rec.fields))
+	} else if rec.problem != nil {
+		s.err = fmt.Errorf("line %d: names of the columns: %w", rec.line, rec.problem)
+	}
+}
+
+func (r *record) clone() record {
+	c := *r
+	c.fields = slices.Clone(r.fields)
+	for i := range c.fields {
+		c.fields[i].text = bytes.Clone(c.fields[i].text)
+	}
+	return c
+}
+
+// body returns the records below the header.
+func (s *sample) body() []record { return s.records[s.header.above+s.header.rows:] }
+
+// sniff finds the delimiter, the padding and the header of a text. alternative
+// is another delimiter that fits equally well, or 0.
+func sniff(text []byte, line int, truncated bool, name string, o Options) (best *sample, alternative byte) {
+	read := func(delimiter byte) *sample {
+		d := dialect{delimiter: delimiter, escape: o.Escape, null: o.Null}
+		s := readSample(text, line, truncated, d, o)
+		if d.padded = true; s.mayBePadded() {
+			if padded := readSample(text, line, truncated, d, o); padded.fitting >= s.fitting {
+				return padded
+			}
+		}
+		return s
+	}
+	if o.Delimiter != 0 {
+		return read(o.Delimiter), 0
+	}
+	// The order breaks ties: a comma is more likely than a tab or semicolon to be
+	// part of the values.
+	for _, delimiter := range []byte("\t;,|") {
+		if delimiter == o.Escape || bytes.IndexByte(text, delimiter) < 0 {
+			continue
+		}
+		s := read(delimiter)
+		if len(s.header.names) < 2 || s.fitting == 0 {
+			continue
+		}
+		if delimiter != ',' && s.mayBeOneColumn() {
+			if singleColumn := read(','); len(singleColumn.header.names) == 1 && singleColumn.fitting == len(singleColumn.records) {
+				continue
+			}
+		}
+		if best == nil || s.fitting > best.fitting {
+			best, alternative = s, 0
+		} else if s.fitting == best.fitting {
+			if alternative = delimiter; len(s.header.names) > len(best.header.names) {
+				best, alternative = s, best.delimiter
+			}
+		}
+	}
+	if best == nil && strings.EqualFold(path.Ext(name), ".tsv") {
+		return read('\t'), 0
+	} else if best == nil {
+		return read(','), 0
+	}
+	return best, alternative
+}
+
+// mayBeOneColumn reports whether the supposed titles may be the header and first values of a single column whose values contain the
+// delimiter.
+func (s *sample) mayBeOneColumn() bool {
+	above := s.header.above
+	if above == 0 || len(s.cells[0]) > 1 {
+		return false
+	}
+	single := 0
+	for _, cells := range s.cells[above:] {
+		if len(cells) == 1 && filled(cells) == 1 {
+			single++
+		}
+	}
+	separated := filled(s.cells[above-1]) == 0 || strings.IndexAny(s.cells[0][0], "#`") == 0
+	return single >= s.fitting || !separated && !isAboveDigits(s.cells[above:])
+}
+
+// mayBePadded reports whether a space follows every delimiter of the header, or every delimiter of the rows. A fragment
+// of a quoted field that the space kept from being recognized counts as padded.
+func (s *sample) mayBePadded() bool {
+	padded := func(records []record) bool {
+		spaces := 0
+		for _, rec := range records {
+			inQuotes := false
+			for _, f := range rec.fields[min(1, len(rec.fields)):] {
+				switch {
+				case len(f.text) == 0 || f.quoted:
+					continue
+				case f.text[0] == ' ':
+					spaces++
+				case !inQuotes:
+					return false
+				}
+				inQuotes = inQuotes != (bytes.Count(f.text, []byte{'"'})%2 == 1)
+			}
+		}
+		return spaces > 0
+	}
+	if len(s.records) == 0 || s.delimiter == ' ' || len(s.header.names) < 2 {
+		return false
+	}
+	return padded(s.records[s.header.above:][:s.header.rows]) || padded(s.body())
+}
+
+// skipSeparatorLine consumes a first line like sep=; with which spreadsheets
+// name the delimiter, and returns the delimiter.
+func skipSeparatorLine(w *window) byte {
+	head := w.peek(6)
+	if len(head) < 6 || !bytes.EqualFold(head[:4], []byte("sep=")) || indexLineEnd(head) != 5 || head[4] == '"' || head[4] >= 0x80 {
+		return 0
+	}
+	delimiter := head[4]
+	w.skipTo(w.line + 1)
+	return delimiter
+}
+
+// endsWithReturn reports whether the first line of a text ends with CR alone.
+func endsWithReturn(text []byte) bool {
+	at := indexLineEnd(text)
+	return at >= 0 && text[at] == '\r' && afterLineEnd(text, at, true) == at+1
+}
+
+// otherDelimiter returns a hint for a record that seems to use another delimiter.
+func otherDelimiter(fields []field) string {
+	for _, f := range fields {
+		switch at := bytes.IndexAny(f.text, ",;\t|"); {
+		case f.quoted || at < 0:
+		case f.text[at] == '\t':
+			return "want --delimiter tab if tabs stand between the fields"
+		default:
+			return fmt.Sprintf("want --delimiter '%c' if that stands between the fields", f.text[at])
+		}
+	}
+	return ""
+}

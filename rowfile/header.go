@@ -1,0 +1,227 @@
+package rowfile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// headerRecords is the number of records that findHeader examines.
+const headerRecords = 64
+
+var errNoHeader = errors.New("the input is empty: want a record with the names of the columns, or the columns as an option")
+
+// header is the position of the column names among the first records of a table.
+type header struct {
+	above int      // records above the names: titles and empty ones
+	rows  int      // records that the names take, 1 or 2
+	names []string // one for each column, empty for a column without a name
+}
+
+// findHeader finds the names of the columns among the first records of a CSV file or a sheet, whose cells come as texts.
+// An empty line is a record, too. The error says why no record can be trusted to hold the names.
+func findHeader(records [][]string) (header, error) {
+	records = records[:min(len(records), headerRecords)]
+	first := slices.IndexFunc(records, func(cells []string) bool { return filled(cells) > 0 })
+	if first < 0 {
+		return header{}, errNoHeader
+	}
+	if names := records[first]; len(names) == 2 && isBlank(names[0]) && len(records) > first+1 && filled(records[first+1]) > 0 {
+		return header{above: first, rows: 1, names: names}, nil // an index and one column
+	}
+	width, maxFilled := shapeOf(records)
+	at, plain := first, true // plain titles hold nothing that could be the names of several columns
+	for ; at < len(records); at++ {
+		cells := records[at]
+		if filled(cells) < 2 || len(cells) != width && strings.HasPrefix(cells[0], "#") {
+			continue
+		}
+		if len(cells) >= width && 2*filled(cells) > maxFilled {
+			break
+		}
+		plain = false
+	}
+	for _, upper := range []int{at - 1, at} {
+		if upper >= first && upper < len(records) && isTwoRowHeader(records[upper:]) {
+			return header{above: upper, rows: 2, names: joinNames(records[upper], records[upper+1])}, nil
+		}
+	}
+	if at > first && at+1 < len(records) && areNames(records[at]) && len(records[at+1]) <= len(records[at]) {
+		if isAboveDigits(records[at:]) && (plain || !mayBeFirstRow(records[at-1:])) || plain && isTitle(records[first:at], records[at]) {
+			return header{above: at, rows: 1, names: records[at]}, nil
+		}
+	}
+	if at = slices.IndexFunc(records, func(cells []string) bool { return filled(cells) > 1 }); at > first && areNames(records[at]) && isAboveDigits(records[at:]) {
+		return header{above: at, rows: 1, names: records[at]}, nil // few of the columns have names
+	}
+	h := header{above: first, rows: 1, names: records[first]}
+	if len(h.names) > 2 && filled(h.names) == 1 && maxFilled > 1 {
+		return h, oneNameError(first+1, first+1, len(h.names))
+	}
+	return h, nil
+}
+
+func oneNameError(line, lastLine, width int) error {
+	return fmt.Errorf("line %d names only one of %d columns; want --skip-lines %d if it is a title, and --skip-lines %d if it is the header",
+		line, width, lastLine, line-1)
+}
+
+// filled counts the cells that are not blank.
+func filled(cells []string) (n int) {
+	for _, cell := range cells {
+		if !isBlank(cell) {
+			n++
+		}
+	}
+	return n
+}
+
+func isBlank(cell string) bool { return strings.Trim(cell, " \t") == "" }
+
+// shapeOf returns the most frequent width of the records that have several values, and the most values that one of these
+// has.
+func shapeOf(records [][]string) (width, maxFilled int) {
+	counts := map[int]int{}
+	for _, cells := range records {
+		if filled(cells) > 1 {
+			if counts[len(cells)]++; counts[len(cells)] >= counts[width] {
+				width = len(cells)
+			}
+		}
+	}
+	for _, cells := range records {
+		if len(cells) == width {
+			maxFilled = max(maxFilled, filled(cells))
+		}
+	}
+	return width, maxFilled
+}
+
+// mayBeFirstRow reports whether the second record may be the first row below an
+// incomplete header, rather than a header below metadata like
+// "Exported,2025-03-16".
+func mayBeFirstRow(records [][]string) bool {
+	upper, lower := records[0], records[1]
+	if filled(upper) < 2 || !areNames(upper) {
+		return false
+	}
+	words := wordsAboveDigits(records[1:])
+	return hasPlaceholder(lower) || filled(lower) <= filled(upper) || words == 0 || words == 1 && len(upper) == len(lower)
+}
+
+// isTitle reports whether the records above a table without numbers are titles.
+// They could instead belong to a single column whose values contain the
+// delimiter, or to two columns of which one has no name.
+func isTitle(above [][]string, names []string) bool {
+	title := above[0]
+	return len(above) > 1 && filled(above[len(above)-1]) == 0 || len(title) > 2 || strings.IndexAny(title[0], "#`") == 0 ||
+		len(names) > 2 && strings.Contains(title[0], " ")
+}
+
+// areNames reports whether the cells are distinct, and are words or, after the first, years.
+func areNames(cells []string) bool {
+	seen := map[string]bool{}
+	for i, cell := range cells {
+		if !isBlank(cell) && (seen[cell] || beginsWithDigit(cell) && (i == 0 || !isYear(cell))) {
+			return false
+		}
+		seen[cell] = true
+	}
+	return true
+}
+
+// beginsWithDigit reports whether a cell starts like a number or a date.
+func beginsWithDigit(cell string) bool {
+	cell = strings.TrimLeft(cell, " \t-")
+	return cell != "" && isDigit(cell[0])
+}
+
+func isYear(cell string) bool { return len(cell) == 4 && cell >= "1900" && cell < "2100" }
+
+// isAboveDigits reports whether the second record has a number or a date below a name of the first.
+func isAboveDigits(records [][]string) bool {
+	return len(records) > 1 && len(records[1]) <= len(records[0]) && slices.ContainsFunc(records[1], beginsWithDigit)
+}
+
+// wordsAboveDigits counts the words of the first record below which all values begin with a digit.
+func wordsAboveDigits(records [][]string) (n int) {
+	for i, cell := range records[0] {
+		digits, words := 0, 0
+		for _, below := range records[1:] {
+			if len(below) != len(records[0]) || isBlank(below[i]) {
+				continue
+			}
+			if beginsWithDigit(below[i]) {
+				digits++
+			} else {
+				words++
+			}
+		}
+		if !isBlank(cell) && !beginsWithDigit(cell) && digits > 0 && words == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// isTwoRowHeader recognizes a record of group names above a record of column
+// names. A group shows as a blank or repeated cell in the first record.
+func isTwoRowHeader(records [][]string) bool {
+	if len(records) < 3 || len(records[0]) != len(records[1]) || filled(records[0]) < 2 || slices.ContainsFunc(records[1], beginsWithDigit) {
+		return false
+	}
+	upper, lower := records[0], records[1]
+	spans, closed := 0, false
+	for i := 1; i < len(upper); i++ { // a first column without a name is an index
+		switch {
+		case !isBlank(lower[i]) && (isBlank(upper[i]) || upper[i] == upper[i-1]):
+			spans++
+		case spans > 0 && !isBlank(upper[i]):
+			closed = true
+		}
+	}
+	// Trailing unnamed columns could also be remarks above a data row that has
+	// one word among its numbers, so one word needs more evidence.
+	words := wordsAboveDigits(records[1:])
+	return spans > 0 && (words > 1 || words == 1 && spans > 1 && closed) && !beginsWithDigit(upper[0]) && !hasPlaceholder(lower)
+}
+
+// hasPlaceholder reports whether a cell is what a row has in place of a number: a word like n/a, or a value like <5 or
+// $80.
+func hasPlaceholder(cells []string) bool {
+	return slices.ContainsFunc(cells, func(cell string) bool {
+		return slices.Contains(placeholders, strings.ToLower(cell)) || !beginsWithDigit(cell) && beginsWithDigit(strings.TrimLeft(cell, "<>~+.($€£"))
+	})
+}
+
+var placeholders = []string{"na", "n/a", "#n/a", "n.a.", "k.a.", "nan", "null", "none", `\n`, "unknown", "tbd", "-", "--", "–", "?"}
+
+// joinNames uses the lower names, and prefixes a duplicate with the name of its group.
+func joinNames(upper, lower []string) []string {
+	counts := map[string]int{}
+	for _, name := range lower {
+		counts[name]++
+	}
+	names, group := slices.Clone(lower), ""
+	for i, name := range lower {
+		if !isBlank(upper[i]) {
+			group = upper[i]
+		}
+		if isBlank(name) {
+			names[i] = upper[i]
+		} else if counts[name] > 1 && group != "" {
+			names[i] = group + " " + name
+		}
+	}
+	return names
+}
+
+// generatedName names the column at an index that the header leaves without a name.
+func generatedName(index int, taken map[string]bool) string {
+	name := fmt.Sprintf("column%d", index+1)
+	for taken[name] {
+		name += "_"
+	}
+	return name
+}

@@ -1,0 +1,209 @@
+package rowfile
+
+import "bytes"
+
+// These bounds keep a Review within a few MiB. What lies beyond them is not reviewed.
+const (
+	maxReviewFields = 200
+	maxReviewDepth  = 6
+	maxKeywords     = 300 // a field with more different texts holds names or prose
+	maxKeywordBytes = 80
+)
+
+// Review looks for documents that are read as written but probably not as meant: several spellings of one keyword or one field name,
+// and numbers and dates in JSON strings. It changes no document.
+type Review struct {
+	warn     func(string)
+	warnings int
+	isJSON   bool // the readers of other formats warn of types themselves
+	known    knownFields
+
+	root   reviewedField
+	fields []*reviewedField
+	line   int
+	rows   int
+	ended  bool
+}
+
+// reviewedField is what the documents have under one path. The items of an array count as values of its field.
+type reviewedField struct {
+	name, path string
+	line       int // where it first occurs
+	lastRow    int
+	children   []*reviewedField
+	twin       *reviewedField // a sibling with a similar name, until a row has both
+
+	keywords     map[string]int // the first line of each short text, with its quotes and escapes
+	tooManyTexts bool
+
+	hasNumbers, hasWords bool
+	numberText, dateText example
+	longWhole            example // a whole number that has a point and more digits than a double
+}
+
+// NewReview begins a review of documents in a format. Fields are the names that the target collection has already.
+func NewReview(format string, fields []string, warn func(string)) *Review {
+	return &Review{warn: warn, isJSON: format == JSON || format == JSONL || format == GeoJSON, known: knownFieldsOf(fields)}
+}
+
+// Add takes a text that begins with a valid JSON object.
+func (r *Review) Add(document []byte, line int) {
+	r.line, r.rows = line, r.rows+1
+	r.value(&r.root, document, 0)
+}
+
+// value consumes the value with which the text begins, and returns the rest.
+func (r *Review) value(f *reviewedField, text []byte, depth int) []byte {
+	switch c := text[0]; {
+	case c == '"':
+		size := stringSize(text)
+		if f != nil {
+			r.addText(f, text[:size])
+		}
+		return text[size:]
+	case c != '{' && c != '[':
+		at := 1
+		for at < len(text) && text[at] != ',' && text[at]|0x20 != '}' { // ] and } differ in one bit
+			at++
+		}
+		if f != nil && c <= '9' {
+			f.addNumber(text[:at], r.line)
+		}
+		return text[at:]
+	case f == nil || depth == maxReviewDepth:
+		return text[valueSize(text):]
+	case c == '{':
+		return r.object(f, text, depth+1)
+	}
+	for text = skipSpace(text[1:]); text[0] != ']'; {
+		text = skipComma(r.value(f, text, depth+1))
+	}
+	return text[1:]
+}
+
+func (r *Review) object(f *reviewedField, text []byte, depth int) []byte {
+	text = skipSpace(text[1:])
+	for position := 0; text[0] != '}'; position++ {
+		size := stringSize(text)
+		child := r.child(f, text[1:size-1], position)
+		if text = text[size:]; text[0] != ':' {
+			text = skipSpace(text)
+		}
+		if text = text[1:]; text[0] <= ' ' {
+			text = skipSpace(text)
+		}
+		text = skipComma(r.value(child, text, depth))
+	}
+	return text[1:]
+}
+
+// child finds or adds the field of a member. It is nil beyond the bounds.
+func (r *Review) child(parent *reviewedField, name []byte, position int) *reviewedField {
+	if position < len(parent.children) { // most rows have their members in one order
+		if f := parent.children[position]; f.name == string(name) {
+			return r.visit(f)
+		}
+	}
+	for _, f := range parent.children {
+		if f.name == string(name) {
+			return r.visit(f)
+		}
+	}
+	if len(r.fields) == maxReviewFields || len(name) > maxKeywordBytes {
+		return nil
+	}
+	f := &reviewedField{name: string(name), path: unquoteJSON([]byte(`"` + string(name) + `"`)), line: r.line}
+	if parent == &r.root {
+		r.warnOfName(f)
+	} else {
+		f.path = parent.path + "." + f.path
+	}
+	for _, sibling := range parent.children {
+		if foldName(sibling.path) == foldName(f.path) {
+			f.twin, sibling.twin = sibling, f
+		}
+	}
+	parent.children, r.fields = append(parent.children, f), append(r.fields, f)
+	return r.visit(f)
+}
+
+func (r *Review) visit(f *reviewedField) *reviewedField {
+	if f.lastRow = r.rows; f.twin != nil && f.twin.lastRow == r.rows {
+		f.twin.twin, f.twin = nil, nil
+	}
+	return f
+}
+
+func (r *Review) addText(f *reviewedField, quoted []byte) {
+	if len(quoted) == len(`""`) {
+		return
+	}
+	if len(quoted) > maxKeywordBytes {
+		f.hasWords = true
+		return
+	}
+	if r.isJSON && !f.hasWords {
+		f.classify(quoted, r.line)
+	}
+	if f.tooManyTexts || f.keywords[string(quoted)] > 0 {
+		return
+	}
+	if f.keywords == nil {
+		f.keywords = map[string]int{}
+	}
+	if f.keywords[string(quoted)] = r.line; len(f.keywords) > maxKeywords {
+		f.keywords, f.tooManyTexts = nil, true
+	}
+}
+
+// maxExactDigits is how many digits every JSON reader keeps. Programs write longer integers as strings on purpose.
+const maxExactDigits = 15
+
+func (f *reviewedField) addNumber(text []byte, line int) {
+	if f.hasNumbers = true; len(text) <= maxExactDigits || f.longWhole.line > 0 {
+		return
+	}
+	if digits, found := bytes.CutSuffix(bytes.TrimSpace(text), []byte(".0")); found && len(bytes.TrimPrefix(digits, []byte("-"))) > maxExactDigits {
+		f.longWhole = exampleOf(bytes.TrimSpace(text), line)
+	}
+}
+
+func (f *reviewedField) classify(quoted []byte, line int) {
+	text := quoted[1 : len(quoted)-1]
+	if text[0] == 0xef || bytes.IndexByte(text, '\\') >= 0 { // full-width digits, or escapes as in 31\/01\/2024
+		text = []byte(toHalfWidth(unquoteJSON(quoted)))
+	}
+	first := &f.numberText
+	switch kind := classify(text); {
+	case kind == localDate:
+		first = &f.dateText
+	case !plainKinds.has(kind) || kind == signedInteger && bytes.ContainsAny(text, "eE"):
+		f.hasWords = true
+		return
+	case skipDigits(text, 1) > maxExactDigits:
+		return
+	}
+	if first.line == 0 {
+		*first = exampleOf([]byte(unquoteJSON(quoted)), line)
+	}
+}
+
+// stringSize gives the length of the valid JSON string with which a text begins.
+func stringSize(text []byte) int {
+	for at := 1; ; at++ {
+		switch text[at] {
+		case '"':
+			return at + 1
+		case '\\':
+			at++
+		}
+	}
+}
+
+// skipComma advances to the next item of an array or object, or to its closing bracket.
+func skipComma(text []byte) []byte {
+	for text[0] == ',' || text[0] <= ' ' {
+		text = text[1:]
+	}
+	return text
+}

@@ -1,0 +1,129 @@
+package rowfile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const maxReviewWarnings = 10
+
+// identifierName matches the names of fields whose digits are labels, not amounts.
+var identifierName = regexp.MustCompile(`^_|[a-z](Id|ID|Code|Key|Number|Version)s?$|(?i:(^|[ ._-])(id|code|key|no|nr|number|sku|version|zip|phone)s?$)`)
+
+// knownFields are the names that the target collection has.
+type knownFields struct {
+	exact  map[string]bool
+	folded map[string]string
+}
+
+func knownFieldsOf(names []string) knownFields {
+	k := knownFields{map[string]bool{}, map[string]string{}}
+	for _, name := range names {
+		k.exact[name], k.folded[foldName(name)] = true, name
+	}
+	return k
+}
+
+// foldName removes letter case and separators, except the underscore that marks a field of the database.
+func foldName(name string) string {
+	rest := strings.TrimLeft(name, "_")
+	return name[:len(name)-len(rest)] + strings.Map(func(c rune) rune {
+		if c == ' ' || c == '_' || c == '-' {
+			return -1
+		}
+		return c
+	}, strings.ToLower(toHalfWidth(rest)))
+}
+
+// foldKeyword removes letter case, width, the spaces around a text and a period behind it.
+func foldKeyword(text string) string {
+	return strings.TrimSuffix(strings.TrimSpace(strings.ToLower(toHalfWidth(text))), ".")
+}
+
+// toHalfWidth replaces the full-width forms that East Asian keyboards type with ASCII.
+func toHalfWidth(text string) string {
+	return strings.Map(func(c rune) rune {
+		if c >= '！' && c <= '～' {
+			return c - '！' + '!'
+		}
+		return c
+	}, text)
+}
+
+func (r *Review) warnf(format string, args ...any) {
+	if r.warnings++; r.warnings <= maxReviewWarnings {
+		r.warn(fmt.Sprintf(format, args...))
+	} else if r.warnings == maxReviewWarnings+1 {
+		r.warn("more fields have warnings like these")
+	}
+}
+
+// warnOfName warns at once, because a schema may stop the import at the first row.
+func (r *Review) warnOfName(f *reviewedField) {
+	switch folded := foldName(f.path); {
+	case r.known.exact[f.path]:
+	case folded != f.path && slices.Contains([]string{"_key", "_from", "_to"}, folded):
+		r.warnf("field %q is not %s, which has small letters; rename it in the file", f.path, folded)
+	case r.known.folded[folded] != "":
+		r.warnf("field %q is not the collection's field %q; rename it in the file if they are one", f.path, r.known.folded[folded])
+	}
+}
+
+// End gives the warnings that depend on all documents. Later calls do nothing.
+func (r *Review) End() {
+	if r.ended {
+		return
+	}
+	r.ended = true
+	hasKey := slices.ContainsFunc(r.root.children, func(f *reviewedField) bool { return f.name == "_key" })
+	for _, f := range r.fields {
+		if f.twin != nil && f.twin.line <= f.line {
+			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are one", f.path, f.line, f.twin.path, f.twin.line)
+			f.twin.twin = nil
+		}
+		if !hasKey && len(r.known.exact) > 0 && strings.EqualFold(f.path, "key") && r.known.folded["key"] == "" {
+			r.warnf("field %q is new to the collection and is not the _key; --key takes the _key from a field", f.path)
+		}
+		r.warnOfTypes(f)
+		r.warnOfKeywords(f)
+	}
+}
+
+func (r *Review) warnOfTypes(f *reviewedField) {
+	numbers, dates := f.numberText.line > 0, f.dateText.line > 0
+	switch {
+	case f.longWhole.line > 0:
+		r.warnf("field %q has long whole numbers with a point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longWhole)
+	case f.hasWords || numbers == dates:
+	case dates:
+		r.warnf("field %q has dates like %s, which stay as they are; date functions and sorting need ISO 8601, as 2024-01-31", f.path, f.dateText)
+	case f.hasNumbers || !identifierName.MatchString(f.path) && !codeName.MatchString(f.name):
+		r.warnf("field %q has numbers in quotes, as %s, which stay text; remove the quotes to get numbers", f.path, f.numberText)
+	}
+}
+
+// warnOfKeywords names the first text of a field that is another spelling of an earlier one.
+func (r *Review) warnOfKeywords(f *reviewedField) {
+	if identifierName.MatchString(f.path) && !strings.HasSuffix(strings.ToLower(f.path), "code") { // identifiers may differ in case alone
+		return
+	}
+	first := map[string]example{}
+	byLine := func(a, b string) int { return cmp.Or(cmp.Compare(f.keywords[a], f.keywords[b]), cmp.Compare(a, b)) }
+	for _, quoted := range slices.SortedFunc(maps.Keys(f.keywords), byLine) {
+		current := example{f.keywords[quoted], unquoteJSON([]byte(quoted))}
+		folded := foldKeyword(current.text)
+		earlier, found := first[folded]
+		switch {
+		case !found:
+			first[folded] = current
+		case folded == "" || earlier.text == current.text: // one of them has escapes
+		case r.isJSON || strings.TrimSpace(earlier.text) != strings.TrimSpace(current.text): // the reader of CSV warns of spaces
+			r.warnf("field %q has %s and %s, which stay different values; spell them alike if they are one", f.path, earlier, current)
+			return
+		}
+	}
+}

@@ -1,0 +1,269 @@
+package rowfile
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/rowfile/xlsx"
+)
+
+// maxSheetWarnings limits the warnings about a sheet with thousands of columns.
+const maxSheetWarnings = 20
+
+// sheetSource yields the rows of a sheet below its header.
+type sheetSource struct {
+	reader  *Reader
+	options Options
+	body    *bodyReader
+	columns []sheetColumn
+	taken   map[string]bool // the names of the columns
+	key     int             // index of the column Options.Key; -1 if no _key has to be added
+	ids     *jsonRows       // converts a column _id to the key; nil if there is none
+	dates   *dateFormat
+	warned  map[string]bool // the warnings that were given, by column and text
+	written int64
+	ended   bool
+}
+
+type sheetColumn struct {
+	name          string // empty for a column that is left out
+	label         []byte // the name as JSON, and a colon
+	generatedName bool   // the header has no name for it; its empty cells are left out
+	prefix        string
+	typ           string    // what all cells are converted to; empty if each keeps its type
+	first         xlsx.Kind // the kind of the first cell that was returned
+	// nullable makes empty cells null: AutoTypes has found only numbers or only booleans.
+	nullable bool
+}
+
+func (s *sheetSource) setColumns(names []string) (err error) {
+	o := s.options
+	s.taken, s.key = map[string]bool{}, -1
+	for i, name := range names {
+		if s.taken[name] && name != "" {
+			return fmt.Errorf("columns %s and %s are both named %.200q; rename one, or name all with --columns and --skip-lines",
+				columnLetters(slices.Index(names, name)), columnLetters(i), name)
+		}
+		s.taken[name] = true
+	}
+	var final []string
+	for i, name := range names {
+		s.addColumn(name)
+		final = append(final, s.columns[i].name)
+	}
+	if o.DateFormat != "" {
+		if s.dates, err = parseDateFormat(o.DateFormat); err != nil {
+			return fmt.Errorf("--date-format %q: %w", o.DateFormat, err)
+		}
+	}
+	switch key := slices.Index(final, o.Key); {
+	case o.Key == "":
+	case key < 0:
+		return fmt.Errorf("there is no column %q for the key", o.Key)
+	case !s.taken["_key"]:
+		s.key = key
+	case o.Key != "_key":
+		return fmt.Errorf("there is a column _key already, so column %q can't be the key", o.Key)
+	}
+	if s.taken["_id"] && !s.taken["_key"] {
+		s.ids = &jsonRows{r: s.reader, key: o.Key}
+	}
+	return checkTypes(o, final)
+}
+
+func (s *sheetSource) addColumn(name string) {
+	c := sheetColumn{name: name, generatedName: name == "" && len(s.options.Columns) == 0}
+	if c.generatedName {
+		c.name = generatedName(len(s.columns), s.taken)
+	}
+	c.label, c.prefix, c.typ = append(AppendString(nil, c.name), ':'), s.options.Prefix[c.name], s.options.Types[c.name]
+	if name == "_key" || c.prefix != "" {
+		c.typ = Text
+	}
+	s.columns = append(s.columns, c)
+}
+
+func columnLetters(column int) string { return strings.TrimSuffix(xlsx.CellName(column, 1), "1") }
+
+// kindOf returns the kind of a cell, or "" if the cell says nothing about the
+// type of its column.
+func (s *sheetSource) kindOf(cell xlsx.Cell) xlsx.Kind {
+	if cell.Column >= len(s.columns) || s.isNull(cell) || cell.Kind == xlsx.Formula {
+		return ""
+	}
+	return cell.Kind
+}
+
+func (s *sheetSource) isNull(cell xlsx.Cell) bool {
+	return s.options.Null != nil && cell.Text == *s.options.Null
+}
+
+// differInJSON reports whether cells of two kinds become different types of JSON.
+func differInJSON(a, b xlsx.Kind) bool {
+	return a != b && a != "" && b != "" && (a == xlsx.Number || a == xlsx.Boolean || b == xlsx.Number || b == xlsx.Boolean)
+}
+
+// inferTypes reads the whole sheet, and gives the type text to columns whose
+// cells have several types.
+func (s *sheetSource) inferTypes(body *bodyReader) error {
+	for kinds := make([]xlsx.Kind, len(s.columns)); ; {
+		rec, err := body.next()
+		if err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, cell := range rec.cells {
+			if kind := s.kindOf(cell); kind != "" {
+				c := &s.columns[cell.Column]
+				if c.typ == "" && differInJSON(kinds[cell.Column], kind) {
+					c.typ = Text
+				}
+				c.nullable = c.typ == "" && differInJSON(kind, xlsx.Text)
+				kinds[cell.Column] = kind
+			}
+		}
+	}
+}
+
+// describeColumns takes the type of a column from its first cell.
+func (s *sheetSource) describeColumns(head []xlsx.Row) {
+	kinds := make([]xlsx.Kind, len(s.columns))
+	for _, row := range head {
+		for _, cell := range row.Cells {
+			if kind := s.kindOf(cell); kind != "" && kind != xlsx.Failure && kinds[cell.Column] == "" {
+				kinds[cell.Column] = kind
+			}
+		}
+	}
+	for i, c := range s.columns {
+		if c.name != "" && (!c.generatedName || kinds[i] != "") {
+			s.reader.detected.Columns = append(s.reader.detected.Columns, Column{Name: c.name, Type: cmp.Or(c.typ, string(kinds[i]), Text)})
+		}
+	}
+}
+
+func (s *sheetSource) Next() (Row, error) {
+	rec, err := s.body.next()
+	if err != nil {
+		if err == io.EOF && !s.ended {
+			s.ended = true
+			s.body.warnOfSkipped(s.reader)
+		}
+		return Row{}, err
+	}
+	row := Row{Line: rec.line, Sum: rec.sum()}
+	if row.Document, row.Err = s.document(rec); row.Err == nil && s.ids != nil {
+		row.Document, row.Err = s.ids.fromMongo(row.Document, rec.line)
+	}
+	if row.Err == nil && s.key >= 0 {
+		row.Document, row.Err = s.addKey(row.Document, rec)
+	}
+	s.written += int64(len(row.Document)) // every row repeats the names
+	return row, s.options.checkExpanded(s.written)
+}
+
+func (s *sheetSource) addKey(document []byte, rec *record) ([]byte, error) {
+	for _, cell := range rec.cells {
+		if cell.Column == s.key && !s.isNull(cell) && cell.Kind != xlsx.Failure {
+			return withKey(cell.Text, document), nil
+		}
+	}
+	return nil, fmt.Errorf("cell %s has no value and can't be the key", xlsx.CellName(s.key, rec.line))
+}
+
+func (s *sheetSource) document(rec *record) (out []byte, err error) {
+	cells := rec.cells
+	if last := cells[len(cells)-1].Column; last >= len(s.columns) && len(s.options.Columns) > 0 {
+		return nil, fmt.Errorf("cell %s has a value, but --columns names only %d columns; an empty name leaves a column out", xlsx.CellName(last, rec.line), len(s.columns))
+	}
+	for len(s.columns) <= cells[len(cells)-1].Column {
+		s.addColumn("")
+	}
+	out = append(out, '{')
+	for i := range s.columns {
+		c, cell := &s.columns[i], xlsx.Cell{Column: i}
+		if len(cells) > 0 && cells[0].Column == i {
+			cell, cells = cells[0], cells[1:]
+		}
+		if c.name == "" || (c.generatedName || c.name == "_key") && isBlank(cell.Text) {
+			continue
+		}
+		if c.generatedName {
+			s.note(c, cell, rec.line, "is in a column without a name; name it in the header, or leave it out with an empty name in --columns")
+		}
+		if len(out) > 1 {
+			out = append(out, ',')
+		}
+		if out, err = s.appendCell(append(out, c.label...), c, cell, rec.line); err != nil {
+			return nil, fmt.Errorf("cell %s (column %.200q) %w", xlsx.CellName(i, rec.line), c.name, err)
+		}
+		if len(out) > MaxRow {
+			return nil, tooLongError()
+		}
+	}
+	return append(out, '}'), nil
+}
+
+func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row int) ([]byte, error) {
+	switch {
+	case s.isNull(cell), cell.Text == "" && (c.nullable || c.prefix != ""):
+		return append(out, "null"...), nil
+	case cell.Text == "":
+		if c.typ == "" && differInJSON(c.first, xlsx.Text) {
+			s.note(c, cell, row, "is empty and becomes an empty text; --null '' or --types auto makes it null")
+		}
+	case cell.Kind == xlsx.Formula:
+		return nil, fmt.Errorf("has the formula %.80q, but no result; open the workbook in a spreadsheet program and save it again", cell.Text)
+	case cell.Note != "":
+		s.note(c, cell, row, cell.Note)
+	case c.typ == "" && differInJSON(c.first, cell.Kind):
+		s.note(c, cell, row, "has another type than the first cell of its column, and each keeps its own; --types gives the column one type")
+	case c.first == "":
+		c.first = cell.Kind
+	}
+	if out, ok := s.appendTyped(out, c, cell); ok {
+		return out, nil
+	}
+	return nil, fmt.Errorf("holds %.80q, which is not a %s", cell.Text, c.typ)
+}
+
+// appendTyped converts a cell to the type of its column. The options for dates and decimal commas apply to texts only.
+func (s *sheetSource) appendTyped(out []byte, c *sheetColumn, cell xlsx.Cell) ([]byte, bool) {
+	text, ownType := trimBlanks([]byte(cell.Text)), c.typ == "" || c.typ == Mixed
+	switch {
+	case c.typ == Text:
+		return AppendString(out, c.prefix+cell.Text), true
+	case ownType && (cell.Kind == xlsx.Number || cell.Kind == xlsx.Boolean), c.typ == DecimalComma && cell.Kind == xlsx.Number:
+		return append(out, text...), true
+	case len(text) == 0 && !ownType:
+		return append(out, "null"...), true
+	case c.typ == Number:
+		return append(out, text...), isNumber(text)
+	case c.typ == DecimalComma:
+		number, form := appendLocalNumber(out, text, ',')
+		return number, form.valid
+	case c.typ == Boolean:
+		return append(out, boolean(text)...), boolean(text) != ""
+	case s.dates != nil && cell.Kind == xlsx.Text:
+		if date, ok := s.dates.appendISO(out, text); ok {
+			return date, true
+		}
+	}
+	return AppendString(out, cell.Text), ownType || cell.Kind == xlsx.Date || cell.Kind == xlsx.Timestamp
+}
+
+// note warns of the first cell of a column to which a remark applies.
+func (s *sheetSource) note(c *sheetColumn, cell xlsx.Cell, row int, remark string) {
+	if len(s.warned) > maxSheetWarnings || s.warned[c.name+remark] {
+		return
+	}
+	if s.warned[c.name+remark] = true; len(s.warned) > maxSheetWarnings {
+		s.reader.warnf("more columns have warnings like these")
+		return
+	}
+	s.reader.warnf("cell %s (%.40q in column %.200q) %s", xlsx.CellName(cell.Column, row), cell.Text, c.name, remark)
+}
