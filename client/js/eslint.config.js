@@ -13,7 +13,7 @@ export default tseslint.config(
     rules: {
       'max-lines': ['error', 600],
       'max-lines-per-function': ['error', 70],
-      // An index that the code has just checked, and a number in a message, are no mistakes.
+      // The rules allow an index that the code has just checked, and a number in a message.
       '@typescript-eslint/no-non-null-assertion': 'off',
       '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true }],
       '@typescript-eslint/no-unnecessary-condition': 'off', // it knows nothing of what changes during an await

@@ -5,40 +5,31 @@ import { SelvedgeError } from './errors.js'
 import type { Follower } from './follower.js'
 import { KeyValues } from './keyvalue.js'
 import { backoff, byAnswer, Locations, pause, usable } from './locations.js'
+import type { Operation } from './operation.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
 import { Session } from './session.js'
-import { type PublishOptions, Stream } from './stream.js'
+import { Stream } from './stream.js'
 
 export interface ConnectOptions extends Credentials, Levels {
   /** The database; `_system` if left out. */
   fabric?: string
-  /** What another client has seen (`db.session`), so that this one sees no less. */
+  /** The session token of another client (`db.session`). This client then sees everything that the other has seen. */
   session?: string
-  /** How often a call is repeated that may be; 4 if left out. */
+  /** The maximum number of retries of a call that is safe to repeat; 4 if left out. */
   retries?: number
-  /** Go on without writes that this client has seen, when they are at a location that is gone. */
+  /** Continue without writes that this client has seen, if they exist only at an unreachable location. */
   allowStale?: boolean
-  /** Is told of locations whose last writes this client had seen and nobody has any more. */
+  /** Called with the locations whose last writes this client had seen and that are now lost. */
   sessionLost?: (locations: string[]) => void
   /** Whether live queries and change feeds use WebSockets. They do in browsers, which open few other connections to a host. */
   webSocket?: boolean
 }
 
-/** Operation is one step of a batch. */
-export type Operation =
-  | { op: 'insert' | 'upsert' | 'update' | 'replace', collection: string, key?: string, document: object, rev?: string, options?: object }
-  | { op: 'remove', collection: string, key: string, rev?: string }
-  | { op: 'kvset', collection: string, key: string, document: object }
-  | { op: 'kvdelete', collection: string, key: string }
-  | { op: 'publish', stream: string, value: unknown } & PublishOptions
-  /** Acknowledges messages of a pull. `consumeOnce` adds it by itself. */
-  | { op: 'ack', stream: string, subscription: string, lease: string, ids: string[] }
-
 export interface TransactionOptions {
   /** Collections that it reads or writes; any if left out. Strong collections must be named. */
   read?: string[]
   write?: string[]
-  /** How often it is tried when others write what it has read; 5 if left out. */
+  /** The maximum number of attempts after conflicts with other writes; 5 if left out. */
   attempts?: number
 }
 
@@ -64,7 +55,7 @@ export interface Position { latitude: number, longitude: number }
 export interface NearLocation extends Position {
   name: string
   url: string
-  /** It is the location that was asked. */
+  /** Whether this is the location that answered the request. */
   local: boolean
   /** It has no complete copy yet, and forwards requests. Such locations are listed last. */
   copying?: boolean
@@ -74,7 +65,7 @@ export interface NearLocation extends Position {
   milliseconds: number
 }
 
-const mostMeasured = 16
+const maxMeasured = 16
 
 /**
  * connectNearest creates a client for the location nearest to a position that holds the database. When it fails, the client moves to the next
@@ -86,7 +77,7 @@ export async function connectNearest(urls: string | string[], options: ConnectOp
   const list = await connect(urls, options).nearest(from)
   if (list.length === 0) throw new SelvedgeError('no location that holds the database answers: try again, or use connect with the address of one')
   const order = list.map(({ url }) => url)
-  const measured = Math.min(mostMeasured, list.filter(({ copying }) => !copying).length)
+  const measured = Math.min(maxMeasured, list.filter(({ copying }) => !copying).length)
   if (!from) order.splice(0, measured, ...await byAnswer(order.slice(0, measured)))
   return connect(order, options)
 }
@@ -102,8 +93,8 @@ export class Selvedge {
   }
 
   /**
-   * nearest lists the locations that hold the database, the nearest to a position first; without one, the nearest to the location that is asked.
-   * Those whose address cannot be meant for this client are left out: a location without http.url in its configuration knows only where it listens.
+   * nearest lists the locations that hold the database, ordered by distance from a position or, without one, from the current location. It omits
+   * addresses that this client cannot use: a location without http.url in its configuration knows only the address on which it listens.
    */
   async nearest(from?: Position): Promise<NearLocation[]> {
     if (from && (from.latitude === undefined || from.longitude === undefined)) {
@@ -115,7 +106,7 @@ export class Selvedge {
       .filter(({ url }) => usable(call.at!, url))
   }
 
-  /** session says what this client has seen, as text for `connect` elsewhere. */
+  /** session is a token for everything that this client has seen. Pass it to `connect` elsewhere. */
   get session(): string {
     return this.core.session.text
   }
@@ -124,19 +115,19 @@ export class Selvedge {
     this.core.session.text = text
   }
 
-  /** at gives a client for other locations, which sees no less than this one has seen. */
+  /** at returns a client for other locations that continues this client's session. */
   at(urls: string | string[]): Selvedge {
     const session = new Session()
     session.text = this.session
     return new Selvedge(new Core(this.core.settings, new Locations(urls), session, this.core.authorization))
   }
 
-  /** inFabric gives a client for another database, with the same session. */
+  /** inFabric returns a client for another database, with the same session. */
   inFabric(fabric: string): Selvedge {
     return new Selvedge(this.core.with({ fabric }))
   }
 
-  /** with gives a client whose calls ask for other levels: `db.with({ consistency: 'bounded=500ms' })`. */
+  /** with returns a client whose calls use other levels: `db.with({ consistency: 'bounded=500ms' })`. */
   with(levels: Levels): Selvedge {
     return new Selvedge(this.core.with(levels))
   }
@@ -168,7 +159,8 @@ export class Selvedge {
   }
 
   /**
-   * live gives the result of a query, and again whenever data changes it, at any location. It takes what `query` takes.
+   * live yields the result of a query, and a new result whenever a write at any location changes it. Its arguments are
+   * those of `query`.
    *
    *     const stop = db.live`FOR o IN orders RETURN o`.subscribe((orders) => show(orders))
    */
@@ -191,8 +183,8 @@ export class Selvedge {
   }
 
   /**
-   * transaction runs a function whose calls see one state, and whose writes happen all at once when it returns, or never when it throws. It runs
-   * again when others have written what it has read.
+   * transaction runs a function whose calls read one snapshot. Its writes are committed together when it returns, and discarded when it throws.
+   * After a conflict with another write the function runs again.
    */
   async transaction<T>(run: (transaction: Selvedge) => Promise<T>, { read, write: written, attempts = 5 }: TransactionOptions = {}): Promise<T> {
     for (let attempt = 1; ; attempt++) {
@@ -205,7 +197,7 @@ export class Selvedge {
         await end('PUT')
         return result
       } catch (error) {
-        end('DELETE').catch(() => undefined) // it may be over already
+        end('DELETE').catch(() => undefined) // it may have ended already
         if (!(error instanceof SelvedgeError) || error.code !== 'write-conflict' || attempt >= attempts) throw error
         await pause(backoff(attempt))
       }

@@ -20,10 +20,10 @@ export type Draft<T> = Omit<T, keyof Meta> & { _key?: string }
 export type WriteResult<T> = Meta & { _oldRev?: string, new?: Stored<T>, old?: Stored<T> }
 
 export interface WriteOptions {
-  /** Have the document in the result as it is after or was before the write. */
+  /** Include the document in the result, as it is after or was before the write. */
   returnNew?: boolean
   returnOld?: boolean
-  /** Let an insert replace the document that is there. */
+  /** Let an insert replace an existing document. */
   overwrite?: boolean
   /** `false` removes members that an update sets to null. */
   keepNull?: boolean
@@ -31,7 +31,10 @@ export interface WriteOptions {
   mergeObjects?: boolean
   /** Write only if the document still has this `_rev`. */
   ifRev?: string
-  /** Names the call: a second one with the same key does nothing and has the same answer, for ten minutes. The client chooses one for its own retries. */
+  /**
+   * Identifies the call. For ten minutes, a second call with the same key has no effect and gets the same answer. The client generates a key for its
+   * own retries.
+   */
   idempotencyKey?: string
   signal?: AbortSignal
 }
@@ -41,12 +44,12 @@ export interface ManyOptions extends Omit<WriteOptions, 'ifRev'> {
   transaction?: boolean
 }
 
-/** The result of a call with many: for each document what was written, or the error. */
+/** Item is the result for one document of a bulk call: its write result, or its error. */
 export type Item<T> = WriteResult<T> | SelvedgeError
 
 /** CollectionOptions are properties of a new collection. The server's reference has all of them. */
 export interface CollectionOptions {
-  /** How fields merge that several locations write at once, as in `{votes: {type: 'counter'}}`. */
+  /** The merge rules for fields that several locations write concurrently, as in `{votes: {type: 'counter'}}`. */
   crdt?: Record<string, { type: string }>
   /** 2 for documents, 3 for edges. */
   type?: 2 | 3
@@ -54,7 +57,7 @@ export interface CollectionOptions {
   isLocal?: boolean
   /** Publish each change to the stream `NAME:events`, too, as a `ChangeEvent`. */
   events?: boolean
-  /** The level of reads that ask for none. */
+  /** The default consistency level of reads. */
   consistency?: string
   /** The JSON Schema of its documents. */
   schema?: object
@@ -70,7 +73,7 @@ export function write(method: string, where: string, body: unknown, options: Man
   }
 }
 
-/** unless turns a refusal with one of the numbers into a value. */
+/** unless resolves to `value` if the promise fails with one of the error numbers. */
 export async function unless<T, U>(promise: Promise<T>, numbers: number[], value: U): Promise<T | U> {
   return promise.catch((error: unknown) => {
     if (error instanceof SelvedgeError && numbers.includes(error.number)) return value
@@ -87,13 +90,13 @@ export class Collection<T extends object = Record<string, unknown>> {
     this.documents = path('document', collectionName)
   }
 
-  /** create makes the collection, and tells whether it was missing. */
+  /** create creates the collection. It returns false if the collection existed. */
   async create(options: CollectionOptions = {}): Promise<boolean> {
     const call: Call = { method: 'POST', path: '/collection', body: { ...options, name: this.collectionName }, repeat: 'safe' }
     return unless(this.core.call(call).then(() => true), [1207], false)
   }
 
-  /** drop removes the collection with its documents, and tells whether it was there. */
+  /** drop removes the collection with its documents. It returns false if the collection did not exist. */
   async drop(): Promise<boolean> {
     const call: Call = { method: 'DELETE', path: path('collection', this.collectionName), repeat: 'safe' }
     return unless(this.core.call(call).then(() => true), [1203], false)

@@ -1,7 +1,7 @@
 import { type Call, type Core } from './core.js'
 import { SelvedgeError } from './errors.js'
 import { backoff, pause } from './locations.js'
-import type { Message } from './stream.js'
+import type { Message } from './message.js'
 
 export interface SubscriptionOptions {
   /**
@@ -10,8 +10,8 @@ export interface SubscriptionOptions {
    */
   scope?: 'local' | 'global'
   /**
-   * Who receives a message: `shared` is one of all consumers; `exclusive`, `failover` and `key-shared` keep an order. If left out, a subscription
-   * keeps its type, and a new one is `shared`.
+   * How messages are distributed: `shared` gives each to any one consumer; `exclusive`, `failover` and `key-shared` preserve order. If left out,
+   * an existing subscription keeps its type, and a new one is `shared`.
    */
   type?: 'shared' | 'exclusive' | 'failover' | 'key-shared'
   /** Deliveries before a message goes to the dead-letter stream; any number if left out. */
@@ -22,32 +22,38 @@ export interface SubscriptionOptions {
   deadLetter?: string
   /** Only its creator and administrators of the stream may consume from the subscription. */
   private?: boolean
-  /** Where a new subscription begins: `earliest`, `latest` (the default), a time or the id of a message. One that exists goes on where it was. */
+  /**
+   * Where a new subscription begins: `earliest`, `latest` (the default), a time or the id of a message. An existing one continues from its
+   * position.
+   */
   after?: string
 }
 
 export interface ConsumeOptions<T = unknown> extends SubscriptionOptions {
-  /** The most messages that are received at once (100 if left out). Fewer are when they take long, so that other consumers get some. */
+  /**
+   * The maximum number of messages per pull (100 if left out). The client pulls fewer when handling is slow, so that other consumers
+   * get some.
+   */
   limit?: number
   /** Seconds that handling a message may take (60 if left out), unless it extends the lease. After that it is delivered again. */
   lease?: number
-  /** Is told why a message failed, which is delivered again. If left out, `console.error` is. */
+  /** Called with the error of a failed message, which is then delivered again. The default is `console.error`. */
   onError?: (error: unknown, message: Message<T>) => void
   signal?: AbortSignal
 }
 
-/** Extend gives the function that handles a message more time: so many seconds from now, as many as the `lease` if left out. */
+/** Extend extends the lease of the current message to this many seconds from now, by default the option `lease`. */
 export type Extend = (seconds?: number) => Promise<void>
 
-/** Handler has a message with its lease, and the location of the subscription. */
+/** Handler gets a message, its lease, and the location of the subscription. */
 type Handler<T> = (message: Message<T>, extend: Extend, lease: string, at: Core) => unknown
 
-const batchTime = 1_000 // that the messages of a pull should take
+const batchTime = 1_000 // target duration for handling the messages of one pull
 
 /** Subscription has the path of a stream, and the name and the path of one of its subscriptions. */
 export interface Subscription { stream: string, name: string, place: string }
 
-/** declare creates or changes a subscription, and gives its location and its type. */
+/** declare creates or changes a subscription, and returns its location and its type. */
 async function declare(core: Core, { stream, name, place }: Subscription, options: SubscriptionOptions, signal: AbortSignal): Promise<[Core, string]> {
   let type: string | undefined = options.type
   if (type === undefined) { // without a type, the server makes a new subscription exclusive
@@ -65,8 +71,8 @@ async function declare(core: Core, { stream, name, place }: Subscription, option
 }
 
 /**
- * consume hands over the messages of a subscription, one after another, until the signal ends it or the server refuses. It
- * acknowledges them, unless `handle` does.
+ * consume passes the messages of a subscription to `handle`, one at a time, until the signal aborts or the server
+ * refuses. It acknowledges them, unless `handle` does.
  */
 export async function consume<T>(core: Core, subscription: Subscription, handle: Handler<T>, acknowledge: boolean, options: ConsumeOptions<T>): Promise<void> {
   const { place } = subscription
@@ -76,7 +82,7 @@ export async function consume<T>(core: Core, subscription: Subscription, handle:
   let at = declared[0]
   const keyed = declared[1] === 'key-shared'
   const { list } = core.locations
-  const leave = (): void => { // a global subscription goes on elsewhere
+  const leave = (): void => { // a global subscription continues at another location
     if (options.scope === 'global') at = core.with({ bound: list[(list.indexOf(at.settings.bound!) + 1) % list.length]! })
   }
   for (let most = 1; !signal.aborted;) {
@@ -121,18 +127,21 @@ function reporter(place: string): (error: unknown, message: Message<unknown>) =>
   return (error, { id, failed = 0 }) => { console.error(`${place}: delivery ${failed + 1} of the message ${id} failed:`, error) }
 }
 
-/** Answers tells the server what became of the messages of a lease. While it does, the next ones gather. */
+/**
+ * Answers reports the outcomes of a lease's messages to the server. Outcomes that arrive during a request are batched
+ * for the next.
+ */
 class Answers {
   private next: Record<string, string[]> = {}
   private sending: Promise<void> | undefined
 
-  /** `lost` is told of messages that were handled and are delivered again all the same. */
+  /** `lost` is called for messages that were handled but will be delivered again. */
   constructor(private readonly core: Core, private readonly place: string, private readonly lease: string, private readonly lost: (error: unknown, id: string) => void) {}
 
   add(kind: 'ids' | 'failed' | 'released', id: string): void {
     (this.next[kind] ??= []).push(id)
     this.sending ??= this.send()
-    this.sending.catch(() => undefined) // end throws it
+    this.sending.catch(() => undefined) // end() throws the error
   }
 
   async end(): Promise<void> {
@@ -155,19 +164,21 @@ class Answers {
   }
 }
 
-/** passing throws errors that do not pass by themselves. */
-function passing(error: unknown): void {
+/** rethrowPermanent throws an error unless it is transient. */
+function rethrowPermanent(error: unknown): void {
   if (!(error instanceof SelvedgeError) || ![0, 503, 504].includes(error.status)) throw error
 }
 
-/** insist repeats until an answer comes, the server refuses, or the signal ends it: then there is none. `away` is called after each failure. */
+/**
+ * insist retries until it gets an answer or the server refuses. It returns undefined if the signal aborts. `away` is called after each failure.
+ */
 export async function insist<T>(ask: () => Promise<T>, signal: AbortSignal, away?: () => void): Promise<T | undefined> {
   for (let attempt = 0; !signal.aborted; attempt++) {
     try {
       return await ask()
     } catch (error) {
       if (signal.aborted) break
-      passing(error)
+      rethrowPermanent(error)
       away?.()
       await pause(backoff(attempt), signal).catch(() => undefined)
     }

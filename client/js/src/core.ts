@@ -5,11 +5,11 @@ import type { Session } from './session.js'
 
 const answerTime = 10_000
 
-/** Levels are what calls ask for beyond the word of one location. */
+/** Levels are the consistency, durability and deadline of calls. */
 export interface Levels {
   /** `session`, `eventual`, `bounded=500ms`, `stable` or `strong`. */
   consistency?: string
-  /** At how many locations a write is on disk before it is answered. */
+  /** The number of locations that must have a write on disk before it is answered. */
   durability?: number
   /** Milliseconds that the server may take. A call is not repeated after them. */
   deadline?: number
@@ -17,19 +17,19 @@ export interface Levels {
 
 export interface Settings extends Levels {
   fabric: string
-  /** How often a call is repeated. */
+  /** The maximum number of retries of a call. */
   retries: number
   allowStale: boolean
   sessionLost: ((locations: string[]) => void) | undefined
   webSocket: boolean
-  /** The one location that calls go to, when what they speak of is there alone. */
+  /** Pins all calls to one location, for state that exists only there. */
   bound?: string
   transaction?: string
 }
 
 /**
- * Repeat says when a call may be sent again: `unsent` only if it certainly had no effect; `safe` when its effect is the same once or
- * twice; `read` when it changes nothing, though its method may; `keyed` under an idempotency key, by which the server knows it.
+ * Repeat is the retry policy of a call. `unsent`: only if it certainly had no effect. `safe`: it is idempotent. `read`: it changes
+ * nothing, although its HTTP method could. `keyed`: the server detects a duplicate by its idempotency key.
  */
 export type Repeat = 'unsent' | 'safe' | 'read' | 'keyed'
 
@@ -46,17 +46,17 @@ export interface Call {
   repeat?: Repeat
   key?: string | undefined
   signal?: AbortSignal | undefined
-  /** A read that may take long: no other location is asked meanwhile. */
+  /** A read that may take long, so a slow answer causes no failover. */
   long?: boolean
   /** The location of the last try, and the authorization that it had. */
   at?: string
   as?: string | undefined
-  /** The location that may have the write, to which all further tries go. */
+  /** The location that may have applied the write. All further tries go there. */
   held?: string | undefined
   ownKey?: boolean
   /** When the first try began, by `performance.now()`. */
   began?: number
-  /** Milliseconds of the deadline that are over before the next try. */
+  /** Milliseconds of the deadline that earlier tries have used. */
   spent?: number
 }
 
@@ -70,7 +70,7 @@ function newKey(): string {
   return Array.from(numbers, (n) => Math.floor(n).toString(16).padStart(8, '0')).join('')
 }
 
-/** Core sends calls to the location whose turn it is, and again when that is safe. */
+/** Core sends calls to the current location, and retries them when that is safe. */
 export class Core {
   constructor(readonly settings: Settings, readonly locations: Locations, readonly session: Session, readonly authorization: Authorization) {}
 
@@ -78,13 +78,13 @@ export class Core {
     return new Core({ ...this.settings, ...settings }, this.locations, this.session, this.authorization)
   }
 
-  /** call gives the answer's JSON. */
+  /** call returns the answer's JSON. */
   async call<T>(call: Call): Promise<T> {
     const text = await this.send(call, (response) => response.text())
     return (text ? JSON.parse(text) : undefined) as T
   }
 
-  /** many sends a call with many items, again while the server has not decided on some: what was written is not written twice. */
+  /** many sends a bulk call, and retries while some items are undecided. No item is written twice. */
   async many<T>(call: Call): Promise<(T | SelvedgeError)[]> {
     type Told = T & { error?: boolean, errorNum?: number }
     const once = async (): Promise<(T | SelvedgeError)[]> => {
@@ -105,7 +105,7 @@ export class Core {
   }
 
   async send<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
-    if (call.repeat === 'keyed' && this.settings.transaction) call.repeat = 'unsent' // a transaction knows no keys
+    if (call.repeat === 'keyed' && this.settings.transaction) call.repeat = 'unsent' // idempotency keys do not apply within a transaction
     if (call.repeat === 'keyed') {
       call.ownKey = call.key !== undefined
       call.key ??= newKey()
@@ -130,7 +130,7 @@ export class Core {
         if (this.behind(call, error)) {
           if (reads(call) && more) {
             moves++
-            continue // another location may have what this one lacks
+            continue // another location may have the missing writes
           }
           if (this.settings.allowStale && (reads(call) || repeatable(call, error)) && this.session.elsewhere(call.at!)) {
             this.session.tokens = []
@@ -140,7 +140,7 @@ export class Core {
         const overdue = error.status === 504
         if (!repeatable(call, error) || (late && overdue) || attempt >= this.settings.retries) throw error
         late ||= overdue
-        if (moved && more) { // another location need not be waited for
+        if (moved && more) { // a retry at another location needs no pause
           moves++
           attempt--
         } else if (!await this.pauseBeforeRetry(call, Math.max(backoff(attempt), error.after))) {
@@ -150,7 +150,10 @@ export class Core {
     }
   }
 
-  /** pauseBeforeRetry waits, and leaves the rest of the deadline to the next try. It gives false at once if that try would begin after the deadline. */
+  /**
+   * pauseBeforeRetry waits, and leaves the rest of the deadline to the next try. It returns false immediately if that try would begin after the
+   * deadline.
+   */
   private async pauseBeforeRetry(call: Call, milliseconds: number): Promise<boolean> {
     const { deadline } = this.settings
     call.spent = Math.floor(performance.now() - call.began! + milliseconds)
@@ -159,14 +162,14 @@ export class Core {
     return true
   }
 
-  /** once is one try. */
+  /** once makes a single try. */
   async once<T>(call: Call, consume: (response: Response) => Promise<T>): Promise<T> {
     const at = call.at = this.place(call)
     call.as = await this.authorization.header()
     const headers = this.headers(call)
     const sent = this.session.tokens
     if (sent.length > 0 && !call.absolute) headers['Selvedge-Session'] = this.session.text
-    const patience = new Patience(call.signal, reads(call) && !call.long && !this.alone ? answerTime + (this.settings.deadline ?? 0) : 0)
+    const patience = new FailoverTimer(call.signal, reads(call) && !call.long && !this.alone ? answerTime + (this.settings.deadline ?? 0) : 0)
     try {
       const response = await fetch(this.url(at, call), { method: call.method, headers, signal: patience.signal ?? null, body: call.body === undefined ? null : JSON.stringify(call.body) })
       patience.rest()
@@ -209,7 +212,7 @@ export class Core {
     }
   }
 
-  /** alone tells whether no other location can be asked. */
+  /** alone is true if there is no other location to fail over to. */
   private get alone(): boolean {
     return this.locations.list.length === 1 || this.settings.bound !== undefined
   }
@@ -221,15 +224,15 @@ export class Core {
 
   private broken(call: Call, cause: unknown): unknown {
     if (call.signal?.aborted) {
-      this.locations.doubt(call.at!) // that the caller's time is over may be the location's fault
+      this.locations.doubt(call.at!) // the timeout may be the location's fault
       return call.signal.reason
     }
     return unreachable(call.at!, cause)
   }
 
   /**
-   * failed draws the conclusions of a try that went wrong, and tells whether the next one goes to another location. A write that may have
-   * happened stays with its location, which alone knows its idempotency key.
+   * failed handles a failed try, and reports whether the next one goes to another location. A write that may have happened stays with
+   * its location, because only that location knows its idempotency key.
    */
   failed(call: Call, error: SelvedgeError): boolean {
     if (this.locations.list.length === 1) return false
@@ -244,7 +247,7 @@ export class Core {
     if (call.ownKey) this.locations.hold(call.key!, call.at!)
   }
 
-  /** behind tells whether a location could not answer in time, and may lack writes that the client has seen at another one. */
+  /** behind reports whether a location could not answer in time, and may lack writes that the client has seen at another one. */
   private behind(call: Call, error: SelvedgeError): boolean {
     if (this.alone || error.status !== 504 || !this.session.elsewhere(call.at!)) return false
     if (reads(call)) this.locations.leave(call.at!)
@@ -257,14 +260,14 @@ function repeatable(call: Call, error: SelvedgeError): boolean {
   return (error.status === 0 || error.status === 503) ? again : error.status === 504 && call.repeat === 'keyed'
 }
 
-/** servesOn tells whether the location can still be expected to answer calls. */
+/** servesOn reports whether the location can still be expected to answer calls. */
 function servesOn(call: Call, error: SelvedgeError): boolean {
   if (error.status === 0) return error.code === 'no-token' || (!error.unsent && !reads(call))
-  return error.status !== 503 || ![0, 30, 1004].includes(error.number) // without a number it is a proxy's, which has no location behind it
+  return error.status !== 503 || ![0, 30, 1004].includes(error.number) // a 503 without a number comes from a proxy whose location is down
 }
 
-/** Patience ends a request that is not answered in time, when another location could answer it. */
-class Patience {
+/** FailoverTimer aborts a request that is not answered in time, if another location could answer it. */
+class FailoverTimer {
   readonly signal: AbortSignal | undefined
   private readonly timer: ReturnType<typeof setTimeout> | undefined
   private readonly stop: (() => void) | undefined
@@ -280,7 +283,7 @@ class Patience {
     outer?.addEventListener('abort', this.stop)
   }
 
-  /** rest is for when the answer has begun. */
+  /** rest stops the timer once the answer has begun. */
   rest(): void {
     clearTimeout(this.timer)
   }

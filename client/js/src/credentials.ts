@@ -1,8 +1,8 @@
 import { withoutToken } from './errors.js'
 
-/** Credentials say as whom to call. Of several, the first of this order counts. */
+/** Credentials identify the caller. If several are given, the first in this order is used. */
 export interface Credentials {
-  /** `TENANT.KEYID.SECRET`. It does not belong into a public page. */
+  /** `TENANT.KEYID.SECRET`. Never put it into a public page. */
   apiKey?: string
   /** A token or ticket, or a function that gets a fresh one: it is called before the first request, and whenever a token has expired. */
   token?: string | (() => string | Promise<string>)
@@ -33,7 +33,7 @@ export class Authorization {
     return user ? `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password ?? ''}`)))}` : undefined
   }
 
-  /** expired forgets the token that was refused, and tells whether there can be another. */
+  /** expired forgets the token that was refused, and reports whether a new one can be fetched. */
   expired(refused: string | undefined): boolean {
     if (refused === this.last) this.fresh = undefined
     return typeof this.given.token === 'function' && !this.given.apiKey

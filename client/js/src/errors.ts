@@ -11,7 +11,10 @@ export class SelvedgeError extends Error {
   help = ''
   /** The operation of a batch that failed. */
   index: number | undefined
-  /** Whether a write may have happened all the same. The same call with the same `idempotencyKey` tells, at the same location. */
+  /**
+   * Whether a write may have happened despite the error. To find out, repeat the call with the same `idempotencyKey` at the same
+   * location.
+   */
   inDoubt = false
   /** @internal The call certainly had no effect. */
   unsent = false
@@ -31,7 +34,7 @@ interface Envelope {
   index?: number, inDoubt?: boolean, result?: unknown
 }
 
-/** refusal reads the body of an answer whose status says that it failed. */
+/** refusal builds the error for an answer with a failure status. */
 export function refusal(status: number, body: string | object, retryAfter: string | null = null): SelvedgeError {
   let e: Envelope | null = null
   try {
@@ -44,14 +47,14 @@ export function refusal(status: number, body: string | object, retryAfter: strin
   error.help = e?.errorHelp ?? ''
   error.index = e?.index
   error.items = e?.result
-  // 503 refuses without effect unless it says otherwise; after a deadline or an error inside, a write may still happen.
+  // A 503 has no effect unless its body says otherwise. After a timeout or an internal error, a write may still happen.
   error.inDoubt = e?.inDoubt ?? [500, 502, 504].includes(status)
   error.unsent = status === 503 && !error.inDoubt
   error.after = Math.min(Number(retryAfter) || 0, 10) * 1000
   return error
 }
 
-/** Items of a call with many carry a number and no status. */
+/** The items of a bulk call carry a number and no status. */
 const statusOf: Record<number, number> = { 30: 503, 1004: 503, 1200: 409, 1202: 404, 1203: 404, 1210: 409, 30001: 503, 30004: 504 }
 
 export function refused(item: { errorNum?: number }): SelvedgeError {
@@ -60,7 +63,10 @@ export function refused(item: { errorNum?: number }): SelvedgeError {
 
 const neverConnected = /^(ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/
 
-/** unreachable says that no answer came. Only Node.js tells whether there was a connection; browsers keep that to themselves. */
+/**
+ * unreachable builds the error for a call without an answer. Only Node.js reveals whether a connection was made; browsers do
+ * not.
+ */
 export function unreachable(url: string, cause: unknown): SelvedgeError {
   const reason = (cause as { cause?: { code?: string, message?: string } } | undefined)?.cause
   const error = new SelvedgeError(`no answer from ${url}: ${reason?.message || reason?.code || (cause as Error | undefined)?.message || 'the connection failed'}`, 0, { cause })
@@ -70,7 +76,7 @@ export function unreachable(url: string, cause: unknown): SelvedgeError {
   return error
 }
 
-/** withoutToken is for a call that was not made, as its caller gave no token for it. */
+/** withoutToken builds the error for a call that was not sent because the `token` function failed. */
 export function withoutToken(cause: unknown): SelvedgeError {
   const error = new SelvedgeError(`the function that gives tokens failed: ${(cause as Error | undefined)?.message ?? String(cause)}`, 0, { cause })
   error.code = 'no-token'
@@ -78,10 +84,10 @@ export function withoutToken(cause: unknown): SelvedgeError {
   return error
 }
 
-/** reportsOutage tells whether a refusal names an unreachable location that must decide the call. */
+/** reportsOutage reports whether a refusal names an unreachable location that must decide the call. */
 export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'
 
-/** The numbers of errors after which a write of a call with many is not decided: it may still happen, or could not be taken at that moment. */
+/** After these errors an item of a bulk call is undecided: it may still be written, or the location was temporarily unable to take it. */
 const undecidedNumbers = [30, 1004, 30001, 30004]
 
 export function undecided(item: unknown): item is SelvedgeError {

@@ -3,23 +3,23 @@ import { SelvedgeError } from './errors.js'
 import type { Connected } from './follower.js'
 import { backoff, pause } from './locations.js'
 
-const longestSilence = 45_000 // the server sends a sign of life every 15 s
-const longestAddress = 4_000 // of a query that goes into the address of a WebSocket
-const steady = 5_000 // a connection that lasted so long was a good one
-const mostWaiting = 1_000 // messages that nobody has taken yet
+const maxSilenceMs = 45_000 // the server sends a keep-alive every 15 s
+const maxQueryLength = 4_000 // of a query in the URL of a WebSocket
+const steady = 5_000 // a connection that lasted this long counts as healthy
+const maxWaiting = 1_000 // messages that the reader has not taken yet
 
-const inPage = 'addEventListener' in globalThis // and is told when the device has no network
+const inPage = 'addEventListener' in globalThis // a page gets an event when the device goes offline
 
-/** Event is a message of a location. One with an id alone says where the reader is. */
+/** Event is a message from a location. An event with only an id advances the reader's position. */
 export interface Event {
   id: string | undefined
   data: unknown
 }
 
-/** Source makes a connection and gives its events. */
+/** Source opens a connection and yields its events. */
 export type Source = (core: Core, call: Call, connection: Connection) => AsyncGenerator<Event>
 
-/** Connection ends when nothing comes for too long. */
+/** Connection aborts itself after too long a silence. */
 export class Connection {
   private readonly control = new AbortController()
   private timer: ReturnType<typeof setTimeout> | undefined
@@ -30,10 +30,10 @@ export class Connection {
     if (inPage) addEventListener('offline', this.end)
   }
 
-  /** lives is for when something has come. */
+  /** lives resets the timeout when data has arrived. */
   lives(): void {
     clearTimeout(this.timer)
-    if (!this.signal.aborted) this.timer = setTimeout(() => { this.control.abort(new SelvedgeError(`nothing came for ${longestSilence / 1000} s`)) }, longestSilence)
+    if (!this.signal.aborted) this.timer = setTimeout(() => { this.control.abort(new SelvedgeError(`nothing came for ${maxSilenceMs / 1000} s`)) }, maxSilenceMs)
   }
 
   readonly end = (): void => {
@@ -44,8 +44,9 @@ export class Connection {
 }
 
 /**
- * follow returns the events of a connection. When the connection breaks, it reconnects, to another location if necessary. `call` says what to ask for
- * then. It ends when the signal does, and fails when a location refuses to begin. Without a source, the events come over a WebSocket or fetch.
+ * follow yields the events of a connection. When the connection breaks, it reconnects, to another location if necessary, with the request that
+ * `call` returns. It ends when the signal aborts, and fails when a location refuses the request. Without a source, the events come over a WebSocket
+ * or fetch.
  */
 export async function* follow(core: Core, call: () => Call, signal: AbortSignal, connected: Connected, source?: Source): AsyncGenerator<Event, void, undefined> {
   let socket = true
@@ -56,7 +57,7 @@ export async function* follow(core: Core, call: () => Call, signal: AbortSignal,
     const asked: Call = { ...call(), repeat: 'read', long: true, signal: connection.signal }
     const began = Date.now()
     let got = false
-    socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < longestAddress
+    socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < maxQueryLength
     try {
       for await (const event of (source ?? (socket ? overSocket : overFetch))(core, asked, connection)) {
         got = true
@@ -85,7 +86,7 @@ export async function* follow(core: Core, call: () => Call, signal: AbortSignal,
   }
 }
 
-/** overFetch reads server-sent events. One that tells why the connection ends is not looked at: the next connection is refused for that reason. */
+/** overFetch reads server-sent events. It ignores a final error event, because the next connection is refused with the same error. */
 async function* overFetch(core: Core, call: Call, connection: Connection): AsyncGenerator<Event> {
   call.headers = { Accept: 'text/event-stream' }
   const body = await core.once(call, async (response) => Promise.resolve(response.body!))
@@ -96,7 +97,7 @@ async function* overFetch(core: Core, call: Call, connection: Connection): Async
       const { done, value } = await reader.read()
       if (done) return
       rest += value
-      if (!value.includes('\n')) continue // of a long message
+      if (!value.includes('\n')) continue // part of a long message
       const parts = rest.split('\n\n')
       rest = parts.pop()!
       for (const part of parts) {
@@ -112,7 +113,9 @@ async function* overFetch(core: Core, call: Call, connection: Connection): Async
   }
 }
 
-/** overSocket reads the same messages from a WebSocket, of which a browser can have many. A ticket stands in for the headers that it cannot send. */
+/**
+ * overSocket reads the same messages from a WebSocket, of which a browser can have many. A ticket replaces the headers that a WebSocket cannot send.
+ */
 async function* overSocket(core: Core, call: Call, connection: Connection): AsyncGenerator<Event> {
   for await (const text of texts(new WebSocket(await address(core, call)), connection)) {
     const data = JSON.parse(text) as { token?: string, changes?: unknown, result?: unknown }
@@ -121,7 +124,7 @@ async function* overSocket(core: Core, call: Call, connection: Connection): Asyn
   }
 }
 
-/** texts gives what comes over a socket until it closes. */
+/** texts yields the messages of a socket until it closes. */
 export async function* texts(socket: WebSocket, connection: Connection): AsyncGenerator<string> {
   const waiting: string[] = []
   let open = true
@@ -139,7 +142,7 @@ export async function* texts(socket: WebSocket, connection: Connection): AsyncGe
   socket.onerror = lost
   socket.onmessage = ({ data }: MessageEvent<string>) => {
     connection.lives()
-    if (waiting.push(data) >= mostWaiting) close() // the reader is far behind: it goes on from where it is
+    if (waiting.push(data) >= maxWaiting) close() // the reader is far behind, and will reconnect from its position
     wake()
   }
   try {
@@ -152,7 +155,7 @@ export async function* texts(socket: WebSocket, connection: Connection): AsyncGe
   }
 }
 
-/** address has a ticket. */
+/** address returns the URL of a WebSocket, with a ticket. */
 async function address(core: Core, call: Call): Promise<string> {
   const { collection, since, ...rest } = call.query ?? {}
   const given = await ticket(core, call, { collection, since })
@@ -162,7 +165,10 @@ async function address(core: Core, call: Call): Promise<string> {
   return core.url(call.at!, { path: call.path, query: { ...parameters, consistency, heartbeat: true, ticket: given.ticket } }, '_ws').replace(/^http/, 'ws')
 }
 
-/** ticket asks for one. The answer comes when the location has what the session has seen, so the socket begins no earlier. */
+/**
+ * ticket requests a feed ticket. The location answers once it has caught up with the session, so the socket starts no
+ * earlier.
+ */
 export async function ticket(core: Core, call: Call, query: Query = {}): Promise<{ ticket: string, since: string }> {
   const ask: Call = { method: 'POST', path: '/changes/ticket', query, repeat: 'read', signal: call.signal }
   try {

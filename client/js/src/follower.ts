@@ -1,7 +1,7 @@
-/** Connected is told whether a follower has its connection. */
+/** Connected is called when a follower gains or loses its connection. */
 export type Connected = (connected: boolean) => void
 
-/** changesOf tells only of changes, until the signal ends it. */
+/** changesOf wraps a callback so that it is called only when the state changes, and not after the signal aborts. */
 export function changesOf(signal: AbortSignal, connected?: Connected): Connected {
   let last: boolean | undefined
   return (yes) => {
@@ -14,8 +14,8 @@ export function changesOf(signal: AbortSignal, connected?: Connected): Connected
 type Begin<T> = (signal: AbortSignal, connected: Connected) => AsyncGenerator<T, void, undefined>
 
 /**
- * Follower gives values as they come: `for await (const value of follower)`, or `follower.subscribe(show)`. Each loop and each subscription
- * has a connection of its own, and reconnects when it breaks.
+ * Follower yields values as they arrive: `for await (const value of follower)`, or `follower.subscribe(show)`. Each loop and each
+ * subscription has its own connection, and reconnects when it breaks.
  */
 export class Follower<T> implements AsyncIterable<T> {
   /** @internal */
@@ -34,8 +34,8 @@ export class Follower<T> implements AsyncIterable<T> {
   }
 
   /**
-   * subscribe calls `next` with each value until the function that it returns is called. `failed` is told why no more values come. `connected` is
-   * called with true when there is a connection, and with false while there is none: the values are then those of before.
+   * subscribe calls `next` with each value until the function that it returns is called. `failed` gets the error that ends the subscription.
+   * `connected` is called with true when there is a connection, and with false while there is none and the last value may be stale.
    */
   subscribe(next: (value: T) => void, failed?: (error: unknown) => void, connected?: Connected): () => void {
     const control = new AbortController()

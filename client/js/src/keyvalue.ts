@@ -18,7 +18,7 @@ export class KeyValues<T = unknown> {
     this.kv = path('kv', collectionName)
   }
 
-  /** create makes the collection, and tells whether it was missing. With `expiration`, entries may have an end. */
+  /** create creates the collection. It returns false if the collection existed. With `expiration`, entries may expire. */
   async create({ expiration = false } = {}): Promise<boolean> {
     const call: Call = { method: 'POST', path: this.kv, query: { expiration }, repeat: 'safe' }
     return unless(this.core.call(call).then(() => true), [1207], false)
@@ -33,7 +33,7 @@ export class KeyValues<T = unknown> {
     one(await this.setMany([{ _key: key, value, ...(expireAt !== undefined && { expireAt }) }]))
   }
 
-  /** delete removes an entry, and tells whether it was there. */
+  /** delete removes an entry. It returns false if the entry did not exist. */
   async delete(key: string): Promise<boolean> {
     return unless(this.deleteMany([key]).then(one).then(() => true), [1202, 101_000], false)
   }

@@ -1,9 +1,9 @@
 import { SelvedgeError } from './errors.js'
 
-const checkEvery = 10_000 // while the client is away from the first location
+const checkIntervalMs = 10_000 // while the client is away from the first location
 const checkTime = 3_000
 const checksToReturn = 3
-const keysLast = 600_000 // as long as the server remembers an idempotency key
+const keyLifetimeMs = 600_000 // as long as the server remembers an idempotency key
 
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -14,7 +14,7 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   })
 }
 
-/** backoff doubles from try to try, and is spread so that clients that failed together do not come back together. */
+/** backoff doubles with each try, and adds jitter so that clients that failed together do not retry together. */
 export function backoff(attempt: number): number {
   const limit = Math.min(50 * 2 ** attempt, 5_000)
   return limit * (0.25 + 0.75 * Math.random())
@@ -37,7 +37,7 @@ export class Locations {
 
   /** current is the location that calls go to. */
   get current(): string {
-    if (this.index > 0 && Date.now() - this.checked >= checkEvery) {
+    if (this.index > 0 && Date.now() - this.checked >= checkIntervalMs) {
       this.checked = Date.now()
       this.ask(this.list[0]!, (good) => {
         this.passed = good ? this.passed + 1 : 0
@@ -47,7 +47,7 @@ export class Locations {
     return this.list[this.index]!
   }
 
-  /** leave goes on to the next location, unless the client has left this one already. */
+  /** leave fails over to the next location, unless the client has left this one already. */
   leave(at: string): void {
     if (this.list[this.index] !== at) return
     this.index = (this.index + 1) % this.list.length
@@ -55,15 +55,15 @@ export class Locations {
     this.checked = Date.now()
   }
 
-  /** doubt leaves a location that does not answer, without waiting for that. */
+  /** doubt probes a location in the background, and leaves it if it does not answer. */
   doubt(at: string): void {
     if (this.list.length > 1) this.ask(at, (good) => { if (!good) this.leave(at) })
   }
 
-  /** hold notes where the write with a key of the caller may have happened. */
+  /** hold records the location at which a write with the caller's idempotency key may have happened. */
   hold(key: string, at: string): void {
     for (const [old, { since }] of this.holders) {
-      if (Date.now() - since < keysLast) break // the map is in the order of time
+      if (Date.now() - since < keyLifetimeMs) break // the map is in the order of time
       this.holders.delete(old)
     }
     this.holders.delete(key)
@@ -81,14 +81,14 @@ export class Locations {
   }
 }
 
-/** byAnswer puts locations in the order in which they answer; those that do not serve are the last. */
+/** byAnswer sorts locations by response time. Those that do not serve come last. */
 export async function byAnswer(urls: string[]): Promise<string[]> {
   const good: string[] = []
   await Promise.all(urls.map(async (url) => { if (await serves(url)) good.push(url) }))
   return [...good, ...urls.filter((url) => !good.includes(url))]
 }
 
-/** serves tells whether a location answers, and takes writes: one that does not may lack what others have taken since. */
+/** serves reports whether a location answers and takes writes. One that takes none may lack recent writes of the others. */
 async function serves(at: string): Promise<boolean> {
   try {
     const answer = await fetch(`${at}/health/ready`, { signal: AbortSignal.timeout(checkTime) })
@@ -100,8 +100,8 @@ async function serves(at: string): Promise<boolean> {
 }
 
 /**
- * usable says whether a client that has reached one address can use another: one of its own machine only if the first is, too, and an unencrypted
- * one only if the first is.
+ * usable reports whether a client that has reached one address may use another: a loopback address only if the first is one, and an unencrypted
+ * one only if the first is unencrypted.
  */
 export function usable(reached: string, other: string): boolean {
   if (!/^https?:\/\/[^/?#@\s]+$/.test(other)) return false

@@ -89,7 +89,7 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
         batch = this.took(await at.call<Batch<T>>({ method: 'PUT', path: path('cursor', id!), signal: this.options.signal }))
       }
     } finally {
-      // What was not read need not be kept. A failure of that ends by itself.
+      // Free the unread rows. If this request fails, the cursor expires by itself.
       if (batch?.hasMore) at.call({ method: 'DELETE', path: path('cursor', batch.id!), repeat: 'safe' }).catch(() => undefined)
     }
   }
@@ -102,14 +102,14 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
 }
 
 export interface LiveOptions {
-  /** Run the query at least every so many seconds, for results that depend on the time. */
+  /** The maximum number of seconds between two runs of the query, for results that depend on the time. */
   every?: number
   signal?: AbortSignal
 }
 
 interface LiveMessage<T> { result?: T[], changes?: { at: number, remove: number, insert: T[] }[] }
 
-/** live gives the result of a query, and again whenever it has changed. Rows that did not change are the same objects as before. */
+/** live yields the result of a query, and again whenever it has changed. Unchanged rows keep their object identity. */
 export function live<T>(core: Core, statement: Statement, { every, signal }: LiveOptions = {}): Follower<T[]> {
   return new Follower(async function* (until, connected) {
     let rows: T[] = []
@@ -127,14 +127,14 @@ export interface ChangesOptions {
   collection?: string
   /** `start`, `now` (the default) or the token of a message. */
   since?: string
-  /** Is called with the token of the place where the feed begins: what is written after that will be told. */
+  /** Called with the token of the feed's starting position. The feed reports every write after it. */
   opened?: (token: string) => void
   signal?: AbortSignal
 }
 
 /** Changes are those of one transaction. */
 export interface Changes<T = unknown> {
-  /** The place after this message, from which a feed can go on. */
+  /** The position after this message, from which a feed can resume. */
   token: string
   transaction: string
   changes: Change<T>[]
@@ -151,7 +151,7 @@ export interface Change<T = unknown> {
   document?: T
 }
 
-/** changes gives all transactions after a place, none is left out. The last one may come again after an interruption. */
+/** changes yields every transaction after a position. The last one may be repeated after an interruption. */
 export function changes<T>(core: Core, { collection, since = 'now', opened, signal }: ChangesOptions): Follower<Changes<T>> {
   return new Follower(async function* (until, connected) {
     let place = since

@@ -5,13 +5,13 @@ import type { Bind, Follower, LiveOptions, Selvedge, Statement, Stored } from '.
 export interface Live<T> {
   data: T | undefined
   error: Error | undefined
-  /** Whether there is a connection; undefined until that is known. Without one, `data` is that of before. */
+  /** Whether there is a connection; undefined until that is known. Without one, `data` is the last result. */
   connected: boolean | undefined
 }
 
 const nothing = { data: undefined, error: undefined, connected: undefined }
 
-/** useFollower subscribes while the component is there, anew when the client or the key changes. */
+/** useFollower subscribes while the component is mounted, and again when the client or the key changes. */
 function useFollower<T>(db: Selvedge, key: string, follow: () => Follower<T>): Live<T> {
   const [state, setState] = useState<Live<T> & { of?: string }>(nothing)
   useEffect(() => {
@@ -23,7 +23,7 @@ function useFollower<T>(db: Selvedge, key: string, follow: () => Follower<T>): L
       (error) => { change({ error: error as Error }) },
       (connected) => { change({ connected }) },
     )
-  }, [db, key]) // the key says what follow does
+  }, [db, key]) // the key identifies `follow`
   return state.of === key ? state : nothing
 }
 

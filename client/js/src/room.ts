@@ -3,20 +3,20 @@ import { SelvedgeError } from './errors.js'
 import { type Connection, type Event, follow, texts, ticket } from './events.js'
 import { changesOf } from './follower.js'
 
-/** Guest is somebody in a room, and what they show of themselves. */
+/** Guest is a participant in a room, with the data that it shares. */
 export interface Guest<G = unknown> {
   id: string
   data: G
 }
 
-/** RoomEvents are functions that are told what happens in a room. */
+/** RoomEvents are the callbacks for the events of a room. */
 export interface RoomEvents<G, M> {
-  /** All who are in the room, this client included: at first, and whenever that changes. */
+  /** Called with all guests, including this client, on entering and whenever they change. */
   guests?: (guests: Guest<G>[]) => void
   /** A message of another guest, or of a server: then `from` is undefined. */
   message?: (message: M, from: Guest<G> | undefined) => void
   connected?: (connected: boolean) => void
-  /** Why the room cannot be entered, or not any more. If left out, that is an unhandled rejection. */
+  /** Called if the room cannot be entered or re-entered. If left out, the error is an unhandled rejection. */
   failed?: (error: unknown) => void
 }
 
@@ -24,16 +24,16 @@ interface Told<G, M> {
   id?: string, guests?: Guest<G>[], joined?: Guest<G>, changed?: Guest<G>, left?: Guest<G>, from?: string, message?: M
 }
 
-const mostEarly = 100 // messages that are sent before the room is entered
-const longestData = 4 << 10
-const longestMessage = 64 << 10
+const maxEarly = 100 // messages that are sent before the room is entered
+const maxDataBytes = 4 << 10
+const maxMessageBytes = 64 << 10
 const noRight = 1008 // the code with which the server closes when a right is missing, or the token has expired
 
 /** Room is a place where clients see each other and exchange messages that are not stored. It is entered again after an interruption. */
 export class Room<G = unknown, M = unknown> {
-  /** Who is in the room, as far as this client knows. */
+  /** The guests of the room, as far as this client knows. */
   guests: Guest<G>[] = []
-  /** This client among the guests; it has another one after an interruption. */
+  /** This client's id among the guests. It changes after an interruption. */
   id = ''
   private socket: WebSocket | undefined
   private early: string[] | undefined = []
@@ -43,7 +43,7 @@ export class Room<G = unknown, M = unknown> {
   /** @internal */
   constructor(private readonly core: Core, private readonly path: string, private data: G | undefined, private readonly on: RoomEvents<G, M>) {
     if (!('WebSocket' in globalThis)) throw new SelvedgeError('a room needs WebSocket, which Node.js has since version 22: set globalThis.WebSocket to that of the package ws')
-    text(data, longestData)
+    text(data, maxDataBytes)
     this.stay().catch((error: unknown) => {
       if (!on.failed) throw error // as an unhandled rejection, so that it is seen
       on.failed(error)
@@ -52,14 +52,14 @@ export class Room<G = unknown, M = unknown> {
 
   /** send sends a message to all others. Without a connection it is lost, and the result is false. */
   send(message: M): boolean {
-    return this.tell(text({ message }, longestMessage))
+    return this.tell(text({ message }, maxMessageBytes))
   }
 
   /** change replaces what others see of this guest. */
   change(data: G): void {
-    text(data, longestData)
+    text(data, maxDataBytes)
     this.data = data
-    if (!this.socket) return // it is part of entering
+    if (!this.socket) return // the data is sent on entering
     this.tell(text({ data }))
     this.update(this.guests.map((guest) => (guest.id === this.id ? { ...guest, data } : guest)))
   }
@@ -73,7 +73,7 @@ export class Room<G = unknown, M = unknown> {
       this.socket.send(frame)
       return true
     }
-    return this.early !== undefined && this.early.length < mostEarly && this.early.push(frame) > 0
+    return this.early !== undefined && this.early.length < maxEarly && this.early.push(frame) > 0
   }
 
   private update(guests: Guest<G>[]): void {
@@ -88,8 +88,8 @@ export class Room<G = unknown, M = unknown> {
   }
 
   private async* enter(core: Core, call: Call, connection: Connection): AsyncGenerator<Event> {
-    // A browser does not tell why a socket was refused. This request does, unless the data needs the right to write: what is sent later is
-    // refused with a reason.
+    // A browser does not reveal why a socket was refused. This request does, except when the data needs the right to write; data that is
+    // sent later is refused with a reason.
     if (this.refused) await core.once(call, async (response) => response.text())
     const { ticket: given } = await ticket(core, call)
     const data = this.refused ? '' : text(this.data)
@@ -108,7 +108,7 @@ export class Room<G = unknown, M = unknown> {
     if (end?.code === noRight) throw new SelvedgeError(end.reason, 401)
   }
 
-  /** entered sends what has gathered. */
+  /** entered sends the messages that were queued. */
   private entered(socket: WebSocket, data: string): void {
     this.refused = false
     this.socket = socket
@@ -128,7 +128,7 @@ export class Room<G = unknown, M = unknown> {
   }
 }
 
-/** text is JSON, which must not be longer than the server takes. */
+/** text encodes a value as JSON, and refuses one that exceeds the server's limit. */
 function text(value: unknown, most = Infinity): string {
   const json = JSON.stringify(value) as string | undefined ?? ''
   const length = new TextEncoder().encode(json).length

@@ -1,6 +1,6 @@
 /**
- * Session holds the tokens that together say what the client has seen. One is enough while calls follow each other. Two calls at the same
- * time get two answers of which neither covers the other, so both are kept until an answer to a request that carried both.
+ * Session holds the tokens that together cover everything that the client has seen. One is enough for sequential calls. Two concurrent
+ * calls get two tokens of which neither covers the other, so both are kept until a request that carried both is answered.
  */
 export class Session {
   tokens: string[] = []
@@ -15,12 +15,12 @@ export class Session {
     this.tokens = [...new Set(text.split(',').map((token) => token.trim()).filter(Boolean))]
   }
 
-  /** answered replaces what the request carried by what its answer says. */
+  /** answered replaces the tokens that a request carried with the token of its answer. */
   answered(sent: string[], token: string | null): void {
     if (token) this.tokens = [...this.tokens.filter((have) => have !== token && !sent.includes(have)), token]
   }
 
-  /** elsewhere tells whether what the session has seen was answered by another location. */
+  /** elsewhere reports whether the session's newest answer came from another location. */
   elsewhere(at: string): boolean {
     return this.tokens.length > 0 && this.at !== at
   }

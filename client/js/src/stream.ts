@@ -1,29 +1,10 @@
-import type { Operation } from './client.js'
 import { unless, write } from './collection.js'
 import { consume, type ConsumeOptions, type Extend, insist, type Subscription } from './consume.js'
 import { type Call, type Core, path } from './core.js'
 import { Follower } from './follower.js'
+import type { Message, PublishOptions } from './message.js'
+import type { Operation } from './operation.js'
 import { Room, type RoomEvents } from './room.js'
-
-export interface PublishOptions {
-  /** Messages with the same key go to the same consumer of a key-shared subscription. */
-  key?: string
-  properties?: Record<string, string>
-  /** Unix milliseconds. */
-  eventTime?: number
-  /** Unix milliseconds; no subscription delivers the message before. */
-  due?: number
-}
-
-export interface Message<T> extends PublishOptions {
-  id: string
-  publishedAt: string
-  value: T
-  /** The content in base64, when it is no JSON. */
-  payload?: string
-  /** Earlier deliveries of the subscription that failed. */
-  failed?: number
-}
 
 /** ChangeEvent is a message of the stream `NAME:events`, to which a collection with `events` publishes each change of a document. */
 export interface ChangeEvent<T> {
@@ -43,8 +24,8 @@ export class Stream<T = unknown> {
   }
 
   /**
-   * create makes the stream, and tells whether it was missing. `retention` is a time such as `12h` or `7d`. With `compact` the last message
-   * of each key is kept beyond it.
+   * create creates the stream. It returns false if the stream existed. `retention` is a duration such as `12h` or `7d`. With `compact` the
+   * last message of each key is kept beyond it.
    */
   async create({ retention, local = false, compact }: { retention?: string, local?: boolean, compact?: boolean } = {}): Promise<boolean> {
     const call: Call = { method: 'POST', path: this.stream, query: { retention, compact, global: !local }, repeat: 'safe' }
@@ -55,7 +36,7 @@ export class Stream<T = unknown> {
     await this.core.call({ method: 'DELETE', path: this.stream })
   }
 
-  /** publish publishes a message and gives its id. */
+  /** publish publishes a message and returns its id. */
   async publish(value: T, options?: PublishOptions): Promise<string> {
     return (await this.publishMany([{ ...options, value }]))[0]!
   }
@@ -65,11 +46,11 @@ export class Stream<T = unknown> {
     return (await this.core.call<{ result: string[] }>({ method: 'POST', path: `${this.stream}/messages`, body: messages, repeat: 'keyed' })).result
   }
 
-  /** messages gives all messages after a place, and then those to come. `after` is as for a subscription. */
+  /** messages yields all messages after a position, and then new ones as they arrive. `after` is as for a subscription. */
   messages({ after = 'latest', signal }: { after?: string, signal?: AbortSignal } = {}): Follower<Message<T>> {
     const { core, stream } = this
     return new Follower(async function* (until, connected) {
-      let wait = 0 // the first answer comes at once, and tells that there is a connection
+      let wait = 0 // the first answer comes immediately, which confirms the connection
       for (let place = after; !until.aborted;) {
         const call = (): Call => ({ method: 'GET', path: `${stream}/messages`, query: { after: place, wait }, long: true, signal: until })
         const answer = await insist(() => core.call<{ result: Message<T>[], next: string }>(call()), until, () => {

@@ -1,4 +1,4 @@
-// What breaks: the connections of a client, and its location.
+// Tests of broken connections and failed locations.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -12,7 +12,7 @@ const { planet } = await start({ locations: 'fra,syd' })
 const pages = await site({ 'watching.js': readFileSync(new URL('watching.js', import.meta.url)) })
 after(() => pages.close())
 
-// inPage watches in a browser, and gives what is seen there.
+// inPage watches in a browser, and returns a function that reads the result.
 async function inPage(page, urls, collection) {
   await page.goto(pages.url)
   await page.evaluate(async ([site, at, key, name]) => {
@@ -32,8 +32,8 @@ async function inNode(urls, collection) {
   return () => ({ ...seen, keys: [...seen.keys] })
 }
 
-// interrupted writes at the other location while the line of a watcher breaks again and again. Then it has seen every write, and its live
-// query is the query.
+// interrupted writes at the other location while a watcher's connection breaks repeatedly. The watcher must then have seen every write,
+// and its live query must have the current result.
 async function interrupted(name, watch) {
   const writer = connect(planet.url(1), { apiKey })
   const things = writer.collection(name)
@@ -74,7 +74,7 @@ test('in a browser too', async ({ page, expect }) => {
   assert.deepEqual([...sockets].sort(), ['changes', 'live'])
 })
 
-// killed ends the location of a client with two. What the client followed and what it wrote go on at the other one.
+// killed kills one of a client's two locations. Its feeds and its writes must continue at the other.
 async function killed(name, watch, act) {
   const { places: [fra, syd], close } = await mesh()
   try {
@@ -109,7 +109,7 @@ nodeTest('in Node.js, a client goes on when its location is killed', async () =>
 test('in a browser too, its location may be killed', async ({ page, expect }) => {
   expect.errors(/ERR_|WebSocket/)
   await killed('kept', (urls, name) => inPage(page, urls, name), (name, key) => page.evaluate(async ([collection, _key]) => {
-    await window.db.collection(collection).get('before') // a browser does not tell whether a write was sent, so a read finds out
+    await window.db.collection(collection).get('before') // a browser does not reveal whether a write was sent, so a read detects the failure
     await window.db.collection(collection).insert({ _key, n: 2 })
     return window.db.url
   }, [name, key]))

@@ -108,7 +108,7 @@ test('a change feed begins where another one ended', async () => {
     break
   }
   for await (const { changes } of db.at(syd).changes({ collection: 'logs', since: token })) {
-    if (changes[0].key === 'a') continue // another location may tell it again
+    if (changes[0].key === 'a') continue // another location may report it again
     assert.deepEqual([changes[0].type, changes[0].key, changes[0].origin], ['write', 'b', 'fra'])
     break
   }

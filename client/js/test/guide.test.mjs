@@ -1,4 +1,5 @@
-// The programs of docs/guides/javascript.md, each in a process of its own. It prints what the page shows behind it.
+// Runs the programs of docs/guides/javascript.md, each in its own process. Each must print the output that follows it
+// on the page.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'

@@ -1,4 +1,4 @@
-// What a consumer does with the rest of a pull after a message has failed, against a server that the test plays.
+// Tests how a consumer treats the rest of a pull after a failed message, against a mock server.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

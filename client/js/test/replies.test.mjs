@@ -1,4 +1,4 @@
-// What the client makes of the replies of a server that the test plays.
+// Tests how the client interprets the replies of a mock server.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -12,7 +12,7 @@ after(() => pages.close())
 const db = connect(planet.url(), { apiKey })
 await db.stream('boards').create()
 
-// enter opens a page that is in a room, and gives what it has been told.
+// enter opens a page that joins a room, and returns the events that it has received.
 async function enter(page, url, name, options = { apiKey }) {
   await page.goto(pages.url)
   await page.evaluate(async ([site, at, given, who]) => {

@@ -1,5 +1,5 @@
-// What the tests of the client stand on, besides the planets and the browser of the console's tests: locations that are processes of their
-// own, a line that breaks, and pages.
+// Test fixtures of the client, in addition to the console tests' planets and browser: locations in separate processes, a proxy that can
+// break connections, and pages.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ export const client = fileURLToPath(new URL('..', import.meta.url))
 export const binary = process.env.SELVEDGE_BINARY || join(client, '../../bin/selvedge')
 export const apiKey = 'demo.root.secret'
 
-// guide gives the blocks of the page about this client that have a kind.
+// guide returns the code blocks of the client's guide that name a language.
 export function guide() {
   const page = readFileSync(join(client, '../../docs/guides/javascript.md'), 'utf8')
   return [...page.matchAll(/^```(\w+)[^\n]*\n(.*?)^```$|^```\n.*?^```$/gms)].filter(([, kind]) => kind)
@@ -82,8 +82,8 @@ export async function mesh() {
   return { places, close }
 }
 
-// line is a connection to a location that can be broken: all that goes through it ends, and what comes next is let through.
-// After `refuse`, that happens when the function is called that it gives.
+// line is a proxy to a location. Breaking it closes all current connections, and new ones pass. After `refuse`, new ones
+// pass only once the function that it returns is called.
 export async function line(to) {
   const open = new Set()
   let refusing = false

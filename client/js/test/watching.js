@@ -1,4 +1,4 @@
-// What a program sees that watches a collection, in Node.js and in a page alike: the rows of a live query, and the keys that a change feed told.
+// Watches a collection, in Node.js or in a page, and records the rows of a live query and the keys that a change feed reports.
 
 /**
  * @param {import('../dist/index.js').Selvedge} db
