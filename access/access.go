@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -22,19 +23,20 @@ const RootUser = "root"
 
 // The collections of the system fabric that hold what this package knows.
 const (
-	usersCollection  = "_users"
-	keysCollection   = "_apikeys"
-	configCollection = "_config"
-	rolesCollection  = "_roles"
+	usersCollection  = reserved.Users
+	keysCollection   = reserved.APIKeys
+	configCollection = reserved.Config
+	rolesCollection  = reserved.Roles
 
-	tenantsCollection = "_tenants"
+	tenantsCollection = reserved.Tenants
+	namesCollection   = reserved.TenantNames
 )
 
 // Reserved tells whether a collection is only ever touched by this package.
 // No verb may show or change it, whatever fabric it is in.
 func Reserved(collection string) bool {
 	switch collection {
-	case usersCollection, keysCollection, configCollection, rolesCollection, tenantsCollection:
+	case usersCollection, keysCollection, configCollection, rolesCollection, tenantsCollection, namesCollection:
 		return true
 	}
 	return false
@@ -45,6 +47,7 @@ type Identity struct {
 	Tenant, User string
 	KeyID        string // the API key used, empty otherwise
 	Scope        string // what a ticket of the user is for, see scope; empty otherwise
+	Subject      string // the device, if its ticket or certificate names it; set only for MQTT
 	Home         bool   // the tenant is the planet's own; set by Authenticate
 	Less         bool   // the credential may do less than its user: a ticket, or an API key with roles or grants of its own
 }
@@ -56,7 +59,11 @@ func (i Identity) Root() bool { return i.User == RootUser && !i.Less }
 func (i Identity) Admin() bool { return i.Home && i.Root() }
 
 // Bearer names who has what is kept for a caller: the user, but each ticket and each limited API key apart.
+// All credentials with the same subject have one bearer, so that a device keeps its session when its credential is renewed.
 func (i Identity) Bearer() string {
+	if i.Subject != "" {
+		return i.Tenant + "//" + i.Subject // no user has an empty name
+	}
 	if !i.Less {
 		return i.Tenant + "/" + i.User
 	}
@@ -98,6 +105,8 @@ type Config struct {
 	Home string
 	// Operations are those of the public interface, each with the operations that a role denies by naming it.
 	Operations map[string][]string
+	// CheapHashes makes new password hashes at the lowest cost that Argon2 has. It is for tests that create many users.
+	CheapHashes bool
 }
 
 // Access answers who somebody is. It is safe for concurrent use.
@@ -109,7 +118,7 @@ type Access struct {
 	known  atomic.Pointer[string] // what planet found
 	hasher *hasher
 	pepper [32]byte // keys the memory of checked passwords; differs per start
-	alarm  *alarm
+	alarm  *changeNotifier
 	naming sync.Mutex // one at a time looks whether an e-mail address is free and takes it
 	stop   context.CancelFunc
 	done   chan struct{}
@@ -119,8 +128,11 @@ type Access struct {
 
 // Open starts following the system fabric. Close ends that.
 func Open(cfg Config) (*Access, error) {
-	a := &Access{rolebook: rolebook{records{system: cfg.System}, cfg.Operations}, clock: cfg.Clock, random: random{cfg.Rand}, alarm: newAlarm(), done: make(chan struct{})}
+	a := &Access{rolebook: rolebook{records{system: cfg.System}, cfg.Operations}, clock: cfg.Clock, random: random{cfg.Rand}, alarm: newChangeNotifier(), done: make(chan struct{})}
 	a.hasher = newHasher(a.random)
+	if cfg.CheapHashes {
+		a.hasher.memory, a.hasher.passes = 8, 1
+	}
 	if cfg.Open {
 		a.open = cfg.OpenTenant
 	}
@@ -129,7 +141,7 @@ func Open(cfg Config) (*Access, error) {
 	}
 	a.random.fill(a.pepper[:])
 	a.cache.reset()
-	a.unobserve = fabric.Observe(cfg.System, a.invalidate)
+	a.unobserve = cfg.System.Observers().Add(a.invalidate)
 	ctx, stop := context.WithCancel(context.Background())
 	a.stop = stop
 	go func() {

@@ -20,7 +20,13 @@ import (
 // system is a system fabric in memory.
 func system(t testing.TB) *fabric.Fabric {
 	t.Helper()
-	f, err := fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	return systemAtLevel(t, nil)
+}
+
+// systemAtLevel is a system fabric whose lowest feature level is the result of a function.
+func systemAtLevel(t testing.TB, lowest func() uint32) *fabric.Fabric {
+	t.Helper()
+	f, err := fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest})
 	if err == nil {
 		err = f.Create(context.Background(), member.Change{Kind: member.Create, Origin: 1, Fabric: "s", Name: "fra"})
 	}
@@ -33,7 +39,7 @@ func system(t testing.TB) *fabric.Fabric {
 
 func open(t testing.TB, f *fabric.Fabric, change func(*Config)) *Access {
 	t.Helper()
-	cfg := Config{System: f, Clock: env.RealClock(), Rand: env.Real().Rand}
+	cfg := Config{System: f, Clock: env.RealClock(), Rand: env.Real().Rand, CheapHashes: true}
 	if change != nil {
 		change(&cfg)
 	}
@@ -152,7 +158,7 @@ func TestNothingIsStoredInClear(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := f.View()
-	defer shut(v)
+	defer closeView(v)
 	for _, c := range []string{usersCollection, keysCollection} {
 		docs, err := v.Scan(c, "", 10, false)
 		if err != nil || len(docs) != 1 {

@@ -12,32 +12,32 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Access tokens are API keys that drivers of the AQL family send as a password. Their text is that of the key behind
-// accessPrefix, and their number is in the id of the key.
+// Access tokens are API keys that AQL drivers send as a password. A token is accessPrefix
+// followed by the key, and its number is part of the key's id.
 const (
-	accessPrefix = "v1."
-	accessID     = "token-"
-	accessMost   = 1 << 31 // numbers are below
-	accessLife   = 90 * 24 * time.Hour
+	accessPrefix           = "v1."
+	accessID               = "token-"
+	maxAccessTokenNumber   = 1 << 31 // exclusive upper bound
+	defaultAccessTokenLife = 90 * 24 * time.Hour
 )
 
 // AccessToken describes an access token.
 type AccessToken struct {
 	Key
 	Number int64
-	Text   string // known only when it is made
+	Text   string // set only on creation
 }
 
-// lasts tells whether a key is good at a time in Unix milliseconds.
-func (k *Key) lasts(now int64) bool { return k.Active && (k.Until == 0 || now < k.Until*1000) }
+// validAt reports whether a key is valid at a time in Unix milliseconds.
+func (k *Key) validAt(now int64) bool { return k.Active && (k.Until == 0 || now < k.Until*1000) }
 
-// IsAccessToken tells whether a password looks like an access token, which needs no user.
+// IsAccessToken reports whether a password has the form of an access token, which needs no user name.
 func IsAccessToken(password string) bool {
 	_, _, _, ok := SplitKey(strings.TrimPrefix(password, accessPrefix))
 	return ok && strings.HasPrefix(password, accessPrefix)
 }
 
-// byAccessToken checks an access token in the place of a password. The user may be left out.
+// byAccessToken authenticates an access token that was sent as a password. user may be empty.
 func (a *Access) byAccessToken(user, text string) (Identity, bool) {
 	if !IsAccessToken(text) {
 		return Identity{}, false
@@ -46,14 +46,15 @@ func (a *Access) byAccessToken(user, text string) (Identity, bool) {
 	return id, err == nil && (user == "" || user == id.User)
 }
 
-// CreateAccessToken makes an access token. Until is in Unix seconds; zero is a time from now.
+// CreateAccessToken creates an access token. until is in Unix seconds; zero selects the
+// default lifetime.
 func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label string, until int64) (AccessToken, error) {
 	now := a.clock.WallMs()
 	if until == 0 {
-		until = now/1000 + int64(accessLife.Seconds())
+		until = now/1000 + int64(defaultAccessTokenLife.Seconds())
 	}
 	if label == "" || len(label) > 100 || until <= now/1000 {
-		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an end that is to come", ErrBadArgument)
+		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
 	}
 	if _, err := a.alive(tenant, user); err != nil {
 		return AccessToken{}, fmt.Errorf("%w: %s", ErrUserNotFound, user)
@@ -65,13 +66,13 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 	if slices.ContainsFunc(all, func(t AccessToken) bool { return t.Label == label }) {
 		return AccessToken{}, fmt.Errorf("%w: %s has an access token of the name %s", ErrKeyExists, user, label)
 	}
-	t := AccessToken{Number: int64(a.random.Uint64() % accessMost)}
-	w, whole := a.keyWrite(fabric.Insert, tenant, user, accessID+strconv.FormatInt(t.Number, 10), "")
+	t := AccessToken{Number: int64(a.random.Uint64() % maxAccessTokenNumber)}
+	w, keyText := a.keyWrite(fabric.Insert, tenant, user, accessID+strconv.FormatInt(t.Number, 10), "")
 	w.Document = w.Document.With("label", value.String(label)).With("until", value.Int(until))
 	if _, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
 		return AccessToken{}, err
 	}
-	t.Key, t.Text = keyOf(w.Document).Key, accessPrefix+whole
+	t.Key, t.Text = keyOf(w.Document).Key, accessPrefix+keyText
 	return t, nil
 }
 
@@ -84,8 +85,8 @@ func (a *Access) AccessTokens(tenant, user string) ([]AccessToken, error) {
 	out := []AccessToken{}
 	for _, k := range keys {
 		number, found := strings.CutPrefix(k.ID, accessID)
-		if n, bad := strconv.ParseInt(number, 10, 64); found && bad == nil && k.User == user && k.Label != "" {
-			k.Active = k.lasts(a.clock.WallMs())
+		if n, parseErr := strconv.ParseInt(number, 10, 64); found && parseErr == nil && k.User == user && k.Label != "" {
+			k.Active = k.validAt(a.clock.WallMs())
 			out = append(out, AccessToken{Key: k, Number: n})
 		}
 	}

@@ -7,23 +7,27 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Guest is somebody who has proved elsewhere to be who the name or e-mail address says.
+// Guest is a person whom an external identity provider has authenticated.
 type Guest struct {
-	Tenant             string // the planet's root tenant when it is empty
-	Name               string // of the user; empty to find it by the e-mail address
+	Tenant             string // empty means the planet's root tenant
+	Name               string // the provider's name for the person, which decides the user name; empty to look the user up by e-mail address
+	Account            Account
 	Email, DisplayName string
-	// Roles, unless nil, are those that the user has from now on in these fabrics; in others nothing changes.
+	// Roles replaces the user's roles in the listed fabrics. Other fabrics are unaffected.
 	Roles map[string][]string
-	// Create makes a user for a guest with a role that has none yet.
+	// Create allows creating the user, provided that the guest has a role.
 	Create bool
+
+	byEmail, bySubject bool // how the user is found
 }
 
-// MapGroups gives the roles of somebody in some groups. The mapping says which roles each group has, by fabric; every
-// fabric in it is in the result, so that who left a group loses its roles.
+// MapGroups returns the roles, by fabric, of a member of some groups. The result includes
+// every fabric in the mapping, so that a user who left a group loses its roles.
 func MapGroups(mapping map[string]map[string][]string, groups []string) map[string][]string {
 	out := map[string][]string{}
 	for group, fabrics := range mapping {
@@ -42,7 +46,8 @@ func MapGroups(mapping map[string]map[string][]string, groups []string) map[stri
 	return out
 }
 
-// Admit signs a token for a guest. The user root is none: nobody else decides who that is.
+// Admit signs a token for a guest. It refuses the user root, because an external provider
+// must not decide who that is.
 func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	if g.Tenant == "" {
 		g.Tenant = a.planet()
@@ -54,18 +59,21 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 			}
 		}
 	}
+	g.byEmail, g.bySubject = g.Name == "", g.Name != "" && g.Name == g.Account.Subject
 	u, err := g.find(a)
 	switch {
 	case err != nil:
 		return "", Identity{}, err
 	case u == nil:
-		err = g.welcome(ctx, a)
+		err = g.provision(ctx, a)
 	case u.Name == RootUser:
 		err = fmt.Errorf("%w: the user root signs in with its own password or key alone", ErrUnauthorized)
 	case !u.Active:
 		err = fmt.Errorf("%w: the user %s is not active", ErrUnauthorized, u.Name)
 	default:
-		err = g.regroup(ctx, a, &u.held)
+		if err = g.link(ctx, a); err == nil {
+			err = g.syncRoles(ctx, a, &u.held)
+		}
 	}
 	if err != nil {
 		return "", Identity{}, err
@@ -75,28 +83,48 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	return token, id, err
 }
 
-// find gives the user of a guest, nil when there is none, and completes the name.
+// find returns the guest's user, or nil, and sets g.Name to the name of that user.
 func (g *Guest) find(a *Access) (*user, error) {
-	if g.Name == "" {
-		if !strings.Contains(g.Email, "@") {
-			return nil, fmt.Errorf("%w: %q is no e-mail address", ErrUnauthorized, g.Email)
+	if g.Name != "" {
+		if CheckUser(g.Name) != nil || isDerivedName(g.Name) {
+			g.Name = derivedName(g.Account.Issuer, g.Name)
 		}
-		known, err := a.ByEmail(g.Email)
-		switch {
-		case errors.Is(err, ErrUserNotFound):
-			g.Name = nameOf(g.Email)
-			return nil, nil
-		case err != nil:
-			return nil, err
-		case known.Tenant != g.Tenant:
-			return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
-		}
-		g.Name = known.Name
+		return a.findUser(g.Tenant, g.Name)
 	}
+	if !strings.Contains(g.Email, "@") {
+		return nil, fmt.Errorf("%w: %q is not an e-mail address", ErrUnauthorized, g.Email)
+	}
+	known, err := a.ByEmail(g.Email)
+	switch {
+	case errors.Is(err, ErrUserNotFound):
+		g.Name = nameOf(g.Email)
+		other, err := a.findUser(g.Tenant, g.Name)
+		if other != nil || CheckUser(g.Name) != nil {
+			g.Name = derivedName(g.Account.Issuer, g.Email)
+		}
+		return nil, err
+	case err != nil:
+		return nil, err
+	case known.Tenant != g.Tenant:
+		return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
+	case lowerASCII(known.Email) != lowerASCII(g.Email): // case folding takes a dotless i for an i, and the Kelvin sign for a k
+		return nil, fmt.Errorf("%w: the address %+q only resembles that of a user", ErrUnauthorized, g.Email)
+	}
+	g.Name = known.Name
 	return a.findUser(g.Tenant, g.Name)
 }
 
-// nameOf makes the name of a user of an e-mail address.
+// lowerASCII returns the ASCII characters of a text in lower case.
+func lowerASCII(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, text)
+}
+
+// nameOf derives a user name from an e-mail address.
 func nameOf(email string) string {
 	name := strings.Map(func(r rune) rune {
 		if CheckUser("_"+string(r)) != nil {
@@ -110,51 +138,58 @@ func nameOf(email string) string {
 	return name
 }
 
-// welcome makes the user of a guest, with a password that nobody knows: tokens hang on it.
-func (g *Guest) welcome(ctx context.Context, a *Access) error {
+// provision creates the guest's user. It sets a random password, because tokens are bound to
+// the password hash.
+func (g *Guest) provision(ctx context.Context, a *Access) error {
 	if !g.Create {
-		return fmt.Errorf("%w: there is no user for %s here; ask the owner of the planet for one", ErrUnauthorized, g.who())
+		return fmt.Errorf("%w: there is no user for %s here; ask the owner of the planet for one, with the name %s", ErrUnauthorized, g.label(), g.Name)
 	}
-	if !some(g.Roles) {
-		return g.nothing()
+	if !hasAnyRole(g.Roles) {
+		return g.errNoRole()
 	}
 	u := User{Tenant: g.Tenant, Name: g.Name, Email: g.Email, DisplayName: g.DisplayName, Active: true, Extra: value.Object()}
-	return createUser(ctx, a, u, a.random.text(secretBytes), one(rolesMember, rolesValue(g.Roles)))
+	extraMembers := []value.Member{field(rolesMember, rolesValue(g.Roles)), g.Account.member()}
+	err := createUser(ctx, a, u, a.random.text(secretBytes), extraMembers...)
+	if errors.Is(err, ErrEmailExists) && !g.byEmail { // several accounts can have one address, but only one user
+		u.Email = ""
+		err = createUser(ctx, a, u, a.random.text(secretBytes), extraMembers...)
+	}
+	return err
 }
 
-// regroup gives a user the roles of a guest, if they are others.
-func (g *Guest) regroup(ctx context.Context, a *Access, had *held) error {
+// syncRoles gives a user the guest's roles if they differ.
+func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) error {
 	if g.Roles == nil {
 		return nil
 	}
-	now := maps.Clone(had.roles)
-	if now == nil {
-		now = map[string][]string{}
+	merged := maps.Clone(current.roles)
+	if merged == nil {
+		merged = map[string][]string{}
 	}
-	maps.Copy(now, g.Roles)
-	if had.roles == nil || !maps.EqualFunc(now, had.roles, slices.Equal) {
-		if err := a.hold(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, one(rolesMember, rolesValue(g.Roles))); err != nil {
+	maps.Copy(merged, g.Roles)
+	if current.roles == nil || !maps.EqualFunc(merged, current.roles, slices.Equal) {
+		if err := a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, field(rolesMember, rolesValue(g.Roles))); err != nil {
 			return err
 		}
 	}
-	if !some(now) && len(had.grants) == 0 {
-		return g.nothing()
+	if !hasAnyRole(merged) && len(current.grants) == 0 {
+		return g.errNoRole()
 	}
 	return nil
 }
 
-func (g *Guest) who() string {
+func (g *Guest) label() string {
 	if g.Email != "" {
 		return g.Email
 	}
 	return g.Name
 }
 
-func (g *Guest) nothing() error {
-	return fmt.Errorf("%w: no group of %s has a role here; ask the owner of the planet", ErrUnauthorized, g.who())
+func (g *Guest) errNoRole() error {
+	return fmt.Errorf("%w: no group of %s has a role here; ask the owner of the planet", ErrUnauthorized, g.label())
 }
 
-func some(roles map[string][]string) bool {
+func hasAnyRole(roles map[string][]string) bool {
 	for _, names := range roles {
 		if len(names) > 0 {
 			return true
@@ -170,7 +205,7 @@ func rolesValue(roles map[string][]string) value.Value {
 		for _, name := range roles[fabric] {
 			list = append(list, value.String(name))
 		}
-		out = append(out, one(fabric, value.Array(list...)))
+		out = append(out, field(fabric, value.Array(list...)))
 	}
 	return value.Object(out...)
 }

@@ -77,7 +77,7 @@ func (a *Access) home(asked string) (string, error) {
 			return "", err
 		}
 	}
-	there, err := TenancyOf(a).unmade()
+	there, err := TenancyOf(a).implicit()
 	switch {
 	case err != nil:
 		return "", err
@@ -99,7 +99,7 @@ func (a *Access) planet() string {
 	if t := a.known.Load(); t != nil {
 		return *t
 	}
-	there, err := TenancyOf(a).unmade()
+	there, err := TenancyOf(a).implicit()
 	if err != nil || len(there) == 0 {
 		return AdminTenant
 	}

@@ -6,14 +6,14 @@ import (
 	"maps"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is an access level of the reference system.
+// Level is an access level of the compatible API.
 type Level string
 
-// The levels. WriteOnly is for streams alone.
+// The levels. WriteOnly applies only to streams.
 const (
 	ReadWrite Level = "rw"
 	ReadOnly  Level = "ro"
@@ -21,29 +21,30 @@ const (
 	NoAccess  Level = "none"
 )
 
-// Default stands for all fabrics, or all things of a kind, that have no level of their own.
+// Default matches all fabrics, or all resources of a kind, that have no level of their own.
 const Default = "*"
 
-// Subject is what a level is of: a fabric when Kind is empty, else something in it.
+// Subject is the target of a level: a fabric if Kind is empty, otherwise a resource in it.
 type Subject struct {
 	Fabric     string
 	Kind, Name string // Kind is KindCollection, KindStream or KindWorker
 }
 
-// The kinds of things in a fabric that have levels, as paths name them.
+// The kinds of resources that have levels, as named in URL paths.
 const (
 	KindCollection = "collection"
 	KindStream     = "stream"
 	KindWorker     = "restql"
 )
 
-// Grants are the levels that somebody was given, by fabric and then by thing: "" for the fabric, else "KIND/NAME".
+// Grants holds the levels of a holder (a user or API key) by fabric and then by
+// resource: "" for the fabric itself, otherwise "KIND/NAME".
 type Grants map[string]map[string]Level
 
-// fabricMember is what a document has for the thing "".
+// fabricMember is the stored name of the resource "".
 const fabricMember = "database"
 
-func (s Subject) thing() string {
+func (s Subject) resource() string {
 	if s.Kind == "" {
 		return ""
 	}
@@ -55,26 +56,27 @@ func grantsOf(doc value.Value) Grants {
 	if doc.Kind() != value.KindObject {
 		return out
 	}
-	for _, in := range doc.Members() {
-		for _, m := range in.Value.Members() {
+	for _, fabricLevels := range doc.Members() {
+		for _, m := range fabricLevels.Value.Members() {
 			if out == nil {
 				out = Grants{}
 			}
-			if out[in.Name] == nil {
-				out[in.Name] = map[string]Level{}
+			if out[fabricLevels.Name] == nil {
+				out[fabricLevels.Name] = map[string]Level{}
 			}
-			thing := m.Name
-			if thing == fabricMember {
-				thing = ""
+			resource := m.Name
+			if resource == fabricMember {
+				resource = ""
 			}
-			out[in.Name][thing] = Level(m.Value.Str())
+			out[fabricLevels.Name][resource] = Level(m.Value.Str())
 		}
 	}
 	return out
 }
 
-// in gives the levels in a fabric by thing. Implied adds that of a fabric which nothing is said of.
-func (g Grants) in(fabric string, implied bool) map[string]Level {
+// levelsIn returns the levels in a fabric by resource. With implied, a fabric without a level gets
+// ReadWrite.
+func (g Grants) levelsIn(fabric string, implied bool) map[string]Level {
 	out := map[string]Level{}
 	if implied {
 		out[""] = ReadWrite
@@ -86,17 +88,18 @@ func (g Grants) in(fabric string, implied bool) map[string]Level {
 	return out
 }
 
-// levelAt is what levels say of a subject: its own, else the default of its kind, else that of its fabric.
+// levelAt returns a subject's own level, or else the default of its kind, or else the level
+// of its fabric.
 func levelAt(levels map[string]Level, s Subject) Level {
-	for _, thing := range []string{s.thing(), s.Kind + "/" + Default, ""} {
-		if l, ok := levels[thing]; ok {
+	for _, resource := range []string{s.resource(), s.Kind + "/" + Default, ""} {
+		if l, ok := levels[resource]; ok {
 			return l
 		}
 	}
 	return NoAccess
 }
 
-// Level says as a level what a holder may do with a subject, whether by roles or by grants.
+// Level returns a holder's effective level on a subject, from roles or grants.
 func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	id := Identity{Tenant: h.Tenant, User: h.Name}
 	if h.Key {
@@ -107,19 +110,19 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 			id.User = k.User
 		}
 	}
-	if _, err := b.heldBy(h); err != nil {
+	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
-	has, err := b.standing(id, s.Fabric)
+	member, err := b.membership(id, s.Fabric)
 	switch {
 	case err != nil:
 		return "", err
-	case has.all:
+	case member.all:
 		return ReadWrite, nil
-	case has.levels != nil && len(has.roles) == 0:
-		return levelAt(has.levels, s), nil
+	case member.levels != nil && len(member.roles) == 0:
+		return levelAt(member.levels, s), nil
 	}
-	r, err := b.make(id.Tenant, s.Fabric, has)
+	r, err := b.buildRights(id.Tenant, s.Fabric, member)
 	if err != nil {
 		return "", err
 	}
@@ -135,13 +138,13 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	switch {
 	case right.Has(policy.Write):
 		return ReadWrite, nil
-	case right != 0, s.Kind == "" && len(has.roles) > 0:
+	case right != 0, s.Kind == "" && len(member.roles) > 0:
 		return ReadOnly, nil
 	}
 	return NoAccess, nil
 }
 
-// SetGrant gives a holder a level; an empty one takes away what was given.
+// SetGrant gives a holder a level. An empty level revokes the grant.
 func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) error {
 	if err := h.limitable(); err != nil {
 		return err
@@ -149,17 +152,17 @@ func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) e
 	if err := checkLevel(l, s.Kind == KindStream); err != nil {
 		return err
 	}
-	if err := fabric.AllowRoles(b.system); err != nil {
+	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
-	thing, v := s.thing(), value.Null()
-	if thing == "" {
-		thing = fabricMember
+	resource, v := s.resource(), value.Null()
+	if resource == "" {
+		resource = fabricMember
 	}
 	if l != "" {
 		v = value.String(string(l))
 	}
-	return b.hold(ctx, h, one(grantsMember, value.Object(one(s.Fabric, value.Object(one(thing, v))))))
+	return b.patchHolder(ctx, h, field(grantsMember, value.Object(field(s.Fabric, value.Object(field(resource, v))))))
 }
 
 func checkLevel(l Level, stream bool) error {
@@ -170,9 +173,10 @@ func checkLevel(l Level, stream bool) error {
 	return fmt.Errorf("%w: grant %q: want rw, ro or none", ErrBadArgument, l)
 }
 
-// Billing gives the level on bills that a holder was given, NoAccess without one; the user root has all.
+// Billing returns a holder's level on bills. The default is ReadWrite for the user root and
+// NoAccess for others.
 func (b *rolebook) Billing(h Holder) (Level, error) {
-	held, err := b.heldBy(h)
+	held, err := b.findPrivileges(h)
 	switch {
 	case err != nil:
 		return "", err
@@ -184,13 +188,13 @@ func (b *rolebook) Billing(h Holder) (Level, error) {
 	return NoAccess, nil
 }
 
-// SetBilling gives a holder a level on bills; an empty one takes it away.
+// SetBilling gives a holder a level on bills. An empty level revokes it.
 func (b *rolebook) SetBilling(ctx context.Context, h Holder, l Level) error {
 	if err := checkLevel(l, false); err != nil {
 		return err
 	}
 	if l == "" {
-		return b.hold(ctx, h, one(billingMember, value.Null()))
+		return b.patchHolder(ctx, h, field(billingMember, value.Null()))
 	}
-	return b.hold(ctx, h, one(billingMember, value.String(string(l))))
+	return b.patchHolder(ctx, h, field(billingMember, value.String(string(l))))
 }

@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Holder is who can have roles, grants and attributes: a user, or an API key.
+// Holder is a user or an API key: anything that can hold roles, grants and attributes.
 type Holder struct {
 	Tenant, Name string
 	Key          bool // Name is the id of an API key
@@ -23,8 +24,8 @@ func (h Holder) String() string {
 	return "the user " + h.Name
 }
 
-// place is where the document of a holder is.
-func (h Holder) place() (collection, key string) {
+// documentKey returns the collection and key of the holder's document.
+func (h Holder) documentKey() (collection, key string) {
 	if h.Key {
 		return keysCollection, h.Tenant + ":" + h.Name
 	}
@@ -38,15 +39,16 @@ func (h Holder) missing() error {
 	return fmt.Errorf("%w: %s", ErrUserNotFound, h.Name)
 }
 
-// held is what the document of a user or key says of rights. Those of versions without roles say nothing.
-type held struct {
-	roles      map[string][]string // by fabric; nil when none was ever set, which is another thing than having none
+// privileges are the rights stored in the document of a user or key. Documents from versions
+// without roles have none.
+type privileges struct {
+	roles      map[string][]string // by fabric; nil if never set, which differs from having no roles
 	grants     Grants
-	attributes value.Value // an object, or null when none was ever set
-	billing    Level       // empty when none was set
+	attributes value.Value // an object, or null if never set
+	billing    Level       // empty if not set
 }
 
-// The members of a user's and a key's document that are read here.
+// The members of a user's or key's document that hold its privileges.
 const (
 	rolesMember      = "roles"
 	grantsMember     = "grants"
@@ -54,12 +56,12 @@ const (
 	billingMember    = "billing"
 )
 
-func heldOf(doc value.Value) held {
-	var h held
+func privilegesOf(doc value.Value) privileges {
+	var h privileges
 	if roles, ok := doc.Get(rolesMember); ok && roles.Kind() == value.KindObject {
 		h.roles = map[string][]string{}
 		for _, m := range roles.Members() {
-			h.roles[m.Name] = texts(m.Value)
+			h.roles[m.Name] = stringList(m.Value)
 		}
 	}
 	grants, _ := doc.Get(grantsMember)
@@ -70,10 +72,10 @@ func heldOf(doc value.Value) held {
 	return h
 }
 
-// limited tells whether a holder may do less than everything.
-func (h *held) limited() bool { return h.roles != nil || len(h.grants) > 0 }
+// limited reports whether roles or grants restrict the holder.
+func (h *privileges) limited() bool { return h.roles != nil || len(h.grants) > 0 }
 
-func texts(list value.Value) []string {
+func stringList(list value.Value) []string {
 	out := make([]string, 0, list.Len())
 	for _, v := range list.Items() {
 		out = append(out, v.Str())
@@ -81,8 +83,8 @@ func texts(list value.Value) []string {
 	return out
 }
 
-// heldBy reads what a holder has.
-func (b *rolebook) heldBy(h Holder) (*held, error) {
+// findPrivileges reads the privileges of a holder.
+func (b *rolebook) findPrivileges(h Holder) (*privileges, error) {
 	if h.Key {
 		k, err := b.findKey(h.Tenant, h.Name)
 		if err == nil && k != nil {
@@ -97,9 +99,9 @@ func (b *rolebook) heldBy(h Holder) (*held, error) {
 	return nil, cmp.Or(err, h.missing())
 }
 
-// hold changes the document of a holder: objects are merged, and a null removes what it stands for.
-func (b *rolebook) hold(ctx context.Context, h Holder, patch ...value.Member) error {
-	collection, key := h.place()
+// patchHolder merges a patch into the holder's document. A null removes the member.
+func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Member) error {
+	collection, key := h.documentKey()
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
 	w.KeepNull = false
 	_, err := b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
@@ -110,27 +112,44 @@ func (b *rolebook) hold(ctx context.Context, h Holder, patch ...value.Member) er
 	return err
 }
 
-// Limited tells whether a user or key has roles or grants, and with that less than all rights.
+// Limited reports whether a user or key has roles or grants, and therefore less than all rights.
 func (b *rolebook) Limited(h Holder) (bool, error) {
-	held, err := b.heldBy(h)
+	held, err := b.findPrivileges(h)
 	return err == nil && held.limited(), err
 }
 
-// RolesOf names the roles that a holder has in a fabric. Set is false for one whose roles were never set.
+// HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A version below
+// feature.Roles would give that holder all rights.
+func HasLimitedHolders(system *fabric.Fabric) (found bool, err error) {
+	r := records{system: system}
+	for _, collection := range []string{usersCollection, keysCollection} {
+		err := r.scan(collection, "", func(doc value.Value) {
+			h := privilegesOf(doc)
+			found = found || h.limited()
+		})
+		if found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
+}
+
+// RolesOf returns a holder's roles in a fabric. set is false if its roles were never set.
 func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, err error) {
-	held, err := b.heldBy(h)
+	held, err := b.findPrivileges(h)
 	if err != nil {
 		return nil, false, err
 	}
 	return slices.Clone(held.roles[fabric]), held.roles != nil, nil
 }
 
-// SetRoles gives a holder exactly these roles in a fabric. From then on only roles and grants count for it, in all fabrics.
-func (b *rolebook) SetRoles(ctx context.Context, h Holder, in string, roles []string) error {
+// SetRoles replaces a holder's roles in a fabric. From then on the holder has only its roles
+// and grants, in all fabrics.
+func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, roles []string) error {
 	if err := h.limitable(); err != nil {
 		return err
 	}
-	if err := fabric.AllowRoles(b.system); err != nil {
+	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
 	list := make([]value.Value, 0, len(roles))
@@ -138,17 +157,17 @@ func (b *rolebook) SetRoles(ctx context.Context, h Holder, in string, roles []st
 		if slices.Contains(roles[:i], name) {
 			continue
 		}
-		if _, err := b.Role(h.Tenant, in, name); err != nil {
+		if _, err := b.Role(h.Tenant, fabricName, name); err != nil {
 			return err
 		}
 		list = append(list, value.String(name))
 	}
-	return b.hold(ctx, h, one(rolesMember, value.Object(one(in, value.Array(list...)))))
+	return b.patchHolder(ctx, h, field(rolesMember, value.Object(field(fabricName, value.Array(list...)))))
 }
 
-func one(name string, v value.Value) value.Member { return value.Member{Name: name, Value: v} }
+func field(name string, v value.Value) value.Member { return value.Member{Name: name, Value: v} }
 
-// limitable refuses the user root, who may always do everything.
+// limitable refuses the user root, which always has all rights.
 func (h Holder) limitable() error {
 	if !h.Key && h.Name == RootUser {
 		return fmt.Errorf("%w: the user root may do everything; give roles to an API key of root instead", ErrBadArgument)
@@ -156,14 +175,14 @@ func (h Holder) limitable() error {
 	return nil
 }
 
-// Free takes all roles and grants from a holder, in all fabrics: it may do everything again.
-func (b *rolebook) Free(ctx context.Context, h Holder) error {
-	return b.hold(ctx, h, one(rolesMember, value.Null()), one(grantsMember, value.Null()))
+// Unrestrict removes all roles and grants of a holder, which restores all rights in all fabrics.
+func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
+	return b.patchHolder(ctx, h, field(rolesMember, value.Null()), field(grantsMember, value.Null()))
 }
 
-// Attributes gives the attributes of a holder, an object.
+// Attributes returns the attributes of a holder as an object.
 func (b *rolebook) Attributes(h Holder) (value.Value, error) {
-	held, err := b.heldBy(h)
+	held, err := b.findPrivileges(h)
 	if err != nil || held.attributes.IsNull() {
 		return value.Object(), err
 	}
@@ -175,11 +194,11 @@ func (b *rolebook) SetAttributes(ctx context.Context, h Holder, attributes value
 	if err := checkAttributes(attributes); err != nil {
 		return err
 	}
-	return b.hold(ctx, h, one(attributesMember, attributes))
+	return b.patchHolder(ctx, h, field(attributesMember, attributes))
 }
 
-// checkAttributes accepts an object of texts, numbers, booleans, nulls and arrays: without objects within it, what is
-// written at two locations at once merges by attribute.
+// checkAttributes accepts an object of strings, numbers, booleans, nulls and arrays. It
+// refuses nested objects, so that concurrent writes merge by attribute.
 func checkAttributes(attributes value.Value) error {
 	if attributes.Kind() != value.KindObject {
 		return fmt.Errorf("%w: attributes are %s, want an object", ErrBadArgument, attributes.Kind())
@@ -201,15 +220,16 @@ func (b *rolebook) ClearAttributes(ctx context.Context, h Holder) error {
 	if err != nil {
 		return err
 	}
-	gone := make([]value.Member, 0, all.Len())
+	removals := make([]value.Member, 0, all.Len())
 	for _, m := range all.Members() {
-		gone = append(gone, one(m.Name, value.Null()))
+		removals = append(removals, field(m.Name, value.Null()))
 	}
-	return b.hold(ctx, h, one(attributesMember, value.Object(gone...)))
+	return b.patchHolder(ctx, h, field(attributesMember, value.Object(removals...)))
 }
 
-// QueryAttributes are what queries of an identity may ask of the user and of the API key, with those of a ticket over the
-// user's. A user that was never given attributes has the members of its description, as before there were any.
+// QueryAttributes returns the attributes of the user and the API key that queries can read.
+// A ticket's attributes override the user's. A user whose attributes were never set has the
+// members of its Extra, as in earlier versions.
 func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value) {
 	user, key = value.Object(), value.Object()
 	if u, err := b.findUser(id.Tenant, id.User); err == nil && u != nil {
@@ -224,7 +244,7 @@ func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value) {
 	}
 	if id.Scope != "" {
 		if s, err := parseScope(id.Scope); err == nil {
-			user = over(user, s.Attributes)
+			user = overlay(user, s.Attributes)
 		}
 	}
 	return user, key

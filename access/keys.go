@@ -48,7 +48,7 @@ type Key struct {
 type apiKey struct {
 	Key
 	sum  [sha256.Size]byte
-	held held
+	held privileges
 }
 
 // SplitKey takes "TENANT.KEYID.SECRET" apart; the tenant may have dots.
@@ -78,7 +78,7 @@ func (a *Access) byKey(text string) (Identity, error) {
 	if k == nil || subtle.ConstantTimeCompare(sum[:], k.sum[:]) != 1 {
 		return Identity{}, fmt.Errorf("%w: unknown API key", ErrUnauthorized)
 	}
-	if !k.lasts(a.clock.WallMs()) {
+	if !k.validAt(a.clock.WallMs()) {
 		return Identity{}, fmt.Errorf("%w: the API key is not active, or not any more", ErrUnauthorized)
 	}
 	if _, err := a.alive(tenant, k.User); err != nil {
@@ -88,7 +88,7 @@ func (a *Access) byKey(text string) (Identity, error) {
 }
 
 func keyOf(doc value.Value) *apiKey {
-	k := &apiKey{Key: Key{Tenant: text(doc, "tenant"), ID: text(doc, "keyid"), User: text(doc, "user"), Active: flag(doc, "active")}, held: heldOf(doc)}
+	k := &apiKey{Key: Key{Tenant: text(doc, "tenant"), ID: text(doc, "keyid"), User: text(doc, "user"), Active: flag(doc, "active")}, held: privilegesOf(doc)}
 	k.CreatedAt, k.Label, k.Until = number(doc, "createdAt"), text(doc, "label"), number(doc, "until")
 	raw, _ := base64.RawStdEncoding.DecodeString(text(doc, "hash"))
 	copy(k.sum[:], raw)

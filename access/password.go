@@ -30,12 +30,13 @@ const passwordMost = 1024
 
 // hasher checks and makes password hashes, a few at a time.
 type hasher struct {
-	random random
-	slots  chan struct{}
+	random         random
+	slots          chan struct{}
+	memory, passes uint32 // of new hashes
 }
 
 func newHasher(random random) *hasher {
-	return &hasher{random: random, slots: make(chan struct{}, HashParallel)}
+	return &hasher{random: random, slots: make(chan struct{}, HashParallel), memory: hashMemory, passes: hashPasses}
 }
 
 // run does the hash when there is a free slot.
@@ -58,7 +59,7 @@ func (h *hasher) hash(ctx context.Context, password string) (string, error) {
 	if len(password) > passwordMost {
 		return "", fmt.Errorf("%w: a password has at most %d bytes", ErrBadArgument, passwordMost)
 	}
-	p := phc{memory: hashMemory, passes: hashPasses, lanes: hashLanes, salt: make([]byte, saltBytes), hash: make([]byte, hashBytes)}
+	p := phc{memory: h.memory, passes: h.passes, lanes: hashLanes, salt: make([]byte, saltBytes), hash: make([]byte, hashBytes)}
 	h.random.fill(p.salt)
 	sum, err := h.run(ctx, password, p)
 	if err != nil {
@@ -73,7 +74,7 @@ func (h *hasher) hash(ctx context.Context, password string) (string, error) {
 func (h *hasher) check(ctx context.Context, password, stored string) (bool, error) {
 	p, err := parsePHC(stored)
 	if err != nil {
-		p = phc{memory: hashMemory, passes: hashPasses, lanes: hashLanes, salt: make([]byte, saltBytes), hash: make([]byte, hashBytes)}
+		p = phc{memory: h.memory, passes: h.passes, lanes: hashLanes, salt: make([]byte, saltBytes), hash: make([]byte, hashBytes)}
 	}
 	if len(password) > passwordMost {
 		return false, nil

@@ -12,32 +12,32 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Plan is a named set of limits for tenants. Limits are numbers by name; what is left out has no limit. Package api/metering
-// says which there are.
+// Plan is a named set of limits for tenants. An omitted limit is unlimited. Package
+// api/metering defines the names of the limits.
 type Plan struct {
 	Name   string
 	Limits map[string]int64
 }
 
-// The plans that exist from the start.
+// The built-in plans.
 const (
-	PlanFree      = "free"      // of tenants that sign up themselves; it can be changed
-	PlanUnlimited = "unlimited" // without limits, which cannot be changed
+	PlanFree      = "free"      // for tenants that sign up themselves; its limits can be changed
+	PlanUnlimited = "unlimited" // has no limits and cannot be changed
 )
 
-// What plans refuse, besides ErrBadArgument.
+// Errors of plans, besides ErrBadArgument.
 var (
 	ErrPlanNotFound = errors.New("plan not found")
 	ErrPlanInUse    = errors.New("the plan is in use")
 )
 
-// plansMost bounds how many plans a planet has.
-const plansMost = 1000
+// maxPlans is the limit per planet.
+const maxPlans = 1000
 
-// planKey begins the keys of plans in the collection of the configuration.
-const planKey = "plan:"
+// planPrefix is the key prefix of plans in the configuration collection.
+const planPrefix = "plan:"
 
-// builtInPlan gives what a plan is before anybody has changed it.
+// builtInPlan returns the default limits of a built-in plan.
 func builtInPlan(name string) (Plan, bool) {
 	switch name {
 	case PlanUnlimited:
@@ -49,17 +49,18 @@ func builtInPlan(name string) (Plan, bool) {
 	return Plan{}, false
 }
 
-// Plans are the plans of the planet, as this location has applied them. They are documents "plan:NAME" of the collection
-// _config.
+// Plans reads and writes the planet's plans, as applied at this location. They are the
+// documents "plan:NAME" in the collection _config.
 type Plans struct{ records *records }
 
-// PlansOf gives those that tenants of an Access have.
+// PlansOf returns the plans of an Access.
 func PlansOf(a *Access) Plans { return Plans{&a.records} }
 
-// Turn is another number whenever a plan, or the plan of a tenant, may have changed. It costs an atomic load.
-func (p Plans) Turn() uint64 { return p.records.cache.plans.Load() }
+// Version returns a counter that changes whenever a plan, or a tenant's plan, may have changed.
+// It costs one atomic load.
+func (p Plans) Version() uint64 { return p.records.cache.plans.Load() }
 
-// Of gives the plan of a tenant; false for one without. A plan that does not exist any more counts as PlanFree.
+// Of returns a tenant's plan, or false if it has none. A plan that was dropped counts as PlanFree.
 func (p Plans) Of(tenant string) (Plan, bool, error) {
 	doc, _, err := p.records.read(tenantsCollection, tenant)
 	name := text(doc, "plan")
@@ -73,9 +74,9 @@ func (p Plans) Of(tenant string) (Plan, bool, error) {
 	return plan, err == nil, err
 }
 
-// Get describes a plan.
+// Get returns a plan by name.
 func (p Plans) Get(name string) (Plan, error) {
-	doc, found, err := p.records.read(configCollection, planKey+name)
+	doc, found, err := p.records.read(configCollection, planPrefix+name)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -88,9 +89,10 @@ func (p Plans) Get(name string) (Plan, error) {
 	return Plan{}, fmt.Errorf("%w: %s", ErrPlanNotFound, name)
 }
 
-// Named gives the name of a plan as the plan has it, and ErrPlanNotFound for a plan that does not exist. Upper and lower case
-// are the same unless two plans differ in them alone: jsC8 sends all in upper case. Without a name there is no plan.
-func (p Plans) Named(name string) (string, error) {
+// CanonicalName returns the stored spelling of a plan's name, or ErrPlanNotFound. An exact match
+// wins; otherwise case is ignored, because jsC8, the JavaScript client of the reference system, sends names in upper case. An empty name
+// means no plan.
+func (p Plans) CanonicalName(name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
@@ -119,13 +121,13 @@ func planOf(doc value.Value) Plan {
 	return plan
 }
 
-// List gives all plans by name.
+// List returns all plans, sorted by name.
 func (p Plans) List() ([]Plan, error) {
 	all := map[string]Plan{}
 	for _, name := range []string{PlanFree, PlanUnlimited} {
 		all[name], _ = builtInPlan(name)
 	}
-	err := p.records.scanPrefix(configCollection, planKey, func(doc value.Value) {
+	err := p.records.scanPrefix(configCollection, planPrefix, func(doc value.Value) {
 		plan := planOf(doc)
 		all[plan.Name] = plan
 	})
@@ -136,51 +138,52 @@ func (p Plans) List() ([]Plan, error) {
 	return out, err
 }
 
-// Set makes or replaces a plan. Tenants that have it get its limits at once, at other locations when they have applied this.
+// Set creates or replaces a plan. Its limits take effect at each location as soon as the
+// write is applied there.
 func (p Plans) Set(ctx context.Context, plan Plan) error {
 	if err := checkName("plan", plan.Name, "_-."); err != nil {
 		return err
 	}
-	if len(plan.Name) > roleMost {
-		return fmt.Errorf("%w: the name of a plan has at most %d bytes", ErrBadArgument, roleMost)
+	if len(plan.Name) > maxRoleNameBytes {
+		return fmt.Errorf("%w: the name of a plan has at most %d bytes", ErrBadArgument, maxRoleNameBytes)
 	}
 	if plan.Name == PlanUnlimited {
 		return fmt.Errorf("%w: the plan %s has no limits; choose another name", ErrBadArgument, plan.Name)
 	}
 	if _, err := p.Get(plan.Name); errors.Is(err, ErrPlanNotFound) {
-		if all, err := p.List(); err != nil || len(all) >= plansMost {
-			return errors.Join(err, fmt.Errorf("%w: a planet has at most %d plans", ErrBadArgument, plansMost))
+		if all, err := p.List(); err != nil || len(all) >= maxPlans {
+			return errors.Join(err, fmt.Errorf("%w: a planet has at most %d plans", ErrBadArgument, maxPlans))
 		}
 	}
 	var limits []value.Member
 	for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
-		limits = append(limits, one(name, value.Int(plan.Limits[name])))
+		limits = append(limits, field(name, value.Int(plan.Limits[name])))
 	}
-	doc := value.Object(one("plan", value.String(plan.Name)), one("limits", value.Object(limits...)))
-	return p.commit(ctx, fabric.NewWrite(fabric.Upsert, configCollection, planKey+plan.Name, doc))
+	doc := value.Object(field("plan", value.String(plan.Name)), field("limits", value.Object(limits...)))
+	return p.commit(ctx, fabric.NewWrite(fabric.Upsert, configCollection, planPrefix+plan.Name, doc))
 }
 
-// Drop removes a plan that no tenant has. PlanFree gets the limits back that it had at first.
+// Drop removes a plan that no tenant has. Dropping PlanFree restores its default limits.
 func (p Plans) Drop(ctx context.Context, name string) error {
 	if _, err := p.Get(name); err != nil {
 		return err
 	}
 	_, builtIn := builtInPlan(name)
-	having := 0
+	tenants := 0
 	err := p.records.scan(tenantsCollection, "", func(doc value.Value) {
 		if text(doc, "plan") == name {
-			having++
+			tenants++
 		}
 	})
 	switch {
 	case err != nil:
 		return err
-	case having > 0 && !builtIn:
-		return fmt.Errorf("%w: %d tenants have %s; give them another one first", ErrPlanInUse, having, name)
+	case tenants > 0 && !builtIn:
+		return fmt.Errorf("%w: %d tenants have %s; give them another one first", ErrPlanInUse, tenants, name)
 	}
-	err = p.commit(ctx, fabric.NewWrite(fabric.Remove, configCollection, planKey+name, value.Null()))
+	err = p.commit(ctx, fabric.NewWrite(fabric.Remove, configCollection, planPrefix+name, value.Null()))
 	if fabric.CodeOf(err) == fabric.NotFound {
-		return nil // it is as at first
+		return nil // the built-in plan was never changed
 	}
 	return err
 }

@@ -16,7 +16,7 @@ func give(t *testing.T, f *fabric.Fabric, tenant, plan string) {
 	if err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
 		t.Fatal(err)
 	}
-	doc := value.Object(one("tenant", value.String(tenant)), one("plan", value.String(plan)), one("active", value.Bool(true)))
+	doc := value.Object(field("tenant", value.String(tenant)), field("plan", value.String(plan)), field("active", value.Bool(true)))
 	if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, tenant, doc)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -30,11 +30,11 @@ func TestPlans(t *testing.T) {
 		t.Fatal(err)
 	}
 	plans := PlansOf(a)
-	turn := plans.Turn()
+	turn := plans.Version()
 	if err := plans.Set(t.Context(), Plan{"team", map[string]int64{"streams": 7}}); err != nil {
 		t.Fatal(err)
 	}
-	if plans.Turn() == turn {
+	if plans.Version() == turn {
 		t.Error("a new plan is not announced")
 	}
 	give(t, f, "one", "team")

@@ -9,35 +9,35 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// records are the documents of the system fabric that this package keeps.
+// records reads and caches this package's documents in the system fabric.
 type records struct {
 	system *fabric.Fabric
 	cache  cache
 }
 
-// collections makes what is missing.
+// collections creates the named collections if they do not exist.
 func (r *records) collections(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		_, err := r.system.CreateCollection(ctx, fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", System: true}, nil)
-		if err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+		if err := reserved.Ensure(ctx, r.system, name); err != nil {
 			return fmt.Errorf("collection %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// read gets one document of the system fabric.
+// read returns one document of the system fabric.
 func (r *records) read(collection, key string) (value.Value, bool, error) {
 	v := r.system.View()
-	defer shut(v)
+	defer closeView(v)
 	doc, found, err := v.Get(collection, key)
 	if err != nil || !found {
 		switch fabric.CodeOf(err) {
 		case fabric.CollectionNotFound, fabric.BadKey:
-			err = nil // not replicated to here yet; a key that cannot be
+			err = nil // the collection has not replicated yet, or no document can have that key
 		}
 		return value.Null(), false, err
 	}
@@ -45,8 +45,7 @@ func (r *records) read(collection, key string) (value.Value, bool, error) {
 	return content, err == nil, err
 }
 
-// scan visits a tenant's documents of a collection in key order, all with an
-// empty tenant.
+// scan visits a tenant's documents in key order. An empty tenant means all tenants.
 func (r *records) scan(collection, tenant string, visit func(value.Value)) error {
 	if tenant == "" {
 		return r.scanPrefix(collection, "", visit)
@@ -54,10 +53,10 @@ func (r *records) scan(collection, tenant string, visit func(value.Value)) error
 	return r.scanPrefix(collection, tenant+":", visit)
 }
 
-// scanPrefix visits the documents whose keys begin with a text.
+// scanPrefix visits the documents whose keys have a prefix.
 func (r *records) scanPrefix(collection, prefix string, visit func(value.Value)) error {
 	v := r.system.View()
-	defer shut(v)
+	defer closeView(v)
 	const page = 500
 	after := prefix
 	for {
@@ -85,70 +84,69 @@ func (r *records) scanPrefix(collection, prefix string, visit func(value.Value))
 	}
 }
 
-// shut releases a view; what it read is good whatever that reports.
-func shut(v *fabric.View) { _ = v.Close() }
+// closeView releases a view. An error would not invalidate what was read.
+func closeView(v *fabric.View) { _ = v.Close() }
 
-// findUser reads a user through the cache; nil when there is none.
+// findUser reads a user through the cache. It returns nil if there is none.
 func (r *records) findUser(tenant, name string) (*user, error) {
 	var buf [96]byte
-	at := append(append(append(buf[:0], tenant...), ':'), name...)
+	cacheKey := append(append(append(buf[:0], tenant...), ':'), name...)
 	r.cache.mu.RLock()
-	u, turn := r.cache.users[string(at)], r.cache.turn
+	u, generation := r.cache.users[string(cacheKey)], r.cache.generation
 	r.cache.mu.RUnlock()
 	if u != nil {
 		return u, nil
 	}
-	key := string(at)
+	key := string(cacheKey)
 	doc, found, err := r.read(usersCollection, key)
 	if err != nil || !found {
 		return nil, err
 	}
-	u = &user{User: userOf(doc), hash: text(doc, "hash"), held: heldOf(doc)}
-	r.cache.keep(turn, func() { r.cache.users[key] = u })
+	u = &user{User: userOf(doc), hash: text(doc, "hash"), held: privilegesOf(doc)}
+	r.cache.keep(generation, func() { r.cache.users[key] = u })
 	return u, nil
 }
 
-// findKey reads a key through the cache; nil when there is none.
+// findKey reads an API key through the cache. It returns nil if there is none.
 func (r *records) findKey(tenant, id string) (*apiKey, error) {
 	var name [96]byte
-	at := append(append(append(name[:0], tenant...), ':'), id...)
+	cacheKey := append(append(append(name[:0], tenant...), ':'), id...)
 	r.cache.mu.RLock()
-	k, turn := r.cache.keys[string(at)], r.cache.turn
+	k, generation := r.cache.keys[string(cacheKey)], r.cache.generation
 	r.cache.mu.RUnlock()
 	if k != nil {
 		return k, nil
 	}
-	key := string(at)
+	key := string(cacheKey)
 	doc, found, err := r.read(keysCollection, key)
 	if err != nil || !found {
 		return nil, err
 	}
 	k = keyOf(doc)
-	r.cache.keep(turn, func() { r.cache.keys[key] = k })
+	r.cache.keep(generation, func() { r.cache.keys[key] = k })
 	return k, nil
 }
 
 // cache holds what was read from the system fabric, until it changes.
 type cache struct {
-	mu      sync.RWMutex
-	turn    uint64 // counts drops, so that a read that a drop overtook is not kept
-	users   map[string]*user
-	keys    map[string]*apiKey
-	tenants map[string]*Tenant
-	rights  map[asked]known
-	emails  map[string]userName // of all users, by address as emailKey writes it; nil when it is to be read
-	secret  []byte
-	plans   atomic.Uint64 // counts drops that may be about plans of tenants
+	mu         sync.RWMutex
+	generation uint64 // counts invalidations, so that a read that raced with one is not cached
+	users      map[string]*user
+	keys       map[string]*apiKey
+	tenants    map[string]*Tenant
+	rights     map[rightsKey]cachedRights
+	emails     map[string]userName // users by emailKey; nil until it is loaded
+	secret     []byte
+	plans      atomic.Uint64 // counts invalidations that may affect tenants' plans
 }
 
-// cacheMost bounds each map; a planet with more active users than this reads
-// the rest from the fabric.
-const cacheMost = 100_000
+// maxCacheEntries bounds each map. Further users are read from the fabric.
+const maxCacheEntries = 100_000
 
 func (c *cache) reset() {
 	c.users, c.keys, c.secret = make(map[string]*user), make(map[string]*apiKey), nil
-	c.emails, c.rights, c.tenants = nil, make(map[asked]known), make(map[string]*Tenant)
-	c.turn++
+	c.emails, c.rights, c.tenants = nil, make(map[rightsKey]cachedRights), make(map[string]*Tenant)
+	c.generation++
 }
 
 func (c *cache) drop(collection, key string) {
@@ -157,17 +155,17 @@ func (c *cache) drop(collection, key string) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turn++
+	c.generation++
 	switch {
-	case key == "" || len(c.users) > cacheMost || len(c.keys) > cacheMost || len(c.tenants) > cacheMost:
+	case key == "" || len(c.users) > maxCacheEntries || len(c.keys) > maxCacheEntries || len(c.tenants) > maxCacheEntries:
 		c.reset()
 	case collection == usersCollection:
 		delete(c.users, key)
 		c.emails = nil
-		maps.DeleteFunc(c.rights, func(of asked, _ known) bool { return of.id.Tenant+":"+of.id.User == key })
+		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant+":"+entry.id.User == key })
 	case collection == keysCollection:
 		delete(c.keys, key)
-		maps.DeleteFunc(c.rights, func(of asked, _ known) bool { return of.id.Tenant+":"+of.id.KeyID == key })
+		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant+":"+entry.id.KeyID == key })
 	case collection == rolesCollection:
 		clear(c.rights)
 	case collection == tenantsCollection:
@@ -178,12 +176,12 @@ func (c *cache) drop(collection, key string) {
 	}
 }
 
-// keep stores what was read since turn, unless something was dropped since.
-func (c *cache) keep(turn uint64, store func()) {
+// keep calls store unless the cache was invalidated since generation was read.
+func (c *cache) keep(generation uint64, store func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.turn == turn {
-		if len(c.users) > cacheMost || len(c.keys) > cacheMost || len(c.tenants) > cacheMost {
+	if c.generation == generation {
+		if len(c.users) > maxCacheEntries || len(c.keys) > maxCacheEntries || len(c.tenants) > maxCacheEntries {
 			c.reset()
 		}
 		store()

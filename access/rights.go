@@ -9,137 +9,138 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rolebook knows who may do what: the roles of fabrics, and who has which.
+// rolebook stores the roles of fabrics and their holders (users and API keys),
+// and computes rights from them.
 type rolebook struct {
 	records
 	Operations policy.Operations // as in Config
 }
 
-// standing is what an identity has in a fabric.
-type standing struct {
-	all    bool // it may do everything, also in the tenant's other fabrics
+// membership is the roles, levels and attributes of an identity in a fabric.
+type membership struct {
+	all    bool // unrestricted, in all fabrics of the tenant
 	roles  []string
-	denies []string         // roles that a ticket leaves out: what they deny stays denied
-	levels map[string]Level // what its grants come to, by thing; nil when they do not count
-	// attributes of user, key and ticket, the later before the earlier
+	denies []string         // roles that a ticket omits; their denials still apply
+	levels map[string]Level // levels from grants, by resource; nil if grants do not apply
+	// attributes merges those of the user, the key and the ticket. Later ones win.
 	attributes value.Value
 }
 
-// asked is what rights are cached by.
-type asked struct {
+// rightsKey is the key of the rights cache.
+type rightsKey struct {
 	id     Identity
 	fabric string
 }
 
-// known are rights that were worked out: nil for who may do everything.
-type known struct{ rights *policy.Rights }
+// cachedRights is an entry of that cache. Nil rights are unrestricted.
+type cachedRights struct{ rights *policy.Rights }
 
-// rightsMost bounds how many are kept; those of tickets come and go.
-const rightsMost = 20_000
+// maxCachedRights bounds the cache, because short-lived tickets keep adding entries.
+const maxCachedRights = 20_000
 
-// Rights says what an identity may do in a fabric of its tenant; nil is everything. What they are made of is followed as
-// everything in the system fabric is, so that they are those of what this location has applied.
+// Rights returns what an identity may do in a fabric of its tenant; nil means everything.
+// The result reflects the changes that this location has applied.
 func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if id.User == RootUser && id.KeyID == "" && id.Scope == "" {
 		return nil, nil
 	}
-	at := asked{id, fabric}
+	cacheKey := rightsKey{id, fabric}
 	b.cache.mu.RLock()
-	r, there := b.cache.rights[at]
-	turn := b.cache.turn
+	r, cached := b.cache.rights[cacheKey]
+	generation := b.cache.generation
 	b.cache.mu.RUnlock()
-	if there {
+	if cached {
 		return r.rights, nil
 	}
-	has, err := b.standing(id, fabric)
+	member, err := b.membership(id, fabric)
 	if err != nil {
 		return nil, err
 	}
-	if !has.all {
-		if r.rights, err = b.make(id.Tenant, fabric, has); err != nil {
+	if !member.all {
+		if r.rights, err = b.buildRights(id.Tenant, fabric, member); err != nil {
 			return nil, err
 		}
 	}
-	b.cache.keep(turn, func() {
-		if len(b.cache.rights) >= rightsMost {
+	b.cache.keep(generation, func() {
+		if len(b.cache.rights) >= maxCachedRights {
 			clear(b.cache.rights)
 		}
-		b.cache.rights[at] = r
+		b.cache.rights[cacheKey] = r
 	})
 	return r.rights, nil
 }
 
-// administers tells whether somebody with a standing may do everything in the fabric.
-func (b *rolebook) administers(tenant, fabric string, has standing) (bool, error) {
-	if has.all {
+// administers reports whether a membership has the admin right to the fabric.
+func (b *rolebook) administers(tenant, fabric string, member membership) (bool, error) {
+	if member.all {
 		return true, nil
 	}
-	r, err := b.make(tenant, fabric, has)
+	r, err := b.buildRights(tenant, fabric, member)
 	return err == nil && r.Fabric().Has(policy.Admin), err
 }
 
-// standing finds out what an identity has in a fabric.
-func (b *rolebook) standing(id Identity, fabric string) (standing, error) {
+// membership resolves the roles, levels and attributes of an identity in a fabric.
+func (b *rolebook) membership(id Identity, fabric string) (membership, error) {
 	u, err := b.findUser(id.Tenant, id.User)
 	if err != nil || u == nil {
-		return standing{}, err
+		return membership{}, err
 	}
-	has := standing{attributes: over(value.Object(one("user", value.String(id.User))), u.held.attributes)}
-	by := &u.held
+	member := membership{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
+	effective := &u.held
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
 		if err != nil || k == nil {
-			return standing{}, err
+			return membership{}, err
 		}
-		has.attributes = over(has.attributes, k.held.attributes)
+		member.attributes = overlay(member.attributes, k.held.attributes)
 		if k.held.limited() {
-			by = &k.held
+			effective = &k.held
 		}
 	}
 	switch {
-	case !by.limited():
-		has.all = true
+	case !effective.limited():
+		member.all = true
 	default:
-		has.roles = by.roles[fabric]
-		if by.roles == nil || len(by.grants) > 0 {
-			has.levels = by.grants.in(fabric, by.roles == nil)
+		member.roles = effective.roles[fabric]
+		if effective.roles == nil || len(effective.grants) > 0 {
+			member.levels = effective.grants.levelsIn(fabric, effective.roles == nil)
 		}
 	}
 	if id.Scope != "" {
-		return b.scoped(id, fabric, has)
+		return b.scoped(id, fabric, member)
 	}
-	return has, nil
+	return member, nil
 }
 
-// scoped is what a ticket leaves of its maker's standing.
-func (b *rolebook) scoped(id Identity, fabric string, maker standing) (standing, error) {
+// scoped narrows the membership of a ticket's issuer to the ticket's scope.
+func (b *rolebook) scoped(id Identity, fabric string, issuerRights membership) (membership, error) {
 	s, err := parseScope(id.Scope)
 	if err != nil || s.Fabric != fabric {
-		return standing{}, err
+		return membership{}, err
 	}
-	admin, err := b.administers(id.Tenant, fabric, maker)
+	admin, err := b.administers(id.Tenant, fabric, issuerRights)
 	if err != nil {
-		return standing{}, err
+		return membership{}, err
 	}
-	if !admin && s.Attributes.Len() > 0 { // its maker set them as an administrator, and is none any more
-		return standing{}, nil
+	if !admin && s.Attributes.Len() > 0 { // only administrators set attributes, and the issuer is no longer one
+		return membership{}, nil
 	}
-	has := standing{attributes: over(maker.attributes, s.Attributes), denies: maker.roles}
+	member := membership{attributes: overlay(issuerRights.attributes, s.Attributes), denies: issuerRights.roles}
 	switch {
-	case s.Roles == nil && maker.all:
-		has.roles = []string{RoleAdmin}
+	case s.Roles == nil && issuerRights.all:
+		member.roles = []string{RoleAdmin}
 	case s.Roles == nil:
-		has.roles, has.levels = maker.roles, maker.levels
+		member.roles, member.levels = issuerRights.roles, issuerRights.levels
 	case admin:
-		has.roles = s.Roles
-	default: // what the maker has lost since is lost here as well
-		has.roles = slices.DeleteFunc(slices.Clone(s.Roles), func(name string) bool { return !slices.Contains(maker.roles, name) })
+		member.roles = s.Roles
+	default: // the ticket loses the roles that its issuer has lost
+		member.roles = slices.DeleteFunc(slices.Clone(s.Roles), func(name string) bool { return !slices.Contains(issuerRights.roles, name) })
 	}
-	return has, nil
+	return member, nil
 }
 
-// over is an object with the members of another instead of its own. Either may be null.
-func over(object, first value.Value) value.Value {
+// overlay returns object with the members of first taking precedence. Either may be null.
+func overlay(object, first value.Value) value.Value {
 	switch {
 	case object.Len() == 0:
 		return first
@@ -149,24 +150,24 @@ func over(object, first value.Value) value.Value {
 	return value.MergePatch(object, first, true, false)
 }
 
-// make works out the rights of a standing. A role that does not exist, or not here yet, gives none.
-func (b *rolebook) make(tenant, fabric string, has standing) (*policy.Rights, error) {
-	roles := make([]policy.Role, 0, len(has.roles)+1)
-	for i, name := range slices.Concat(has.roles, has.denies) {
-		r, found, err := b.parsed(tenant, fabric, name)
+// buildRights computes the rights of a membership. A role that does not exist here grants nothing.
+func (b *rolebook) buildRights(tenant, fabric string, member membership) (*policy.Rights, error) {
+	roles := make([]policy.Role, 0, len(member.roles)+1)
+	for i, name := range slices.Concat(member.roles, member.denies) {
+		r, found, err := b.loadRole(tenant, fabric, name)
 		if err != nil {
 			return nil, err
 		}
-		if i >= len(has.roles) {
+		if i >= len(member.roles) {
 			r, found = r.Denials()
 		}
 		if found {
 			roles = append(roles, r)
 		}
 	}
-	attributes := has.attributes.With("tenant", value.String(tenant))
-	rights, err := rightsWithLevels(roles, has.levels, attributes)
-	levels := streamLevels(has.levels)
+	attributes := member.attributes.With("tenant", value.String(tenant))
+	rights, err := rightsWithLevels(roles, member.levels, attributes)
+	levels := streamLevels(member.levels)
 	if err != nil || levels == nil {
 		return rights, err
 	}
@@ -189,9 +190,9 @@ func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes v
 	return policy.Make(roles, attributes)
 }
 
-// parsed reads a role of a fabric; false when there is none.
-func (b *rolebook) parsed(tenant, fabric, name string) (policy.Role, bool, error) {
-	if r, built := policy.Builtin(name); built {
+// loadRole reads and parses a role, and reports whether it exists.
+func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, error) {
+	if r, builtin := policy.Builtin(name); builtin {
 		return r, true, nil
 	}
 	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabric, name))
@@ -205,16 +206,16 @@ func (b *rolebook) parsed(tenant, fabric, name string) (policy.Role, bool, error
 	return b.Operations.Expand(r), true, nil
 }
 
-// roleOfLevels says as a role what levels come to. Whoever has "rw" on the fabric administers it, unless there are exceptions:
-// then only each collection that is none.
+// roleOfLevels translates levels into a role. "rw" on the fabric alone is the admin role.
+// With exceptions, it grants admin only on the collections that have no level of their own.
 func roleOfLevels(levels map[string]Level) value.Value {
-	whole := levels[""]
-	if len(levels) == 1 && whole == ReadWrite {
+	fabricLevel := levels[""]
+	if len(levels) == 1 && fabricLevel == ReadWrite {
 		return builtIn(RoleAdmin)
 	}
-	rights := func(l Level, things ...string) value.Value {
+	rights := func(l Level, names ...string) value.Value {
 		var out []value.Value
-		for _, name := range things {
+		for _, name := range names {
 			out = append(out, value.String(name))
 		}
 		if l == NoAccess || l == "" {
@@ -223,10 +224,10 @@ func roleOfLevels(levels map[string]Level) value.Value {
 		return value.Array(out...)
 	}
 	full := []string{"read", "write"}
-	if whole == ReadWrite {
+	if fabricLevel == ReadWrite {
 		full = []string{"admin"}
 	}
-	of := func(l Level) value.Value {
+	rightsOfLevel := func(l Level) value.Value {
 		if l == ReadWrite {
 			return rights(l, full...)
 		}
@@ -235,27 +236,27 @@ func roleOfLevels(levels map[string]Level) value.Value {
 		}
 		return rights(l, "read")
 	}
-	collections := map[string]value.Value{Default: of(whole)}
+	collections := map[string]value.Value{Default: rightsOfLevel(fabricLevel)}
 	workers := map[string]value.Value{}
-	for thing, l := range levels {
-		switch kind, name, _ := strings.Cut(thing, "/"); kind {
+	for resource, l := range levels {
+		switch kind, name, _ := strings.Cut(resource, "/"); kind {
 		case KindCollection:
-			collections[name] = of(l)
+			collections[name] = rightsOfLevel(l)
 		case KindWorker:
 			workers[name] = rights(l, "run")
 		}
 	}
-	inFabric := rights(whole, "read")
-	if whole == ReadWrite {
-		inFabric = rights(whole, "read", "write")
+	inFabric := rights(fabricLevel, "read")
+	if fabricLevel == ReadWrite {
+		inFabric = rights(fabricLevel, "read", "write")
 	}
-	return value.Object(one("fabric", inFabric), one("collections", objectOf(collections)), one("workers", objectOf(workers)))
+	return value.Object(field("fabric", inFabric), field("collections", objectOf(collections)), field("workers", objectOf(workers)))
 }
 
-func objectOf(of map[string]value.Value) value.Value {
-	out := make([]value.Member, 0, len(of))
-	for name, v := range of {
-		out = append(out, one(name, v))
+func objectOf(members map[string]value.Value) value.Value {
+	out := make([]value.Member, 0, len(members))
+	for name, v := range members {
+		out = append(out, field(name, v))
 	}
 	return value.Object(out...)
 }

@@ -94,7 +94,7 @@ func TestRolesLimit(t *testing.T) {
 	if a.may(t, ann, "shop", "orders") != 0 {
 		t.Error("without roles there are rights")
 	}
-	if err := a.Free(ctx, her); err != nil {
+	if err := a.Unrestrict(ctx, her); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := a.Rights(ann, "shop"); err != nil || r != nil {

@@ -8,10 +8,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Role is a role of a fabric: its name, and what it allows in the form of package policy.
+// Role is a named role of a fabric. Rules has the form that package policy defines.
 type Role struct {
 	Name  string
 	Rules value.Value
@@ -24,29 +25,29 @@ const (
 	RoleAdmin = "admin"
 )
 
-// BuiltIn tells whether every fabric has a role of this name.
+// BuiltIn reports whether every fabric has a role of this name.
 func BuiltIn(role string) bool { return role == RoleRead || role == RoleWrite || role == RoleAdmin }
 
-// builtIn is what such a role allows.
+// builtIn returns the rules of a built-in role.
 func builtIn(role string) value.Value {
-	return value.Object(one("fabric", value.Array(value.String(role))))
+	return value.Object(field("fabric", value.Array(value.String(role))))
 }
 
-// roleMost bounds the name of a role, so that it fits into a key behind tenant and fabric.
-const roleMost = 64
+// maxRoleNameBytes lets a role's name fit into a key after the tenant and the fabric.
+const maxRoleNameBytes = 64
 
-// CheckRole tells whether the name of a role has the right form.
+// CheckRole validates the name of a role.
 func CheckRole(name string) error {
-	if len(name) > roleMost {
-		return fmt.Errorf("%w: the name of a role has at most %d bytes", ErrBadArgument, roleMost)
+	if len(name) > maxRoleNameBytes {
+		return fmt.Errorf("%w: the name of a role has at most %d bytes", ErrBadArgument, maxRoleNameBytes)
 	}
 	return checkName("role", name, "_-.")
 }
 
 func roleKey(tenant, fabric, name string) string { return tenant + ":" + fabric + ":" + name }
 
-// SetRole makes or replaces a role of a fabric.
-func (b *rolebook) SetRole(ctx context.Context, tenant, in string, r Role) error {
+// SetRole creates or replaces a role of a fabric.
+func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Role) error {
 	if err := CheckRole(r.Name); err != nil {
 		return err
 	}
@@ -57,11 +58,16 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, in string, r Role) error
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadArgument, err)
 	}
-	doc := value.Object(one("tenant", value.String(tenant)), one("fabric", value.String(in)), one("role", value.String(r.Name)), one("rules", rules.Value()))
-	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, in, r.Name), doc)
+	if rules.HasTopics() {
+		if err := b.system.Require(ctx, feature.Topics); err != nil {
+			return err
+		}
+	}
+	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
+	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the planet is from before there were roles
-		if err = b.collections(ctx); err == nil {
+	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the planet was created by a version without roles
+		if err = b.collections(ctx, rolesCollection); err == nil {
 			_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 		}
 	}
@@ -73,54 +79,54 @@ func roleOf(doc value.Value) Role {
 	return Role{Name: text(doc, "role"), Rules: rules}
 }
 
-// Role describes one role of a fabric.
-func (b *rolebook) Role(tenant, in, name string) (Role, error) {
+// Role returns one role of a fabric.
+func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 	if BuiltIn(name) {
 		return Role{Name: name, Rules: builtIn(name)}, nil
 	}
-	doc, found, err := b.read(rolesCollection, roleKey(tenant, in, name))
+	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
 	if err == nil && !found {
 		err = fmt.Errorf("%w: %s", ErrRoleNotFound, name)
 	}
 	return roleOf(doc), err
 }
 
-// Roles lists the roles of a fabric: those that every fabric has, then its own by name.
-func (b *rolebook) Roles(tenant, in string) ([]Role, error) {
+// Roles returns the built-in roles and then the fabric's own, sorted by name.
+func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 	var out []Role
 	for _, name := range []string{RoleRead, RoleWrite, RoleAdmin} {
 		out = append(out, Role{Name: name, Rules: builtIn(name)})
 	}
-	err := b.scanPrefix(rolesCollection, roleKey(tenant, in, ""), func(doc value.Value) { out = append(out, roleOf(doc)) })
+	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) { out = append(out, roleOf(doc)) })
 	return out, err
 }
 
-// DropRole removes a role that nobody has.
-func (b *rolebook) DropRole(ctx context.Context, tenant, in, name string) error {
+// DropRole removes a role that no user or key holds.
+func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string) error {
 	if BuiltIn(name) {
 		return fmt.Errorf("%w: every fabric has the role %s", ErrBadArgument, name)
 	}
-	if _, err := b.Role(tenant, in, name); err != nil {
+	if _, err := b.Role(tenant, fabricName, name); err != nil {
 		return err
 	}
-	var having []string
-	err := b.eachHolder(tenant, func(h Holder, held *held) {
-		if slices.Contains(held.roles[in], name) {
-			having = append(having, h.String())
+	var holders []string
+	err := b.eachHolder(tenant, func(h Holder, held *privileges) {
+		if slices.Contains(held.roles[fabricName], name) {
+			holders = append(holders, h.String())
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if len(having) > 0 {
-		const most = 5
+	if len(holders) > 0 {
+		const maxListed = 5
 		more := ""
-		if n := len(having) - most; n > 0 {
-			having, more = having[:most], fmt.Sprintf(" and %d more", n)
+		if n := len(holders) - maxListed; n > 0 {
+			holders, more = holders[:maxListed], fmt.Sprintf(" and %d more", n)
 		}
-		return fmt.Errorf("%w: %s is had by %s%s", ErrRoleInUse, name, strings.Join(having, ", "), more)
+		return fmt.Errorf("%w: %s is had by %s%s", ErrRoleInUse, name, strings.Join(holders, ", "), more)
 	}
-	key := roleKey(tenant, in, name)
+	key := roleKey(tenant, fabricName, name)
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, rolesCollection, key, value.Null())}})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrRoleNotFound, name)
@@ -129,46 +135,47 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, in, name string) error 
 }
 
 // eachHolder visits the users and API keys of a tenant.
-func (b *rolebook) eachHolder(tenant string, visit func(Holder, *held)) error {
+func (b *rolebook) eachHolder(tenant string, visit func(Holder, *privileges)) error {
 	err := b.scan(usersCollection, tenant, func(doc value.Value) {
-		held := heldOf(doc)
+		held := privilegesOf(doc)
 		visit(Holder{Tenant: tenant, Name: text(doc, "user")}, &held)
 	})
 	if err != nil {
 		return err
 	}
 	return b.scan(keysCollection, tenant, func(doc value.Value) {
-		held := heldOf(doc)
+		held := privilegesOf(doc)
 		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), Key: true}, &held)
 	})
 }
 
-// ForgetFabric removes the roles of a fabric that is gone, and who had them: a later fabric of that name is another one.
-// Whoever had roles in it alone has none then, and whoever had grants in it alone stays limited to fabrics.
-func (b *rolebook) ForgetFabric(ctx context.Context, tenant, in string) error {
+// ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of
+// that name does not inherit them. A holder that had roles only there is left with none. A
+// holder that had grants only there stays restricted.
+func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) error {
 	var writes []fabric.Write
-	err := b.scanPrefix(rolesCollection, roleKey(tenant, in, ""), func(doc value.Value) {
-		w := fabric.NewWrite(fabric.Remove, rolesCollection, roleKey(tenant, in, text(doc, "role")), value.Null())
+	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
+		w := fabric.NewWrite(fabric.Remove, rolesCollection, roleKey(tenant, fabricName, text(doc, "role")), value.Null())
 		w.IgnoreAbsent = true
 		writes = append(writes, w)
 	})
 	if err != nil {
 		return err
 	}
-	err = b.eachHolder(tenant, func(h Holder, held *held) {
+	err = b.eachHolder(tenant, func(h Holder, held *privileges) {
 		var patch []value.Member
-		if _, ok := held.roles[in]; ok {
-			patch = append(patch, one(rolesMember, value.Object(one(in, value.Null()))))
+		if _, ok := held.roles[fabricName]; ok {
+			patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
 		}
-		if _, ok := held.grants[in]; ok {
-			left := []value.Member{one(in, value.Null())}
-			if held.roles == nil && len(held.grants) == 1 { // who has no grant at all is not limited any more
-				left = append(left, one(Default, value.Object(one(fabricMember, value.String(string(ReadWrite))))))
+		if _, ok := held.grants[fabricName]; ok {
+			left := []value.Member{field(fabricName, value.Null())}
+			if held.roles == nil && len(held.grants) == 1 { // a holder without any grant would become unrestricted
+				left = append(left, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
 			}
-			patch = append(patch, one(grantsMember, value.Object(left...)))
+			patch = append(patch, field(grantsMember, value.Object(left...)))
 		}
 		if patch != nil {
-			collection, key := h.place()
+			collection, key := h.documentKey()
 			w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
 			w.KeepNull = false
 			writes = append(writes, w)

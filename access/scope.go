@@ -9,34 +9,34 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// How long a ticket for a fabric is good when nobody says, and at most.
+// The default and maximum lifetime of a ticket for a fabric.
 const (
-	ScopeLife     = 15 * time.Minute
-	ScopeLifeMost = 24 * time.Hour
+	ScopeLife    = 15 * time.Minute
+	MaxScopeLife = 24 * time.Hour
 )
 
-// scopeMost bounds what a ticket says, so that it fits into an address.
-const scopeMost = 4 << 10
+// maxScopeBytes lets a ticket fit into a URL.
+const maxScopeBytes = 4 << 10
 
-// Scope is what a ticket lets its bearer do: to have roles of one fabric, with attributes of its own.
+// Scope limits a ticket to roles of one fabric, and adds attributes.
 type Scope struct {
 	Fabric     string
-	Roles      []string    // nil: whatever its maker may do there
+	Roles      []string    // nil means all the issuer's rights there
 	Attributes value.Value // an object, or null
 }
 
-// String is the scope as tickets have it: JSON with its members in order.
+// String encodes the scope as canonical JSON, as stored in tickets.
 func (s Scope) String() string {
-	members := []value.Member{one("fabric", value.String(s.Fabric))}
+	members := []value.Member{field("fabric", value.String(s.Fabric))}
 	if s.Roles != nil {
 		roles := make([]value.Value, len(s.Roles))
 		for i, name := range s.Roles {
 			roles[i] = value.String(name)
 		}
-		members = append(members, one(rolesMember, value.Array(roles...)))
+		members = append(members, field(rolesMember, value.Array(roles...)))
 	}
 	if s.Attributes.Len() > 0 {
-		members = append(members, one(attributesMember, s.Attributes))
+		members = append(members, field(attributesMember, s.Attributes))
 	}
 	return value.Object(members...).String()
 }
@@ -49,44 +49,46 @@ func parseScope(text string) (Scope, error) {
 	var s Scope
 	fabric, _ := v.Get("fabric")
 	if roles, ok := v.Get(rolesMember); ok {
-		s.Roles = texts(roles)
+		s.Roles = stringList(roles)
 	}
 	s.Fabric = fabric.Str()
 	s.Attributes, _ = v.Get(attributesMember)
 	return s, nil
 }
 
-// Delegate signs a ticket for a fabric: a bearer token that lets others do part of what its maker may do there. It ends
-// after its life, and with the credential that it was made with. Local is as for Authenticate.
+// Delegate signs a ticket for a fabric: a bearer token with a subset of its issuer's rights
+// there. The ticket expires after life, or with the credential that issued it. local is as
+// for Authenticate.
 func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scope, life time.Duration) (text string, expires time.Time, err error) {
 	id, err := a.Authenticate(ctx, header, local)
 	if err != nil {
 		return "", expires, err
 	}
-	if life < time.Second || life > ScopeLifeMost {
-		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(ScopeLifeMost.Seconds()))
+	if life < time.Second || life > MaxScopeLife {
+		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(MaxScopeLife.Seconds()))
 	}
-	if s, err = a.handsOut(id, s); err != nil {
+	if s, err = a.checkScope(id, s); err != nil {
 		return "", expires, err
 	}
-	id.Scope, id.Less = s.String(), true
-	if len(id.Scope) > scopeMost {
-		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), scopeMost)
+	id.Scope, id.Less = s.String(), true // Less: it may have fewer rights than its user
+	if len(id.Scope) > maxScopeBytes {
+		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
 	}
 	sign, err := a.signer()
 	if err != nil {
 		return "", expires, err
 	}
-	if expires, err = sign.until(header, sign.now().Add(life)); err != nil {
+	if expires, err = sign.capExpiry(header, sign.now().Add(life)); err != nil {
 		return "", expires, err
 	}
 	text, err = sign.token(id, expires)
 	return text, expires, err
 }
 
-// handsOut gives the scope of a new ticket, or an error when its maker may not give that away: who administers the fabric
-// gives any role and attributes, others their own. What a ticket is for stays with those made with it.
-func (b *rolebook) handsOut(id Identity, s Scope) (Scope, error) {
+// checkScope returns the scope of a new ticket, or an error if the issuer may not grant it.
+// An administrator of the fabric may grant any roles and attributes, and other issuers only
+// their own roles. A ticket that is issued with a ticket inherits its scope.
+func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 	if !s.Attributes.IsNull() {
 		if err := checkAttributes(s.Attributes); err != nil {
 			return s, err
@@ -97,20 +99,20 @@ func (b *rolebook) handsOut(id Identity, s Scope) (Scope, error) {
 			return s, err
 		}
 	}
-	has, err := b.standing(id, s.Fabric)
+	member, err := b.membership(id, s.Fabric)
 	if err != nil {
 		return s, err
 	}
-	admin, err := b.administers(id.Tenant, s.Fabric, has)
+	admin, err := b.administers(id.Tenant, s.Fabric, member)
 	if err != nil {
 		return s, err
 	}
 	if !admin {
 		if s.Attributes.Len() > 0 {
-			return s, fmt.Errorf("%w: only who administers the fabric sets the attributes of a ticket", ErrForbidden)
+			return s, fmt.Errorf("%w: only an administrator of the fabric may set the attributes of a ticket", ErrForbidden)
 		}
 		for _, name := range s.Roles {
-			if !slices.Contains(has.roles, name) {
+			if !slices.Contains(member.roles, name) {
 				return s, fmt.Errorf("%w: the role %s", ErrForbidden, name)
 			}
 		}
@@ -122,7 +124,7 @@ func (b *rolebook) handsOut(id Identity, s Scope) (Scope, error) {
 	if s.Roles == nil {
 		s.Roles = first.Roles
 	}
-	s.Attributes = over(first.Attributes, s.Attributes)
+	s.Attributes = overlay(first.Attributes, s.Attributes)
 	if err == nil && s.Fabric != first.Fabric {
 		err = fmt.Errorf("%w: the ticket is for the fabric %s", ErrForbidden, first.Fabric)
 	}

@@ -10,18 +10,18 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// claims are what a token says.
+// claims is the payload of a token.
 type claims struct {
 	Tenant   string `json:"tenant"`
 	Username string `json:"username"`
-	KeyID    string `json:"keyid,omitempty"` // when it stands for an API key
-	Scope    string `json:"scope,omitempty"` // of a ticket for a fabric, see scope
-	// Epoch is that of the user's password or of the key, see epoch.
+	KeyID    string `json:"keyid,omitempty"` // set if the token was issued for an API key
+	Scope    string `json:"scope,omitempty"` // set in a ticket for a fabric; see Scope
+	// Epoch binds the token to the current password or key; see epoch.
 	Epoch string `json:"epoch"`
 	jwt.RegisteredClaims
 }
 
-// signer makes and checks what the planet's secret signs.
+// signer signs and verifies with the planet's secret.
 type signer struct {
 	access *Access
 	secret []byte
@@ -38,27 +38,27 @@ func (s signer) sign(c jwt.Claims) (string, error) {
 	return jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(s.secret)
 }
 
-// token makes a token that ends at a time.
+// token signs a token that expires at end.
 func (s signer) token(id Identity, end time.Time) (string, error) {
-	as := issuer
+	issuerName := issuer
 	if id.Scope != "" {
-		as = scopedIssuer
+		issuerName = scopedIssuer
 	}
-	c, err := s.claims(id, as, end)
+	c, err := s.claims(id, issuerName, end)
 	if err != nil {
 		return "", err
 	}
 	return s.sign(c)
 }
 
-// claims says what is signed for an identity.
+// claims returns the claims for an identity.
 func (s signer) claims(id Identity, issuer string, end time.Time) (claims, error) {
 	current, err := s.epochOf(id)
 	return claims{Tenant: id.Tenant, Username: id.User, KeyID: id.KeyID, Scope: id.Scope, Epoch: current, RegisteredClaims: jwt.RegisteredClaims{
 		Issuer: issuer, IssuedAt: jwt.NewNumericDate(s.now()), ExpiresAt: jwt.NewNumericDate(end)}}, err
 }
 
-// bearer checks what stands behind "bearer": a token, or a ticket for a fabric.
+// bearer verifies a bearer credential, which is a token or a ticket for a fabric.
 func (s signer) bearer(text string) (*claims, error) {
 	var c claims
 	if err := s.parse(text, "", time.Minute, &c); err != nil {
@@ -73,12 +73,12 @@ func (s signer) bearer(text string) (*claims, error) {
 		}
 		return nil, fmt.Errorf("%w: the ticket has expired", ErrUnauthorized)
 	}
-	return nil, fmt.Errorf("%w: this is no token", ErrUnauthorized)
+	return nil, fmt.Errorf("%w: this is not a token", ErrUnauthorized)
 }
 
-// parse checks the signature, the issuer if one is given, and the end of what was signed.
-func (s signer) parse(text, issuer string, leeway time.Duration, to jwt.Claims) error {
-	_, err := jwt.ParseWithClaims(text, to, func(*jwt.Token) (any, error) { return s.secret, nil },
+// parse verifies the signature, the expiry and, unless it is empty, the issuer.
+func (s signer) parse(text, issuer string, leeway time.Duration, target jwt.Claims) error {
+	_, err := jwt.ParseWithClaims(text, target, func(*jwt.Token) (any, error) { return s.secret, nil },
 		jwt.WithValidMethods([]string{"HS256"}), jwt.WithExpirationRequired(), jwt.WithIssuer(issuer), jwt.WithTimeFunc(s.now), jwt.WithLeeway(leeway))
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnauthorized, err)
@@ -86,14 +86,14 @@ func (s signer) parse(text, issuer string, leeway time.Duration, to jwt.Claims) 
 	return nil
 }
 
-// current gives the identity of claims whose epoch still lasts.
+// current returns the identity of claims whose epoch is still current. Identity.Less says that it may have fewer rights than its user.
 func (s signer) current(c *claims) (Identity, error) {
 	id := Identity{Tenant: c.Tenant, User: c.Username, KeyID: c.KeyID, Scope: c.Scope, Less: c.Scope != ""}
-	now, err := s.epochOf(id)
+	currentEpoch, err := s.epochOf(id)
 	if err != nil {
 		return Identity{}, err
 	}
-	if !hmac.Equal([]byte(c.Epoch), []byte(now)) {
+	if !hmac.Equal([]byte(c.Epoch), []byte(currentEpoch)) {
 		return Identity{}, fmt.Errorf("%w: the token is from before the user's password or the API key was changed", ErrUnauthorized)
 	}
 	if id.KeyID != "" && !id.Less {
@@ -102,7 +102,7 @@ func (s signer) current(c *claims) (Identity, error) {
 	return id, err
 }
 
-// epochOf gives the present epoch of a user's password, or of the API key that the identity came with.
+// epochOf returns the current epoch of the identity's API key, or else of its user's password.
 func (s signer) epochOf(id Identity) (string, error) {
 	u, err := s.access.alive(id.Tenant, id.User)
 	if err != nil {
@@ -115,15 +115,14 @@ func (s signer) epochOf(id Identity) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if k == nil || !k.lasts(s.access.clock.WallMs()) || k.User != id.User {
+	if k == nil || !k.validAt(s.access.clock.WallMs()) || k.User != id.User {
 		return "", fmt.Errorf("%w: the API key does not exist or is not active", ErrUnauthorized)
 	}
 	return epoch(s.secret, string(k.sum[:])), nil
 }
 
-// epoch names the time between two changes of a user's password: every stored
-// hash has a salt of its own, so it differs after each change and for each
-// user that is made, also one of the same name and password.
+// epoch identifies the period between two password changes. Every stored hash has its own
+// salt, so the epoch also differs for a recreated user with the same name and password.
 func epoch(secret []byte, hash string) string {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("epoch\x00" + hash))

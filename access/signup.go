@@ -7,10 +7,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// InvitationLife is how long somebody who asked for a tenant may take to make it.
+// InvitationLife is how long a sign-up link is valid.
 const InvitationLife = time.Hour
 
-// invitationIssuer differs from that of tokens: no location takes an invitation for one.
+// invitationIssuer differs from the issuer of tokens, so that an invitation is never accepted as one.
 const invitationIssuer = "selvedge-sign-up"
 
 type invitation struct {
@@ -18,7 +18,7 @@ type invitation struct {
 	jwt.RegisteredClaims
 }
 
-// Invite signs that whoever has the text reads the mails of an address. Nothing is stored.
+// Invite signs an invitation, whose possession proves access to an e-mail address. Nothing is stored.
 func (y Tenancy) Invite(email string) (string, error) {
 	s, err := y.access.signer()
 	if err != nil {
@@ -28,14 +28,14 @@ func (y Tenancy) Invite(email string) (string, error) {
 		ExpiresAt: jwt.NewNumericDate(s.now().Add(InvitationLife))}})
 }
 
-// Invited gives the address of an invitation that is still good.
+// Invited returns the e-mail address of a valid invitation.
 func (y Tenancy) Invited(text string) (string, error) {
 	s, err := y.access.signer()
 	if err != nil {
 		return "", err
 	}
 	var i invitation
-	if err := s.parse(text, invitationIssuer, clocksDiffer, &i); err != nil {
+	if err := s.parse(text, invitationIssuer, maxClockSkew, &i); err != nil {
 		return "", fmt.Errorf("the link is not valid, or no longer: ask for a new one: %w", err)
 	}
 	return i.Email, nil

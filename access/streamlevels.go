@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// streamLevels returns the levels that count for streams, in the form of those of collections. It returns nil if no level is about streams.
+// streamLevels returns the levels that apply to streams, keyed like those of collections. It
+// returns nil if no level names a stream.
 func streamLevels(levels map[string]Level) map[string]Level {
 	var out map[string]Level
 	// The order decides between two spellings of one name.
@@ -18,7 +19,7 @@ func streamLevels(levels map[string]Level) map[string]Level {
 		if out == nil {
 			out = maps.Clone(levels)
 		}
-		// Clients of the reference system put these in front of the names of streams.
+		// Clients of the compatible API add these prefixes to stream names.
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
 		out[KindCollection+"/"+name] = levels[subject]
 	}

@@ -15,26 +15,26 @@ import (
 type Tenant struct {
 	Name               string
 	Email, DisplayName string
-	Plan               string // a name
-	Active             bool   // else its credentials are refused
+	Plan               string // the plan's name
+	Active             bool   // credentials of an inactive tenant are refused
 	Contact, Metadata  value.Value
-	CreatedAt          int64 // Unix milliseconds; zero for the planet's own, which nobody made
+	CreatedAt          int64 // Unix milliseconds; zero for the planet's own tenant
 }
 
-// TenantChange sets what is not nil. Objects are merged, and null removes a member.
+// TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.
 type TenantChange struct {
 	DisplayName, Plan, Password *string
 	Active                      *bool
 	Contact, Metadata           *value.Value
 }
 
-// Tenancy makes, changes and removes the tenants of a planet.
+// Tenancy creates, changes and removes the tenants of a planet.
 type Tenancy struct{ access *Access }
 
-// TenancyOf gives the tenants that an Access knows.
+// TenancyOf returns the tenants of an Access.
 func TenancyOf(a *Access) Tenancy { return Tenancy{a} }
 
-// TenantName makes the name of a tenant of an e-mail address: @ and what names cannot have become _.
+// TenantName derives a tenant name from an e-mail address. Invalid characters become _.
 func TenantName(email string) string {
 	name := strings.Map(func(r rune) rune {
 		if CheckTenant("_"+string(r)) != nil {
@@ -45,7 +45,7 @@ func TenantName(email string) string {
 	if name != "" && CheckTenant(name[:1]) != nil {
 		name = "_" + name
 	}
-	return name[:min(len(name), nameMost-len("-100"))] // several addresses may begin like this, and get a number
+	return name[:min(len(name), nameMost-len("-100"))] // leaves room for a suffix that resolves collisions
 }
 
 func tenantOf(doc value.Value) Tenant {
@@ -63,16 +63,16 @@ func objectIn(doc value.Value, name string) value.Value {
 }
 
 func (t *Tenant) document() value.Value {
-	return value.Object(one("tenant", value.String(t.Name)), one("email", value.String(t.Email)), one("displayName", value.String(t.DisplayName)),
-		one("plan", value.String(t.Plan)), one("active", value.Bool(t.Active)), one("createdAt", value.Int(t.CreatedAt)),
-		one("contact", t.Contact), one("metadata", t.Metadata))
+	return value.Object(field("tenant", value.String(t.Name)), field("email", value.String(t.Email)), field("displayName", value.String(t.DisplayName)),
+		field("plan", value.String(t.Plan)), field("active", value.Bool(t.Active)), field("createdAt", value.Int(t.CreatedAt)),
+		field("contact", t.Contact), field("metadata", t.Metadata))
 }
 
-// find reads a tenant's record through the cache; nil when there is none.
+// find reads a tenant through the cache. It returns nil if there is none.
 func (y Tenancy) find(name string) (*Tenant, error) {
 	a := y.access
 	a.cache.mu.RLock()
-	t, turn := a.cache.tenants[name], a.cache.turn
+	t, generation := a.cache.tenants[name], a.cache.generation
 	a.cache.mu.RUnlock()
 	if t != nil {
 		return t, nil
@@ -81,13 +81,13 @@ func (y Tenancy) find(name string) (*Tenant, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	made := tenantOf(doc)
-	a.cache.keep(turn, func() { a.cache.tenants[name] = &made })
-	return &made, nil
+	tenant := tenantOf(doc)
+	a.cache.keep(generation, func() { a.cache.tenants[name] = &tenant })
+	return &tenant, nil
 }
 
-// admits refuses credentials of tenants that are not active, or that there are not. What is left of a tenant that was
-// removed while another location changed it lets nobody in.
+// admits refuses the credentials of inactive and unknown tenants. A partial record, left by
+// a removal that raced with a change at another location, admits no one.
 func (y Tenancy) admits(tenant string) error {
 	a := y.access
 	if tenant == a.planet() {
@@ -100,14 +100,15 @@ func (y Tenancy) admits(tenant string) error {
 	return err
 }
 
-// gone tells whether there is no such tenant. Another location may have added users to it while it was removed.
+// gone reports whether a tenant does not exist. Its users may still exist, if
+// another location added them during the removal.
 func (y Tenancy) gone(tenant string) bool {
 	t, err := y.find(tenant)
 	return err == nil && t == nil && tenant != y.access.planet()
 }
 
-// unmade lists the tenants that have users and that nobody made: the planet's own.
-func (y Tenancy) unmade() ([]string, error) {
+// implicit lists the tenants that have users but were never created, that is, the planet's own.
+func (y Tenancy) implicit() ([]string, error) {
 	a := y.access
 	var all, out []string
 	err := a.scan(usersCollection, "", func(doc value.Value) {
@@ -116,9 +117,9 @@ func (y Tenancy) unmade() ([]string, error) {
 		}
 	})
 	for _, name := range all {
-		t, failed := y.find(name)
-		if failed != nil {
-			return nil, failed
+		t, findErr := y.find(name)
+		if findErr != nil {
+			return nil, findErr
 		}
 		if t == nil || t.CreatedAt == 0 {
 			out = append(out, name)
@@ -143,7 +144,7 @@ func (y Tenancy) All() ([]Tenant, error) {
 	return out, err
 }
 
-// Get describes a tenant.
+// Get returns a tenant by name.
 func (y Tenancy) Get(name string) (Tenant, error) {
 	a := y.access
 	t, err := y.find(name)
@@ -158,8 +159,8 @@ func (y Tenancy) Get(name string) (Tenant, error) {
 	return Tenant{}, fmt.Errorf("%w: %s", ErrTenantNotFound, name)
 }
 
-// Free gives an error unless a tenant can be made. The name of its plan is then spelled as the plan's.
-func (y Tenancy) Free(t *Tenant) error {
+// CheckNew checks that a tenant can be created, and normalises the spelling of its plan.
+func (y Tenancy) CheckNew(t *Tenant) error {
 	a := y.access
 	if err := CheckTenant(t.Name); err != nil {
 		return err
@@ -171,16 +172,22 @@ func (y Tenancy) Free(t *Tenant) error {
 	if err == nil {
 		return fmt.Errorf("%w: %s", ErrTenantExists, t.Name)
 	}
-	if t.Plan, err = PlansOf(a).Named(t.Plan); err != nil {
+	if t.Plan, err = PlansOf(a).CanonicalName(t.Plan); err != nil {
 		return err
 	}
 	return a.freeEmail(t.Email, t.Name, RootUser)
 }
 
-// Create makes a tenant with its first user. When two locations make one of the same name at the same time, all that is
-// said of it, its password too, is in the end that of the later one. Just before, place makes room for what the tenant will
-// have: it is called when nothing is in the way any more, for one tenant at a time.
-func (y Tenancy) Create(ctx context.Context, t Tenant, password string, place func() error) error {
+// Create creates a tenant and its user root. provision prepares the tenant's
+// resources. It runs after all checks and just before the commit, for one
+// tenant at a time.
+//
+// Two tenants of one name would merge and share their data, so the commit also
+// writes a strong document of that name. Only one location at a time, its home,
+// may write that document. The first home is the anchor, the member that
+// decides on membership. A location that becomes the home has received any
+// tenant that an earlier home created.
+func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provision func() error) error {
 	a := y.access
 	if password == "" {
 		return fmt.Errorf("%w: a tenant needs a password for its user root", ErrBadArgument)
@@ -189,38 +196,47 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, place fu
 	if err != nil {
 		return err
 	}
+	if err := y.CheckNew(&t); err != nil {
+		return err
+	}
 	if err := a.collections(ctx, tenantsCollection); err != nil {
+		return err
+	}
+	// The claim precedes the lock, because it waits for the network, and provision, which drops the fabrics of that name.
+	claim, err := claimTenantName(ctx, a.system, t.Name, a.clock.WallMs())
+	if err != nil {
 		return err
 	}
 	a.naming.Lock()
 	defer a.naming.Unlock()
-	if err := y.Free(&t); err != nil {
+	if err := y.CheckNew(&t); err != nil {
 		return err
 	}
 	root := User{Tenant: t.Name, Name: RootUser, Email: t.Email, DisplayName: t.DisplayName, Active: true, Extra: value.Object()}
 	t.Active, t.CreatedAt = true, a.clock.WallMs()
-	left, err := y.belongings(t.Name) // to an earlier tenant of that name
+	leftovers, err := y.removals(t.Name) // left by an earlier tenant of that name
 	if err != nil {
 		return err
 	}
-	left = slices.DeleteFunc(left, func(w fabric.Write) bool { return w.Collection == usersCollection && w.Key == t.Name+":"+RootUser })
-	if err := y.commitAll(ctx, left); err != nil {
+	leftovers = slices.DeleteFunc(leftovers, func(w fabric.Write) bool { return w.Collection == usersCollection && w.Key == t.Name+":"+RootUser })
+	if err := y.commitAll(ctx, leftovers); err != nil {
 		return err
 	}
-	if err := place(); err != nil {
+	if err := provision(); err != nil {
 		return err
 	}
-	// The caller's deadline does not end this: with its outcome unknown there could be a place without a tenant.
-	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: []fabric.Write{
+	// The commit ignores the caller's deadline, because an unknown outcome could leave
+	// resources without a tenant.
+	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: append(claim,
 		fabric.NewWrite(fabric.Insert, tenantsCollection, t.Name, t.document()),
-		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash))}})
+		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash)))})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrTenantExists, t.Name)
 	}
 	return err
 }
 
-// Vacate calls drop if no tenant has the name. None is made meanwhile at this location.
+// Vacate calls drop if no tenant has the name. This location creates no tenant during the call.
 func (y Tenancy) Vacate(name string, drop func() error) error {
 	y.access.naming.Lock()
 	defer y.access.naming.Unlock()
@@ -230,7 +246,7 @@ func (y Tenancy) Vacate(name string, drop func() error) error {
 	return drop()
 }
 
-// Change sets some of what is said of a tenant. The planet's own stays active.
+// Change updates a tenant. The planet's own tenant cannot be deactivated.
 func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenant, error) {
 	a := y.access
 	t, err := y.Get(name)
@@ -241,7 +257,7 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 		return t, fmt.Errorf("%w: the planet's own tenant stays active", ErrBadArgument)
 	}
 	if c.Plan != nil {
-		plan, err := PlansOf(a).Named(*c.Plan)
+		plan, err := PlansOf(a).CanonicalName(*c.Plan)
 		if err != nil {
 			return t, err
 		}
@@ -252,10 +268,10 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 			return t, err
 		}
 	}
-	patch := []value.Member{one("tenant", value.String(name))}
+	patch := []value.Member{field("tenant", value.String(name))}
 	set := func(name string, v value.Value, given bool) {
 		if given {
-			patch = append(patch, one(name, v))
+			patch = append(patch, field(name, v))
 		}
 	}
 	set("displayName", textOf(c.DisplayName), c.DisplayName != nil)
@@ -268,7 +284,7 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 		set("metadata", *c.Metadata, true)
 	}
 	op := fabric.Update
-	if name == a.planet() { // nobody has made it, so there may be no record
+	if name == a.planet() { // it was never created, so it may have no record
 		op = fabric.UpsertPatch
 		if err := a.collections(ctx, tenantsCollection); err != nil {
 			return t, err
@@ -286,7 +302,7 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 	return y.Get(name)
 }
 
-// Drop removes a tenant with its users, keys and roles; not its fabrics.
+// Drop removes a tenant with its users, keys and roles, but not its fabrics.
 func (y Tenancy) Drop(ctx context.Context, name string) error {
 	a := y.access
 	if name == a.planet() {
@@ -295,14 +311,14 @@ func (y Tenancy) Drop(ctx context.Context, name string) error {
 	if _, err := y.Get(name); err != nil {
 		return err
 	}
-	writes, err := y.belongings(name)
+	writes, err := y.removals(name)
 	if err != nil {
 		return err
 	}
 	if err := y.commitAll(ctx, writes); err != nil {
 		return err
 	}
-	return y.commitAll(ctx, []fabric.Write{removal(tenantsCollection, name)}) // last, so that a broken off removal can be repeated
+	return y.commitAll(ctx, []fabric.Write{removal(tenantsCollection, name)}) // last, so that an interrupted removal can be retried
 }
 
 func textOf(s *string) value.Value {
@@ -318,8 +334,8 @@ func removal(collection, key string) fabric.Write {
 	return w
 }
 
-// belongings removes the users, keys and roles of a tenant.
-func (y Tenancy) belongings(tenant string) (out []fabric.Write, err error) {
+// removals returns the writes that remove the users, keys and roles of a tenant.
+func (y Tenancy) removals(tenant string) (out []fabric.Write, err error) {
 	a := y.access
 	for collection, key := range map[string]func(value.Value) string{
 		usersCollection: func(doc value.Value) string { return tenant + ":" + text(doc, "user") },
@@ -334,7 +350,7 @@ func (y Tenancy) belongings(tenant string) (out []fabric.Write, err error) {
 	return out, nil
 }
 
-// commitAll commits writes in parts that are not too large.
+// commitAll commits writes in batches of bounded size.
 func (y Tenancy) commitAll(ctx context.Context, writes []fabric.Write) error {
 	a := y.access
 	for part := range slices.Chunk(writes, 1000) {

@@ -7,8 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -113,7 +115,7 @@ func TestLeftoversOfATenant(t *testing.T) {
 	if _, err := a.Authenticate(ctx, basic("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("in the next tenant: %v", err)
 	}
-	if err := tenants.commitAll(ctx, []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, "ghost", value.Object(one("tenant", value.String("ghost"))))}); err != nil {
+	if err := tenants.commitAll(ctx, []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, "ghost", value.Object(field("tenant", value.String("ghost"))))}); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := tenants.Change(ctx, "ghost", TenantChange{DisplayName: new(string)}); err != nil || got.Active {
@@ -181,4 +183,43 @@ func TestTenantName(t *testing.T) {
 			t.Errorf("%s gives %s, want %s", email, got, want)
 		}
 	}
+}
+
+// The collections of strong documents must not reach a member of version 0.1.0, which has feature level 1.
+func TestTenantNamesNeedUpgradedMembers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var lowest atomic.Uint32
+		f := systemAtLevel(t, lowest.Load)
+		a := open(t, f, func(c *Config) { c.Home = "demo" })
+		if _, err := a.Bootstrap(t.Context(), Root{APIKey: "demo.root.secret", NoPassword: true}); err != nil {
+			t.Fatal(err)
+		}
+		tenants := TenancyOf(a)
+		for _, step := range []struct {
+			tenant  string
+			level   uint32
+			refused bool
+			claimed bool
+		}{
+			{tenant: "unheard", refused: true},
+			{tenant: "mixed", level: 1},
+			{tenant: "upgraded", level: feature.Promises, claimed: true},
+			{tenant: "restarted", claimed: true},
+		} {
+			lowest.Store(step.level)
+			err := tenants.Create(t.Context(), Tenant{Name: step.tenant}, "hay", nowhere)
+			if step.refused && fabric.CodeOf(err) != fabric.PromisePending || !step.refused && err != nil {
+				t.Errorf("%s: %v", step.tenant, err)
+			}
+			if _, err := tenants.Get(step.tenant); (err != nil) != step.refused {
+				t.Errorf("reading %s: %v", step.tenant, err)
+			}
+			for _, name := range []string{namesCollection, fabric.OwnersCollection} {
+				if _, exists := f.Collection(name); exists != step.claimed {
+					t.Errorf("%s: %s exists: %v", step.tenant, name, exists)
+				}
+			}
+		}
+	})
 }

@@ -12,26 +12,26 @@ import (
 // TicketLife is how long a ticket may be redeemed.
 const TicketLife = time.Minute
 
-// Other issuers than those of tokens: no location takes a ticket for a token, and one that knows no roles takes none that
-// was made with a ticket for a fabric.
+// Tickets have their own issuers, so that no location accepts one as a token, and a version
+// without roles accepts none that derives from a ticket for a fabric.
 const (
 	ticketIssuer       = "selvedge-ticket"
 	scopedTicketIssuer = "selvedge-ticket-scoped"
 )
 
-// clocksDiffer is how far the clocks of two locations may be apart for a ticket; a location that is further off takes no
-// writes either.
-const clocksDiffer = 5 * time.Second
+// maxClockSkew is the leeway for tickets. A location whose clock is further off refuses writes too.
+const maxClockSkew = 5 * time.Second
 
-// ticket is what a ticket says besides whose it is.
+// ticket is the payload of a ticket.
 type ticket struct {
 	claims
 	Purpose string           `json:"purpose"`
-	Until   *jwt.NumericDate `json:"until"` // when the credential ends that it was made with
+	Until   *jwt.NumericDate `json:"until"` // the expiry of the credential that issued the ticket
 }
 
-// Ticket trades an Authorization header for a text that may stand in an address, where a browser can send no header. It
-// can be redeemed for TicketLife, at every location, and says what for. Local is as for Authenticate.
+// Ticket exchanges an Authorization header for a text that can appear in a URL, where a
+// browser cannot send headers. The ticket names its purpose and can be redeemed at any
+// location for TicketLife. local is as for Authenticate.
 func (a *Access) Ticket(ctx context.Context, header string, local bool, purpose string) (string, error) {
 	id, err := a.Authenticate(ctx, header, local)
 	if err != nil {
@@ -41,23 +41,23 @@ func (a *Access) Ticket(ctx context.Context, header string, local bool, purpose 
 	if err != nil {
 		return "", err
 	}
-	until, err := s.until(header, s.now().Add(TokenLife))
+	until, err := s.capExpiry(header, s.now().Add(TokenLife))
 	if err != nil {
 		return "", err
 	}
-	as := ticketIssuer
+	issuerName := ticketIssuer
 	if id.Scope != "" {
-		as = scopedTicketIssuer
+		issuerName = scopedTicketIssuer
 	}
-	c, err := s.claims(id, as, s.now().Add(TicketLife))
+	c, err := s.claims(id, issuerName, s.now().Add(TicketLife))
 	if err != nil {
 		return "", err
 	}
 	return s.sign(ticket{claims: c, Purpose: purpose, Until: jwt.NewNumericDate(until)})
 }
 
-// until is when something ends that is made with a credential: at a time, and not after a token that it is made with.
-func (s signer) until(header string, end time.Time) (time.Time, error) {
+// capExpiry caps an expiry at that of the bearer token in header, if there is one.
+func (s signer) capExpiry(header string, end time.Time) (time.Time, error) {
 	scheme, token, _ := strings.Cut(header, " ")
 	if !strings.EqualFold(scheme, "bearer") {
 		return end, nil
@@ -69,12 +69,12 @@ func (s signer) until(header string, end time.Time) (time.Time, error) {
 	return end, err
 }
 
-// AnyPurpose is the purpose of tickets for a fabric: what they are for is in what their bearer may do.
+// AnyPurpose is the purpose of tickets for a fabric, which are limited by their roles instead.
 const AnyPurpose = "*"
 
-// Redeem gives the purpose of a ticket and an Authorization header in its place. The header is good for as long as the
-// credential that the ticket was made with, at most for TokenLife. It is not to leave the location. A ticket for a fabric
-// stands for itself.
+// Redeem returns a ticket's purpose and an Authorization header that replaces it. The header
+// is valid as long as the original credential, at most for TokenLife, and must not leave the
+// location. A ticket for a fabric is its own header.
 func (a *Access) Redeem(text string) (header, purpose string, err error) {
 	s, err := a.signer()
 	if err != nil {
@@ -84,7 +84,7 @@ func (a *Access) Redeem(text string) (header, purpose string, err error) {
 		return "bearer " + text, AnyPurpose, nil
 	}
 	var t ticket
-	err = s.parse(text, "", clocksDiffer, &t)
+	err = s.parse(text, "", maxClockSkew, &t)
 	if err == nil && t.Issuer != ticketIssuer && (t.Issuer != scopedTicketIssuer || t.Scope == "") {
 		err = fmt.Errorf("%w: it is for something else", ErrUnauthorized)
 	}

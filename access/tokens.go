@@ -20,7 +20,7 @@ const (
 // secret reads the secret that signs tokens.
 func (a *Access) secret() ([]byte, error) {
 	a.cache.mu.RLock()
-	s, turn := a.cache.secret, a.cache.turn
+	s, turn := a.cache.secret, a.cache.generation
 	a.cache.mu.RUnlock()
 	if s != nil {
 		return s, nil

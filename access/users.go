@@ -25,13 +25,15 @@ type UserChange struct {
 	Email, DisplayName, Password *string
 	Active                       *bool
 	Extra                        *value.Value
+	// Unlink removes the links to accounts of identity providers, so that the next account that signs in gets the user.
+	Unlink bool
 }
 
 // user is a user as the cache has it.
 type user struct {
 	User
 	hash string
-	held held
+	held privileges
 	// checked remembers the last password that was right, under the key of
 	// this start, so that Basic credentials are not hashed for every request.
 	checked atomic.Pointer[[sha256.Size]byte]
@@ -157,7 +159,7 @@ type userName struct{ tenant, name string }
 // ByEmail finds the user with an e-mail address, in the same time whether there is one or not.
 func (a *Access) ByEmail(email string) (User, error) {
 	a.cache.mu.RLock()
-	all, turn := a.cache.emails, a.cache.turn
+	all, turn := a.cache.emails, a.cache.generation
 	a.cache.mu.RUnlock()
 	if all == nil {
 		all = map[string]userName{}
@@ -170,7 +172,7 @@ func (a *Access) ByEmail(email string) (User, error) {
 		if err != nil {
 			return User{}, err
 		}
-		if len(all) <= cacheMost {
+		if len(all) <= maxCacheEntries {
 			a.cache.keep(turn, func() { a.cache.emails = all })
 		}
 	}
@@ -254,6 +256,9 @@ func (a *Access) ChangeUser(ctx context.Context, tenant, name string, c UserChan
 	set("displayName", c.DisplayName)
 	if c.Active != nil {
 		patch = append(patch, value.Member{Name: "active", Value: value.Bool(*c.Active)})
+	}
+	if c.Unlink {
+		patch = append(patch, value.Member{Name: subjectsMember, Value: value.Object()})
 	}
 	if c.Extra != nil {
 		patch = append(patch, value.Member{Name: "extra", Value: *c.Extra})

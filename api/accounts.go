@@ -107,7 +107,7 @@ func (s *Service) ChangeUser(ctx context.Context, c *Call, name string, change U
 	if err := whole(c); err != nil {
 		return User{}, err
 	}
-	if c.Identity.User != name || change.Active != nil && !*change.Active { // who asks is active
+	if c.Identity.User != name || change.Unlink || change.Active != nil && !*change.Active { // who asks is active
 		if err := root(c); err != nil {
 			return User{}, err
 		}

@@ -2,24 +2,26 @@ package api
 
 import (
 	"context"
-	"strconv"
+	"errors"
+	"net/http"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// AuditEntry is something that somebody did or was refused.
+// AuditEntry records one operation or refusal.
 type AuditEntry = audit.Entry
 
-// AuditCounters say what became of the entries of the audit log.
+// AuditCounters are the metrics of the audit log.
 type AuditCounters = audit.Counters
 
 // openAudit makes the audit log of the location.
 func (s *Service) openAudit(cfg *Config) *audit.Log {
-	return audit.New(audit.Config{Clock: s.clock, Location: cfg.Planet.Local().Name, Keep: s.limits.AuditAge, System: s.auditing,
+	return audit.New(audit.Config{Clock: s.clock, Location: cfg.Planet.Local().Name, Retention: s.limits.AuditAge, System: s.auditFabric,
 		Report: func(lost uint64, err error) {
 			if cfg.Log != nil {
 				cfg.Log.Error("the audit log is not complete: entries cannot be written, or were lost", "lost", lost, "error", err)
@@ -27,9 +29,8 @@ func (s *Service) openAudit(cfg *Config) *audit.Log {
 		}})
 }
 
-// auditing finds the fabric that has the audit log of a tenant: its own, and for callers of whom no tenant is known that of the
-// planet's tenant.
-func (s *Service) auditing(tenant string) (*fabric.Fabric, error) {
+// auditFabric finds the fabric that holds a tenant's audit log. For an unknown tenant it is that of the planet's own tenant.
+func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 	if tenant != "" {
 		if f, err := s.planet.Fabric(tenant, SystemFabric); err == nil && f.Here() {
 			return f, nil
@@ -38,55 +39,97 @@ func (s *Service) auditing(tenant string) (*fabric.Fabric, error) {
 	return s.planet.Fabric(s.access.Home(), SystemFabric)
 }
 
-// Audited puts what a call did, or was refused, into the audit log. It waits for nothing.
-func (s *Service) Audited(c *Call, e AuditEntry) {
-	if id := &c.Identity; id.User != "" {
-		e.Tenant, e.User, e.Key, e.Ticket = id.Tenant, id.User, id.KeyID, id.Scope != ""
+// audit writes the entry of a request that has ended, if it needs one. It does not wait for the disk.
+func (r *Request) audit(err error) {
+	if r.forwarded || r.auditedErr != nil && errors.Is(err, r.auditedErr) {
+		return
 	}
-	if c.Tenant != e.Tenant {
-		e.Of = c.Tenant
+	status := r.statusOf(err)
+	if r.Codec != nil {
+		status = r.Codec.Status()
 	}
-	s.audit.Note(e)
+	if !r.isAudited(r.Operation, status) {
+		return
+	}
+	e := r.auditEntry(r.Operation, r.Resource, status)
+	if r.Codec != nil {
+		r.Codec.Describe(&e)
+	}
+	r.service.audit.Record(e)
 }
 
-// AuditFigures tells what became of the entries of the audit log.
+// statusOf returns the HTTP status that stands for an outcome in the audit log.
+func (r *Request) statusOf(err error) int {
+	if err == nil {
+		return http.StatusOK
+	}
+	e := AsError(err)
+	if r.NotFoundIsRefusal && (e.Code == FabricNotFound || e.Code == CollectionNotFound) {
+		return http.StatusForbidden
+	}
+	return e.Status
+}
+
+func (r *Request) isAudited(op *operation.Spec, status int) bool {
+	if r.tentative && status >= http.StatusBadRequest && status < http.StatusInternalServerError {
+		return false
+	}
+	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
+	return op.Audit == operation.AuditAlways || refused && op.Audit == operation.AuditRefusals
+}
+
+func (r *Request) auditEntry(op *operation.Spec, collection string, status int) AuditEntry {
+	e := AuditEntry{Operation: op.ID, Status: status, Fabric: r.Envelope.Fabric, Collection: collection, Address: r.Peer, Coalesce: op.Right == operation.Public}
+	if e.Fabric == "" && op.Fabric {
+		e.Fabric = SystemFabric
+	}
+	if id := &r.Call.Identity; id.User != "" {
+		e.Tenant, e.User, e.Key, e.Ticket, e.Subject = id.Tenant, id.User, id.KeyID, id.Scope != "", id.Subject
+	}
+	if r.Call.Tenant != e.Tenant {
+		e.Of = r.Call.Tenant
+	}
+	return e
+}
+
+// AuditFigures returns the metrics of the audit log.
 func (s *Service) AuditFigures() AuditCounters { return s.audit.Counters() }
 
-// AuditQuery says which entries of the audit log to show. Since and Until are times as in ISO 8601, Unix milliseconds, spans
-// before now, or keys of entries; Until itself is left out.
+// AuditQuery selects entries of the audit log. Since and Until are ISO 8601 times, Unix milliseconds, durations before now, or keys of
+// entries. Until is exclusive.
 type AuditQuery struct {
 	Since, Until    string
 	User, Operation string
 	Limit           int
 }
 
-// AuditLog gives the newest entries that match, the older ones first.
+// AuditLog returns the newest entries that match, oldest first.
 func (s *Service) AuditLog(ctx context.Context, c *Call, q AuditQuery) ([]value.Value, error) {
-	if err := audits(c); err != nil {
+	if err := mayReadAudit(c); err != nil {
 		return nil, err
 	}
-	of := audit.Query{User: q.User, Operation: q.Operation, Limit: min(q.Limit, s.limits.Page)}
+	query := audit.Query{User: q.User, Operation: q.Operation, Limit: min(q.Limit, s.limits.Page)}
 	var err error
-	if of.Since, err = s.place("since", q.Since); err != nil {
+	if query.Since, err = audit.ParseBound("since", q.Since, s.Now()); err != nil {
 		return nil, err
 	}
-	if of.Until, err = s.place("until", q.Until); err != nil {
+	if query.Until, err = audit.ParseBound("until", q.Until, s.Now()); err != nil {
 		return nil, err
 	}
-	soon, cancel := context.WithTimeout(ctx, auditPatience)
+	flushCtx, cancel := context.WithTimeout(ctx, auditFlushTimeout)
 	defer cancel()
-	s.audit.Flush(soon)
+	s.audit.Flush(flushCtx)
 	v := c.Fabric.View()
 	defer shut(v)
-	out, err := audit.Read(v, of, ctx.Err)
+	out, err := audit.Read(v, query, ctx.Err)
 	return out, orNil(err)
 }
 
-// auditPatience is how long a reader of the audit log waits for what is being written.
-const auditPatience = time.Second
+// auditFlushTimeout is how long a reader of the audit log waits for queued entries to be written.
+const auditFlushTimeout = time.Second
 
-// audits refuses callers who may not read the audit log.
-func audits(c *Call) error {
+// mayReadAudit refuses callers who may not read the audit log.
+func mayReadAudit(c *Call) error {
 	if err := inSystem(c); err != nil {
 		return err
 	}
@@ -94,24 +137,4 @@ func audits(c *Call) error {
 		return Fail(CollectionNotFound, "%s", quote(audit.Collection))
 	}
 	return nil
-}
-
-// place reads a time in a query of the audit log.
-func (s *Service) place(name, text string) (string, error) {
-	if text == "" {
-		return "", nil
-	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return audit.Place(time.UnixMilli(ms)), nil
-	}
-	if at, err := time.Parse(time.RFC3339, text); err == nil {
-		return audit.Place(at), nil
-	}
-	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
-		return audit.Place(time.UnixMilli(s.Now()).Add(-ago)), nil
-	}
-	if audit.IsKey(text) {
-		return text, nil
-	}
-	return "", Fail(BadParameter, "%s=%s: want a time as 2026-01-31T12:00:00Z, Unix milliseconds, a span before now as 24h, or the _key of an entry", name, quote(text))
 }

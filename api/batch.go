@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -19,7 +20,7 @@ type Operation struct {
 	Rev                   string
 	Options               WriteOptions
 	Message               StreamMessage
-	Handled               Handled
+	Handled               PulledAcks
 }
 
 // batch is a transaction that is made of operations.
@@ -27,7 +28,7 @@ type batch struct {
 	writes  []fabric.Write
 	places  []int // of the writes among the operations
 	streams []published
-	handled handled
+	acks    stream.Acks
 }
 
 // published is what a batch publishes to one stream.
@@ -48,7 +49,7 @@ func (s *Service) Batch(ctx context.Context, c *Call, operations []Operation, sy
 	}
 	var b batch
 	for i := range operations {
-		if err := b.add(c, &s.limits.Streams, &operations[i], i); err != nil {
+		if err := b.add(s, c, &operations[i], i); err != nil {
 			return nil, atIndex(i, AsError(err))
 		}
 	}
@@ -73,12 +74,12 @@ func (s *Service) Batch(ctx context.Context, c *Call, operations []Operation, sy
 }
 
 // add takes one operation.
-func (b *batch) add(c *Call, limits *StreamLimits, p *Operation, place int) error {
+func (b *batch) add(s *Service, c *Call, p *Operation, place int) error {
 	switch p.Kind {
 	case "publish":
 		i := slices.IndexFunc(b.streams, func(had published) bool { return had.stream == p.Collection })
 		if i < 0 {
-			if err := (Streams{}).MayPublish(c, p.Collection); err != nil {
+			if err := StreamsOf(s).MayPublish(c, p.Collection); err != nil {
 				return err
 			}
 			i = len(b.streams)
@@ -91,7 +92,7 @@ func (b *batch) add(c *Call, limits *StreamLimits, p *Operation, place int) erro
 		to.messages, to.places = append(to.messages, p.Message), append(to.places, place)
 		return nil
 	case "ack":
-		return b.handled.add(c, limits, &p.Handled)
+		return ConsumersOf(s).addAcks(c, &b.acks, &p.Handled)
 	}
 	w, err := c.step(p)
 	b.writes, b.places = append(b.writes, w), append(b.places, place)
@@ -126,17 +127,17 @@ func (b *batch) place(index int) int {
 
 // commitBatch commits a batch of its own.
 func commitBatch(ctx context.Context, s *Service, c *Call, b *batch, t fabric.Transaction) (receipt fabric.Receipt, err error) {
-	err = b.handled.settle(ctx, s, func(positions []fabric.PositionWrite) (err error) {
+	err = b.acks.Commit(ctx, func(positions []fabric.PositionWrite) (err error) {
 		t.Positions = positions
-		receipt, err = s.carryOut(ctx, c, t)
+		receipt, err = s.commitAsCaller(ctx, c, t)
 		return err
 	})
-	if err == nil || len(b.handled) == 0 || t.Idempotency == "" || AsError(err).Code != MessageNotHeld {
+	if err == nil || b.acks.Len() == 0 || t.Idempotency == "" || AsError(err).Code != MessageNotHeld {
 		return receipt, orNil(err)
 	}
 	// The messages may be acknowledged because the same request was committed before, and its answer was lost.
 	t.Positions, t.Repeated = nil, true
-	if receipt, again := s.carryOut(ctx, c, t); again == nil {
+	if receipt, again := s.commitAsCaller(ctx, c, t); again == nil {
 		return receipt, nil
 	}
 	return receipt, err
@@ -156,7 +157,7 @@ func (j *joined) batch(b *batch, messages []fabric.MessagesWrite) (fabric.Receip
 			return receipt, atIndex(len(b.writes)+i, AsError(err))
 		}
 	}
-	j.handled = append(j.handled, b.handled...)
+	j.acks.Merge(b.acks)
 	return receipt, nil
 }
 
@@ -181,7 +182,7 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 	if err := c.open(p.Collection); err != nil {
 		return fabric.Write{}, err
 	}
-	if err := c.written(p.Collection); err != nil {
+	if err := c.checkWriteLevel(p.Collection); err != nil {
 		return fabric.Write{}, err
 	}
 	o := p.Options

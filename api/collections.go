@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -117,7 +119,7 @@ func (r *CollectionRequest) spec() (fabric.CollectionSpec, error) {
 	if err != nil {
 		return out, AsError(err)
 	}
-	consistency, err := parseDefault(r.Consistency, r.Promises.Strong != nil)
+	consistency, err := parseDefaultLevel(r.Consistency, r.Promises.Strong != nil)
 	if err != nil {
 		return out, err
 	}
@@ -182,7 +184,7 @@ func infoOf(c *fabric.Collection) CollectionInfo {
 		}
 	}
 	if c.Derived {
-		out.Materialized, out.Upkeep, out.Local = maintaining.QueryOf(c), &Upkeep{}, false // the rows are local, the query is not
+		out.Materialized, out.Upkeep, out.Local = matview.QueryOf(c), &Upkeep{}, false // the rows are local, the query is not
 	}
 	out.Metadata = value.Object()
 	if text := c.Extra[extraSchema]; text != "" {
@@ -195,7 +197,7 @@ func infoOf(c *fabric.Collection) CollectionInfo {
 			out.Metadata = v
 		}
 	}
-	out.Indexes, out.Promised, out.Consistency = indexesOf(c), promisesOf(c), shownDefault(c)
+	out.Indexes, out.Promised, out.Consistency = indexesOf(c), promisesOf(c), defaultLevelText(c)
 	return out
 }
 
@@ -204,14 +206,14 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if c.Rights != nil && !c.Rights.Collection(r.Name).Right().Has(policy.Admin) { // whether there is one or not
 		return CollectionInfo{}, AsError(policy.Missing(policy.Admin, r.Name))
 	}
-	if hidden(r.Name) {
+	if reserved.Hidden(r.Name) {
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
 	if err := mayCreate(c, r.Local); err != nil {
 		return CollectionInfo{}, err
 	}
 	if r.Materialized != "" {
-		return materialize(ctx, s, c, &r)
+		return createView(ctx, s, c, &r)
 	}
 	spec, err := r.spec()
 	if err != nil {
@@ -221,19 +223,19 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := fabric.AllowBounds(ctx, c.Fabric, declared); err != nil {
+	if err := c.Fabric.Promises().RequireBounds(ctx, declared); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	if err := oneMore(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
+	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := r.promise(ctx, c, &spec); err != nil {
+	if err := r.addPromises(ctx, c, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if _, err := c.Fabric.CreateCollection(ctx, spec, declared); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	fabric.AwaitPromises(ctx, c.Fabric, r.Name)
+	c.Fabric.Promises().AwaitActive(ctx, r.Name)
 	return s.Collection(ctx, c, r.Name)
 }
 
@@ -248,8 +250,8 @@ func (s *Service) Collection(ctx context.Context, c *Call, name string) (Collect
 	if !ok {
 		return CollectionInfo{}, Fail(CollectionNotFound, "%s", quote(name))
 	}
-	info := c.described(got)
-	upkeep(s, c, &info)
+	info := c.describeCollection(got)
+	addViewState(s, c, &info)
 	if got.Keys.Type == schema.NumberedKeys {
 		last, err := c.Fabric.LastNumber(got)
 		if err != nil {
@@ -257,7 +259,7 @@ func (s *Service) Collection(ctx context.Context, c *Call, name string) (Collect
 		}
 		number := value.Uint
 		info.KeyOptions = info.KeyOptions.With("offset", number(got.Keys.Offset)).With("increment", number(got.Keys.Increment))
-		if !c.partly(name) { // it tells how many documents there are
+		if !c.isRestricted(name) { // it tells how many documents there are
 			info.KeyOptions = info.KeyOptions.With("lastValue", number(last))
 		}
 	}
@@ -272,11 +274,11 @@ func (s *Service) Collections(ctx context.Context, c *Call, system bool) ([]Coll
 	all := v.Collections()
 	for i := range all {
 		got := &all[i]
-		if hidden(got.Name) || !c.exists(got.Name) || !system && (got.System || strings.HasPrefix(got.Name, "_")) {
+		if reserved.Hidden(got.Name) || !c.exists(got.Name) || !system && (got.System || strings.HasPrefix(got.Name, "_")) {
 			continue
 		}
-		info := c.described(got)
-		upkeep(s, c, &info)
+		info := c.describeCollection(got)
+		addViewState(s, c, &info)
 		out = append(out, info)
 	}
 	return out, c.settle(ctx, v)
@@ -287,7 +289,7 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if err := c.open(name); err != nil {
 		return CollectionInfo{}, 0, err
 	}
-	if err := s.showing(ctx, c, name); err != nil {
+	if err := s.awaitReadable(ctx, c, name); err != nil {
 		return CollectionInfo{}, 0, err
 	}
 	if c.joined != nil {
@@ -302,15 +304,15 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if !ok {
 		return CollectionInfo{}, 0, Fail(CollectionNotFound, "%s", quote(name))
 	}
-	if c.partly(name) {
-		n, err := s.countSeen(ctx, c, name)
-		return c.described(got), n, err
+	if c.isRestricted(name) {
+		n, err := s.countVisible(ctx, c, name)
+		return c.describeCollection(got), n, err
 	}
 	n, err := v.Count(name)
 	if err != nil {
 		return CollectionInfo{}, 0, AsError(err)
 	}
-	return c.described(got), n, c.settle(ctx, v)
+	return c.describeCollection(got), n, c.settle(ctx, v)
 }
 
 // DropCollection removes a collection with everything in it.
@@ -320,9 +322,9 @@ func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (Col
 	case err != nil:
 		return info, err
 	case info.Materialized != "":
-		return info, s.after(c, dematerialize(ctx, s, c, name))
+		return info, s.after(c, dropView(ctx, s, c, name))
 	}
-	if err := unread(c.Fabric, name); err != nil {
+	if err := checkNoViewReads(c.Fabric, name); err != nil {
 		return info, err
 	}
 	return info, s.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
@@ -333,7 +335,7 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 	if err := c.may(name, policy.Admin); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := notPartly(c, name); err != nil { // an import empties collections as well
+	if err := requireUnrestricted(c, name); err != nil { // an import empties collections as well
 		return CollectionInfo{}, err
 	}
 	info, err := s.Collection(ctx, c, name)
@@ -342,7 +344,7 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 	}
 	if err := awaitAllHomes(ctx, s, c, []string{name}); err != nil { // a stale copy lacks documents that must go
 		if unmet := (*replication.Unmet)(nil); errors.As(err, &unmet) {
-			err = Fail(HomeUnreachable, "nothing was removed: documents of %s have their home at %s, which did not answer", quote(name), places(unmet))
+			err = Fail(HomeUnreachable, "nothing was removed: documents of %s have their home at %s, which did not answer", quote(name), locationNames(unmet))
 		}
 		return info, err
 	}
@@ -355,7 +357,7 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 // after ends a verb that changed something but has no receipt.
 func (s *Service) after(c *Call, err error) error {
 	if err != nil {
-		return AsError(c.told(err))
+		return AsError(c.redactError(err))
 	}
 	c.saw(c.Fabric.Seen())
 	return nil
@@ -416,14 +418,14 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		return CollectionInfo{}, Fail(CollectionNotFound, "%s", quote(name))
 	}
 	if got.Derived || p.Materialized != nil {
-		return rematerialize(ctx, s, c, got, &p)
+		return redefineView(ctx, s, c, got, &p)
 	}
 	if err := p.same(got); err != nil {
 		return CollectionInfo{}, err
 	}
 	change := fabric.Properties{WaitForSync: p.WaitForSync, AllowAsync: p.AllowAsync, HasStream: p.Stream, Extra: map[string]string{}, Events: p.Events, WallMs: s.clock.WallMs()}
 	if p.Events != nil && *p.Events && !got.Events && !got.Local {
-		if err := fabric.AllowEvents(ctx, c.Fabric); err != nil {
+		if err := c.Fabric.Require(ctx, feature.Events); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}
@@ -437,21 +439,21 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		}
 	}
 	if p.Consistency != nil {
-		if change.Extra[extraConsistency], err = parseDefault(*p.Consistency, got.Promises.Strong() || p.Promises.Strong != nil); err != nil {
+		if change.Extra[extraConsistency], err = parseDefaultLevel(*p.Consistency, got.Promises.Strong() || p.Promises.Strong != nil); err != nil {
 			return CollectionInfo{}, err
 		}
 	}
 	if change.CRDT, err = newDeclarations(got, p.CRDT); err != nil {
 		return CollectionInfo{}, err
 	}
-	if err := fabric.AllowBounds(ctx, c.Fabric, change.CRDT); err != nil {
+	if err := c.Fabric.Promises().RequireBounds(ctx, change.CRDT); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	if change.Declaration, err = p.Promises.declare(ctx, c, name); err != nil {
 		return CollectionInfo{}, err
 	}
 	if change.Declaration != nil {
-		if err := fabric.CheckDeclaration(ctx, c.Fabric, name, change.Declaration); err != nil {
+		if err := c.Fabric.Promises().CheckDeclaration(ctx, name, change.Declaration); err != nil {
 			return CollectionInfo{}, AsError(err)
 		}
 	}
@@ -459,7 +461,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		return CollectionInfo{}, AsError(err)
 	}
 	if change.Declaration != nil || len(change.CRDT) > 0 {
-		fabric.AwaitPromises(ctx, c.Fabric, name)
+		c.Fabric.Promises().AwaitActive(ctx, name)
 	}
 	return s.Collection(ctx, c, name)
 }

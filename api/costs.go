@@ -11,23 +11,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cost is what it takes to keep one promise when a document is written at this location now.
+// Cost is the coordination that one promise (a constraint that a collection
+// declares) currently needs when this location writes a document.
 type Cost struct {
-	Collection   string // of a query; empty when one document was asked for
+	Collection   string // set for a query; empty for a single document
 	Promise      string // as in strong or unique(email), or the path of a bounded counter
 	Text         string // in words: "local", "home fra: 88 ms away"
-	Location     string // that has to be asked, "" for none
+	Location     string // the location that must be contacted; empty for none
 	Milliseconds float64
 	Counter      bool
-	Down, Up     value.Value // rights that this location has on a bounded counter, null where it has no bound
+	Down, Up     value.Value // this location's share of a bounded counter; null for a side without a bound
 }
 
-// Costs lists what a write of a document costs here, by promise. Everything else that it does is local.
+// Costs lists, by promise, the coordination that a write of a document needs at this location.
 func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]Cost, error) {
 	if err := c.open(collection); err != nil {
 		return nil, err
 	}
-	list, err := fabric.CostsOf(c.Fabric.Core(), collection, key)
+	list, err := c.Fabric.Promises().Costs(collection, key)
 	if err != nil {
 		return nil, AsError(err)
 	}
@@ -36,35 +37,35 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 		return nil, AsError(err)
 	}
 	out := make([]Cost, len(list))
-	for i, from := range list {
-		one := Cost{Promise: from.Promise, Text: "local", Counter: from.Counter, Down: from.Down, Up: from.Up}
-		if from.At != 0 {
-			one.Location = state.Names[from.At]
-			one.Milliseconds = distance(&state, one.Location)
-			one.Text = "home " + away(&one)
+	for i, source := range list {
+		cost := Cost{Promise: source.Promise, Text: "local", Counter: source.Counter, Down: source.Down, Up: source.Up}
+		if source.At != 0 {
+			cost.Location = state.Names[source.At]
+			cost.Milliseconds = roundTripMs(&state, cost.Location)
+			cost.Text = "home " + distanceText(&cost)
 		}
-		if from.Unique && from.At != 0 {
-			one.Text = "local while the value stays; a new one: " + away(&one)
+		if source.Unique && source.At != 0 {
+			cost.Text = "local while the value stays; a new one: " + distanceText(&cost)
 		}
-		if from.Counter {
-			one.Text = "local while rights last: " + rights(&from) + " left here"
+		if source.Counter {
+			cost.Text = "local while rights last: " + escrowText(&source) + " left here"
 		}
 		if key == "" {
-			one.ofQuery(collection, &from)
+			cost.describeForQuery(collection, &source)
 		}
-		out[i] = one
+		out[i] = cost
 	}
 	c.saw(c.Fabric.Seen())
 	return out, nil
 }
 
-// ofQuery says in words what is known before the documents are.
-func (c *Cost) ofQuery(collection string, from *fabric.Cost) {
+// describeForQuery rewrites the cost for a query, whose documents are not known in advance.
+func (c *Cost) describeForQuery(collection string, source *fabric.Cost) {
 	c.Collection = collection
 	switch {
-	case from.Each:
+	case source.Each:
 		c.Text = "at the home of each document; of new ones: " + strings.TrimPrefix(c.Text, "home ")
-	case from.Counter:
+	case source.Counter:
 		c.Text, c.Down, c.Up = "local while the rights on each document last", value.Null(), value.Null()
 	}
 }
@@ -73,7 +74,7 @@ func (c *Cost) ofQuery(collection string, from *fabric.Cost) {
 func (s *Service) explainCosts(ctx context.Context, c *Call, written []string) ([]Cost, error) {
 	out := []Cost{}
 	for _, name := range written {
-		if !c.namesFields(name) { // promises name them
+		if !c.namesFields(name) { // promises reveal the names of fields
 			continue
 		}
 		costs, err := s.Costs(ctx, c, name, "")
@@ -85,8 +86,9 @@ func (s *Service) explainCosts(ctx context.Context, c *Call, written []string) (
 	return out, nil
 }
 
-// distance is the round trip to a location in milliseconds, 0 when it is not measured or the location is not reached.
-func distance(state *MeshState, to string) float64 {
+// roundTripMs is the round trip to a location in milliseconds, 0 when it is not
+// measured or the location is unreachable.
+func roundTripMs(state *MeshState, to string) float64 {
 	i := slices.IndexFunc(state.Links, func(l Link) bool { return l.From == state.Location && l.To == to })
 	if i < 0 || state.Links[i].State != "up" {
 		return 0
@@ -94,20 +96,20 @@ func distance(state *MeshState, to string) float64 {
 	return state.Links[i].RTTMs
 }
 
-func away(c *Cost) string {
+func distanceText(c *Cost) string {
 	if c.Milliseconds == 0 {
 		return c.Location + ", which is not reached now"
 	}
 	return fmt.Sprintf("%s: %.0f ms away", c.Location, math.Ceil(c.Milliseconds))
 }
 
-// rights says how much of a bounded counter is this location's.
-func rights(of *fabric.Cost) string {
+// escrowText describes this location's share of a bounded counter: how far it may change the counter without asking others.
+func escrowText(cost *fabric.Cost) string {
 	switch {
-	case of.Up.IsNull():
-		return of.Down.String()
-	case of.Down.IsNull():
-		return of.Up.String() + " to add"
+	case cost.Up.IsNull():
+		return cost.Down.String()
+	case cost.Down.IsNull():
+		return cost.Up.String() + " to add"
 	}
-	return fmt.Sprintf("%s to subtract and %s to add", of.Down, of.Up)
+	return fmt.Sprintf("%s to subtract and %s to add", cost.Down, cost.Up)
 }

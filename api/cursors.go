@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/lease"
@@ -28,53 +27,9 @@ type cursor struct {
 	number      int              // of it, from 1
 }
 
-// held counts the bytes that things of one kind hold, by tenant.
-type held struct {
-	mu    sync.Mutex
-	limit int64
-	bytes map[string]int64
-}
-
-// take counts bytes; false when they go beyond the limit, unless they must be kept or are those of the first thing.
-func (h *held) take(tenant string, bytes int64, must bool) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if have := h.bytes[tenant]; have > 0 && have+bytes > h.limit && !must {
-		return false
-	}
-	if h.bytes == nil {
-		h.bytes = map[string]int64{}
-	}
-	h.bytes[tenant] += bytes
-	return true
-}
-
-func (h *held) give(tenant string, bytes int64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.bytes[tenant] -= bytes; h.bytes[tenant] <= 0 {
-		delete(h.bytes, tenant)
-	}
-}
-
-func (h *held) of(tenant string) int64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.bytes[tenant]
-}
-
-func (h *held) total() (n int64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, bytes := range h.bytes {
-		n += bytes
-	}
-	return n
-}
-
 // endCursor frees what a cursor holds.
 func (s *Service) endCursor(cu *cursor) {
-	s.cursorMemory.give(cu.tenant, cu.memory)
+	s.cursorMemory.Release(cu.tenant, cu.memory)
 	_ = cu.run.Close() // it only frees
 }
 
@@ -104,8 +59,8 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 		if write && s.overdrawn(c.Tenant) {
 			return Fail(TooManyOpen, "queries of tenant %s write no more until its cursors are read or deleted", quote(c.Tenant))
 		}
-		if write && grows(r.Text) {
-			if err := limited(c, c.work.Grow()); err != nil {
+		if write && queryGrows(r.Text) {
+			if err := limitError(c, c.work.CheckStorage()); err != nil {
 				return err
 			}
 		}
@@ -134,7 +89,7 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 // overdrawn says whether the cursors of a tenant, of which those whose queries wrote are kept beyond the limits, have come
 // to twice of what may be.
 func (s *Service) overdrawn(tenant string) bool {
-	return s.cursors.Count(tenant) >= 2*s.limits.Cursors.Open || s.cursorMemory.of(tenant) >= 2*s.limits.Cursors.Memory
+	return s.cursors.Count(tenant) >= 2*s.limits.Cursors.Open || s.cursorMemory.Of(tenant) >= 2*s.limits.Cursors.Memory
 }
 
 // weight is about what a cursor holds.
@@ -145,7 +100,7 @@ func (cu *cursor) weight() int64 { return cu.run.Stats().PeakMemoryUsage + int64
 func (s *Service) keepCursor(c *Call, cu *cursor, ttl time.Duration) (string, error) {
 	must := cu.run.Stats().WritesExecuted > 0
 	cu.memory = cu.weight()
-	if !s.cursorMemory.take(cu.tenant, cu.memory, must) {
+	if !s.cursorMemory.Take(cu.tenant, cu.memory, must) {
 		_ = cu.run.Close()
 		return "", Fail(TooManyOpen, "the cursors of tenant %s hold %d bytes at most", quote(cu.tenant), s.limits.Cursors.Memory)
 	}
@@ -197,7 +152,7 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 		var n int
 		var err error
 		b.Rows, n, b.More, err = cu.run.Next(ctx, b.Rows, min(cu.batch-b.Len, fetchRows))
-		c.work.Settled(cu.run.Settled())
+		c.work.Exclude(cu.run.Settled())
 		if err != nil {
 			return b, s.failedQuery(ctx, c, cu.in, err)
 		}
@@ -236,7 +191,7 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 		return Batch{}, Fail(CursorNotFound, "it is not of this transaction")
 	}
 	if cu.transaction != "" && c.joined == nil {
-		if err := s.Join(ctx, c, cu.transaction); err != nil {
+		if err := s.joinTransaction(ctx, c, cu.transaction); err != nil {
 			if AsError(err).Code == TransactionBusy {
 				h.Return()
 			} else {
@@ -272,7 +227,7 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 	b.ID, cu.last.ID = id, id
 	if b.More || cu.retry {
 		now := cu.weight()
-		s.cursorMemory.take(cu.tenant, now-cu.memory, true) // it is not ended for what it has grown
+		s.cursorMemory.Take(cu.tenant, now-cu.memory, true) // it is not ended for what it has grown
 		cu.memory = now
 		h.Return()
 	} else {

@@ -6,12 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// extraConsistency is the name in CollectionSpec.Extra of the level of reads that do not say one, as requests write it.
+// extraConsistency is the key in CollectionSpec.Extra of the collection's default consistency level, in the syntax of
+// requests.
 const extraConsistency = "consistency"
 
-// parseDefault checks the consistency that a collection is to have for reads that do not say one. An empty one is taken back,
-// and so is that of strong collections.
-func parseDefault(text string, strong bool) (string, error) {
+// parseDefaultLevel validates a collection's default consistency level. It returns "" for no default, and for "strong" on a
+// strong collection, where that is implied.
+func parseDefaultLevel(text string, strong bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "strong" && strong {
 		return "", nil
@@ -27,23 +28,23 @@ func parseDefault(text string, strong bool) (string, error) {
 	return text, nil
 }
 
-// defaultOf is the level at which documents of a collection are read when the request does not say one. Single documents of
-// a strong collection are read where they are written.
-func defaultOf(in *fabric.Collection, single bool) level {
-	if text := in.Extra[extraConsistency]; text != "" {
+// defaultLevel returns the level for a read of a collection whose request names none. Single documents of a strong
+// collection are read at the level strong.
+func defaultLevel(coll *fabric.Collection, single bool) level {
+	if text := coll.Extra[extraConsistency]; text != "" {
 		if l, err := parseLevel(text); err == nil { // else a newer version wrote it
 			return l
 		}
 	}
-	return level{session: true, strong: single && in.Promises.Strong()}
+	return level{session: true, strong: single && coll.Promises.Strong()}
 }
 
-// shownDefault is what users see of it.
-func shownDefault(in *fabric.Collection) string {
-	if text := in.Extra[extraConsistency]; text != "" {
+// defaultLevelText returns the default level as users see it.
+func defaultLevelText(coll *fabric.Collection) string {
+	if text := coll.Extra[extraConsistency]; text != "" {
 		return text
 	}
-	if in.Promises.Strong() {
+	if coll.Promises.Strong() {
 		return "strong"
 	}
 	return "session"

@@ -4,18 +4,19 @@
 //
 // # The way of a request
 //
-// Begin authenticates the caller, finds the fabric that the caller's tenant
-// has under the name asked for, and waits until this location has seen what
-// the caller's session has. A verb then does its work; what it answers is
-// durable (unless the caller asked otherwise and the collection allows it),
-// and Call.Session gives the token that carries what was seen to the next
-// request, at this location or another.
+// Every gateway calls Service.Do, or Service.Open for a connection. Do
+// authenticates the caller, finds the fabric, waits until this location has
+// seen what the caller's session has, checks the right that package operation
+// lists, and admits the request under the tenant's limits. A verb then does its
+// work; what it answers is durable (unless the caller asked otherwise and the
+// collection allows it). Do writes the audit log last. The session token
+// carries what was seen to the next request, at this location or another.
 //
 // # Guarantees
 //
 //   - A verb either does all of what it was asked or fails without effect. The
-//     bulk verbs are the exception that their names say: each item is a
-//     transaction of its own and fails alone.
+//     bulk verbs are the exception that their names say: each item
+//     succeeds or fails alone, though many share a commit.
 //   - Every failure is an *Error of the catalogue, with a code that never
 //     changes its meaning, an HTTP status and the number that clients of the
 //     reference know.
@@ -32,7 +33,6 @@
 //
 // # What is not guaranteed
 //
-//   - There are no permissions below the tenant yet.
 //   - A request that ended at its deadline may still be committed. A repeat
 //     with the same idempotency key within ten minutes answers as the first,
 //     but without the contents before and after; another write under that key
@@ -43,14 +43,5 @@
 // # Shapes and units
 //
 // Deadlines are durations, times of the wall clock Unix milliseconds,
-// expireAt Unix seconds. A session token is opaque text:
-//
-//	base64url of
-//	+---------+----------+-- per fabric --------------------------------+
-//	| version | fabrics  | hash of the fabric | rows | origin time ...   |
-//	| 1 byte  | uvarint  | 8 bytes            | uvarint each             |
-//	+---------+----------+----------------------------------------------+
-//
-// Rows at or below the fabric's stable vector are left out, as every
-// location has those. At most eight fabrics are kept, the oldest goes first.
+// expireAt Unix seconds. A session token is opaque text: package session.
 package api

@@ -4,12 +4,9 @@ import (
 	"context"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/api/audit"
-	"github.com/selvedge-db/selvedge/compute/function"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -45,8 +42,6 @@ type WriteOptions struct {
 	IfRev string
 	// MustBeNew makes it a failed precondition when an insert meets a document.
 	MustBeNew bool
-	// fresh is the key to give when the document has none.
-	fresh string
 }
 
 // DefaultWriteOptions are the options of a request that gives none.
@@ -101,32 +96,12 @@ func (r *WriteReply) AppendJSON(dst []byte) []byte {
 	return append(dst, '}')
 }
 
-// The collections of the system fabric in which the node keeps the directory
-// of the planet. Whoever changes them changes what every location does, so
-// only the node touches them.
-const (
-	LocationsCollection = "_locations"
-	FabricsCollection   = "_fabrics"
-)
-
-// hidden tells whether a collection exists for no verb.
-func hidden(name string) bool {
-	switch name {
-	case LocationsCollection, FabricsCollection, "_schema", "_schema_local", fabric.OwnersCollection, fabric.SlicesCollection, audit.Collection, PipelinesCollection, pipelineStates:
-		return true
-	}
-	return function.Owns(name) || access.Reserved(name) || strings.HasPrefix(name, maintaining.Catalogue)
-}
-
-// Hidden is hidden for what runs queries of users in their absence.
-func Hidden(name string) bool { return hidden(name) }
-
 // open refuses collections that no verb may touch.
 func (c *Call) open(collection string) error {
 	if collection == "" {
 		return Fail(BadParameter, "the name of the collection is missing")
 	}
-	if hidden(collection) || c.Rights != nil && c.Rights.Collection(collection).Right() == 0 {
+	if reserved.Hidden(collection) || c.Rights != nil && c.Rights.Collection(collection).Right() == 0 {
 		return Fail(CollectionNotFound, "%s", quote(collection))
 	}
 	return nil
@@ -179,7 +154,7 @@ func prepare(op fabric.WriteOp, collection, key string, doc value.Value, o *Writ
 	} else if key == "" {
 		return fabric.Write{}, Fail(BadKey, "_key is missing")
 	}
-	w := fabric.Write{Op: op, Collection: collection, Key: key, Fresh: o.fresh, IfRev: o.IfRev, KeepNull: o.KeepNull, MergeObjects: o.MergeObjects,
+	w := fabric.Write{Op: op, Collection: collection, Key: key, IfRev: o.IfRev, KeepNull: o.KeepNull, MergeObjects: o.MergeObjects,
 		ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew}
 	if w.IfRev == "" && !o.IgnoreRevs {
 		w.IfRev = bodyRev(doc)
@@ -218,7 +193,7 @@ func (s *Service) Write(ctx context.Context, c *Call, op Op, collection, key str
 	if err := c.open(collection); err != nil {
 		return WriteReply{}, err
 	}
-	if err := c.written(collection); err != nil {
+	if err := c.checkWriteLevel(collection); err != nil {
 		return WriteReply{}, err
 	}
 	w, err := prepare(op.fabric(), collection, key, doc, o)
@@ -226,16 +201,21 @@ func (s *Service) Write(ctx context.Context, c *Call, op Op, collection, key str
 		return WriteReply{}, err
 	}
 	reply, err := s.commit(ctx, c, w, o)
-	if op == OpRemove {
+	return s.answerWrite(ctx, c, &w, o, reply, err)
+}
+
+// answerWrite makes the answer of one write from what its commit returned.
+func (s *Service) answerWrite(ctx context.Context, c *Call, w *fabric.Write, o *WriteOptions, reply WriteReply, err error) (WriteReply, error) {
+	if w.Op == fabric.Remove {
 		reply.OldRev = "" // what is removed has the one revision
 	}
 	if err != nil && o.Overwrite == OverwriteIgnore && fabric.CodeOf(err) == fabric.KeyExists {
-		return s.existing(ctx, c, w, o)
+		return s.existing(ctx, c, *w, o)
 	}
 	if err != nil {
 		e := AsError(err)
 		if o.MustBeNew && fabric.CodeOf(err) == fabric.KeyExists {
-			e = s.present(ctx, c, &w)
+			e = s.present(ctx, c, w)
 		}
 		e.Index = -1 // one document has no index
 		return WriteReply{}, e
@@ -259,7 +239,7 @@ func (s *Service) commit(ctx context.Context, c *Call, w fabric.Write, o *WriteO
 	if c.joined != nil {
 		return c.joined.write(&w)
 	}
-	receipt, err := s.carryOut(ctx, c, fabric.Transaction{Writes: []fabric.Write{w}, Idempotency: c.Idempotency, Async: o.Sync == SyncFalse})
+	receipt, err := s.commitAsCaller(ctx, c, fabric.Transaction{Writes: []fabric.Write{w}, Idempotency: c.Idempotency, Async: o.Sync == SyncFalse})
 	if err != nil {
 		return WriteReply{}, err
 	}
@@ -294,7 +274,7 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 	if err := c.open(collection); err != nil {
 		return Document{}, err
 	}
-	if err := s.showing(ctx, c, collection, key); err != nil {
+	if err := s.awaitReadable(ctx, c, collection, key); err != nil {
 		return Document{}, err
 	}
 	doc, found, err := c.get(ctx, collection, key)
@@ -322,7 +302,7 @@ func (c *Call) get(ctx context.Context, collection, key string) (Document, bool,
 	if err == nil {
 		c.saw(c.Fabric.Seen())
 	}
-	return doc, found && c.shows(&doc), err
+	return doc, found && c.filterDocument(&doc), err
 }
 
 // keyable tells whether a document could have this key at all.
@@ -366,7 +346,7 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 		return nil, nil, Fail(BadParameter, "%d keys: at most %d", len(keys), s.limits.Items)
 	}
 	if len(keys) > 0 {
-		if err := s.showing(ctx, c, collection, keys...); err != nil {
+		if err := s.awaitReadable(ctx, c, collection, keys...); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -402,7 +382,7 @@ func (c *Call) reader() (read func(collection, key string) (Document, bool, erro
 	v := c.Fabric.View()
 	read = func(collection, key string) (Document, bool, error) {
 		doc, found, err := v.Get(collection, key)
-		return doc, found && c.shows(&doc), err
+		return doc, found && c.filterDocument(&doc), err
 	}
 	return read, func(ctx context.Context) error {
 		defer shut(v)

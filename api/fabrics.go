@@ -85,7 +85,7 @@ func (s *Service) CreateFabric(ctx context.Context, c *Call, spec FabricSpec, us
 	if len(users) > 0 && slices.ContainsFunc(s.planet.ListFabrics(c.Tenant), taken) {
 		return Fail(FabricExists, "%s", quote(spec.Name))
 	}
-	if err := oneMore(s, c, "fabrics", func() int64 { return fabricsOf(s, c.Tenant) }); err != nil {
+	if err := checkCountLimit(s, c, "fabrics", func() int64 { return fabricsOf(s.planet, c.Tenant) }); err != nil {
 		return err
 	}
 	for _, u := range users {
@@ -130,7 +130,7 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 		return AsError(err)
 	}
 	s.states.drop(c.Tenant, name)
-	s.functions.logs.drop(c.Tenant, name)
+	s.functions.dropLog(c.Tenant, name)
 	there := func(o lease.Owner) bool { return o.Tenant == c.Tenant && o.Fabric == name }
 	s.cursors.Evict(there)
 	s.transactions.Evict(there)

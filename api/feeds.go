@@ -7,9 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/feedfilter"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/provenance"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -53,7 +55,7 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 		return nil, "", err
 	}
 	if collection != "" {
-		if err := c.whole(collection); err != nil { // an empty list would say that there are none
+		if err := c.requireFullRead(collection); err != nil { // an empty list would say that there are none
 			return nil, "", err
 		}
 	}
@@ -70,7 +72,7 @@ func (s *Service) Conflicts(ctx context.Context, c *Call, collection, since stri
 	}
 	out := make([]Conflict, 0, len(records))
 	for _, r := range records {
-		if hidden(r.Collection) || c.whole(r.Collection) != nil {
+		if reserved.Hidden(r.Collection) || c.requireFullRead(r.Collection) != nil {
 			continue
 		}
 		out = append(out, Conflict{Collection: r.Collection, Key: r.Key, Path: r.Path, Reason: r.Reason, At: r.At,
@@ -175,7 +177,8 @@ func (s *Service) Provenance(ctx context.Context, c *Call, collection, key strin
 // Feed is a change feed under way. It belongs to one goroutine.
 type Feed struct {
 	follower
-	part    part // what the caller sees of it
+	part    *feedfilter.Filter  // what the caller sees of it
+	inserts *feedfilter.Inserts // nil unless ReportInserts was called
 	opened  string
 	ordered *fabric.OrderedFeed // at the level stable
 	names   map[clock.Origin]string
@@ -198,6 +201,8 @@ type Change struct {
 	Document                           []byte
 	Points                             *PointSpan         // of points, that came to a time series
 	Operations                         []fabric.Operation // at the level stable
+	Effect                             feedfilter.Effect  // after Feed.ReportInserts: whether the document is new to the reader
+	At                                 int64              // after Feed.ReportInserts: the time of Rev in Unix milliseconds
 }
 
 // PointSpan says how many points came, and of what times in Unix milliseconds.
@@ -209,7 +214,7 @@ type PointSpan struct {
 // Changes follows a fabric, or one collection of it. Since is "start", "now"
 // (also when empty) or a token of an earlier message.
 func (s *Service) Changes(_ context.Context, c *Call, collection, since string) (*Feed, error) {
-	out := &Feed{part: part{rights: c.Rights}, names: map[clock.Origin]string{}, audit: collection == audit.Collection}
+	out := &Feed{names: map[clock.Origin]string{}, audit: collection == audit.Collection}
 	if err := c.follows(collection); err != nil {
 		return nil, err
 	}
@@ -228,7 +233,7 @@ func (c *Call) follows(collection string) error {
 	case "":
 		return nil
 	case audit.Collection: // the one way to read it besides AuditLog
-		return audits(c)
+		return mayReadAudit(c)
 	}
 	if err := c.known(collection); err != nil {
 		return err
@@ -245,7 +250,10 @@ func (f *Feed) open(c *Call, collection, since string) error {
 		if err != nil {
 			return AsError(err)
 		}
-		f.follower, f.ordered, f.opened, f.part.replay = feed, feed, feed.Opened(), true
+		if c.Rights != nil {
+			feed.IncludeStates()
+		}
+		f.follower, f.ordered, f.opened, f.part = feed, feed, feed.Opened(), feedfilter.New(c.Rights, since == "start")
 		return nil
 	}
 	token, err := fabric.ParseToken(since)
@@ -256,8 +264,8 @@ func (f *Feed) open(c *Call, collection, since string) error {
 	if err != nil {
 		return AsError(err)
 	}
-	f.follower, f.opened, f.part.replay = feed, feed.Opened().String(), since == "start"
-	return f.part.resumes(feed)
+	f.follower, f.opened, f.part = feed, feed.Opened().String(), feedfilter.New(c.Rights, since == "start")
+	return f.part.CheckResume(feed)
 }
 
 // FeedTicket opens change feeds where no Authorization header can be sent. Since is the token of where they begin.
@@ -278,13 +286,7 @@ func feedsOf(c *Call, collection string) string {
 	return "changes/" + c.Tenant + "/" + c.FabricName + "/" + collection
 }
 
-// Redeem gives the Authorization that stands in for a ticket at this location, and the feeds that it is for.
-func (s *Service) Redeem(ticket string) (authorization, feeds string, err error) {
-	authorization, feeds, err = s.access.Redeem(ticket)
-	return authorization, feeds, orNil(err)
-}
-
-// RedeemAny is Redeem for tickets that are good for whatever their bearer may do, and gives nothing for others.
+// RedeemAny is Request.RedeemTicket for tickets that are good for whatever their bearer may do, and gives nothing for others.
 func (s *Service) RedeemAny(ticket string) (authorization string) {
 	if authorization, feeds, err := s.access.Redeem(ticket); err == nil && feeds == access.AnyPurpose {
 		return authorization
@@ -292,16 +294,16 @@ func (s *Service) RedeemAny(ticket string) (authorization string) {
 	return ""
 }
 
-// Within refuses a feed that is not among those of a ticket.
-func (c *Call) Within(feeds, collection string) error {
+// withinTicket refuses a feed that is not among those of a ticket.
+func (c *Call) withinTicket(feeds, collection string) error {
 	if feeds != access.AnyPurpose && feeds != feedsOf(c, "") && feeds != feedsOf(c, collection) {
 		return Fail(Forbidden, "the ticket is for another feed: request one for this fabric, with the collection of this feed or without a collection")
 	}
 	return nil
 }
 
-// RefuseFeedTicket refuses every ticket that is for feeds only, in operations that write.
-func RefuseFeedTicket(feeds string) error {
+// refuseFeedTicket refuses every ticket that is for feeds only, in operations that write.
+func refuseFeedTicket(feeds string) error {
 	if feeds != access.AnyPurpose {
 		return Fail(Forbidden, "a feed ticket cannot publish or acknowledge messages: use a password of POST /apid/otp, or a ticket of POST /ticket")
 	}
@@ -311,6 +313,24 @@ func RefuseFeedTicket(feeds string) error {
 // Token is the place at which the feed began, before its first message.
 func (f *Feed) Token() string { return f.opened }
 
+// ReportInserts makes Next set Change.Effect and Change.At, and skip writes whose document comes with a later change.
+func (f *Feed) ReportInserts(c *Call, collection string) {
+	in, found := c.Fabric.Collection(collection)
+	if f.inserts = feedfilter.NewInserts(f.part, found && in.Model == ModelKV); f.ordered != nil {
+		f.ordered.IncludeStates()
+	}
+}
+
+// filter applies the reader's roles to a change.
+func (f *Feed) filter(ch *fabric.FeedChange) (visible bool, effect feedfilter.Effect, at int64) {
+	if f.inserts == nil {
+		return f.part.Apply(ch), feedfilter.Update, 0
+	}
+	visible, effect = f.inserts.Apply(ch)
+	stamp, _, _ := fabric.ParseRev(ch.Rev)
+	return visible, effect, stamp.Time.Millis()
+}
+
 // Next waits for the next transaction. One that has nothing for this reader
 // comes without changes, so that its token is not lost.
 func (f *Feed) Next(ctx context.Context) (Message, error) {
@@ -318,13 +338,17 @@ func (f *Feed) Next(ctx context.Context) (Message, error) {
 	if err != nil {
 		return Message{}, AsError(err)
 	}
-	out := Message{Token: f.Place(), Transaction: m.Transaction}
+	out := Message{Token: f.Position(), Transaction: m.Transaction}
 	if f.ordered == nil {
 		out.Token = m.Token.String()
 	}
 	for i := range m.Changes {
 		ch := &m.Changes[i]
-		if hidden(ch.Collection) && !f.audit || !f.part.shows(ch) {
+		if reserved.Hidden(ch.Collection) && !f.audit {
+			continue
+		}
+		visible, effect, at := f.filter(ch)
+		if !visible {
 			continue
 		}
 		origin, ok := f.names[ch.Origin]
@@ -332,12 +356,12 @@ func (f *Feed) Next(ctx context.Context) (Message, error) {
 			origin = ch.Origin.String()
 		}
 		out.Changes = append(out.Changes, Change{Type: ch.Type, Collection: ch.Collection, Key: ch.Key, Rev: ch.Rev,
-			Origin: origin, Document: ch.Document, Operations: ch.Operations})
+			Origin: origin, Document: ch.Document, Operations: ch.Operations, Effect: effect, At: at})
 		if ch.Points.Count > 0 {
 			out.Changes[len(out.Changes)-1].Points = &PointSpan{ch.Points.Count, ch.Points.From, ch.Points.To}
 		}
 	}
-	return out, f.part.fault()
+	return out, f.part.Err()
 }
 
 // AppendJSON appends the message as it goes to clients.

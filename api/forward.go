@@ -1,32 +1,34 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/derived"
 	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/rolereview"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Routing is what a gateway says of a request for a fabric that may still be on its way to this location: see package forwarding.
+// Routing specifies how a request can be forwarded while its fabric is being copied to this location: see package
+// forwarding.
 type Routing struct {
-	Forwardable bool   // the gateway can pass the request to Forward
+	Forwardable bool   // the request has a Codec that can encode it for another location
 	Forwarded   bool   // another location has forwarded it to this one
 	Lease       string // the cursor or transaction that it names
 }
 
-// remote is where a call has to run instead of here.
+// remote specifies where a call must run instead of at this location.
 type remote struct {
 	forwarder *forwarding.Forwarder
 	affinity  forwarding.Affinity
 }
 
-// IsRemote says that Begin has refused the call only because it is to be forwarded.
-func IsRemote(c *Call) bool { return c.remote != nil }
-
-// route returns nil when a call may use the local copy of its fabric, after it has waited for what forwarded calls have shown.
+// route returns nil if a call may use the local copy of its fabric. It first
+// waits until that copy has everything that forwarded calls have returned.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded, c.remote = e.Routing.Forwarded, nil
 	if !e.Data || s.forwarders == nil {
@@ -36,7 +38,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	if f.Idle() {
 		return nil
 	}
-	if c.Identity.Tenant != "" { // visitors of public functions have no rights
+	if c.Identity.Tenant != "" { // callers of public functions have no rights
 		if err := s.entitle(c); err != nil {
 			return err
 		}
@@ -65,59 +67,78 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	return orNil(f.AwaitAnswered(ctx))
 }
 
-// RouteVisit is the part of Begin that finds out where a request to a public function runs.
-func RouteVisit(ctx context.Context, s *Service, c *Call, e *Envelope) error {
-	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
-	return route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing})
-}
-
-// stillCopying is the error for a request that has to wait for the copy of its fabric, and why.
+// stillCopying is the error for a request that must wait for the copy of its fabric.
 func stillCopying(c *Call, why string) *Error {
 	return Fail(ReadOnly, "fabric %q is being copied to this location, and %s; repeat it later, or use the first location that GET /nearest lists", c.FabricName, why)
 }
 
-// Forward runs a remote call at another location. Without a reply and an error the call is to begin again, here.
-func Forward(ctx context.Context, c *Call, r *forwarding.Request) (*forwarding.Reply, error) {
-	if len(r.Body) > forwarding.MaxRequest {
-		return nil, stillCopying(c, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
+// forwardSlack is how long past the deadline this location waits for the reply
+// to a forwarded request, because the other location's error best explains the
+// timeout.
+const forwardSlack = 2 * time.Second
+
+// forward runs the request at another location and writes the reply. If it neither fails nor sets r.forwarded, the request must start
+// again at this location.
+func (r *Request) forward() error {
+	c := r.Call
+	encoded, err := r.Codec.Encode()
+	if err != nil {
+		return err
 	}
-	reply, err := c.remote.forwarder.Forward(ctx, c.remote.affinity, r)
+	if len(encoded.Body) > forwarding.MaxRequest {
+		return stillCopying(c, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
+	}
+	var ctx context.Context
+	var cancel context.CancelFunc
+	if deadline, fixed := r.Codec.Context().Deadline(); fixed {
+		ctx, cancel = context.WithDeadline(r.ctx, deadline.Add(forwardSlack))
+	} else { // the operation scans a whole collection
+		ctx, cancel = context.WithTimeout(r.ctx, r.service.limits.DeadlineMax+forwardSlack)
+	}
+	defer cancel()
+	reply, err := c.remote.forwarder.Forward(ctx, c.remote.affinity, encoded)
 	switch {
-	case err == nil || errors.Is(err, forwarding.ErrLocal):
-		return reply, nil
 	case errors.Is(err, forwarding.ErrInDoubt):
 		e := Wrap(DeadlineExceeded, err)
 		e.InDoubt = true
-		return nil, e
+		return e
+	case err != nil && !errors.Is(err, forwarding.ErrLocal):
+		return stillCopying(c, err.Error())
+	case reply != nil:
+		r.forwarded = true
+		r.Codec.WriteForwarded(reply)
 	}
-	return nil, stillCopying(c, err.Error())
+	return nil
 }
 
-// Report tells the location that has forwarded a call what the call has seen and opened.
-func Report(c *Call, to *forwarding.Reply) { to.Seen, to.Lease = c.seen, c.opened }
+// Report adds to a forwarded reply what the call has seen, and the cursor or transaction that it has opened.
+func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
 
-// sharedRights takes this location's local collections, and the materialized queries over them, out of the rights of a forwarded call:
-// their documents do not exist where the client asked. For every call it applies the limits that depend on what is in the fabric.
-func sharedRights(c *Call, rights *policy.Rights) *policy.Rights {
-	rights = limitRights(c.Fabric, withoutMisspelt(c, rights))
+// effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides this location's local
+// collections and the materialized queries over them, because their documents do not exist where the client asked.
+func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(c.Fabric, rights))
+	if c.mqtt {
+		return derived.WithTopics(c.Fabric, rights)
+	}
 	if !c.forwarded || c.Fabric == nil {
 		return rights
 	}
 	v := c.Fabric.View()
 	defer shut(v)
 	var local []string
-	for _, in := range v.Collections() {
-		if onlyHere(&in) && !hidden(in.Name) {
-			local = append(local, in.Name)
+	for _, coll := range v.Collections() {
+		if isLocalOnly(&coll) && !reserved.Hidden(coll.Name) {
+			local = append(local, coll.Name)
 		}
 	}
 	if len(local) > 0 {
-		local = append(local, readers(c.Fabric, local...)...)
+		local = append(local, viewsReading(c.Fabric, local...)...)
 	}
 	return rights.Without(local)
 }
 
-// mayCreate refuses a forwarded call a local collection or stream, which would be at the wrong location.
+// mayCreate keeps a forwarded call from creating a local collection or stream, which would be at the wrong location.
 func mayCreate(c *Call, local bool) error {
 	if local && c.forwarded {
 		return stillCopying(c, "a local collection or stream needs the copy")

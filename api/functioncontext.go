@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -18,29 +19,13 @@ type invocation struct {
 	caller  *access.Identity // nil unless a credential has called the function
 }
 
-func triggerOf(kind string, more ...value.Member) value.Value {
-	return value.Object(append(more, value.Member{Name: "type", Value: value.String(kind)})...)
-}
-
-// invocationBy is that of a call with a credential. It copies the identity, because the call takes on that of the function.
+// invocationBy returns the invocation of an authenticated call. It copies the identity, because the call switches to that of the function.
 func invocationBy(c *Call) invocation {
 	caller := c.Identity
-	return invocation{trigger: triggerOf("call"), caller: &caller}
+	return invocation{trigger: trigger.Description("call"), caller: &caller}
 }
 
-// invocationFor is that of a message.
-func invocationFor(fn *Deployment, stream string, m *StreamMessage) invocation {
-	at := value.Int(m.EventTime)
-	switch {
-	case stream == fn.Name+timersEnd && isTimer(m):
-		return invocation{trigger: triggerOf("timer", value.Member{Name: "id", Value: value.String(m.Key)}, value.Member{Name: "due", Value: at})}
-	case stream == fn.Name+scheduleEnd && fn.Schedule != "" && isScheduled(m):
-		return invocation{trigger: triggerOf("schedule", value.Member{Name: "scheduledAt", Value: at})}
-	}
-	return invocation{trigger: triggerOf("stream", value.Member{Name: "stream", Value: value.String(stream)})}
-}
-
-// property answers a function that reads trigger or caller.
+// property returns the value of trigger or caller.
 func (h *functionHost) property(name string) ([]byte, error) {
 	if name == binding.Trigger {
 		return value.AppendJSON(nil, h.trigger), nil
@@ -60,21 +45,15 @@ func (h *functionHost) property(name string) ([]byte, error) {
 		value.Member{Name: "roles", Value: value.Array(roles...)}, value.Member{Name: "attributes", Value: attributes})), nil
 }
 
-// isScheduled reports whether a message has the form in which the location publishes the times of a schedule: an event time and no properties.
-// Queries cannot set an event time, dead letters have properties, and checkTriggerForm guards the other ways to publish.
-func isScheduled(m *StreamMessage) bool { return m.EventTime != 0 && m.Properties.IsNull() }
-
-// isTimer reports whether a message has the form of a timer: that of a schedule, with the id of the timer as its key.
-func isTimer(m *StreamMessage) bool { return isScheduled(m) && function.IsTimerID(m.Key, m.EventTime) }
-
-// checkTriggerForm refuses a message that a function would take for a timer or a time of its schedule. An administrator may publish one to handle a
-// fault again; a function may not, because its caller could choose the message.
+// checkTriggerForm refuses a message that a function would mistake for a timer
+// or a tick of its schedule. An administrator may publish one to retry a failed
+// message. A function may not, because its caller could choose the message.
 func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
-	if !isScheduled(m) || administers(c) == nil && !c.inFunction {
+	if !trigger.IsTimed(m.EventTime, !m.Properties.IsNull()) || administers(c) == nil && !c.inFunction {
 		return nil
 	}
-	reserved := strings.HasSuffix(stream, timersEnd) && isTimer(m) // the function may not have reached this location yet
-	if name, is := strings.CutSuffix(stream, scheduleEnd); is {
+	reserved := strings.HasSuffix(stream, trigger.TimersSuffix) && function.IsTimerID(m.Key, m.EventTime) // the function may not have reached this location yet
+	if name, ok := strings.CutSuffix(stream, trigger.ScheduleSuffix); ok {
 		fn, err := function.Find(context.Background(), c.Fabric, name)
 		reserved = err == nil && fn.Schedule != ""
 	}
@@ -93,17 +72,17 @@ func mayFireTimers(c *Call, name string) error {
 		return nil
 	}
 	return Fail(Forbidden, "the stream %s has the timers of the function %s: to publish one takes the right to admin the fabric %s",
-		quote(name+timersEnd), quote(name), quote(c.FabricName))
+		quote(name+trigger.TimersSuffix), quote(name), quote(c.FabricName))
 }
 
 // checkEventStream protects code that recognizes its timers by event.stream: it refuses a call with such an event, unless the caller
 // administers the fabric.
 func checkEventStream(c *Call, fn *Deployment, event []byte) error {
-	if !bytes.Contains(event, []byte(timersEnd)) || administers(c) == nil {
+	if !bytes.Contains(event, []byte(trigger.TimersSuffix)) || administers(c) == nil {
 		return nil
 	}
-	stream := fn.Name + timersEnd
-	if named, _ := value.Lazy(event).Get("stream"); named.Str() != stream {
+	stream := fn.Name + trigger.TimersSuffix
+	if eventStream, _ := value.Lazy(event).Get("stream"); eventStream.Str() != stream {
 		return nil
 	}
 	return Fail(Forbidden, "the function could take an event with the stream %s for one of its timers: leave out `stream`", quote(stream))

@@ -6,19 +6,22 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-// functionStep is step for code that can catch errors. Promises are checked at the commit, so that a transaction need only be valid at its end.
-// When the commit is refused, the code runs again, and the write that breaks the promise throws. If the code does not catch that error, the
-// step fails with the refusal of the commit.
-func functionStep(ctx context.Context, s *Service, c *Call, done handled, do func() error) (revise func([]byte) []byte, err error) {
+// functionStep is step (one transaction, with retries) for code that can catch errors. Promises (the
+// constraints of collections) are checked at the commit, so that a transaction
+// need only be valid at its end. When the commit is refused, the code runs
+// again, and the write that breaks the promise throws. If the code does not
+// catch that error, the step fails with the refusal of the commit.
+func functionStep(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	var refusals fabric.Refusals
 	for {
-		var failed error
-		revise, err = step(ctx, s, c, done, func() error {
+		var codeErr error
+		revise, err = step(ctx, s, c, acks, func() error {
 			refusals.CheckIn(c.joined.state.Tx())
-			failed = do()
-			return failed
+			codeErr = do()
+			return codeErr
 		})
 		if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) {
 			for _, refusal := range refusals {
@@ -27,24 +30,16 @@ func functionStep(ctx context.Context, s *Service, c *Call, done handled, do fun
 				}
 			}
 		}
-		if err == nil || failed != nil || done.count() > 1 || !refusals.Add(err) { // the worker divides several messages first
+		if err == nil || codeErr != nil || acks.Len() > 1 || !refusals.Add(err) { // the consumer splits a batch first
 			return revise, err
 		}
 	}
 }
 
-// count is the number of messages.
-func (h handled) count() (n int) {
-	for i := range h {
-		n += len(h[i].claims)
-	}
-	return n
-}
-
 // atomicQuery runs a query of a function. One that breaks a promise is undone as a whole, so that the function can catch the error and continue.
 func (h *functionHost) atomicQuery(r *QueryRequest) (Batch, error) {
 	j := h.call.joined
-	doomed, savepoint := j.doomed, fabric.NewSavepoint(j.state.Tx())
+	doomed, savepoint := j.doomed, j.state.Tx().Savepoint()
 	defer savepoint.Release()
 	b, err := h.service.Query(h.ctx, h.call, r)
 	if err != nil && breaksPromise(AsError(err).Code) {

@@ -9,18 +9,21 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// scripts are the functions that a query calls: NAME::EXPORT(arguments) is what the deployed function NAME exports as EXPORT, unless a function
-// for queries is registered under this name. A query uses one version of each, and what a function gave for some arguments it gives for the same ones again.
+// scripts resolves the functions that a query calls. NAME::EXPORT(arguments)
+// calls the export EXPORT of the deployed function NAME, unless a function for
+// queries is registered under that name. A query uses one version of each
+// function, and caches the results by arguments.
 type scripts struct {
 	functions Functions
 	call      *Call
-	inner     bool // the query is one of a function
+	nested    bool // a function runs the query
 
 	mu    sync.Mutex
 	found map[string]*script
@@ -28,24 +31,24 @@ type scripts struct {
 
 type script struct {
 	fn      Deployment
-	program program
-	known   map[string][]byte // results by arguments
-	bytes   int               // of those
+	program program.Program
+	results map[string][]byte // by arguments
+	bytes   int               // the size of the results and their keys
 }
 
-// scriptResults bounds the results that are kept for a function, in bytes.
-const scriptResults = 1 << 20
+// maxCachedResultBytes bounds the results that are kept for a function, in bytes.
+const maxCachedResultBytes = 1 << 20
 
-// scriptsOf gives them for a query, nil when it calls none.
+// scriptsOf returns the scripts for a query, or nil if it cannot call any.
 func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 	if !strings.Contains(text, "::") {
 		return nil
 	}
-	lasting := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric} // a stream of results outlives the call
-	return &scripts{functions: FunctionsOf(s), call: lasting, inner: c.inFunction, found: map[string]*script{}}
+	detached := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric} // a stream of results outlives the call
+	return &scripts{functions: FunctionsOf(s), call: detached, nested: c.inFunction, found: map[string]*script{}}
 }
 
-// Find is for package query.
+// Find implements query.Scripts.
 func (s *scripts) Find(ctx context.Context, name string) error {
 	_, err := s.find(ctx, name)
 	return err
@@ -57,7 +60,7 @@ func (s *scripts) find(ctx context.Context, name string) (*script, error) {
 	if known := s.found[name]; known != nil {
 		return known, nil
 	}
-	found := &script{known: map[string][]byte{}}
+	found := &script{results: map[string][]byte{}}
 	err := s.registered(ctx, name, found)
 	if errors.Is(err, function.ErrNotFound) {
 		err = s.exported(ctx, name, found)
@@ -68,12 +71,12 @@ func (s *scripts) find(ctx context.Context, name string) (*script, error) {
 	if err != nil {
 		return nil, functionError(err, name)
 	}
-	found.program.Inner = s.inner
+	found.program.Nested = s.nested
 	s.found[name] = found
 	return found, nil
 }
 
-// unknown is the error of a name that no function has. It names what the caller could have meant.
+// unknown returns the error for a name that no function has, with a suggestion.
 func (s *scripts) unknown(ctx context.Context, name string) error {
 	all, err := function.All(s.call.Fabric)
 	if err != nil {
@@ -85,8 +88,8 @@ func (s *scripts) unknown(ctx context.Context, name string) error {
 			names = append(names, all[i].Name)
 		}
 	}
-	space, export, _ := strings.Cut(name, "::")
-	switch near := parse.Nearest(space, names); {
+	namespace, export, _ := strings.Cut(name, "::")
+	switch near := parse.Nearest(namespace, names); {
 	case near != "":
 		if export = s.nearestExport(ctx, near, export); export == "" {
 			return Fail(FunctionNotFound, "%s; did you mean the function %s?", quote(name), near)
@@ -95,14 +98,14 @@ func (s *scripts) unknown(ctx context.Context, name string) error {
 	case len(names) == 0:
 		return Fail(FunctionNotFound, "%s; no function is deployed here", quote(name))
 	}
-	const most = 5
-	return Fail(FunctionNotFound, "%s; deployed are %s", quote(name), strings.Join(names[:min(len(names), most)], ", "))
+	const maxListed = 5
+	return Fail(FunctionNotFound, "%s; deployed are %s", quote(name), strings.Join(names[:min(len(names), maxListed)], ", "))
 }
 
 // exportPattern finds the usual forms of exports: a declaration, or a list of names.
 var exportPattern = regexp.MustCompile(`\bexport\s*(?:(?:async\s+)?(?:function|const|let|var)[\s*]+([\w$]+)|\{([^}]*)\})`)
 
-// nearestExport gives the export of a function that has a name but for its case; empty when the code shows none.
+// nearestExport returns the export of a function that equals a name when case is ignored, or "" if the code shows none.
 func (s *scripts) nearestExport(ctx context.Context, name, export string) string {
 	fn, err := function.Find(ctx, s.call.Fabric, name)
 	if err != nil {
@@ -114,8 +117,8 @@ func (s *scripts) nearestExport(ctx context.Context, name, export string) string
 	}
 	nearest := ""
 	for _, found := range exportPattern.FindAllStringSubmatch(code.Source, -1) {
-		for one := range strings.SplitSeq(found[1]+found[2], ",") {
-			if words := strings.Fields(one); len(words) > 0 && nearest != export && strings.EqualFold(words[len(words)-1], export) {
+		for item := range strings.SplitSeq(found[1]+found[2], ",") {
+			if words := strings.Fields(item); len(words) > 0 && nearest != export && strings.EqualFold(words[len(words)-1], export) {
 				nearest = words[len(words)-1]
 			}
 		}
@@ -123,72 +126,72 @@ func (s *scripts) nearestExport(ctx context.Context, name, export string) string
 	return nearest
 }
 
-// registered looks for one that is for queries only.
-func (s *scripts) registered(ctx context.Context, name string, to *script) error {
+// registered finds a function that is registered for queries.
+func (s *scripts) registered(ctx context.Context, name string, target *script) error {
 	f, err := function.FindForQueries(ctx, s.call.Fabric, name)
 	if err != nil {
 		return err
 	}
-	to.fn, to.program = registeredProgram(s.call, &f)
+	target.fn, target.program = registeredProgram(s.call, &f)
 	return nil
 }
 
-// exported looks for one that a deployed function exports.
-func (s *scripts) exported(ctx context.Context, name string, to *script) (err error) {
-	space, export, _ := strings.Cut(name, "::")
-	if to.fn, err = function.Find(ctx, s.call.Fabric, space); err != nil {
+// exported finds an export of a deployed function.
+func (s *scripts) exported(ctx context.Context, name string, target *script) (err error) {
+	namespace, export, _ := strings.Cut(name, "::")
+	if target.fn, err = function.Find(ctx, s.call.Fabric, namespace); err != nil {
 		return err
 	}
-	if !s.call.Rights.Worker(space).Has(policy.Run) {
-		return Fail(Forbidden, "the right to run the function %s is missing", quote(space))
+	if !s.call.Rights.Worker(namespace).Has(policy.Run) {
+		return Fail(Forbidden, "the right to run the function %s is missing", quote(namespace))
 	}
-	to.program = programOf(s.call, &to.fn, func(ctx context.Context) (function.Code, error) { return to.fn.Code(ctx, s.call.Fabric) })
-	to.program.Export = export
+	target.program = program.New(s.call.Tenant, s.call.FabricName, &target.fn, func(ctx context.Context) (function.Code, error) { return target.fn.Code(ctx, s.call.Fabric) })
+	target.program.Export = export
 	return nil
 }
 
-// Call is for package query.
+// Call implements query.Scripts.
 func (s *scripts) Call(ctx context.Context, name string, arguments []value.Value) ([]byte, error) {
-	one, err := s.find(ctx, name)
+	script, err := s.find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	event := value.AppendJSON(nil, value.Array(arguments...))
-	if len(event) > eventMost {
-		return nil, Fail(ResourceLimit, "%s: the arguments of a function have at most %d bytes, not %d", name, eventMost, len(event))
+	if len(event) > maxEventBytes {
+		return nil, Fail(ResourceLimit, "%s: the arguments of a function have at most %d bytes, not %d", name, maxEventBytes, len(event))
 	}
 	key := string(event)
 	s.mu.Lock()
-	known, found := one.known[key]
+	known, found := script.results[key]
 	s.mu.Unlock()
 	if found {
 		return known, nil
 	}
-	r, err := one.program.run(ctx, s.functions.service.functions.runner, event, pure{})
+	r, err := script.program.Run(ctx, s.functions.service.functions.runner, event, queryFunctionHost{})
 	if err != nil {
 		err = functionError(err, name)
 	}
-	s.functions.service.functions.logs.add(s.call.area(), &one.fn, s.functions.service.Now(), &r, err)
+	s.functions.service.functions.logOf(s.call.area()).Record(&script.fn, s.functions.service.Now(), &r, err)
 	if err != nil {
-		return nil, untoldFunction(s.call, one.fn.Name, err)
+		return nil, errorForCaller(s.call, script.fn.Name, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if one.bytes += len(key) + len(r.Value); one.bytes > scriptResults {
-		clear(one.known)
-		one.bytes = len(key) + len(r.Value)
+	if script.bytes += len(key) + len(r.Value); script.bytes > maxCachedResultBytes {
+		clear(script.results)
+		script.bytes = len(key) + len(r.Value)
 	}
-	one.known[key] = r.Value
+	script.results[key] = r.Value
 	return r.Value, nil
 }
 
-// pure is the host of functions that queries call. They are given no database.
-type pure struct{}
+// queryFunctionHost is the host of functions that queries call. They have no database.
+type queryFunctionHost struct{}
 
-// Ask is for package quickjs.
-func (pure) Ask(string, []byte) []byte {
+// Ask implements quickjs.Host.
+func (queryFunctionHost) Ask(string, []byte) []byte {
 	return (&quickjs.Failure{Message: "a function that a query calls has no database: give it what it needs"}).Answer()
 }
 
-// Alive is for package quickjs.
-func (pure) Alive() {}
+// Alive implements quickjs.Host.
+func (queryFunctionHost) Alive() {}

@@ -8,12 +8,15 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Call runs a function with an event, which is JSON, and gives its result, which is JSON as well. A call that is repeated with its idempotency
+// Call runs a function with an event and returns its result. Both are JSON. A call that is repeated with its idempotency
 // key gets the result of the first one.
 func (f Functions) Call(ctx context.Context, c *Call, name string, event []byte) ([]byte, error) {
 	if c.level.strong {
@@ -29,36 +32,38 @@ func (f Functions) Call(ctx context.Context, c *Call, name string, event []byte)
 	return f.call(ctx, c, &fn, invocationBy(c), event)
 }
 
-func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, why invocation, event []byte) ([]byte, error) {
-	if len(event) > eventMost {
-		return nil, Fail(BodyTooLarge, "the event of a function has at most %d bytes, not %d", eventMost, len(event))
+func (f Functions) call(ctx context.Context, c *Call, fn *Deployment, origin invocation, event []byte) ([]byte, error) {
+	if len(event) > maxEventBytes {
+		return nil, Fail(BodyTooLarge, "the event of a function has at most %d bytes, not %d", maxEventBytes, len(event))
 	}
 	var r quickjs.Result
-	first := replyOfFunction(c, fn, event)
-	revise, err := f.transact(ctx, c, fn, nil, func(host *functionHost) error {
-		known, err := first.find(c)
-		if err != nil || known != nil {
-			r = quickjs.Result{Value: known}
+	idempotent := idempotentCallOf(c, fn, event)
+	revise, err := f.transact(ctx, c, fn, stream.Acks{}, func(host *functionHost) error {
+		stored, err := idempotent.find(c)
+		if err != nil || stored != nil {
+			r = quickjs.Result{Value: stored}
 			return err
 		}
-		host.invocation = why
+		host.invocation = origin
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}
-		return first.keep(c, r.Value, f.service.Now())
+		return idempotent.keep(c, r.Value, f.service.Now())
 	})
-	f.service.functions.logs.add(c.area(), fn, f.service.Now(), &r, err)
+	f.service.functions.logOf(c.area()).Record(fn, f.service.Now(), &r, err)
 	if err != nil {
-		return nil, untoldFunction(c, fn.Name, err)
+		return nil, errorForCaller(c, fn.Name, err)
 	}
 	return revise(r.Value), nil
 }
 
-// untoldFunction is the error of a function for callers who may not read it: it tells what the function says, and nothing of the data.
-func untoldFunction(c *Call, name string, err error) error {
+// errorForCaller hides the data in the error of a function from callers who may
+// not read the function. Errors that the function's own code throws are not
+// redacted.
+func errorForCaller(c *Call, name string, err error) error {
 	e := AsError(err)
 	var thrown *quickjs.Error
-	isThrown := errors.As(e.cause, &thrown)
+	isThrown := errors.As(e.Unwrap(), &thrown)
 	switch {
 	case readsWorker(c, name), isThrown && thrown.Code == "":
 		return e
@@ -66,33 +71,33 @@ func untoldFunction(c *Call, name string, err error) error {
 		return Fail(FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
 			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
 	case !isThrown && e.Code != WriteConflict && fabric.CodeOf(e) == "":
-		return e // it is about the call, and names no document
+		return e // the error is about the call, and names no document
 	}
 	out := Fail(e.Code, "%s: an operation on the database could not finish; the log of the function has the cause", name)
 	out.RetryAfter, out.InDoubt = e.RetryAfter, e.InDoubt
 	return out.WithHelp("Repeat the call later, with the same `Idempotency-Key`.")
 }
 
-// invoke runs a function once, in the transaction that the call takes part in.
+// invoke runs a function once, in the transaction that the call has joined.
 func (f Functions) invoke(ctx context.Context, c *Call, fn *Deployment, event []byte, host *functionHost) (quickjs.Result, error) {
-	code := programOf(c, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
+	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
 	return f.run(ctx, c, &code, event, host)
 }
 
-// run runs code once, in the transaction that the call takes part in.
-func (f Functions) run(ctx context.Context, c *Call, code *program, event []byte, host *functionHost) (quickjs.Result, error) {
-	began := c.work.Now()
+// run runs code once, in the transaction that the call has joined.
+func (f Functions) run(ctx context.Context, c *Call, code *program.Program, event []byte, host *functionHost) (quickjs.Result, error) {
+	start := c.work.Now()
 	host.took = 0
 	c.inFunction = true
 	defer func() { c.inFunction = false }()
-	r, err := code.run(ctx, f.service.functions.runner, event, host)
-	c.work.Settled(c.work.Now() - began - host.took - r.Time) // the rest was waited
+	r, err := code.Run(ctx, f.service.functions.runner, event, host)
+	c.work.Exclude(c.work.Now() - start - host.took - r.Time) // the rest of the time was spent waiting
 	if len(r.Logs) > 0 || err != nil {
-		hides, failed := host.veil()
-		if failed != nil {
-			return quickjs.Result{}, failed
+		redactor, redactorErr := host.redactor()
+		if redactorErr != nil {
+			return quickjs.Result{}, redactorErr
 		}
-		err = hides.result(&r, err)
+		err = redactResult(redactor, &r, err)
 	}
 	if host.conflict != nil { // the function may have caught it
 		return r, host.conflict
@@ -100,23 +105,23 @@ func (f Functions) run(ctx context.Context, c *Call, code *program, event []byte
 	return r, err
 }
 
-// transact runs something with the rights of a function in a step.
-func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, done handled, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
-	back, err := f.runAs(c, fn)
+// transact runs do in a transaction, with the rights of a function.
+func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
+	restore, err := f.runAs(c, fn)
 	if err != nil {
 		return nil, AsError(err)
 	}
-	defer back()
-	revise, err = functionStep(ctx, f.service, c, done, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
+	defer restore()
+	revise, err = functionStep(ctx, f.service, c, acks, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
 	if err == nil {
 		return revise, nil
 	}
-	e := AsError(functionError(c.told(err), fn.Name))
+	e := AsError(functionError(c.redactError(err), fn.Name))
 	e.Index = -1
 	return nil, e
 }
 
-// functionHost does what a function asks of the database, in the transaction that its call takes part in.
+// functionHost implements the methods that a function calls, in the transaction that its call has joined.
 type functionHost struct {
 	invocation
 	ctx      context.Context
@@ -125,36 +130,37 @@ type functionHost struct {
 	function *Deployment
 	requests int
 	conflict error         // the transaction has lost a race, and is run again
-	took     time.Duration // by the answers to what the function asked
-	depth    int           // of the messages that it publishes, see depthAt; 0 for a call
-	trial    *Trial        // notes what it does; nil when that is done in earnest
-	hides    *veil         // see veil
+	took     time.Duration // time spent in the methods that the function called
+	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call
+	trial    *Trial        // records the writes of a trial; nil for a real call
+
+	cachedRedactor *function.Redactor
 }
 
-// Alive is for package quickjs.
+// Alive implements quickjs.Host.
 func (h *functionHost) Alive() {}
 
 const (
-	eventMost    = 4 << 20 // bytes of an event
-	answerMost   = 8 << 20 // bytes of what the database gives to a function at once
-	functionRows = 100_000 // that a query of a function may give
+	maxEventBytes   = 4 << 20 // of an event
+	maxAnswerBytes  = 8 << 20 // of the result of one method
+	maxFunctionRows = 100_000 // of one query
 )
 
-// Ask is for package quickjs.
-func (h *functionHost) Ask(what string, arguments []byte) []byte {
-	began := h.call.work.Now()
-	defer func() { h.took += h.call.work.Now() - began }()
+// Ask implements quickjs.Host.
+func (h *functionHost) Ask(method string, arguments []byte) []byte {
+	start := h.call.work.Now()
+	defer func() { h.took += h.call.work.Now() - start }()
 	list, err := value.Parse(arguments, value.Limits{Bytes: len(arguments)})
 	if err == nil {
 		var answer []byte
-		if answer, err = h.do(what, list.Items()); err == nil && h.trial != nil {
-			err = h.note(what, arguments)
+		if answer, err = h.do(method, list.Items()); err == nil && h.trial != nil {
+			err = h.recordWrite(method, arguments)
 		}
-		if err == nil && len(answer) <= answerMost {
+		if err == nil && len(answer) <= maxAnswerBytes {
 			return answer
 		}
 		if err == nil {
-			err = Fail(ResourceLimit, "a function gets at most %d bytes at once, not %d: read less, or let a query compute more", answerMost, len(answer))
+			err = Fail(ResourceLimit, "a function gets at most %d bytes at once, not %d: read less, or let a query compute more", maxAnswerBytes, len(answer))
 		}
 	}
 	e := AsError(err)
@@ -164,63 +170,63 @@ func (h *functionHost) Ask(what string, arguments []byte) []byte {
 	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num}).Answer()
 }
 
-func (h *functionHost) do(what string, given []value.Value) ([]byte, error) {
-	if binding.IsProperty(what) {
-		return h.property(what)
+func (h *functionHost) do(method string, args []value.Value) ([]byte, error) {
+	if binding.IsProperty(method) {
+		return h.property(method)
 	}
-	m := binding.Find(what)
-	if m == nil || len(given) < len(m.Params) {
-		return nil, Fail(BadParameter, "functions have no %s with %d arguments", quote(what), len(given))
+	m := binding.Find(method)
+	if m == nil || len(args) < len(m.Params) {
+		return nil, Fail(BadParameter, "functions have no %s with %d arguments", quote(method), len(args))
 	}
 	for i, p := range m.Params {
-		if k := given[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
+		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
 			return nil, Fail(BadParameter, "%s: %s is %s, want %s", m.Call(), p.Name, k, p.Kind)
 		}
 	}
-	switch what {
+	switch method {
 	case "get":
-		return h.get(given[0].Str(), given[1].Str())
+		return h.get(args[0].Str(), args[1].Str())
 	case "query":
-		return h.query(given[0].Str(), given[1])
+		return h.query(args[0].Str(), args[1])
 	case "publish":
-		return nil, h.publish(given[0].Str(), given[1], given[2])
+		return nil, h.publish(args[0].Str(), args[1], args[2])
 	case "request":
-		return nil, h.request(given[0].Str(), given[1])
+		return nil, h.request(args[0].Str(), args[1])
 	case "insert", "upsert":
-		return h.write(Operation{Kind: what, Collection: given[0].Str(), Document: given[1]})
+		return h.write(Operation{Kind: method, Collection: args[0].Str(), Document: args[1]})
 	case "remove":
-		return h.write(Operation{Kind: what, Collection: given[0].Str(), Key: given[1].Str()})
+		return h.write(Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str()})
 	case "update", "replace":
-		return h.write(Operation{Kind: what, Collection: given[0].Str(), Key: given[1].Str(), Document: given[2]})
+		return h.write(Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
 	case "secrets.get", "secrets.sign":
-		return h.secret(given)
+		return h.secret(args)
 	}
-	if method, is := strings.CutPrefix(what, "timers."); is {
-		return h.timer(method, given)
+	if name, ok := strings.CutPrefix(method, "timers."); ok {
+		return h.timer(name, args)
 	}
-	return h.keyValue(strings.TrimPrefix(what, "kv."), given)
+	return h.keyValue(strings.TrimPrefix(method, "kv."), args)
 }
 
-// keyValue answers the methods of kv.
-func (h *functionHost) keyValue(method string, given []value.Value) ([]byte, error) {
-	collection, key := given[0].Str(), given[1].Str()
+// keyValue implements the methods of kv.
+func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, error) {
+	collection, key := args[0].Str(), args[1].Str()
 	switch method {
 	case "get":
 		doc, err := h.service.KVGet(h.ctx, h.call, collection, key)
 		if err != nil {
-			return []byte("null"), unless(err, KeyNotFound)
+			return []byte("null"), ignoreCode(err, KeyNotFound)
 		}
 		content, err := doc.Value()
 		stored, _ := content.Get("value")
 		return value.AppendJSON(nil, stored), err
 	case "remove":
 		_, err := h.write(Operation{Kind: "kvdelete", Collection: collection, Key: key})
-		return value.AppendJSON(nil, value.Bool(err == nil)), unless(err, KeyNotFound)
+		return value.AppendJSON(nil, value.Bool(err == nil)), ignoreCode(err, KeyNotFound)
 	}
-	pair := value.Object(value.Member{Name: "value", Value: given[2]})
-	for _, o := range given[3].Members() {
-		seconds, whole := o.Value.Int64()
-		if o.Name != "ttl" || !whole || seconds <= 0 || seconds > mostTTL {
+	pair := value.Object(value.Member{Name: "value", Value: args[2]})
+	for _, o := range args[3].Members() {
+		seconds, isInteger := o.Value.Int64()
+		if o.Name != "ttl" || !isInteger || seconds <= 0 || seconds > maxTTLSeconds {
 			return nil, Fail(BadParameter, "kv.set: the option %s: want ttl, in seconds", quote(o.Name))
 		}
 		pair = pair.With("expireAt", value.Int(h.service.Now()/1000+seconds))
@@ -229,11 +235,11 @@ func (h *functionHost) keyValue(method string, given []value.Value) ([]byte, err
 	return nil, err
 }
 
-// mostTTL is a hundred years, in seconds.
-const mostTTL = 100 * 365 * 24 * 3600
+// maxTTLSeconds is a hundred years.
+const maxTTLSeconds = 100 * 365 * 24 * 3600
 
-// unless gives no error if it has this code.
-func unless(err error, code Code) error {
+// ignoreCode returns an error unless it has the code.
+func ignoreCode(err error, code Code) error {
 	if err == nil || AsError(err).Code == code {
 		return nil
 	}
@@ -252,54 +258,54 @@ func (h *functionHost) get(collection, key string) ([]byte, error) {
 }
 
 func (h *functionHost) query(text string, bind value.Value) ([]byte, error) {
-	b, err := h.atomicQuery(&QueryRequest{Text: text, Bind: bind, BatchSize: functionRows})
+	b, err := h.atomicQuery(&QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
 	if err != nil {
 		return nil, err
 	}
 	if b.More {
-		return nil, Fail(ResourceLimit, "a query of a function gives at most %d rows and %d bytes: select fewer, or let the query compute more", functionRows, h.service.limits.Cursors.BatchBytes)
+		return nil, Fail(ResourceLimit, "a query of a function gives at most %d rows and %d bytes: select fewer, or let the query compute more", maxFunctionRows, h.service.limits.Cursors.BatchBytes)
 	}
 	return append(append(append(make([]byte, 0, len(b.Rows)+2), '['), b.Rows...), ']'), nil
 }
 
 func (h *functionHost) write(o Operation) ([]byte, error) {
-	if err := limited(h.call, h.call.work.Grow()); err != nil && o.Kind != "remove" && o.Kind != "kvdelete" {
+	if err := limitError(h.call, h.call.work.CheckStorage()); err != nil && o.Kind != "remove" && o.Kind != "kvdelete" {
 		return nil, err
 	}
 	o.Options = DefaultWriteOptions()
-	done, err := h.service.Batch(h.ctx, h.call, []Operation{o}, SyncDefault)
+	results, err := h.service.Batch(h.ctx, h.call, []Operation{o}, SyncDefault)
 	if err != nil {
 		e := AsError(err)
 		e.Index = -1
 		return nil, e
 	}
-	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(done[0].Collection + "/" + done[0].Key)},
-		value.Member{Name: "_key", Value: value.String(done[0].Key)})), nil
+	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
+		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
 }
 
 // publish publishes a value. The options are key, properties, eventTime and due.
 func (h *functionHost) publish(stream string, content, options value.Value) error {
-	if err := limited(h.call, h.call.work.Grow()); err != nil {
+	if err := limitError(h.call, h.call.work.CheckStorage()); err != nil {
 		return err
 	}
 	m := StreamMessage{Payload: value.AppendJSON(nil, content), JSON: true}
 	for _, o := range options.Members() {
-		fits := false
+		valid := false
 		switch o.Name {
 		case "key":
-			m.Key, fits = o.Value.Str(), o.Value.Kind() == value.KindString
+			m.Key, valid = o.Value.Str(), o.Value.Kind() == value.KindString
 		case "properties":
-			m.Properties, fits = o.Value, true
+			m.Properties, valid = o.Value, true
 		case "eventTime":
-			m.EventTime, fits = o.Value.Int64()
+			m.EventTime, valid = o.Value.Int64()
 		case "due":
-			m.Due, fits = o.Value.Int64()
+			m.Due, valid = o.Value.Int64()
 		}
-		if !fits {
+		if !valid {
 			return Fail(BadParameter, "db.publish: the option %s: want key (a text), properties (an object of texts), eventTime or due (Unix milliseconds)", quote(o.Name))
 		}
 	}
-	m.Properties = atDepth(m.Properties, h.depth)
+	m.Properties = consumer.WithDepth(m.Properties, h.depth)
 	_, err := StreamsOf(h.service).Publish(h.ctx, h.call, stream, []StreamMessage{m})
 	return err
 }

@@ -7,49 +7,51 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
-	"github.com/selvedge-db/selvedge/compute/typescript"
-	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FunctionRunner runs functions in JavaScript: in this process (sandbox.Pool), or in one of its own (sandbox.Process).
-type FunctionRunner interface {
-	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
-	// Compile makes JavaScript of a module in TypeScript.
-	Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error)
-}
+// FunctionRunner runs the code of functions.
+type FunctionRunner = program.Runner
 
 // Functions has the verbs of functions: code in JavaScript that is stored in a fabric, and runs at its locations.
 type Functions struct{ service *Service }
 
-// FunctionsOf gives the verbs of functions of a location.
+// FunctionsOf returns the verbs of functions of a location.
 func FunctionsOf(s *Service) Functions { return Functions{s} }
 
 // Deployment is a version of a function.
 type Deployment = function.Function
 
-// functionRuns is what a location keeps of functions.
-type functionRuns struct {
-	runner  FunctionRunner
-	sender  *requests.Sender
-	close   func()
-	logs    functionLogs
-	log     *slog.Logger
-	random  env.Rand
-	changed chan struct{} // holds one element when a function was deployed or dropped here
+// functionRuntime is what the functions of all fabrics of a location share.
+type functionRuntime struct {
+	runner FunctionRunner
+	sender *requests.Sender
+	close  func()
+	logs   sync.Map // of *trigger.Log, by Call.area
+	log    *slog.Logger
+	random env.Rand
 }
 
-func newFunctionRuns(cfg *Config) *functionRuns {
-	r := &functionRuns{runner: cfg.Functions, close: func() {}, log: cfg.Log, random: cfg.Env.Rand, sender: requests.NewSender(cfg.Networks), changed: make(chan struct{}, 1)}
+func newFunctionRuntime(cfg *Config) *functionRuntime {
+	r := &functionRuntime{runner: cfg.Functions, close: func() {}, log: cfg.Log, random: cfg.Env.Rand, sender: requests.NewSender(cfg.Networks, cfg.Proxy, cfg.Env.Clock)}
 	if r.runner == nil {
 		pool := sandbox.NewPool(cfg.Env.Clock, quickjs.DefaultLimits())
 		r.runner, r.close = pool, pool.Close
@@ -60,12 +62,9 @@ func newFunctionRuns(cfg *Config) *functionRuns {
 	return r
 }
 
-// tell makes Work look at the functions at once.
-func (r *functionRuns) tell() {
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+// Run runs the triggers of one fabric until the context ends.
+func (f Functions) Run(ctx context.Context, env compute.Env) {
+	trigger.Run(ctx, env, f.service.functions.logOf(env.Tenant+"/"+env.Name))
 }
 
 // DeployRequest is a function to be deployed. The caller needs the right admin of the fabric, and so may give the function any rights in
@@ -74,18 +73,18 @@ type DeployRequest struct {
 	Name, Source string
 	Language     string // of the source: js, ts for TypeScript, or wasm for a module in base64; empty for js
 	Roles        []string
-	Stream       string   // whose messages it handles; empty for none
-	Attempts     int      // how often it tries a message; 0 for the default
-	Schedule     string   // when it runs by itself, as package schedule reads it; empty for never
-	Hosts        []string // to which it may send requests
-	Secrets      []string // that it may read
+	Stream       string   // the stream that triggers it; empty for none
+	Attempts     int      // attempts per message; 0 for the default
+	Schedule     string   // in the syntax of package schedule; empty for none
+	Hosts        []string // the hosts to which it may send requests
+	Secrets      []string // the secrets that it may read
 	Public       bool     // it answers requests without credentials
 }
 
 const (
-	defaultAttempts = 5
-	mostAttempts    = 100
-	nameMost        = 45 // the names of its subscription and of its stream of faults have 64 bytes at most
+	defaultAttempts     = 5
+	maxFunctionAttempts = 100
+	maxFunctionName     = 45 // keeps the names of its subscription and fault stream within 64 bytes
 )
 
 // Deploy stores a version of a function and uses it from then on. Code that cannot be loaded is refused.
@@ -96,36 +95,30 @@ func (f Functions) Deploy(ctx context.Context, c *Call, d DeployRequest) (Deploy
 	if err := f.check(ctx, c, &d); err != nil {
 		return Deployment{}, err
 	}
-	made := Deployment{Name: d.Name, User: c.Identity.User, Roles: d.Roles, Stream: d.Stream, Schedule: d.Schedule, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language, Public: d.Public}
+	fn := Deployment{Name: d.Name, User: c.Identity.User, Roles: d.Roles, Stream: d.Stream, Schedule: d.Schedule, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language, Public: d.Public}
 	if d.Stream != "" {
-		made.Attempts = d.Attempts
+		fn.Attempts = d.Attempts
 	}
-	made.Version = made.Identify(d.Source)
-	code, _, err := f.load(ctx, c, &made, &d)
+	fn.Version = fn.VersionID(d.Source)
+	code, _, err := f.load(ctx, c, &fn, &d)
 	if err != nil {
-		return made, err
+		return fn, err
 	}
 	if err := prepareFunction(ctx, c, &d); err != nil {
-		return made, err
+		return fn, err
 	}
-	made.Deployed = f.service.Now()
-	seen, err := function.Deploy(ctx, c.Fabric, &made, &code)
+	fn.Deployed = f.service.Now()
+	seen, err := function.Deploy(ctx, c.Fabric, &fn, &code)
 	if err != nil {
-		return made, functionError(err, d.Name)
+		return fn, functionError(err, d.Name)
 	}
 	c.saw(seen)
-	return made, f.begin(ctx, c, &made)
+	return fn, f.subscribe(ctx, c, &fn)
 }
 
-// begin declares the subscriptions of a function, so that it gets all messages that are published from now on.
-func (f Functions) begin(ctx context.Context, c *Call, fn *Deployment) error {
-	defer f.service.functions.tell()
-	for _, t := range f.triggers(&FunctionFabric{Tenant: c.Tenant, Name: c.FabricName, Fabric: c.Fabric}, fn) {
-		if err := t.open(ctx, FromLatest); err != nil {
-			return err
-		}
-	}
-	return nil
+// subscribe declares the subscriptions of a function, so that it gets all messages that are published from now on.
+func (f Functions) subscribe(ctx context.Context, c *Call, fn *Deployment) error {
+	return trigger.Declare(ctx, f.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil), fn) // declaring consumes nothing
 }
 
 // administers refuses callers who do not administer the fabric.
@@ -136,15 +129,15 @@ func administers(c *Call) error {
 	return nil
 }
 
-// check refuses what cannot be deployed, and completes the rest.
+// check validates a deployment and fills in its defaults.
 func (f Functions) check(ctx context.Context, c *Call, d *DeployRequest) error {
 	if err := checkName("function", d.Name, false); err != nil {
 		return err
 	}
-	if len(d.Name) > nameMost {
-		return Fail(BadName, "the name of a function has at most %d bytes, not %d", nameMost, len(d.Name))
+	if len(d.Name) > maxFunctionName {
+		return Fail(BadName, "the name of a function has at most %d bytes, not %d", maxFunctionName, len(d.Name))
 	}
-	if err := cmp.Or(checkLanguage(d), readModule(d)); err != nil {
+	if err := checkLanguage(d); err != nil {
 		return err
 	}
 	if len(d.Source) == 0 || len(d.Source) > function.SourceBytes && d.Language != function.WebAssembly {
@@ -158,21 +151,35 @@ func (f Functions) check(ctx context.Context, c *Call, d *DeployRequest) error {
 	if d.Attempts == 0 {
 		d.Attempts = defaultAttempts
 	}
-	if d.Attempts < 1 || d.Attempts > mostAttempts {
-		return Fail(BadParameter, "attempts is %d, want 1 to %d", d.Attempts, mostAttempts)
+	if d.Attempts < 1 || d.Attempts > maxFunctionAttempts {
+		return Fail(BadParameter, "attempts is %d, want 1 to %d", d.Attempts, maxFunctionAttempts)
 	}
 	return cmp.Or(checkHosts(c, d), checkSchedule(c, d), f.checkStream(c, d), checkSecrets(ctx, c, d))
 }
 
+// checkLanguage validates and normalizes the language of a deployment, and decodes a module.
+func checkLanguage(d *DeployRequest) (err error) {
+	switch d.Language {
+	case "js":
+		d.Language = ""
+	case function.WebAssembly:
+		d.Source, err = program.DecodeModule(d.Source)
+	case "", function.TypeScript:
+	default:
+		return Fail(BadParameter, "language is %s: want js for JavaScript, ts for TypeScript, or wasm for WebAssembly", quote(d.Language))
+	}
+	return err
+}
+
 // checkStream refuses streams that a function cannot handle.
 func (f Functions) checkStream(c *Call, d *DeployRequest) error {
-	faults := d.Name + functionFaults
-	if in, ok := c.Fabric.Collection(faults); ok && in.Stream == nil || faults == d.Stream {
+	faults := d.Name + trigger.FaultsSuffix
+	if coll, ok := c.Fabric.Collection(faults); ok && coll.Stream == nil || faults == d.Stream {
 		return Fail(BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", quote(faults))
 	}
 	if d.Stream != "" && d.Schedule == "" && !StreamsOf(f.service).Exists(c, d.Stream) {
-		if of, changes := rows.PublisherOf(d.Stream); changes && c.known(of) == nil {
-			return Fail(BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", quote(of), of)
+		if publisher, changes := rows.PublisherOf(d.Stream); changes && c.known(publisher) == nil {
+			return Fail(BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", quote(publisher), publisher)
 		}
 		if c.known(d.Stream) == nil {
 			return Fail(CollectionNotFound, "there is no stream %s, but a collection: its changes are the stream %s", quote(d.Stream), quote(d.Stream+":events"))
@@ -182,24 +189,29 @@ func (f Functions) checkStream(c *Call, d *DeployRequest) error {
 	return nil
 }
 
-// prepareFunction makes the streams that only the function needs. It fails while a location has a version that does not know what they need.
+// prepareFunction creates the streams and collections that the function needs. It fails while a location runs a version without the features they use.
 func prepareFunction(ctx context.Context, c *Call, d *DeployRequest) error {
-	var own []string
+	if schedule.IsExtended(d.Schedule) {
+		if err := c.Fabric.Require(ctx, feature.TimeZones); err != nil {
+			return AsError(err)
+		}
+	}
+	var ownStreams []string
 	if d.Schedule != "" {
-		own = append(own, d.Stream)
-		if err := function.MakeSchedules(ctx, c.Fabric); err != nil {
+		ownStreams = append(ownStreams, d.Stream)
+		if err := reserved.Ensure(ctx, c.Fabric, reserved.Schedules); err != nil {
 			return AsError(err)
 		}
 	}
 	if len(d.Hosts) > 0 {
-		own = append(own, d.Name+requestsEnd)
+		ownStreams = append(ownStreams, d.Name+trigger.RequestsSuffix)
 	}
 	timers := usesTimers(d)
 	if timers {
-		own = append(own, d.Name+timersEnd)
+		ownStreams = append(ownStreams, d.Name+trigger.TimersSuffix)
 	}
 	if len(d.Secrets) > 0 || timers || d.Language == function.WebAssembly {
-		if err := fabric.AllowFunctions(ctx, c.Fabric); err != nil {
+		if err := c.Fabric.Require(ctx, feature.Functions); err != nil {
 			return AsError(err)
 		}
 	}
@@ -208,40 +220,40 @@ func prepareFunction(ctx context.Context, c *Call, d *DeployRequest) error {
 			return AsError(err)
 		}
 	}
-	for _, name := range own {
-		err := ensureDeadLetters(ctx, c.Fabric, name, false)
-		if err == nil && name != d.Name+scheduleEnd {
-			err = addSources(ctx, c.Fabric, name, functionSources(d.Name)...)
+	for _, name := range ownStreams {
+		err := stream.Ensure(ctx, c.Fabric, name, false)
+		if err == nil && name != d.Name+trigger.ScheduleSuffix {
+			err = stream.AddSources(ctx, c.Fabric, name, trigger.Sources(d.Name)...)
 		}
 		if err != nil {
 			return AsError(err)
 		}
 	}
-	if in, ok := c.Fabric.Collection(d.Stream); len(own) > 0 || ok && !in.Local {
-		return orNil(fabric.ShareSubscriptions(ctx, c.Fabric))
+	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
+		return orNil(reserved.Ensure(ctx, c.Fabric, reserved.Slices))
 	}
 	return nil
 }
 
-// load compiles and loads what is to be deployed. Code that cannot be loaded is refused.
-func (f Functions) load(ctx context.Context, c *Call, fn *Deployment, d *DeployRequest) (code function.Code, p program, err error) {
-	if code, err = f.compile(ctx, c, d); err != nil {
-		return code, p, err
+// load compiles and loads a deployment. Code that cannot be loaded is refused.
+func (f Functions) load(ctx context.Context, c *Call, fn *Deployment, d *DeployRequest) (code function.Code, p program.Program, err error) {
+	if code, err = program.Compile(ctx, f.service.functions.runner, c.Tenant, fn, d.Source); err != nil {
+		return code, p, invalidFunction(err, d.Name)
 	}
-	p = programOf(c, fn, func(context.Context) (function.Code, error) { return code, nil })
-	if _, err = p.run(ctx, f.service.functions.runner, nil, loading{}); err != nil {
+	p = program.New(c.Tenant, c.FabricName, fn, func(context.Context) (function.Code, error) { return code, nil })
+	if _, err = p.Run(ctx, f.service.functions.runner, nil, loadOnlyHost{}); err != nil {
 		err = invalidFunction(err, d.Name)
 	}
 	return code, p, err
 }
 
-// loading is the host of a module that is only loaded.
-type loading struct{}
+// loadOnlyHost is the host of a module that is loaded and not called.
+type loadOnlyHost struct{}
 
-func (loading) Ask(string, []byte) []byte { return nil }
-func (loading) Alive()                    {}
+func (loadOnlyHost) Ask(string, []byte) []byte { return nil }
+func (loadOnlyHost) Alive()                    {}
 
-// List lists the functions of the fabric by name that the caller may read.
+// List returns the functions of the fabric that the caller may read, by name.
 func (f Functions) List(_ context.Context, c *Call) ([]Deployment, error) {
 	all, err := function.All(c.Fabric)
 	if err != nil {
@@ -251,7 +263,7 @@ func (f Functions) List(_ context.Context, c *Call) ([]Deployment, error) {
 	return slices.DeleteFunc(all, func(fn Deployment) bool { return !readsWorker(c, fn.Name) }), nil
 }
 
-// Get gives a function with its code, in the version in use when none is named, and the versions that it has.
+// Get returns a version of a function with its code, and the list of its versions. The default is the version in use.
 func (f Functions) Get(ctx context.Context, c *Call, name, version string) (found Deployment, source string, versions []Deployment, err error) {
 	if version == "" {
 		found, err = function.Find(ctx, c.Fabric, name)
@@ -275,12 +287,12 @@ func (f Functions) Get(ctx context.Context, c *Call, name, version string) (foun
 	return found, source, versions, nil
 }
 
-// Return uses another version again: the one before the present one when none is named.
-func (f Functions) Return(ctx context.Context, c *Call, name, version string) (Deployment, error) {
+// RollBack rolls a function back to a version. The default is the one before the version in use.
+func (f Functions) RollBack(ctx context.Context, c *Call, name, version string) (Deployment, error) {
 	if err := administers(c); err != nil {
 		return Deployment{}, err
 	}
-	found, seen, err := function.Return(ctx, c.Fabric, name, version, f.service.Now())
+	found, seen, err := function.RollBack(ctx, c.Fabric, name, version, f.service.Now())
 	if errors.Is(err, function.ErrVersion) && version != "" {
 		return found, versionNotFound("%s has no version %s", quote(name), quote(version))
 	}
@@ -288,7 +300,7 @@ func (f Functions) Return(ctx context.Context, c *Call, name, version string) (D
 		return found, functionError(err, name)
 	}
 	c.saw(seen)
-	return found, f.begin(ctx, c, &found)
+	return found, f.subscribe(ctx, c, &found)
 }
 
 // Drop removes a function with its versions.
@@ -301,24 +313,23 @@ func (f Functions) Drop(ctx context.Context, c *Call, name string) error {
 		return functionError(err, name)
 	}
 	c.saw(seen)
-	f.service.functions.tell()
 	return nil
 }
 
 // versionNotFound is the error of a missing version of a function that exists. Its code is that of a missing function, which clients rely on.
 func versionNotFound(format string, args ...any) error {
 	e := Fail(FunctionNotFound, "")
-	e.Message, e.help = fmt.Sprintf(format, args...), "GET /functions/NAME lists the versions."
-	return e
+	e.Message = fmt.Sprintf(format, args...)
+	return e.WithHelp("GET /functions/NAME lists the versions.")
 }
 
-// functionError gives the error of the catalogue for one of functions.
+// functionError translates an error of a function into one of the catalogue.
 func functionError(err error, name string) error {
 	var thrown *quickjs.Error
 	switch {
 	case errors.Is(err, function.ErrNotFound):
 		return Fail(FunctionNotFound, "%s", quote(name))
-	case errors.Is(err, function.ErrFirst):
+	case errors.Is(err, function.ErrNoEarlierVersion):
 		return versionNotFound("%s has no version before the one in use", quote(name))
 	case errors.Is(err, function.ErrVersion):
 		return versionNotFound("%s has no version of this name", quote(name))
@@ -332,37 +343,36 @@ func functionError(err error, name string) error {
 		return AsError(err)
 	}
 	e := Fail(FunctionFailed, "%s: %s", name, thrown.Error())
-	if thrown.Reason == quickjs.Gone {
+	if thrown.Reason == quickjs.Canceled {
 		e = Fail(DeadlineExceeded, "the function %s was stopped; Selvedge-Deadline gives it more time", quote(name))
-	} else if of := row(Code(thrown.Code)); of.Retry > 0 { // the database has no room or lacks a location, which the function did not catch
-		e = Fail(of.Code, "%s: %s", name, thrown.Error())
+	} else if entry := errcode.Lookup(Code(thrown.Code)); entry.Retry > 0 { // the function did not catch a transient error of the database
+		e = Fail(entry.Code, "%s: %s", name, thrown.Error())
 	}
-	e.cause = err
-	return e
+	return e.WithCause(err)
 }
 
 // invalidFunction is the error of code that cannot be loaded.
 func invalidFunction(err error, name string) error {
 	var thrown *quickjs.Error
-	if errors.As(err, &thrown) && thrown.Reason != quickjs.Gone {
+	if errors.As(err, &thrown) && thrown.Reason != quickjs.Canceled {
 		return Fail(FunctionInvalid, "%s", thrown.Error())
 	}
 	return functionError(err, name)
 }
 
-// runAs makes the call one of the function, with the function's rights, until it is called.
-func (f Functions) runAs(c *Call, fn *Deployment) (back func(), err error) {
+// runAs gives a call the identity and the rights of a function, until the caller calls restore.
+func (f Functions) runAs(c *Call, fn *Deployment) (restore func(), err error) {
 	identity, rights := c.Identity, c.Rights
 	scope := access.Scope{Fabric: c.FabricName, Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
 	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
 	if c.Rights = nil; fn.Roles != nil {
 		c.Rights, err = f.service.access.Rights(c.Identity, c.FabricName)
 	}
-	c.Rights = sharedRights(c, c.Rights)
-	back = func() { c.Identity, c.Rights = identity, rights }
+	c.Rights = effectiveRights(c, c.Rights)
+	restore = func() { c.Identity, c.Rights = identity, rights }
 	if err != nil {
-		back()
+		restore()
 		return nil, fmt.Errorf("roles of the function %s: %w", fn.Name, err)
 	}
-	return back, nil
+	return restore, nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -8,10 +9,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 )
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the files that compute/binding declares")
 
 const (
 	functionsPage = "../docs/reference/function-methods.md"
@@ -42,7 +46,7 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 	for _, o := range binding.Objects() {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| method | what it does | example |\n| --- | --- | --- |\n", o.Name, o.Doc)
 		for _, m := range binding.Methods() {
-			if m.Of != o.Name {
+			if m.Object != o.Name {
 				continue
 			}
 			result := ""
@@ -60,13 +64,13 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 	b.WriteString("\n## Limits\n\nA function that goes beyond a limit is stopped, and the call fails.\n\n| | |\n| --- | --- |\n")
 	for _, l := range [][2]any{
 		{"processor time of a call, without the database", limits.Time}, {"memory", bytesText(limits.Memory)}, {"event, result, and arguments of one method", bytesText(limits.Result)},
-		{"result of a call with an `Idempotency-Key`", bytesText(replyMost)}, {"what one method returns", bytesText(answerMost)}, {"calls of methods", limits.Asks},
-		{"requests to other servers of a transaction", fmt.Sprint(requestsMost, ", with ", bytesText(requests.BodyMost), " each")}, {"rows of a query", functionRows},
-		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.ForOne, "; more wait")},
-		{"log of a call", fmt.Sprint(quickjs.LogLines, " lines, ", bytesText(quickjs.LogBytes))}, {"code", fmt.Sprint(bytesText(function.SourceBytes), "; of a module in WebAssembly ", bytesText(moduleMost))},
-		{"value of a timer", bytesText(timerBytes)},
-		{"functions of a fabric", function.Most}, {"versions of a function that are kept", function.Versions},
-		{"secrets of a fabric", fmt.Sprint(function.MostSecrets, ", with ", secretLeast, " bytes to ", bytesText(secretMost), " each")},
+		{"result of a call with an `Idempotency-Key`", bytesText(maxReplyBytes)}, {"what one method returns", bytesText(maxAnswerBytes)}, {"calls of methods", limits.HostCalls},
+		{"requests to other servers of a transaction", fmt.Sprint(maxRequests, ", with ", bytesText(requests.MaxBodyBytes), " each")}, {"rows of a query", maxFunctionRows},
+		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerOwner, "; more wait")},
+		{"log of a call", fmt.Sprint(quickjs.LogLines, " lines, ", bytesText(quickjs.LogBytes))}, {"code", fmt.Sprint(bytesText(function.SourceBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
+		{"value of a timer", bytesText(maxTimerBytes)},
+		{"functions of a fabric", function.MaxFunctions}, {"versions of a function that are kept", function.Versions},
+		{"secrets of a fabric", fmt.Sprint(function.MaxSecrets, ", with ", function.MinSecretBytes, " bytes to ", bytesText(maxSecretBytes), " each")},
 	} {
 		fmt.Fprintf(&b, "| %v | %v |\n", l[0], l[1])
 	}

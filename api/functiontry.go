@@ -8,20 +8,22 @@ import (
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-// Trial is what a function does with an event, when nothing of it is written and no request is sent.
+// Trial is the outcome of a dry run of a function, which writes nothing and sends no request.
 type Trial struct {
 	Result  []byte        // JSON; nil when the function failed, or was only loaded
 	Failure string        // why it failed, with the place in the code; empty when it did not
 	Logs    []FunctionLog // with level and text
 	Writes  []TriedWrite  // in their order
-	Omitted int           // writes beyond trialBytes, which Writes does not have
+	Omitted int           // writes beyond trialBytes, which are not in Writes
 	Took    time.Duration
 	bytes   int
 }
 
-// TriedWrite is a method of db that would have written, published, or sent a request.
+// TriedWrite is a call of a db method that would have written, published, or
+// sent a request.
 type TriedWrite struct {
 	Method    string
 	Arguments []byte // a JSON array
@@ -30,18 +32,18 @@ type TriedWrite struct {
 // trialBytes bounds what a trial keeps of the arguments of writes.
 const trialBytes = 1 << 20
 
-// note keeps what a function asked for in a trial, unless it only reads.
-func (h *functionHost) note(what string, arguments []byte) error {
-	m, t := binding.Find(what), h.trial
-	if binding.IsProperty(what) || m.Reads {
+// recordWrite adds a call of a method to the trial, unless the method only reads.
+func (h *functionHost) recordWrite(method string, arguments []byte) error {
+	m, t := binding.Find(method), h.trial
+	if binding.IsProperty(method) || m.Reads {
 		return nil
 	}
 	if t.bytes += len(arguments) + 64; t.bytes > trialBytes {
 		t.Omitted++
 		return nil
 	}
-	hides, err := h.veil()
-	t.Writes = append(t.Writes, TriedWrite{what, []byte(hides.text(string(arguments)))})
+	redactor, err := h.redactor()
+	t.Writes = append(t.Writes, TriedWrite{method, []byte(redactor.Text(string(arguments)))})
 	return err
 }
 
@@ -51,14 +53,14 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 	if err := administers(c); err != nil {
 		return Trial{}, err
 	}
-	if len(event) > eventMost {
-		return Trial{}, Fail(BodyTooLarge, "the event of a function has at most %d bytes, not %d", eventMost, len(event))
+	if len(event) > maxEventBytes {
+		return Trial{}, Fail(BodyTooLarge, "the event of a function has at most %d bytes, not %d", maxEventBytes, len(event))
 	}
 	if err := f.check(ctx, c, &d); err != nil {
 		return Trial{}, err
 	}
 	fn := Deployment{Name: d.Name, User: c.Identity.User, Roles: d.Roles, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language}
-	fn.Version = fn.Identify(d.Source)
+	fn.Version = fn.VersionID(d.Source)
 	_, code, err := f.load(ctx, c, &fn, &d)
 	if err != nil {
 		return Trial{}, err
@@ -68,11 +70,11 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 	}
 	var t Trial
 	var refusals fabric.Refusals
-	why, ended := invocationBy(c), false
+	origin, succeeded := invocationBy(c), false
 	for repeat := true; repeat; {
 		repeat = false
-		_, err = f.transact(ctx, c, &fn, nil, func(host *functionHost) error {
-			t, host.trial, host.invocation = Trial{}, &t, why
+		_, err = f.transact(ctx, c, &fn, stream.Acks{}, func(host *functionHost) error {
+			t, host.trial, host.invocation = Trial{}, &t, origin
 			tx := c.joined.state.Tx()
 			refusals.CheckIn(tx)
 			r, err := f.run(ctx, c, &code, event, host)
@@ -81,16 +83,16 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 				t.Logs = append(t.Logs, FunctionLog{Level: line.Level, Text: line.Text})
 			}
 			if err == nil {
-				err = fabric.CheckWrites(tx) // in place of the commit, as in functionStep
+				err = tx.CheckWrites() // in place of the commit, as in functionStep
 				repeat = refusals.Add(err)
 			}
-			if ended = err == nil; ended {
-				err = errTried
+			if succeeded = err == nil; succeeded {
+				err = errTrialRollback
 			}
 			return err
 		})
 	}
-	if ended {
+	if succeeded {
 		return t, nil
 	}
 	e := AsError(err)
@@ -98,11 +100,11 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 		return t, e
 	}
 	t.Failure = e.Message
-	if thrown := (*quickjs.Error)(nil); errors.As(e.cause, &thrown) {
+	if thrown := (*quickjs.Error)(nil); errors.As(e.Unwrap(), &thrown) {
 		t.Failure = thrown.Error()
 	}
 	return t, nil
 }
 
-// errTried ends the transaction of a trial: what it has written is dropped.
-var errTried = errors.New("nothing of a trial is written")
+// errTrialRollback rolls back the transaction of a successful trial.
+var errTrialRollback = errors.New("nothing of a trial is written")

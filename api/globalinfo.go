@@ -5,99 +5,111 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
-	"github.com/selvedge-db/selvedge/compute/slicing"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// SliceInfo describes a part of a global subscription, which one location handles at a time.
-type SliceInfo struct {
-	Name    string
-	Home    string // the location that handles it
-	Backlog int64  // messages that are not acknowledged, as far as is known here
-	Waits   string // why nobody can handle it now; empty when nothing stands in the way
+// PartitionInfo describes a partition of a global subscription, which one location owns at a time.
+type PartitionInfo struct {
+	Name          string
+	Home          string // the location that owns it
+	Backlog       int64  // messages that are not acknowledged, as far as this location knows
+	BlockedReason string // why no location can handle it now; empty if one can
 
 	Counts flow.Counts // of a pipeline
-	State  int         // bytes that a pipeline keeps, such as its open windows
+	State  int         // the size in bytes of a pipeline's state, such as its open windows
 
-	Watermark int64 // of a pipeline after its last stored step, in Unix milliseconds; 0 when it has none
+	Watermark int64 // a pipeline's watermark at its last stored step, in Unix milliseconds; 0 for none
 }
 
-// withGlobal adds the global subscriptions to those of this location.
-func (s globalVerbs) withGlobal(c *Call, v *fabric.View, in *fabric.Collection, only string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
-	at := &storedStream{fabric: c.Fabric, core: c.Fabric.Core(), name: in.Name, id: in.ID()}
-	err := eachGlobal(at, func(g *global, name string) error {
-		if only != "" && name != only || g.spec.Pipeline != "" && !readsWorker(c, g.spec.Pipeline) {
+// withGlobal adds the global subscriptions to a list of local ones: the one named only, or all when only is empty.
+func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, only string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
+	add := func(g *partition.Subscription) error {
+		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {
 			return nil
 		}
-		one, err := s.describeGlobal(c, v, in, g)
-		one.Name = name
-		list = append(list, one)
+		info, err := s.describeGlobal(c, v, coll, g)
+		list = append(list, info)
 		return err
-	})
+	}
+	l := stream.NewLog(c.Fabric, coll.Name, coll.ID())
+	var g *partition.Subscription
+	var err error
+	if only == "" {
+		err = partition.Each(l, add)
+	} else if g, err = partition.Lookup(l, only); err == nil && g != nil {
+		err = add(g)
+	}
 	slices.SortFunc(list, func(a, b SubscriptionInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return list, err
 }
 
-func (s globalVerbs) describeGlobal(c *Call, v *fabric.View, in *fabric.Collection, g *global) (SubscriptionInfo, error) {
-	out := SubscriptionInfo{SubscriptionSpec: g.spec}
-	missed, err := fabric.Skipped(v, in, g.id)
+func (s Streams) describeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, g *partition.Subscription) (SubscriptionInfo, error) {
+	out := SubscriptionInfo{Name: g.Name, SubscriptionSpec: g.Spec}
+	skipped, err := v.Skipped(coll, g.ID)
 	if err != nil {
 		return out, err
 	}
-	out.Skipped = int64(missed)
+	out.Skipped = int64(skipped)
 	state, err := s.service.planet.MeshState(c.Tenant, c.FabricName)
 	if err != nil {
 		return out, err
 	}
-	all := g.all()
-	_, members := fabric.Standing(g.at.fabric)
-	backlog, err := g.backlog(v, in, all)
+	coordinator, err := s.service.delivery(c.Tenant, c.FabricName)
 	if err != nil {
 		return out, err
 	}
-	for i, one := range all {
-		key := fabric.SliceKey(g.id, one.Name)
-		term, doc, err := termOf(v, key)
+	all := g.Partitions()
+	_, members := c.Fabric.Membership()
+	backlogs, err := g.Backlogs(v, coll, all)
+	if err != nil {
+		return out, err
+	}
+	for i, p := range all {
+		status, err := g.Status(v, p)
 		if err != nil {
 			return out, err
 		}
-		home, err := fabric.HomeOf(g.at.core, fabric.SlicesCollection, key)
-		if err != nil {
-			return out, err
+		out.Backlog += backlogs[i]
+		out.Consumers += coordinator.Subscriptions().Consumers(status.Key)
+		if status.Term == "" && backlogs[i] == 0 {
+			continue // no location has needed it yet
 		}
-		out.Backlog += backlog[i]
-		out.Consumers += s.service.streams.Consumers(g.named(c, one.Name))
-		if term == "" && backlog[i] == 0 {
-			continue // nobody has needed it yet
+		home, _ := members.ByOrigin(status.Home)
+		info := PartitionInfo{Name: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
+		if p.Origin != 0 {
+			info.Name = state.Names[p.Origin]
 		}
-		info := SliceInfo{Name: one.Name, Home: state.Names[home], Backlog: backlog[i]}
-		if one.Origin != 0 {
-			info.Name = state.Names[one.Origin]
-		}
-		holder, _ := members.ByOrigin(home)
-		info.Waits = waitsFor(&state, &holder)
-		if g.spec.Pipeline != "" {
-			kept, err := fabric.StateIn(doc)
-			if err != nil {
+		if g.Spec.Pipeline != "" {
+			if err := info.addPipelineState(v, g, p); err != nil {
 				return out, err
 			}
-			_, state, err := readTails(kept)
-			if err != nil {
-				return out, err
-			}
-			info.Counts, info.State, info.Watermark = flow.CountsIn(state), len(state), flow.WatermarkIn(state)
 		}
-		out.Slices = append(out.Slices, info)
+		out.Partitions = append(out.Partitions, info)
 	}
 	return out, nil
 }
 
-// waitsFor says why the home of a slice cannot hand it over.
-func waitsFor(state *MeshState, home *member.Member) string {
+func (info *PartitionInfo) addPipelineState(v *fabric.View, g *partition.Subscription, p partition.Partition) error {
+	record, err := g.Record(v, p)
+	if err != nil {
+		return err
+	}
+	state, err := pipelinerunner.Windows(record.State)
+	if err != nil {
+		return err
+	}
+	info.Counts, info.State, info.Watermark = flow.CountsIn(state), len(state), flow.WatermarkIn(state)
+	return nil
+}
+
+// blockedReason explains why the location that owns a partition (its home) cannot
+// hand it over, or returns "".
+func blockedReason(state *MeshState, home *member.Member) string {
 	name := state.Names[home.Origin]
 	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == home.Name && l.Incarnation == home.Incarnation })
 	switch {
@@ -109,54 +121,4 @@ func waitsFor(state *MeshState, home *member.Member) string {
 		return fmt.Sprintf("%s is being evicted: another location continues when that is complete", name)
 	}
 	return fmt.Sprintf("%s is unreachable from here: check the location and its links; the slice continues when it is reachable again", name)
-}
-
-// backlog counts the messages of each slice that are not done.
-func (g *global) backlog(v *fabric.View, in *fabric.Collection, all []slicing.Slice) ([]int64, error) {
-	out, reached := make([]int64, len(all)), make([]fabric.Reached, len(all))
-	for i, one := range all {
-		_, doc, err := termOf(v, fabric.SliceKey(g.id, one.Name))
-		if err != nil {
-			return nil, err
-		}
-		found := false
-		if reached[i], found, err = fabric.ReachedIn(doc, "reached"); err != nil {
-			return nil, err
-		}
-		if !found {
-			reached[i] = g.start
-		}
-	}
-	open := map[uint64]bool{} // numbers of batches with messages that are not done
-	err := fabric.EachStamp(v, in, func(s clock.Stamp, number uint64) bool {
-		for i := range all {
-			if (all[i].Origin == 0 || all[i].Origin == s.Origin) && !reached[i].HasAll(s) {
-				open[number] = true
-				break
-			}
-		}
-		return len(open) < countedBatches
-	})
-	if err != nil || len(open) == 0 {
-		return out, err
-	}
-	from, last := uint64(1<<64-1), uint64(0)
-	for number := range open {
-		from, last = min(from, number), max(last, number)
-	}
-	err = v.Batches(in, from, func(b fabric.Batch) bool {
-		if !open[b.Number] {
-			return b.Number <= last
-		}
-		r, m := codec.ReadMessages(b.Data), codec.Message{}
-		for index := b.First; r.Next(&m); index++ {
-			if i := slices.IndexFunc(all, func(s slicing.Slice) bool { return s.Holds(b.Stamp.Origin, m.Key) }); i >= 0 {
-				if done, _ := reached[i].Has(b.Stamp, index); !done {
-					out[i]++
-				}
-			}
-		}
-		return true
-	})
-	return out, err
 }

@@ -4,35 +4,37 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is an access level of the reference system, Subject what it is of.
+// Level is an access level of the compatible API. Subject is the resource that
+// it applies to.
 type (
 	Level   = access.Level
 	Subject = access.Subject
 )
 
-// The kinds of things in a fabric that paths with levels name.
+// These are the kinds of resources that paths with access levels can name.
 const (
 	KindCollection = access.KindCollection
 	KindStream     = access.KindStream
 	KindWorker     = access.KindWorker
 )
 
-// HasLevels tells whether things of a kind have levels.
+// HasLevels reports whether resources of a kind have access levels.
 func HasLevels(kind string) bool {
 	return kind == KindCollection || kind == KindStream || kind == KindWorker
 }
 
-// NamedLevel is the level on one thing; In has those on the collections of a fabric, when they were asked for.
+// NamedLevel is the access level to one resource. For a fabric, Collections has the levels to its collections if they were requested.
 type NamedLevel struct {
-	Name  string
-	Level Level
-	In    []NamedLevel
+	Name        string
+	Level       Level
+	Collections []NamedLevel
 }
 
-// FabricLevels says which fabrics a user or API key may use. Full lists those out of reach as well, and collections.
+// FabricLevels lists the fabrics that a user or API key may use. full adds the other fabrics, and the collections.
 func (s *Service) FabricLevels(ctx context.Context, c *Call, h Holder, full bool) ([]NamedLevel, error) {
 	var out []NamedLevel
 	fabrics, err := s.ListFabrics(ctx, c)
@@ -41,120 +43,119 @@ func (s *Service) FabricLevels(ctx context.Context, c *Call, h Holder, full bool
 	}
 	for _, f := range fabrics {
 		l, err := s.Level(ctx, c, h, Subject{Fabric: f.Name})
-		if err != nil && AsError(err).Code == Forbidden { // somebody else administers it
+		if err != nil && AsError(err).Code == Forbidden { // the caller does not administer this fabric
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		one := NamedLevel{Name: f.Name, Level: l}
+		entry := NamedLevel{Name: f.Name, Level: l}
 		if full {
-			if one.In, err = s.Levels(ctx, c, h, Subject{Fabric: f.Name, Kind: access.KindCollection}, true); err != nil {
+			if entry.Collections, err = s.Levels(ctx, c, h, Subject{Fabric: f.Name, Kind: access.KindCollection}, true); err != nil {
 				return nil, err
 			}
 		}
 		if full || l != access.NoAccess {
-			out = append(out, one)
+			out = append(out, entry)
 		}
 	}
 	if len(out) == 0 && !s.owns(c, h) {
-		return nil, s.administers(c, SystemFabric)
+		return nil, s.requireFabricAdmin(c, SystemFabric)
 	}
 	return out, nil
 }
 
-// Levels says which things of a kind in a fabric a user or API key may use; full lists those out of reach as well. Only
-// collections can be listed.
-func (s *Service) Levels(ctx context.Context, c *Call, h Holder, of Subject, full bool) ([]NamedLevel, error) {
-	if _, err := s.Level(ctx, c, h, Subject{Fabric: of.Fabric}); err != nil {
+// Levels lists the resources of a kind in a fabric that a user or API key may use. full adds the others. Only collections can be listed.
+func (s *Service) Levels(ctx context.Context, c *Call, h Holder, subject Subject, full bool) ([]NamedLevel, error) {
+	if _, err := s.Level(ctx, c, h, Subject{Fabric: subject.Fabric}); err != nil {
 		return nil, err
 	}
 	out := []NamedLevel{}
-	if of.Kind != access.KindCollection {
+	if subject.Kind != access.KindCollection {
 		return out, nil
 	}
-	f, err := s.planet.Fabric(c.Tenant, of.Fabric)
+	f, err := s.planet.Fabric(c.Tenant, subject.Fabric)
 	if err != nil {
 		return nil, AsError(err)
 	}
-	rights, err := s.access.Rights(c.Identity, of.Fabric)
+	rights, err := s.access.Rights(c.Identity, subject.Fabric)
 	if err != nil {
 		return nil, AsError(err)
 	}
 	v := f.View()
 	defer shut(v)
-	for _, in := range v.Collections() {
-		if hidden(in.Name) || rights.Collection(in.Name).Right() == 0 {
+	for _, coll := range v.Collections() {
+		if reserved.Hidden(coll.Name) || rights.Collection(coll.Name).Right() == 0 {
 			continue
 		}
-		l, err := s.access.Level(h, Subject{Fabric: of.Fabric, Kind: of.Kind, Name: in.Name})
+		l, err := s.access.Level(h, Subject{Fabric: subject.Fabric, Kind: subject.Kind, Name: coll.Name})
 		if err != nil {
 			return nil, AsError(err)
 		}
 		if full || l != access.NoAccess {
-			out = append(out, NamedLevel{Name: in.Name, Level: l})
+			out = append(out, NamedLevel{Name: coll.Name, Level: l})
 		}
 	}
 	return out, nil
 }
 
-// Level says what a user or API key may do with a fabric, or something in it.
-func (s *Service) Level(_ context.Context, c *Call, h Holder, of Subject) (Level, error) {
+// Level returns the access level of a user or API key to a fabric or a resource in it.
+func (s *Service) Level(_ context.Context, c *Call, h Holder, subject Subject) (Level, error) {
 	if !s.owns(c, h) {
-		if err := s.administers(c, of.Fabric); err != nil {
+		if err := s.requireFabricAdmin(c, subject.Fabric); err != nil {
 			return "", err
 		}
 	}
-	l, err := s.access.Level(h, of)
+	l, err := s.access.Level(h, subject)
 	if err != nil {
 		return "", AsError(err)
 	}
-	return l, s.there(c, of)
+	return l, s.requireSubject(c, subject)
 }
 
-// there refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
-func (s *Service) there(c *Call, of Subject) error {
-	if of.Fabric == access.Default {
+// requireSubject refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
+func (s *Service) requireSubject(c *Call, subject Subject) error {
+	if subject.Fabric == access.Default {
 		return nil
 	}
-	f, err := s.planet.Fabric(c.Tenant, of.Fabric)
+	f, err := s.planet.Fabric(c.Tenant, subject.Fabric)
 	if err != nil {
 		return AsError(err)
 	}
-	rights, err := s.access.Rights(c.Identity, of.Fabric)
+	rights, err := s.access.Rights(c.Identity, subject.Fabric)
 	switch {
 	case err != nil:
 		return AsError(err)
-	case of.Fabric != SystemFabric && rights.Nothing():
-		return noFabric(of.Fabric)
-	case of.Kind != access.KindCollection || of.Name == access.Default:
+	case subject.Fabric != SystemFabric && rights.Nothing():
+		return noFabric(subject.Fabric)
+	case subject.Kind != access.KindCollection || subject.Name == access.Default:
 		return nil
 	}
-	if _, ok := f.Collection(of.Name); !ok || hidden(of.Name) || rights.Collection(of.Name).Right() == 0 {
-		return Fail(CollectionNotFound, "%s", quote(of.Name))
+	if _, ok := f.Collection(subject.Name); !ok || reserved.Hidden(subject.Name) || rights.Collection(subject.Name).Right() == 0 {
+		return Fail(CollectionNotFound, "%s", quote(subject.Name))
 	}
 	return nil
 }
 
-// SetLevel gives a user or API key a level on something; an empty one takes it away, so that the default counts again.
-func (s *Service) SetLevel(ctx context.Context, c *Call, h Holder, of Subject, l Level) error {
-	err := s.administers(c, of.Fabric)
-	if of.Fabric == access.Default {
+// SetLevel gives a user or API key an access level. An empty level restores the default.
+func (s *Service) SetLevel(ctx context.Context, c *Call, h Holder, subject Subject, l Level) error {
+	err := s.requireFabricAdmin(c, subject.Fabric)
+	if subject.Fabric == access.Default {
 		err = root(c)
 	}
 	if err != nil {
 		return err
 	}
-	if err := s.freeing(c, h, l == ""); err != nil {
+	if err := s.mayChangeRestriction(c, h, l == ""); err != nil {
 		return err
 	}
-	if err := s.there(c, of); err != nil {
+	if err := s.requireSubject(c, subject); err != nil {
 		return err
 	}
-	return orNil(s.access.SetGrant(ctx, h, of, l))
+	return orNil(s.access.SetGrant(ctx, h, subject, l))
 }
 
-// Billing says what a user or API key may do with bills.
+// Billing returns the access level of a user or API key to bills.
 func (s *Service) Billing(_ context.Context, c *Call, h Holder) (Level, error) {
 	if err := s.ownOrRoot(c, h); err != nil {
 		return "", err
@@ -170,7 +171,7 @@ func (s *Service) ownOrRoot(c *Call, h Holder) error {
 	return root(c)
 }
 
-// SetBilling sets what a user or API key may do with bills; an empty level takes it away.
+// SetBilling sets the access level of a user or API key to bills. An empty level removes it.
 func (s *Service) SetBilling(ctx context.Context, c *Call, h Holder, l Level) error {
 	if err := root(c); err != nil {
 		return err
@@ -178,7 +179,7 @@ func (s *Service) SetBilling(ctx context.Context, c *Call, h Holder, l Level) er
 	return orNil(s.access.SetBilling(ctx, h, l))
 }
 
-// Attributes gives the attributes of a user or API key.
+// Attributes returns the attributes of a user or API key.
 func (s *Service) Attributes(_ context.Context, c *Call, h Holder) (value.Value, error) {
 	if err := s.ownOrRoot(c, h); err != nil {
 		return value.Null(), err
@@ -187,8 +188,8 @@ func (s *Service) Attributes(_ context.Context, c *Call, h Holder) (value.Value,
 	return all, orNil(err)
 }
 
-// SetAttributes sets the attributes that are given and removes those that are null. Conditions of roles go by attributes,
-// so that nobody but root sets them.
+// SetAttributes sets the given attributes and removes those that are null. Only
+// root may do so, because the conditions of roles depend on attributes.
 func (s *Service) SetAttributes(ctx context.Context, c *Call, h Holder, attributes value.Value) (value.Value, error) {
 	if err := root(c); err != nil {
 		return value.Null(), err

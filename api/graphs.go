@@ -7,12 +7,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // GraphsCollection is where a fabric keeps its named graphs: documents that say which edges join which vertices.
-const GraphsCollection = "_graphs"
+const GraphsCollection = reserved.Graphs
 
 // EdgeDefinition says which vertices the edges of a collection join.
 type EdgeDefinition = rows.EdgeDefinition
@@ -53,7 +54,7 @@ func (s *Service) atomically(ctx context.Context, c *Call, o rows.CommitOptions,
 		}
 		_ = ended.Close() // it only frees
 	}
-	e := AsError(c.told(err))
+	e := AsError(c.redactError(err))
 	e.Index = -1
 	return nil, e
 }
@@ -264,7 +265,7 @@ func checkMembers(names []string) error {
 		if err := checkName("collection", name, strings.HasPrefix(name, "_")); err != nil {
 			return err
 		}
-		if hidden(name) {
+		if reserved.Hidden(name) {
 			return Fail(CollectionNotFound, "%s", quote(name))
 		}
 	}

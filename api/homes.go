@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Home tells which location alone writes a document now. It is empty when every location does.
+// Home returns the document's home, the only location that may currently write
+// it, or "" if every location may.
 func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (string, error) {
 	if err := c.open(collection); err != nil {
 		return "", err
@@ -15,7 +15,7 @@ func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (st
 	if _, ok := c.Fabric.Collection(collection); !ok {
 		return "", Fail(CollectionNotFound, "%s", quote(collection))
 	}
-	home, err := fabric.HomeOf(c.Fabric.Core(), collection, key)
+	home, err := c.Fabric.Promises().Home(collection, key)
 	if err != nil {
 		return "", AsError(err)
 	}
@@ -30,30 +30,30 @@ func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (st
 	return names(home), nil
 }
 
-// MoveHome lets another location be the home of a document.
+// MoveHome makes another location the home of a document.
 func (s *Service) MoveHome(ctx context.Context, c *Call, collection, key, location string) error {
 	if err := c.open(collection); err != nil {
 		return err
 	}
-	return s.after(c, fabric.MoveHome(ctx, c.Fabric, collection, key, location))
+	return s.after(c, c.Fabric.Promises().MoveHome(ctx, collection, key, location))
 }
 
-// Homes says where the documents of a strong collection are at home.
+// Homes summarises the homes of the documents of a strong collection.
 type Homes struct {
-	Home  string // how homes are given, as declared
-	Owner string // where all are that no other location was given
-	// Locations counts the documents that locations were given, Waiting those that they ask for.
+	Home  string // the declared rule for homes
+	Owner string // the home of all documents that were not moved
+	// Locations counts the documents that were moved to each location, and Waiting those that each has requested.
 	Locations, Waiting map[string]int
-	More               bool // there are more than were counted
+	More               bool // the counts are incomplete
 }
 
-// Homes tells where the documents of a collection are at home.
+// Homes counts the documents of a collection by their home.
 func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, error) {
 	var out Homes
 	if err := c.open(collection); err != nil {
 		return out, err
 	}
-	in, ok := c.Fabric.Collection(collection)
+	coll, ok := c.Fabric.Collection(collection)
 	if !ok {
 		return out, Fail(CollectionNotFound, "%s", quote(collection))
 	}
@@ -61,26 +61,27 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	if err != nil {
 		return out, err
 	}
-	homes, err := fabric.HomesOf(c.Fabric, in)
+	homes, err := c.Fabric.Promises().CountHomes(coll)
 	if err != nil {
 		return out, AsError(err)
 	}
-	named := func(of map[clock.Origin]int) map[string]int {
-		to := map[string]int{}
-		for o, n := range of {
-			to[names(o)] += n
+	byName := func(byOrigin map[clock.Origin]int) map[string]int {
+		counts := map[string]int{}
+		for o, n := range byOrigin {
+			counts[names(o)] += n
 		}
-		return to
+		return counts
 	}
-	out = Homes{Home: in.Promises.Home, Locations: named(homes.Given), Waiting: named(homes.Waiting), More: homes.More}
-	if in.Promises.Strong() {
+	out = Homes{Home: coll.Promises.Home, Locations: byName(homes.Given), Waiting: byName(homes.Waiting), More: homes.More}
+	if coll.Promises.Strong() {
 		out.Owner = names(homes.Owner)
 	}
 	c.saw(c.Fabric.Seen())
 	return out, nil
 }
 
-// locationNames gives the names of the fabric's locations by their origins.
+// locationNames returns a function that maps an origin (the number of a
+// location's incarnation) to the location's name.
 func (s *Service) locationNames(c *Call) (func(clock.Origin) string, error) {
 	state, err := s.planet.MeshState(c.Tenant, c.FabricName)
 	if err != nil {

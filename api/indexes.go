@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 )
@@ -144,7 +144,7 @@ func (s *Service) CreateIndex(ctx context.Context, c *Call, collection string, r
 	x, isNew, err := c.Fabric.CreateIndex(ctx, collection, fabric.IndexSpec{Name: r.Name, Type: r.Type, Fields: r.Fields, Unique: r.Unique,
 		Sparse: r.Sparse, Deduplicate: r.Deduplicate, ExpireAfter: r.ExpireAfter, GeoJSON: r.GeoJSON, MinLength: r.MinLength})
 	if err == nil && info.Materialized != "" {
-		err = maintaining.DefineIndex(ctx, c.Fabric, collection, x.IndexSpec) // for the other locations
+		err = matview.DefineIndex(ctx, c.Fabric, collection, x.IndexSpec) // for the other locations
 	}
 	if err := s.after(c, err); err != nil {
 		return IndexInfo{}, err
@@ -219,7 +219,7 @@ func (s *Service) DropIndex(ctx context.Context, c *Call, collection, name strin
 		return x, Fail(Forbidden, "the %s index cannot be removed", x.Type)
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && in.Derived {
-		if err := maintaining.ForgetIndex(ctx, c.Fabric, collection, x.Name); err != nil {
+		if err := matview.DropIndex(ctx, c.Fabric, collection, x.Name); err != nil {
 			return x, AsError(err)
 		}
 	}

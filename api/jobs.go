@@ -26,24 +26,24 @@ func (c *Call) Owner() lease.Owner {
 // cancelled.
 func (s *Service) KeepJob(_ context.Context, c *Call, what any, bytes int64, cancel func()) (id string, done func(answer int64), err error) {
 	j := &Job{what: what, cancel: cancel, tenant: c.Tenant, bytes: bytes}
-	if !s.jobMemory.take(j.tenant, bytes, false) {
+	if !s.jobMemory.Take(j.tenant, bytes, false) {
 		return "", nil, Fail(TooManyOpen, "the requests of tenant %s in the background, and their answers, hold %d bytes at most", quote(j.tenant), s.limits.Jobs.Memory)
 	}
 	h, err := s.jobs.Hold(c.Owner(), j, s.limits.Jobs.TTL)
 	if err != nil {
-		s.jobMemory.give(j.tenant, bytes)
+		s.jobMemory.Release(j.tenant, bytes)
 		return "", nil, leaseError(err, JobNotFound, JobNotFound, "jobs", s.limits.Jobs.Kept)
 	}
 	return h.ID, func(answer int64) {
-		s.jobMemory.give(j.tenant, j.bytes)
+		s.jobMemory.Release(j.tenant, j.bytes)
 		j.bytes = answer
-		s.jobMemory.take(j.tenant, j.bytes, true)
+		s.jobMemory.Take(j.tenant, j.bytes, true)
 		h.Return()
 	}, nil
 }
 
 // endJob is the end of a job that is done.
-func (s *Service) endJob(j *Job) { s.jobMemory.give(j.tenant, j.bytes) }
+func (s *Service) endJob(j *Job) { s.jobMemory.Release(j.tenant, j.bytes) }
 
 // Entitled names what the caller may do in a fabric: equal names are equal rights.
 func (s *Service) Entitled(c *Call, fabric string) (string, error) {

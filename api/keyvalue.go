@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -96,7 +97,7 @@ func (s *Service) KVCollections(ctx context.Context, c *Call) ([]KVCollection, e
 	all := v.Collections()
 	for i := range all {
 		got := &all[i]
-		if got.Model == ModelKV && !hidden(got.Name) && c.exists(got.Name) {
+		if got.Model == ModelKV && !reserved.Hidden(got.Name) && c.exists(got.Name) {
 			out = append(out, KVCollection{Name: got.Name, Expires: got.Expires})
 		}
 	}
@@ -115,7 +116,7 @@ func (s *Service) KVGet(ctx context.Context, c *Call, collection, key string) (D
 	return doc, nil
 }
 
-// KVSet sets entries, each as a transaction of its own.
+// KVSet sets entries, each of which fails alone.
 func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs []value.Value, sync Sync) ([]Item, error) {
 	if err := c.keyValue(collection); err != nil {
 		return nil, err
@@ -174,7 +175,7 @@ func keyMissing(err error) *Error {
 	return out
 }
 
-// KVDeleteMany removes entries, each as a transaction of its own.
+// KVDeleteMany removes entries, each of which fails alone.
 func (s *Service) KVDeleteMany(ctx context.Context, c *Call, collection string, keys []value.Value, sync Sync) ([]Item, error) {
 	if err := c.keyValue(collection); err != nil {
 		return nil, err

@@ -25,8 +25,10 @@ func (n *Near) rank() int {
 // Point is where a caller is, in degrees.
 type Point struct{ Latitude, Longitude float64 }
 
-// Nearest lists the locations that hold a fabric of the caller and answer, those nearest to a point first; without one, those nearest
-// to this location. Those that are still copying it come last. The fabric need not be here, and its data takes other rights.
+// Nearest lists the reachable locations that hold a fabric of the caller,
+// ordered by their distance to a point or, if that is nil, to this location.
+// Locations that are still copying the fabric come last. The fabric need not be
+// at this location, and any right in it suffices.
 func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 	fabric = cmp.Or(fabric, SystemFabric)
 	rights, err := s.access.Rights(c.Identity, fabric)
@@ -44,8 +46,8 @@ func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 	if to != nil {
 		point := mesh.Place{Latitude: to.Latitude, Longitude: to.Longitude}
 		for i := range list {
-			at := mesh.Place{ID: list[i].Name, Latitude: list[i].Latitude, Longitude: list[i].Longitude}
-			list[i].Milliseconds = float64(mesh.RoundTrip(point, at)) / float64(time.Millisecond)
+			place := mesh.Place{ID: list[i].Name, Latitude: list[i].Latitude, Longitude: list[i].Longitude}
+			list[i].Milliseconds = float64(mesh.RoundTrip(point, place)) / float64(time.Millisecond)
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Near) int {

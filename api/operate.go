@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -125,7 +126,7 @@ func (s *Service) Digest(ctx context.Context, c *Call, at string) (Digest, error
 			return Digest{}, Fail(BadParameter, "at: %v", err)
 		}
 	}
-	if err := wholeFabric(c); err != nil {
+	if err := requireFullFabricRead(c); err != nil {
 		return Digest{}, err
 	}
 	d, err := c.Fabric.Digest(ctx, t)
@@ -161,7 +162,7 @@ func (s *Service) decides(c *Call) error {
 
 // SetLink bends one direction of a link; only dev can.
 func (s *Service) SetLink(ctx context.Context, c *Call, from, to string, change LinkChange) error {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return err
 	}
 	if st := change.State; st != nil && *st != "up" && *st != "cut" {
@@ -180,7 +181,7 @@ func (s *Service) SetLink(ctx context.Context, c *Call, from, to string, change 
 
 // HealAll takes all cuts back; only dev can.
 func (s *Service) HealAll(ctx context.Context, c *Call) error {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return err
 	}
 	return orNil(s.planet.HealAll(ctx))
@@ -209,7 +210,7 @@ func (s *Service) SetAnchor(ctx context.Context, c *Call, location string, force
 
 // Backup writes a copy of everything to a new folder on this machine.
 func (s *Service) Backup(ctx context.Context, c *Call, folder string) error {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return err
 	}
 	if folder == "" || strings.ContainsRune(folder, 0) {
@@ -230,7 +231,7 @@ type Password struct {
 
 // Login trades a password for a token.
 func (s *Service) Login(ctx context.Context, p Password) (token string, id access.Identity, err error) {
-	err = s.guesses.check(guesserOf(p.Address, s.access.Home(), p.Tenant, p.User, p.Email), s.clock.Monotonic(), func() (err error) {
+	err = s.logins.Check(throttle.KeyOf(p.Address, s.access.Home(), p.Tenant, p.User, p.Email), s.clock.Monotonic(), func() (err error) {
 		token, id, err = s.access.Login(ctx, p.Tenant, p.User, p.Email, p.Password, p.Local)
 		return err
 	})

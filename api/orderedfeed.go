@@ -9,43 +9,44 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// follower is what a feed reads: in the order applied here, or at the level stable in that of all locations.
+// follower is the source of a feed: changes in the order of local application or, at the level stable, in the order
+// that all locations share.
 type follower interface {
 	Next(ctx context.Context) (fabric.Message, error)
 }
 
-// silentMs is after how long without a word a location is named as one that holds up feeds at the level stable.
-const silentMs = 10_000
+// silenceThresholdMs is how long a location must be silent to be reported as delaying feeds at the level stable.
+const silenceThresholdMs = 10_000
 
-// HeldUpBy names the locations for which a feed waits that tells all changes in one order. They were not heard for ten seconds.
+// HeldUpBy lists the silent locations for which a feed at the level stable is waiting.
 func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
 	if f.ordered == nil {
 		return nil
 	}
-	now, cancel := context.WithCancel(ctx)
-	cancel() // it is asked, and not waited for
+	cancelled, cancel := context.WithCancel(ctx)
+	cancel() // a cancelled context makes Await check without waiting
 	var unmet *replication.Unmet
-	if errors.As(s.planet.Await(now, c.Tenant, c.FabricName, replication.Want{Fresh: true, AgeMs: silentMs}), &unmet) {
+	if errors.As(s.planet.Await(cancelled, c.Tenant, c.FabricName, replication.Want{Fresh: true, AgeMs: silenceThresholdMs}), &unmet) {
 		return unmet.Locations
 	}
 	return nil
 }
 
-// Place is where the feed is: behind its last message, and behind what followed and had nothing for this reader. It is empty
-// when only messages tell.
-func (f *Feed) Place() string {
+// Position returns a token for resuming after the feed's last message and any later entries that had nothing for this
+// reader. It is empty unless the feed is ordered.
+func (f *Feed) Position() string {
 	if f.ordered == nil {
 		return ""
 	}
 	return f.ordered.Token()
 }
 
-// appendOperations appends what a transaction did to a document.
+// appendOperations appends the operations of a transaction on a document, as JSON.
 func appendOperations(dst []byte, all []fabric.Operation) []byte {
 	for i := range all {
-		op, before := &all[i], byte(',')
+		op, separator := &all[i], byte(',')
 		if i == 0 {
-			before = '['
+			separator = '['
 		}
 		path := make([]value.Value, len(op.Path))
 		for i, name := range op.Path {
@@ -55,7 +56,7 @@ func appendOperations(dst []byte, all []fabric.Operation) []byte {
 		if !op.Bare {
 			members = append(members, value.Member{Name: "value", Value: op.Value})
 		}
-		dst = value.AppendJSON(append(dst, before), value.Object(members...))
+		dst = value.AppendJSON(append(dst, separator), value.Object(members...))
 	}
 	return append(dst, ']')
 }

@@ -8,43 +8,46 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PromisesRequest is what a request says of strong documents and invariants. What is nil it does not mention; null takes back.
+// PromisesRequest holds the members "strong" and "invariants" of a request,
+// which declare promises (constraints of a collection). A nil member is
+// unchanged, and JSON null withdraws the promise.
 type PromisesRequest struct {
 	Strong     *value.Value // true, false or {"home": ...}
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
 }
 
-// declare reads the request, nil when it says nothing.
+// declare parses the request. It returns nil if the request changes no promise.
 func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection string) (*fabric.Declaration, error) {
 	if r.Strong == nil && r.Invariants == nil {
 		return nil, nil
 	}
-	d, err := fabric.Declare(c.Fabric, r.Strong, r.Invariants)
+	d, err := c.Fabric.Promises().Declare(r.Strong, r.Invariants)
 	if err != nil {
 		return nil, AsError(err)
 	}
-	if err := refers(c, &d, collection); err != nil {
+	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if alone := new(schema.Promises).Declared(d); !alone.Empty() {
-		if err := fabric.AllowPromises(ctx, c.Fabric); err != nil {
+	if declared := new(schema.Promises).Declared(d); !declared.Empty() {
+		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
 			return nil, AsError(err)
 		}
 	}
 	return &d, nil
 }
 
-// refers refuses references to collections that the caller may not read: a write would tell which documents they have, and
-// nobody could remove those.
-func refers(c *Call, d *fabric.Declaration, collection string) error {
+// checkReferenceRights refuses references to collections that the caller may not read. Writes would reveal which documents
+// exist there, and would block their removal.
+func checkReferenceRights(c *Call, d *fabric.Declaration, collection string) error {
 	if c.Rights == nil || d.Invariants == nil {
 		return nil
 	}
 	for _, r := range d.Invariants.Reference {
-		if !c.exists(r.Collection) { // as the fabric says it of one that is not there
+		if !c.exists(r.Collection) { // the same error as for a collection that does not exist
 			return AsError(&fabric.Error{Code: fabric.BadArgument, Index: -1, Collection: collection,
 				Message: fmt.Sprintf("invariants.reference: %s refers to collection %q, which does not exist: create it first", r.Field, r.Collection)})
 		}
@@ -55,9 +58,9 @@ func refers(c *Call, d *fabric.Declaration, collection string) error {
 	return nil
 }
 
-// PromisesInfo is what a collection promises, and how far each promise is.
+// PromisesInfo lists the promises of a collection and their activation states.
 type PromisesInfo struct {
-	Strong, Invariants value.Value // as a request has them
+	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool
 	States             []schema.State
 }
@@ -73,7 +76,7 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 	if info, err = s.SetProperties(ctx, c, name, p); err != nil || !found || p.Promises == (PromisesRequest{}) {
 		return info, nil, err
 	}
-	for _, state := range c.described(before).Promised.States {
+	for _, state := range c.describeCollection(before).Promised.States {
 		switch promise := state.Name; {
 		case slices.ContainsFunc(info.Promised.States, func(kept schema.State) bool { return kept.Name == promise }):
 		case promise == schema.StrongName:
@@ -85,8 +88,8 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 	return info, warnings, nil
 }
 
-// promise puts what a new collection promises into its description.
-func (r *CollectionRequest) promise(ctx context.Context, c *Call, spec *fabric.CollectionSpec) error {
+// addPromises adds the requested promises to the spec of a new collection.
+func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabric.CollectionSpec) error {
 	d, err := r.Promises.declare(ctx, c, r.Name)
 	if err != nil || d == nil {
 		return err

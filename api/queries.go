@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
@@ -231,11 +232,11 @@ type counts struct{ started, failed atomic.Uint64 }
 // start runs a query.
 func (s *Service) start(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
 	s.counts.started.Add(1)
-	run, err := s.run(ctx, c, r)
+	run, err := s.startQuery(ctx, c, r)
 	if err != nil {
 		return nil, s.failedQuery(ctx, c, r.Transaction, err)
 	}
-	c.work.Settled(run.Settled())
+	c.work.Exclude(run.Settled())
 	return run, nil
 }
 
@@ -266,35 +267,7 @@ type Figures struct {
 // Figures counts queries and what is open.
 func (s *Service) Figures() Figures {
 	return Figures{Started: s.counts.started.Load(), Failed: s.counts.failed.Load(), Running: len(s.queries.Running("")), Slow: len(s.queries.Slow("")),
-		Cursors: s.cursors.Len(), Transactions: s.transactions.Len(), Jobs: s.jobs.Len(), CursorBytes: s.cursorMemory.total()}
-}
-
-// fromQuery makes an error of the catalogue of the engine's.
-func fromQuery(err error) (*Error, bool) {
-	var qe *query.Error
-	if !errors.As(err, &qe) {
-		return nil, false
-	}
-	text := qe.Error()
-	if qe.Excerpt != "" {
-		text += "\n" + qe.Excerpt
-	}
-	for _, r := range append(queryRows(), Catalogue()...) { // those of queries first
-		if r.Num == qe.Number {
-			e := queryWrap(r.Code, strings.TrimPrefix(text, r.Text+": "), qe)
-			e.RetryAfter = r.Retry
-			return e, true
-		}
-	}
-	e := queryWrap(QueryFailed, text, qe)
-	e.Num = qe.Number
-	return e, true
-}
-
-func queryWrap(c Code, text string, cause error) *Error {
-	e := Fail(c, "%s", text)
-	e.cause = cause
-	return e
+		Cursors: s.cursors.Len(), Transactions: s.transactions.Len(), Jobs: s.jobs.Len(), CursorBytes: s.cursorMemory.Total()}
 }
 
 // states are the fabrics as queries see them: one for each, so that plans fit from one query to the next.
@@ -328,7 +301,7 @@ func (s *states) of(c *Call) opened {
 	if s.byName == nil {
 		s.byName = map[fabricName]opened{}
 	}
-	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: hidden}), area: c.area()}
+	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: reserved.Hidden}), area: c.area()}
 	s.byName[name] = have
 	return have
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/compute/queryworker"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -157,10 +158,10 @@ func untoldQuery(worker string, e *Error) *Error {
 	switch {
 	case e.Code == CollectionNotFound, e.Code == Forbidden:
 		return Fail(Forbidden, "the query worker %s touches a collection to which you have no right", quote(worker))
-	case errors.As(e.cause, &of):
+	case errors.As(e.Unwrap(), &of):
 		out := *e
-		out.Message, out.cause = row(e.Code).Text+": the query worker "+quote(worker)+" failed; who may read it can run its query and see why", nil
-		return &out
+		out.Message = errcode.Lookup(e.Code).Text + ": the query worker " + quote(worker) + " failed; who may read it can run its query and see why"
+		return out.WithCause(nil)
 	}
 	return e
 }

@@ -29,108 +29,109 @@ func (s strongStore) Begin(ctx context.Context) (rows.Transaction, error) {
 	return t, nil
 }
 
-// demand is what a read waits for before it opens the state that it shows, besides what Begin has waited for: the request
-// asks for it, or else the collection.
-type demand struct {
-	strong bool           // all that was acknowledged before the request
-	homes  []clock.Origin // of the strong documents
-	known  clock.Vector   // what was here before the homes were looked up
-	whole  bool           // as of the home's snapshot, for documents that have no home
-	age    time.Duration  // the most that the copy here may lag behind, 0 for any
-	shared bool           // other locations may have become the home of what is read
-	what   string         // that is read, for messages
+// readRequirement is what a read must wait for before it opens its snapshot, in addition to the wait in Begin. It comes
+// from the request's consistency level, or else from the collection's default.
+type readRequirement struct {
+	strong      bool           // the read must see every write that was acknowledged before the request
+	homes       []clock.Origin // the locations that may write the strong documents
+	known       clock.Vector   // the local vector before the homes were looked up
+	whole       bool           // documents without a home must be as fresh as the home's snapshot
+	age         time.Duration  // the maximum lag of the local copy; 0 for any
+	homeMayMove bool           // another location may have become the home
+	collection  string         // for error messages
 }
 
-// within tells whether a wait for other has met d as well.
-func (d *demand) within(other *demand) bool {
+// coveredBy reports whether a wait for other also satisfies d.
+func (d *readRequirement) coveredBy(other *readRequirement) bool {
 	return (!d.strong || other.strong && slices.Equal(d.homes, other.homes) && (other.whole || !d.whole)) &&
 		(d.age == 0 || other.age > 0 && other.age <= d.age)
 }
 
-// showing waits until this location may show documents of a collection at the level of the request: those with the keys, or
-// all when there are none. Every verb that reads documents calls it before it opens the state that it reads.
-func (s *Service) showing(ctx context.Context, c *Call, collection string, keys ...string) error {
-	if err := caughtUp(ctx, s, c, behind(s, c, collection)); err != nil {
+// awaitReadable waits until this location can serve documents of a collection at the request's level: those with the given
+// keys, or all if there are none. Every verb that reads documents calls it before it opens a snapshot.
+func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
+	if err := awaitViews(ctx, s, c, staleView(s, c, collection)); err != nil {
 		return err
 	}
-	if c.level.said && !c.level.strong {
+	if c.level.explicit && !c.level.strong {
 		return nil // Begin has waited
 	}
 	if c.joined != nil {
-		return c.joined.showsKeys(c, collection, keys)
+		return c.joined.checkKeyedRead(c, collection, keys)
 	}
-	var met demand
+	var satisfied readRequirement
 	for {
-		in, ok := c.Fabric.Collection(collection)
+		coll, ok := c.Fabric.Collection(collection)
 		if !ok {
-			return nil // the read says so
+			return nil // the read reports the missing collection
 		}
-		d, err := c.demands(in, keys)
+		d, err := c.readRequirementOf(coll, keys)
 		if err != nil {
 			return err
 		}
-		if d.within(&met) { // the home may have moved during the wait
+		if d.coveredBy(&satisfied) { // the home may have moved during the wait
 			c.newest = c.newest || d.strong
 			return nil
 		}
-		if err := s.meet(ctx, c, &d); err != nil {
+		if err := s.awaitAndRecheckRights(ctx, c, &d); err != nil {
 			return err
 		}
-		met = d
+		satisfied = d
 	}
 }
 
-// demands is what a read of one collection waits for.
-func (c *Call) demands(in *fabric.Collection, keys []string) (demand, error) {
-	d := demand{what: in.Name}
+// readRequirementOf returns the requirement for a read of one collection.
+func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRequirement, error) {
+	d := readRequirement{collection: coll.Name}
 	l := c.level
-	if !l.said {
-		l = defaultOf(in, len(keys) > 0)
+	if !l.explicit {
+		l = defaultLevel(coll, len(keys) > 0)
 		d.age, c.stable = l.age, c.stable || l.stable
 	}
 	switch {
 	case !l.strong:
-	case onlyHere(in):
+	case isLocalOnly(coll):
 		d.strong, d.homes = true, []clock.Origin{c.self()}
-	case !in.Promises.Strong():
+	case !coll.Promises.Strong():
 		return d, Fail(BadParameter, `Selvedge-Consistency: strong; the documents of %s have no home that could say which state is the newest: `+
-			`declare the collection "strong", or ask for bounded=500ms or stable`, quote(in.Name))
-	case len(keys) == 0 && in.Promises.Home != schema.HomeCollection:
+			`declare the collection "strong", or ask for bounded=500ms or stable`, quote(coll.Name))
+	case len(keys) == 0 && coll.Promises.Home != schema.HomeCollection:
 		return d, Fail(BadParameter, `Selvedge-Consistency: strong; each document of %s has a home of its own, so no location can show all of them as of one moment: `+
-			`read them by key, declare "strong": {"home": "collection"}, or ask for bounded=500ms or stable`, quote(in.Name))
+			`read them by key, declare "strong": {"home": "collection"}, or ask for bounded=500ms or stable`, quote(coll.Name))
 	default:
-		homes, err := c.homesOf(in, keys)
-		d.strong, d.shared, d.homes = true, true, homes
+		homes, err := c.homesOf(coll, keys)
+		d.strong, d.homeMayMove, d.homes = true, true, homes
 		return d, err
 	}
 	return d, nil
 }
 
-// onlyHere says that no other location has a part in what a collection holds.
-func onlyHere(in *fabric.Collection) bool { return in.Local && !in.Derived }
+// isLocalOnly reports whether no other location contributes to a collection's content.
+func isLocalOnly(coll *fabric.Collection) bool { return coll.Local && !coll.Derived }
 
-// written refuses writes at the level strong to collections that have no home: another location could write at the same time.
-func (c *Call) written(collection string) error {
+// checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write
+// concurrently.
+func (c *Call) checkWriteLevel(collection string) error {
 	if err := refuseCopies(c, collection); err != nil || !c.level.strong {
 		return err
 	}
-	if in, ok := c.Fabric.Collection(collection); ok && !in.Promises.Strong() && !in.Local {
+	if coll, ok := c.Fabric.Collection(collection); ok && !coll.Promises.Strong() && !coll.Local {
 		return Fail(BadParameter, `Selvedge-Consistency: strong; %s is not strong, so other locations may write the same documents at the same time: `+
 			`declare the collection "strong", or write without the header`, quote(collection))
 	}
 	return nil
 }
 
-// self is the number of this location in the fabric.
+// self returns this location's origin, its number in the fabric.
 func (c *Call) self() clock.Origin {
-	self, _ := fabric.Standing(c.Fabric)
+	self, _ := c.Fabric.Membership()
 	return self
 }
 
-// homesOf lists the locations that decide about documents of a strong collection: of some keys, or of all, which then have
-// the same. As long as a location may not know that the collection is strong it is none, which stands for every member.
-func (c *Call) homesOf(in *fabric.Collection, keys []string) ([]clock.Origin, error) {
-	if !in.Active(schema.StrongName) {
+// homesOf lists the homes of the given keys of a strong collection. Without keys it returns the home that all documents
+// share. It returns nil, meaning every member, until all locations know that the collection is strong.
+func (c *Call) homesOf(coll *fabric.Collection, keys []string) ([]clock.Origin, error) {
+	if !coll.Active(schema.StrongName) {
 		return nil, nil
 	}
 	if len(keys) == 0 {
@@ -138,8 +139,8 @@ func (c *Call) homesOf(in *fabric.Collection, keys []string) ([]clock.Origin, er
 	}
 	var out []clock.Origin
 	for _, key := range keys {
-		home, err := fabric.HomeOf(c.Fabric.Core(), in.Name, key)
-		if err != nil || home == 0 { // withdrawn since
+		home, err := c.Fabric.Promises().Home(coll.Name, key)
+		if err != nil || home == 0 { // the promise was withdrawn
 			return nil, orNil(err)
 		}
 		if !slices.Contains(out, home) {
@@ -150,23 +151,24 @@ func (c *Call) homesOf(in *fabric.Collection, keys []string) ([]clock.Origin, er
 	return out, nil
 }
 
-// meet waits for other locations. Rights that have changed meanwhile end the call: what is here now may be from after that.
-func (s *Service) meet(ctx context.Context, c *Call, d *demand) error {
-	if err := s.awaitDemand(ctx, c, d); err != nil {
+// awaitAndRecheckRights waits for other locations. It fails if the caller's rights changed during the wait, because the
+// data may then be newer than that change.
+func (s *Service) awaitAndRecheckRights(ctx context.Context, c *Call, d *readRequirement) error {
+	if err := s.awaitRequirement(ctx, c, d); err != nil {
 		return err
 	}
-	return s.StillMay(c)
+	return s.CheckRightsUnchanged(c)
 }
 
-// awaitDemand waits until this location has what is demanded.
-func (s *Service) awaitDemand(ctx context.Context, c *Call, d *demand) error {
+// awaitRequirement waits until this location satisfies d.
+func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirement) error {
 	if d.age > 0 {
 		if err := s.catchUp(ctx, c, level{age: d.age}); err != nil {
 			return err
 		}
 	}
-	if d.shared {
-		if err := fabric.AwaitMembership(ctx, c.Fabric, turnOf(c)); err != nil {
+	if d.homeMayMove {
+		if err := c.Fabric.Promises().AwaitMembership(ctx, turnOf(c)); err != nil {
 			return AsError(err)
 		}
 	}
@@ -176,16 +178,16 @@ func (s *Service) awaitDemand(ctx context.Context, c *Call, d *demand) error {
 	return awaitHomes(ctx, s, c, d)
 }
 
-// Shown refuses to answer a read at the level strong that has shown no strong documents: what it has read may be old.
-func (c *Call) Shown() error {
+// checkStrongRead refuses a reply at the level strong if the request read no strong documents, because its result may be stale.
+func (c *Call) checkStrongRead() error {
 	if !c.level.strong || c.newest || c.Fabric == nil {
 		return nil
 	}
 	return Fail(BadParameter, "Selvedge-Consistency: strong; this request does not read documents at that level: ask for session, bounded=500ms or stable")
 }
 
-// shows refuses reads at the level strong in a transaction that did not begin with it.
-func (t *transaction) shows(c *Call) error {
+// checkReadLevel refuses reads at the level strong in a transaction that did not begin at that level.
+func (t *transaction) checkReadLevel(c *Call) error {
 	if c.level.strong && !t.newest {
 		return Fail(BadParameter, "Selvedge-Consistency: strong; a transaction shows the state of its begin: send the header when it begins, with the collections that it reads")
 	}
@@ -193,179 +195,181 @@ func (t *transaction) shows(c *Call) error {
 	return nil
 }
 
-// began opens the state of a transaction, once this location has what it must show.
-func (s *Service) began(ctx context.Context, c *Call, t *transaction, most int) (*rowset.Transaction, error) {
+// openTransaction opens the snapshot of a transaction, once this location is fresh enough for its level.
+func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, maxBytes int) (*rowset.Transaction, error) {
 	names := slices.Sorted(maps.Keys(t.reads))
 	if t.newest = c.level.strong; t.newest && severalHomes(c, names) {
-		return beginGathering(ctx, s, c, t, names, most)
+		return beginMultiHome(ctx, s, c, t, names, maxBytes)
 	}
-	for q := newQuerying(s, c); ; {
-		state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: most, Strong: t.newest})
+	for q := newQueryReads(s, c); ; {
+		state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: maxBytes, Strong: t.newest})
 		if err != nil {
 			return nil, AsError(err)
 		}
-		if err = q.reads(names); err == nil { // homes may have moved until the state was opened
+		if err = q.checkReads(names); err == nil { // homes may have moved before the snapshot was opened
 			return state, nil
 		}
 		_ = state.Close() // nothing was written
-		var late *lateError
-		if !errors.As(err, &late) {
+		var stale *staleSnapshotError
+		if !errors.As(err, &stale) {
 			return nil, err
 		}
-		if err := q.meet(ctx, late); err != nil {
+		if err := q.await(ctx, stale); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// querying finds out what a query reads, and what it has to wait for.
-type querying struct {
-	service *Service
-	behind  []string // materialized queries that lagged when the request came, and that it has not waited for
-	call    *Call
-	names   []string // collections that it reads
-	met     demand
-	awaited []string // strong collections that it found while it ran, and whose homes it has waited for
+// queryReads tracks the collections that a query reads, and the waits that they require.
+type queryReads struct {
+	service    *Service
+	staleViews []string // materialized queries that lagged when the request arrived, and were not waited for yet
+	call       *Call
+	names      []string // collections that it reads
+	satisfied  readRequirement
+	awaited    []string // strong collections that it found while it ran, and whose homes it has waited for
 }
 
-// newQuerying must precede the first snapshot: a materialized query that catches up afterwards is still behind in that snapshot.
-func newQuerying(s *Service, c *Call) *querying {
-	return &querying{service: s, call: c, behind: allBehind(s, c)}
+// newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that
+// snapshot.
+func newQueryReads(s *Service, c *Call) *queryReads {
+	return &queryReads{service: s, call: c, staleViews: staleViews(s, c)}
 }
 
-// lateError ends a query whose snapshot was opened before it was known what it must show. The query is started again after
-// the wait. A stream may notice so late that rows are gone to the caller; then the message counts.
-type lateError struct {
-	demand
-	name  string
-	views []string // materialized queries whose rows are behind the session; then there is no demand
-	found string   // a strong collection whose homes are to be waited for; then there is no demand
+// staleSnapshotError aborts a query whose snapshot is too old for a collection that it reads. The query restarts after a
+// wait. A streamed query may have sent rows already, and then the caller sees this error.
+type staleSnapshotError struct {
+	readRequirement
+	name           string
+	views          []string // materialized queries that lag behind the session; the requirement is then zero
+	lateCollection string   // a strong collection whose homes must be waited for; the requirement is then zero
 }
 
-func (e *lateError) Error() string {
+func (e *staleSnapshotError) Error() string {
 	return "the query finds only while it runs that it reads " + e.name + ", which is to be newer than its snapshot: name the collection in a FOR, or do not stream the result"
 }
 
-// reads is told which collections a query reads.
-func (q *querying) reads(names []string) error {
+// checkReads returns a *staleSnapshotError if the query must wait before it reads these collections.
+func (q *queryReads) checkReads(names []string) error {
 	c := q.call
 	var views []string
-	for _, name := range q.behind {
+	for _, name := range q.staleViews {
 		if slices.Contains(names, name) {
 			views = append(views, name)
 		}
 	}
 	if len(views) > 0 {
-		return &lateError{name: quote(views[0]), views: views}
+		return &staleSnapshotError{name: quote(views[0]), views: views}
 	}
-	if c.level.said && !c.level.strong {
+	if c.level.explicit && !c.level.strong {
 		return nil
 	}
 	if c.joined != nil {
-		return c.joined.shows(c)
+		return c.joined.checkReadLevel(c)
 	}
 	for _, name := range names {
 		if !slices.Contains(q.names, name) {
 			q.names = append(q.names, name)
 		}
 	}
-	d, err := c.demandsOfAll(q.names)
+	d, err := c.snapshotRequirementOf(q.names)
 	if err != nil {
 		return err
 	}
-	late := !d.within(&q.met)
-	if !late && d.strong && len(q.names) > 1 {
-		if late, err = q.stirred(); err != nil {
+	stale := !d.coveredBy(&q.satisfied)
+	if !stale && d.strong && len(q.names) > 1 {
+		if stale, err = q.homeMoved(); err != nil {
 			return AsError(err)
 		}
 	}
-	if late {
-		return &lateError{demand: d, name: quote(q.names[len(q.names)-1])}
+	if stale {
+		return &staleSnapshotError{readRequirement: d, name: quote(q.names[len(q.names)-1])}
 	}
 	c.newest = true
 	return nil
 }
 
-// finds is told of a collection that a query reads while it runs.
-func (q *querying) finds(collection string, streamed bool) error {
+// checkLateRead is checkReads for a collection that the query discovers while it runs.
+func (q *queryReads) checkLateRead(collection string, streamed bool) error {
 	if slices.Contains(q.names, collection) {
 		return nil
 	}
-	if streamed && behind(q.service, q.call, collection) == nil {
-		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return name == collection })
+	if streamed && staleView(q.service, q.call, collection) == nil {
+		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return name == collection })
 	}
 	if q.names == nil && q.call.level.strong {
-		return q.findsByKey(collection)
+		return q.checkLateReadByKey(collection)
 	}
-	return q.reads([]string{collection})
+	return q.checkReads([]string{collection})
 }
 
-// findsByKey is finds for a query at the level strong whose plan names no collection. It reads single documents, so their homes may
-// differ. Collections that are not strong are shown as this location has them.
-func (q *querying) findsByKey(collection string) error {
+// checkLateReadByKey is checkLateRead for a query at the level strong whose plan names no collection. It reads single documents, so
+// their homes may differ. Collections that are not strong are read from the local copy.
+func (q *queryReads) checkLateReadByKey(collection string) error {
 	if q.call.joined != nil {
 		return nil
 	}
-	if slices.Contains(q.behind, collection) {
-		return &lateError{name: quote(collection), views: []string{collection}}
+	if slices.Contains(q.staleViews, collection) {
+		return &staleSnapshotError{name: quote(collection), views: []string{collection}}
 	}
-	if in, ok := q.call.Fabric.Collection(collection); ok && in.Promises.Strong() && !slices.Contains(q.awaited, collection) {
-		return &lateError{name: quote(collection), found: collection}
+	if coll, ok := q.call.Fabric.Collection(collection); ok && coll.Promises.Strong() && !slices.Contains(q.awaited, collection) {
+		return &staleSnapshotError{name: quote(collection), lateCollection: collection}
 	}
 	return nil
 }
 
-// callsReader says whether the text of a query may call a function that reads collections, such as DOCUMENT.
+// callsReader reports whether the text of a query may call a function that reads collections, such as DOCUMENT.
 func callsReader(text string) bool {
 	text = strings.ToUpper(text)
 	return slices.ContainsFunc(query.Functions(), func(f query.Function) bool { return f.Reads && strings.Contains(text, f.Name) })
 }
 
-// meet waits for what a query that was started too early has to show.
-func (q *querying) meet(ctx context.Context, late *lateError) error {
-	if len(late.views) > 0 {
-		q.behind = slices.DeleteFunc(q.behind, func(name string) bool { return slices.Contains(late.views, name) })
-		return caughtUp(ctx, q.service, q.call, late.views)
+// await waits until the cause of a staleSnapshotError is gone.
+func (q *queryReads) await(ctx context.Context, stale *staleSnapshotError) error {
+	if len(stale.views) > 0 {
+		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return slices.Contains(stale.views, name) })
+		return awaitViews(ctx, q.service, q.call, stale.views)
 	}
-	if late.found != "" {
-		q.awaited = append(q.awaited, late.found)
-		return awaitAllHomes(ctx, q.service, q.call, []string{late.found})
+	if stale.lateCollection != "" {
+		q.awaited = append(q.awaited, stale.lateCollection)
+		return awaitAllHomes(ctx, q.service, q.call, []string{stale.lateCollection})
 	}
-	q.met = late.demand
-	return q.service.meet(ctx, q.call, &late.demand)
+	q.satisfied = stale.readRequirement
+	return q.service.awaitAndRecheckRights(ctx, q.call, &stale.readRequirement)
 }
 
-// stirred tells whether the home of one of several collections has moved during the wait. It may be back where it was: then this
-// location may have what was written elsewhere in between, and lack what the home wrote to another collection before that.
-func (q *querying) stirred() (bool, error) {
+// homeMoved reports whether the home of one of the collections moved during the wait, even if it has moved back. This location
+// may then have writes made elsewhere in between, but lack earlier writes of the home to another collection.
+func (q *queryReads) homeMoved() (bool, error) {
 	for _, name := range q.names {
-		if moved, err := fabric.HomeMoved(q.call.Fabric.Core(), name, q.met.known); moved || err != nil {
+		if moved, err := q.call.Fabric.Promises().HomeMoved(name, q.satisfied.known); moved || err != nil {
 			return moved, err
 		}
 	}
 	return false, nil
 }
 
-// demandsOfAll is what a read of several collections as of one moment waits for. One location must be able to say what that
-// moment is: all strong ones among them have the same home. The others are as that location shows them.
-func (c *Call) demandsOfAll(names []string) (demand, error) {
-	all := demand{known: fabric.Shown(c.Fabric.Core())}
+// snapshotRequirementOf returns the requirement for reading several collections at one point in time. One location must
+// define that point, so all strong collections among them must have the same home. The others are read as that location has
+// them.
+func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
+	all := readRequirement{known: c.Fabric.Core().VisibleVector()}
 	for _, name := range names {
-		in, ok := c.Fabric.Collection(name)
-		if !ok || c.level.strong && !in.Promises.Strong() && !onlyHere(in) {
+		coll, ok := c.Fabric.Collection(name)
+		if !ok || c.level.strong && !coll.Promises.Strong() && !isLocalOnly(coll) {
 			all.whole = true
 			continue
 		}
-		d, err := c.demands(in, nil)
+		d, err := c.readRequirementOf(coll, nil)
 		if err != nil {
 			return d, err
 		}
 		if d.strong && all.strong && !slices.Equal(d.homes, all.homes) {
 			return d, Fail(BadParameter, "Selvedge-Consistency: strong; %s and %s have different homes, so no location can show both as of one moment: "+
-				"read them one after the other, or ask for bounded=500ms or stable", quote(all.what), quote(d.what))
+				"read them one after the other, or ask for bounded=500ms or stable", quote(all.collection), quote(d.collection))
 		}
 		if d.strong {
-			all.strong, all.shared, all.homes, all.what = true, all.shared || d.shared, d.homes, d.what
+			all.strong, all.homeMayMove, all.homes, all.collection = true, all.homeMayMove || d.homeMayMove, d.homes, d.collection
 		}
 		if d.age > 0 && (all.age == 0 || d.age < all.age) {
 			all.age = d.age
@@ -379,28 +383,28 @@ func (c *Call) demandsOfAll(names []string) (demand, error) {
 	return all, nil
 }
 
-// run starts a query, after the wait for what it has to show.
-func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
-	q := newQuerying(s, c)
-	var mu sync.Mutex // of q while the query runs, on several goroutines
-	planned := false  // what is read from then on was not known to the plan
+// startQuery starts a query, and restarts it after each wait that its consistency level requires.
+func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
+	q := newQueryReads(s, c)
+	var mu sync.Mutex // guards q, because a query runs on several goroutines
+	planned := false  // once set, a read is of a collection that the plan did not name
 	unnamed := false  // the plan names no collection
 	r.Reads = func(names []string) error {
 		planned, unnamed = true, len(names) == 0
-		return q.reads(names)
+		return q.checkReads(names)
 	}
-	if reach := r.Access; reach != nil {
+	if checkAccess := r.Access; checkAccess != nil {
 		r.Access = func(collection string, write bool) error {
-			err := reach(collection, write)
+			err := checkAccess(collection, write)
 			if err == nil && write {
-				err = c.written(collection)
+				err = c.checkWriteLevel(collection)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil || write || !planned {
 				return err
 			}
-			return q.finds(collection, r.Options.Stream)
+			return q.checkLateRead(collection, r.Options.Stream)
 		}
 	}
 	for {
@@ -408,14 +412,14 @@ func (s *Service) run(ctx context.Context, c *Call, r query.Request) (*query.Exe
 		run, err := s.queries.Start(ctx, r)
 		if err == nil && unnamed && r.Options.Stream && callsReader(r.Text) {
 			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again
-				_ = run.Close() // it only frees
+				_ = run.Close() // Close only frees resources
 			}
 		}
-		var late *lateError
-		if !errors.As(err, &late) {
+		var stale *staleSnapshotError
+		if !errors.As(err, &stale) {
 			return run, err
 		}
-		if err := q.meet(ctx, late); err != nil {
+		if err := q.await(ctx, stale); err != nil {
 			return nil, err
 		}
 	}

@@ -7,46 +7,46 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// repeated answers writes to collections of which the caller sees a part, when they were done before under the same idempotency
-// key. The receipt of then has a result for each document that changed, in the order in which the writes touched them, and
-// revisions as they are for callers who see everything.
-func repeated(ctx context.Context, c *Call, writes []fabric.Write, done fabric.Receipt) (fabric.Receipt, error) {
-	left, first := done.Results, map[string]int{}
-	done.Results = make([]fabric.Result, len(writes))
+// replayReceipt adapts the stored receipt of an idempotent retry for a caller with restricted rights. The stored receipt has
+// one result per changed document, in the order of the writes, and unredacted revisions.
+func replayReceipt(ctx context.Context, c *Call, writes []fabric.Write, stored fabric.Receipt) (fabric.Receipt, error) {
+	remaining, first := stored.Results, map[string]int{}
+	stored.Results = make([]fabric.Result, len(writes))
 	for i := range writes {
 		w := &writes[i]
 		name := w.Collection + "/" + w.Key
 		if earlier, ok := first[name]; ok && w.Key != "" {
-			done.Results[i] = done.Results[earlier]
+			stored.Results[i] = stored.Results[earlier]
 			continue
 		}
 		first[name] = i
 		r := fabric.Result{Key: w.Key}
-		if len(left) > 0 && (w.Key == "" || left[0].Key == w.Key) {
-			r, left = left[0], left[1:]
+		if len(remaining) > 0 && (w.Key == "" || remaining[0].Key == w.Key) {
+			r, remaining = remaining[0], remaining[1:]
 		}
 		if w.Op == fabric.Remove {
 			r.Rev = r.OldRev
 		}
-		revised(ctx, c, w.Collection, &r)
-		done.Results[i] = r
+		redactRevisions(ctx, c, w.Collection, &r)
+		stored.Results[i] = r
 	}
-	if len(left) > 0 {
+	if len(remaining) > 0 {
 		return fabric.Receipt{}, Fail(IdempotencyReused, "the idempotency key came with another request: take a new key for each request")
 	}
-	c.committed(&done)
-	return done, nil
+	c.committed(&stored)
+	return stored, nil
 }
 
-// revised gives a result revisions as the caller sees them. Of a document that has changed since they have no hash.
-func revised(ctx context.Context, c *Call, collection string, r *fabric.Result) {
+// redactRevisions replaces the revisions of a result with those that the caller sees. If the document has changed
+// since, they have no hash.
+func redactRevisions(ctx context.Context, c *Call, collection string, r *fabric.Result) {
 	if p := c.Rights.Collection(collection); r.Rev != "" && (!p.HidesFields() || !p.Right().Has(policy.Read)) {
 		return
 	}
 	stamp, _, _ := fabric.ParseRev(r.Rev)
 	doc, found, err := c.get(ctx, collection, r.Key)
-	if now := doc.Rev(); err == nil && found && (r.Rev == "" || doc.Stamp == stamp) {
-		r.Rev = now
+	if current := doc.Rev(); err == nil && found && (r.Rev == "" || doc.Stamp == stamp) {
+		r.Rev = current
 	} else if r.Rev != "" {
 		r.Rev = fabric.FormatRev(stamp, 0)
 	}

@@ -8,25 +8,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FieldRights are the rights of one counter with bounds.
+// FieldRights holds the rights of one bounded counter: by how much each
+// location may change it without asking the others.
 type FieldRights struct {
 	Field string
 	fabric.CounterRights
 }
 
-// Rights tells for each counter with bounds of a document, as far as is known here, by how much every location can change it
-// without asking others. The document may be absent.
+// Rights returns, for each bounded counter of a document, the escrow of every location as known here. The document need not
+// exist.
 func (s *Service) Rights(c *Call, collection, key string) ([]FieldRights, error) {
 	if err := c.open(collection); err != nil {
 		return nil, err
 	}
-	in, ok := c.Fabric.Collection(collection)
+	coll, ok := c.Fabric.Collection(collection)
 	if !ok {
 		return nil, Fail(CollectionNotFound, "%s", quote(collection))
 	}
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
-	declared, err := declarations(in.CRDT.Value())
+	declared, err := declarations(coll.CRDT.Value())
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +37,7 @@ func (s *Service) Rights(c *Call, collection, key string) ([]FieldRights, error)
 		if err != nil {
 			return nil, AsError(err)
 		}
-		rights, bounded, err := fabric.RightsIn(v, collection, key, path)
+		rights, bounded, err := v.CounterRights(collection, key, path)
 		if err != nil {
 			return nil, AsError(err)
 		}

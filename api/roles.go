@@ -7,8 +7,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/rolereview"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// Role is a role of a fabric, with what it implies and what may be wrong with it.
+type Role = rolereview.Role
 
 // Holder is a user or an API key.
 type Holder = access.Holder
@@ -18,19 +22,19 @@ func (c *Call) HolderOf(name string, key bool) Holder {
 	return Holder{Tenant: c.Tenant, Name: name, Key: key}
 }
 
-// administers refuses callers that do not administer a fabric of the call's tenant.
-func (s *Service) administers(c *Call, fabric string) error {
+// requireFabricAdmin refuses callers that do not administer a fabric of the call's tenant.
+func (s *Service) requireFabricAdmin(c *Call, fabric string) error {
 	rights, err := s.access.Rights(c.Identity, fabric)
 	if err != nil {
 		return AsError(err)
 	}
 	if !rights.Fabric().Has(policy.Admin) {
-		return Fail(Forbidden, "this takes the right admin to the fabric %s", quote(fabric))
+		return Fail(Forbidden, "the right to admin the fabric %s is missing", quote(fabric))
 	}
 	return nil
 }
 
-// owns tells whether a holder is the caller: the user, an API key of the user, or the key that the caller came with.
+// owns reports whether a holder is the calling user, one of that user's API keys, or the key of the request.
 func (s *Service) owns(c *Call, h Holder) bool {
 	id := &c.Identity
 	switch {
@@ -47,26 +51,26 @@ func (s *Service) owns(c *Call, h Holder) bool {
 
 // Roles lists the roles of the fabric.
 func (s *Service) Roles(_ context.Context, c *Call) ([]Role, error) {
-	if err := s.administers(c, c.FabricName); err != nil {
+	if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 		return nil, err
 	}
 	stored, err := s.access.Roles(c.Tenant, c.FabricName)
 	if err != nil {
 		return nil, AsError(err)
 	}
-	return reviewRoles(s, c, stored...)
+	return rolereview.Review(c.Fabric, s.access.Operations, stored...)
 }
 
 // Role describes a role of the fabric.
 func (s *Service) Role(_ context.Context, c *Call, name string) (Role, error) {
-	if err := s.administers(c, c.FabricName); err != nil {
+	if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 		return Role{}, err
 	}
 	stored, err := s.access.Role(c.Tenant, c.FabricName, name)
 	if err != nil {
 		return Role{}, AsError(err)
 	}
-	reviewed, err := reviewRoles(s, c, stored)
+	reviewed, err := rolereview.Review(c.Fabric, s.access.Operations, stored)
 	if err != nil {
 		return Role{}, err
 	}
@@ -75,11 +79,11 @@ func (s *Service) Role(_ context.Context, c *Call, name string) (Role, error) {
 
 // SetRole makes or replaces a role of the fabric. It refuses a role with a restriction that cannot work.
 func (s *Service) SetRole(ctx context.Context, c *Call, name string, rules value.Value) (Role, error) {
-	if err := s.administers(c, c.FabricName); err != nil {
+	if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 		return Role{}, err
 	}
 	role := access.Role{Name: name, Rules: rules}
-	reviewed, err := reviewRoles(s, c, role)
+	reviewed, err := rolereview.Review(c.Fabric, s.access.Operations, role)
 	if err != nil {
 		return Role{}, err
 	}
@@ -92,19 +96,19 @@ func (s *Service) SetRole(ctx context.Context, c *Call, name string, rules value
 	return s.Role(ctx, c, name)
 }
 
-// DropRole removes a role of the fabric that nobody has.
+// DropRole removes a role of the fabric, unless a user or API key has it.
 func (s *Service) DropRole(ctx context.Context, c *Call, name string) error {
-	if err := s.administers(c, c.FabricName); err != nil {
+	if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 		return err
 	}
 	return orNil(s.access.DropRole(ctx, c.Tenant, c.FabricName, name))
 }
 
-// RolesOf names the roles of a user or API key in the fabric. Free is true for one that has neither roles nor grants
-// anywhere, and may do everything.
-func (s *Service) RolesOf(_ context.Context, c *Call, h Holder) (roles []string, free bool, err error) {
+// RolesOf lists the roles of a user or API key in the fabric. unrestricted is true if it has no roles or grants in any fabric, and so may do
+// everything.
+func (s *Service) RolesOf(_ context.Context, c *Call, h Holder) (roles []string, unrestricted bool, err error) {
 	if !s.owns(c, h) {
-		if err := s.administers(c, c.FabricName); err != nil {
+		if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 			return nil, false, err
 		}
 	}
@@ -116,21 +120,21 @@ func (s *Service) RolesOf(_ context.Context, c *Call, h Holder) (roles []string,
 	return roles, !limited, orNil(err)
 }
 
-// SetRoles gives a user or API key exactly these roles in the fabric. The first ones take away what the holder could do in
-// all other fabrics, so that only root gives them.
+// SetRoles gives a user or API key exactly these roles in the fabric. Only root may give the first role, because that removes the holder's
+// rights in all other fabrics.
 func (s *Service) SetRoles(ctx context.Context, c *Call, h Holder, roles []string) error {
-	if err := s.administers(c, c.FabricName); err != nil {
+	if err := s.requireFabricAdmin(c, c.FabricName); err != nil {
 		return err
 	}
-	if err := s.freeing(c, h, false); err != nil {
+	if err := s.mayChangeRestriction(c, h, false); err != nil {
 		return err
 	}
 	return orNil(s.access.SetRoles(ctx, h, c.FabricName, roles))
 }
 
-// freeing refuses callers other than root who would limit somebody that may do everything, or let somebody do everything: a
-// holder without roles does when its last grant is cleared.
-func (s *Service) freeing(c *Call, h Holder, clears bool) error {
+// mayChangeRestriction lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
+// without roles is cleared.
+func (s *Service) mayChangeRestriction(c *Call, h Holder, clears bool) error {
 	limited, err := s.access.Limited(h)
 	if err != nil {
 		return AsError(err)
@@ -142,39 +146,38 @@ func (s *Service) freeing(c *Call, h Holder, clears bool) error {
 	case c.Identity.Root():
 		return nil
 	case !limited:
-		return Fail(Forbidden, "%s has no roles yet and may do everything in all fabrics; only the user root may take that away", h)
+		return Fail(Forbidden, "%s has no roles yet, and so has all rights in all fabrics: only the user root may restrict it", h)
 	case clears && !roles:
-		return Fail(Forbidden, "%s has access levels alone, and may do everything without them; only the user root may clear one: set another level", h)
+		return Fail(Forbidden, "%s has only access levels, and would have all rights without them: only the user root may clear one; set another level instead", h)
 	}
 	return nil
 }
 
-// Free takes all roles and grants from a user or API key, in all fabrics, which may do everything then.
-func (s *Service) Free(ctx context.Context, c *Call, h Holder) error {
+// Unrestrict removes all roles and grants from a user or API key, which may then do everything in all fabrics.
+func (s *Service) Unrestrict(ctx context.Context, c *Call, h Holder) error {
 	if err := root(c); err != nil {
 		return err
 	}
-	return orNil(s.access.Free(ctx, h))
+	return orNil(s.access.Unrestrict(ctx, h))
 }
 
-// Ticket is a bearer token that lets others do something in a fabric for a while. Expires is in Unix seconds.
+// Ticket is a bearer token with limited rights in one fabric. Expires is in Unix seconds.
 type Ticket struct {
 	Text    string
 	Expires int64
 }
 
-// TicketWish is what a ticket is to allow. Without roles it is what the caller may do in the fabric; zero seconds are the
-// default.
-type TicketWish struct {
+// TicketRequest says what a ticket allows. Without roles it has the caller's rights in the fabric. Zero seconds select the default lifetime.
+type TicketRequest struct {
 	Roles      []string
 	Attributes value.Value
 	Seconds    int
 }
 
 // Ticket makes a ticket for the fabric of the call.
-func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, w TicketWish) (Ticket, error) {
+func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, w TicketRequest) (Ticket, error) {
 	if c.Tenant != c.Identity.Tenant {
-		return Ticket{}, Fail(Forbidden, "a ticket is for a fabric of the caller's own tenant")
+		return Ticket{}, Fail(Forbidden, "a ticket can only be created for a fabric of the caller's own tenant")
 	}
 	life := access.ScopeLife
 	if w.Seconds != 0 {

@@ -6,70 +6,70 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/compute/gathering"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/compute/room"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rooms has the verbs of rooms: who is connected to one, and messages to them that are not stored. A room belongs to a stream, has
-// its rights, and is there as long as somebody is in it. The rooms of local streams are local.
+// Rooms has the verbs of rooms, which list connected clients and relay messages without storing them. A room belongs to a
+// stream, has its rights, and exists while it has guests, as its clients are called. The rooms of a local stream are local.
 type Rooms struct{ service *Service }
 
-// RoomsOf gives the verbs of rooms of a location.
+// RoomsOf returns the verbs of rooms.
 func RoomsOf(s *Service) Rooms { return Rooms{s} }
 
-// Limits of rooms.
+// Limits of rooms, in bytes.
 const (
-	roomName    = 256
-	roomData    = 4 << 10
-	roomMessage = 64 << 10
+	maxRoomName    = 256
+	maxGuestData   = 4 << 10
+	maxRoomMessage = 64 << 10
 )
 
-// find gives the rooms of the fabric, and the key of the room in them.
-func (r Rooms) find(c *Call, stream, name string, right policy.Right) (in *gathering.Rooms, key string, alone bool, err error) {
-	if name == "" || len(name) > roomName {
-		return nil, "", false, Fail(BadParameter, "the name of a room has 1 to %d bytes, this one %d", roomName, len(name))
+// find checks a right on the stream, and returns the rooms of the fabric and the key of the room.
+func (r Rooms) find(c *Call, stream, name string, right policy.Right) (rooms *presence.Rooms, key string, local bool, err error) {
+	if name == "" || len(name) > maxRoomName {
+		return nil, "", false, Fail(BadParameter, "the name of a room has 1 to %d bytes, this one %d", maxRoomName, len(name))
 	}
-	v, of, err := streamFor(c, stream, right)
+	v, coll, err := streamFor(c, stream, right)
 	if err != nil {
 		return nil, "", false, err
 	}
 	shut(v)
-	in, err = r.service.rooms(c.Tenant, c.FabricName)
-	return in, stream + "/" + name, of.Local, orNil(err)
+	rooms, err = r.service.rooms(c.Tenant, c.FabricName)
+	return rooms, stream + "/" + name, coll.Local, orNil(err)
 }
 
-// Guests lists those in a room, at all locations that can be reached.
+// Guests lists the guests of a room at all reachable locations.
 func (r Rooms) Guests(c *Call, stream, name string) ([]room.Guest, error) {
-	in, key, _, err := r.find(c, stream, name, policy.Read)
+	rooms, key, _, err := r.find(c, stream, name, policy.Read)
 	if err != nil {
 		return nil, err
 	}
-	return in.Guests(key), nil
+	return rooms.Guests(key), nil
 }
 
-// Say passes a message on to all in a room but the guest that it is from, which may be empty.
+// Say sends a message to all guests of a room except the guest from, which may be empty.
 func (r Rooms) Say(c *Call, stream, name, from string, message value.Value) error {
-	in, key, alone, err := r.find(c, stream, name, policy.Write)
+	rooms, key, local, err := r.find(c, stream, name, policy.Write)
 	if err != nil {
 		return err
 	}
 	text := value.AppendJSON(nil, message)
-	if len(text) > roomMessage {
-		return Fail(BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), roomMessage)
+	if len(text) > maxRoomMessage {
+		return Fail(BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), maxRoomMessage)
 	}
-	in.Say(key, from, text, alone)
+	rooms.Broadcast(key, from, text, local)
 	return nil
 }
 
 // RoomGuest is a caller in a room.
 type RoomGuest struct {
-	*gathering.Guest
+	*presence.Guest
 }
 
-// Enter makes the caller a guest until Leave. Others see the data, so giving some needs the right to write.
+// Enter makes the caller a guest until Leave. Other guests see the data, so setting any needs the right to write.
 func (r Rooms) Enter(c *Call, stream, name string, data value.Value) (RoomGuest, error) {
-	in, key, alone, err := r.find(c, stream, name, policy.Read)
+	rooms, key, local, err := r.find(c, stream, name, policy.Read)
 	if err == nil && !data.IsNull() {
 		_, _, _, err = r.find(c, stream, name, policy.Write)
 	}
@@ -80,7 +80,7 @@ func (r Rooms) Enter(c *Call, stream, name string, data value.Value) (RoomGuest,
 	if err != nil {
 		return RoomGuest{}, err
 	}
-	g, err := in.Enter(key, text, alone)
+	g, err := rooms.Enter(key, text, local)
 	return RoomGuest{g}, roomError(err)
 }
 
@@ -96,7 +96,7 @@ func (r Rooms) Change(c *Call, stream, name string, g RoomGuest, data value.Valu
 	return roomError(g.Guest.Change(text))
 }
 
-// Next waits for what the guest is told, as JSON text.
+// Next waits for the next event of the guest, as JSON text.
 func (g RoomGuest) Next(ctx context.Context) ([]byte, error) {
 	text, err := g.Guest.Next(ctx)
 	return text, roomError(err)
@@ -107,17 +107,17 @@ func guestData(data value.Value) (json.RawMessage, error) {
 		return nil, nil
 	}
 	text := value.AppendJSON(nil, data)
-	if len(text) > roomData {
-		return nil, Fail(BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), roomData)
+	if len(text) > maxGuestData {
+		return nil, Fail(BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestData)
 	}
 	return text, nil
 }
 
 func roomError(err error) error {
 	switch {
-	case errors.Is(err, gathering.ErrFull):
+	case errors.Is(err, presence.ErrFull):
 		return Fail(Overloaded, "%v: come back when others have left, or go to another location", err)
-	case errors.Is(err, gathering.ErrClosed):
+	case errors.Is(err, presence.ErrClosed):
 		return Fail(FabricNotFound, "%v", err)
 	}
 	return err

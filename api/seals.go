@@ -7,49 +7,43 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The codes of fields that only increase.
-const (
-	NotRaised      Code = "not-raised"
-	Sealed         Code = "sealed"
-	PromisePending Code = "promise-pending"
-)
-
-// Increase is how far a field is that only increases until it is sealed.
+// Increase is the state of an increasing field, whose value only rises until a seal closes it to further writes.
 type Increase struct {
 	Field string
-	// Sealed is the time of the seal in Unix milliseconds, 0 before there is one. What was written earlier counts.
+	// Sealed is the time of the seal in Unix milliseconds, or 0 if there is none. Only earlier writes count.
 	Sealed int64
-	Final  bool        // every location gives this value, now and later
-	Value  value.Value // null when nobody has written the field
+	Final  bool        // every location has this value, and it cannot change
+	Value  value.Value // null if the field was never written
 }
 
-// Seal closes an increasing field of a document. One that is sealed already stays as it is. An empty field means the only one that the
-// collection declares. With final it answers when the result is final.
+// Seal closes an increasing field of a document, unless it is sealed already. An empty field selects the only one that the collection
+// declares. With final, Seal waits until the result is final.
 func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field string, final bool) (Increase, error) {
 	if err := c.open(collection); err != nil {
 		return Increase{}, err
 	}
-	receipt, err := fabric.Seal(ctx, c.Fabric, collection, key, field)
+	receipt, err := c.Fabric.Promises().Seal(ctx, collection, key, field)
 	if err != nil {
 		e := AsError(err)
-		e.Index = -1 // one document has no index
+		e.Index = -1 // the error is not about an item of a bulk request
 		return Increase{}, e
 	}
 	c.committed(&receipt)
-	return s.Sealing(ctx, c, collection, key, field, final)
+	return s.SealStatus(ctx, c, collection, key, field, final)
 }
 
-// Sealing tells how far an increasing field is. With final it waits until the result of a sealed one is final.
-func (s *Service) Sealing(ctx context.Context, c *Call, collection, key, field string, final bool) (Increase, error) {
+// SealStatus returns the state of an increasing field. With final, it waits until the result of a sealed field is
+// final.
+func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, field string, final bool) (Increase, error) {
 	if err := c.open(collection); err != nil {
 		return Increase{}, err
 	}
-	var is fabric.Increase
+	var state fabric.Increase
 	var err error
-	c.work.Rest(ctx, func() { is, err = fabric.AwaitIncrease(ctx, c.Fabric, collection, key, field, final || c.stable) })
+	c.work.Wait(ctx, func() { state, err = c.Fabric.Promises().AwaitIncrease(ctx, collection, key, field, final || c.stable) })
 	if err != nil {
 		return Increase{}, AsError(err)
 	}
 	c.saw(c.Fabric.Seen())
-	return Increase{Field: is.Field, Sealed: is.Sealed.Millis(), Final: is.Final, Value: is.Value}, nil
+	return Increase{Field: state.Field, Sealed: state.Sealed.Millis(), Final: state.Final, Value: state.Value}, nil
 }

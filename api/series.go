@@ -71,7 +71,7 @@ func (s *Service) WriteColumns(ctx context.Context, c *Call, collection string, 
 	if err := c.mayWritePoints(collection, columns); err != nil {
 		return PointsReply{}, err
 	}
-	receipt, err := s.carryOut(ctx, c, fabric.Transaction{Points: []fabric.PointsWrite{{Collection: collection, Series: columns}},
+	receipt, err := s.commitAsCaller(ctx, c, fabric.Transaction{Points: []fabric.PointsWrite{{Collection: collection, Series: columns}},
 		Idempotency: c.Idempotency, Async: sync == SyncFalse})
 	if err != nil {
 		return PointsReply{}, AsError(err)

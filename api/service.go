@@ -4,25 +4,29 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
+	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/compute/gathering"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
-	"github.com/selvedge-db/selvedge/compute/streaming"
+	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/presence"
+	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 // SystemFabric is the fabric that every tenant has.
@@ -31,6 +35,7 @@ const SystemFabric = "_system"
 // Limits bound what one request may ask, and what is kept between requests. Zero fields take the default.
 type Limits struct {
 	BodyBytes   int64         // of a request body; default 64 MiB
+	ImportBytes int64         // of the files that one tenant imports at a time, and of what one expands to; default 16 GiB
 	Items       int           // of a bulk call or an atomic batch; default 100,000
 	Page        int           // documents of one page; default 10,000
 	Deadline    time.Duration // when the request names none; default 5 s
@@ -103,6 +108,7 @@ func fill[T int | int64 | time.Duration](limit *T, value T) {
 
 func (l Limits) orDefaults() Limits {
 	fill(&l.BodyBytes, 64<<20)
+	fill(&l.ImportBytes, 16<<30)
 	fill(&l.Items, 100_000)
 	fill(&l.Page, 10_000)
 	fill(&l.Deadline, 5*time.Second)
@@ -118,11 +124,12 @@ func (l Limits) orDefaults() Limits {
 
 // Config is what the node gives.
 type Config struct {
-	Planet  Planet
-	Rooms   func(tenant, fabric string) (*gathering.Rooms, error)
-	Holders func(tenant, fabric string) ([]Near, error)             // the locations that hold a fabric, which need not be here
-	Views   func(tenant, fabric string) (*maintaining.Views, error) // of materialized queries; nil for none
-	Plans   *replication.Plans                                      // of replication, for the trees of locations
+	Planet   Planet
+	Rooms    func(tenant, fabric string) (*presence.Rooms, error)
+	Delivery func(tenant, fabric string) (*partition.Coordinator, error) // the state of its subscriptions
+	Holders  func(tenant, fabric string) ([]Near, error)                 // the locations that hold a fabric, which need not be here
+	Views    func(tenant, fabric string) (*matview.Views, error)         // of materialized queries; nil for none
+	Plans    *replication.Plans                                          // of replication, for the trees of locations
 	// Forwarders gives the forwarder of a fabric that was copied to this location, else nil. The field may be nil.
 	Forwarders func(tenant, fabric string) *forwarding.Forwarder
 	Access     *access.Access
@@ -140,6 +147,8 @@ type Config struct {
 	Functions FunctionRunner
 	// Networks are those with addresses that are not public, to which functions may send requests all the same.
 	Networks []netip.Prefix
+	// Proxy carries the requests of functions and pipelines; nil for none.
+	Proxy *requests.Proxy
 	// TenantLimits gives the limits of a tenant without a plan, nil for none. It is called for each request. The field may be nil.
 	TenantLimits func(tenant string) *TenantLimits
 }
@@ -154,44 +163,47 @@ type Service struct {
 	queries      *query.Engine
 	counts       counts
 	cursors      *lease.Book[*cursor]
-	cursorMemory held
+	cursorMemory lease.Memory
 	transactions *lease.Book[*transaction]
 	commits      sync.WaitGroup
 	jobs         *lease.Book[*Job]
-	jobMemory    held
+	jobMemory    lease.Memory
 	finished     finished
 	states       states
 	accounts     *Accounts
 	signUp       *signup.Mailer // nil when nobody can sign up
 	plan         string         // of tenants that sign up
-	tenants      *metering.Book
+	tenants      *metering.Meter
 	audit        *audit.Log
-	guesses      guesses
-	streams      *streaming.Book
-	globals      globals
+	logins       throttle.Logins
+	rand         env.Rand
+	delivery     func(tenant, fabric string) (*partition.Coordinator, error)
 	passwords    passwords
-	rooms        func(tenant, fabric string) (*gathering.Rooms, error)
+	rooms        func(tenant, fabric string) (*presence.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
 	forwarders   func(tenant, fabric string) *forwarding.Forwarder
 	plans        *replication.Plans
-	live         liveRuns
-	maintained   func(tenant, fabric string) (*maintaining.Views, error)
-	pipelines    *pipelineRuns
-	functions    *functionRuns
+	live         livequery.Registry
+	maintained   func(tenant, fabric string) (*matview.Views, error)
+	// pipelineRunners has the *pipelinerunner.Runner of each *fabric.Fabric while Pipelines.Run lasts, so that verbs can ask for its status.
+	pipelineRunners sync.Map
+	functions       *functionRuntime
+
+	// Sessions has the persistent MQTT sessions, which are listed with the subscriptions of streams.
+	Sessions SessionDirectory
 }
 
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
 	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders}
-	s.cursorMemory.limit, s.jobMemory.limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
+	s.Sessions.listed = listedSessions(s.limits.Streams.Subscriptions)
+	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
-	s.functions = newFunctionRuns(&cfg)
-	s.streams, s.passwords.rand = streaming.NewBook(cfg.Env.Clock), cfg.Env.Rand
-	s.globals.init(cfg.Env.Rand)
-	s.pipelines = newPipelineRuns(cfg.Log)
-	s.tenants = newBook(s, &cfg)
+	s.functions = newFunctionRuntime(&cfg)
+	s.rand, s.delivery = cfg.Env.Rand, cfg.Delivery
+	s.tenants = newMeter(s, &cfg)
 	s.audit = s.openAudit(&cfg)
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
 		s.plan = cfg.SignUp.Plan
@@ -199,10 +211,8 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Close ends the consumers of streams, frees all cursors, rolls back all open transactions, and writes the rest of the audit log. Requests that still hold one end it.
+// Close frees all cursors, rolls back all open transactions, and writes the rest of the audit log. Requests that still hold one end it.
 func (s *Service) Close() {
-	s.globals.close()
-	s.streams.Close()
 	if s.signUp != nil {
 		s.signUp.Close()
 	}
@@ -244,6 +254,8 @@ type Envelope struct {
 	Idempotency   string
 	Data          bool // the request is about what the fabric holds
 	Routing       Routing
+	MQTT          bool               // the topic patterns of roles apply, and the gateway checks each topic and filter against them
+	Device        *credential.Device // takes the place of Authorization
 }
 
 // Call is one request under way. It belongs to one goroutine.
@@ -254,9 +266,9 @@ type Call struct {
 	FabricName  string
 	Fabric      *fabric.Fabric
 	Idempotency string
-	tokens      []section // of other fabrics, kept for the reply
-	joined      *joined   // the transaction that the call takes part in
-	inFunction  bool      // a function waits for what the call does
+	others      session.Others // what the session has seen of other fabrics, kept for the reply
+	joined      *joined        // the transaction that the call takes part in
+	inFunction  bool           // a function waits for what the call does
 	seen        clock.Vector
 	lost        []string     // locations whose last writes the session had seen and nobody has any more
 	level       level        // of its reads
@@ -264,14 +276,15 @@ type Call struct {
 	stable      bool         // the reply waits until what it shows is everywhere
 	copies      int          // locations that a write is on disk at before the reply; 0 and 1 for this one
 	commits     bool         // it commits an interactive transaction, or asks how one ended
-	system      *Call        // counts the copies of a write to the system fabric, see DurabilityOfSystem
+	system      *Call        // counts the copies of a write to the system fabric, see Request.parseSystemDurability
 	replayed    clock.Vector // commits of before that were answered again
 	remote      *remote      // set when it has to run at another location
 	forwarded   bool         // it runs here for another location
+	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
 
-	// OwnSubscription names the subscription of the function, pipeline or MQTT session that makes the call. The call may do everything
+	// OwnSubscription names the subscription of the function or pipeline that makes the call. The call may do everything
 	// with it. It is never taken from a request.
 	OwnSubscription string
 }
@@ -302,9 +315,21 @@ func deadline(text string, most time.Duration) (time.Duration, error) {
 	return min(d, most), nil
 }
 
-// Identify authenticates without a fabric.
-func (s *Service) Identify(ctx context.Context, c *Call, e *Envelope) error {
-	id, err := s.authenticate(ctx, e)
+// identify authenticates without a fabric. Passwords pass through the login throttle.
+func (s *Service) identify(ctx context.Context, c *Call, e *Envelope) (err error) {
+	var id access.Identity
+	authenticate := func() (err error) {
+		id, err = s.access.Authenticate(ctx, e.Authorization, e.Local)
+		return err
+	}
+	switch {
+	case e.Device != nil:
+		id, err = e.Device.Identify(s.access)
+	case e.Address == "":
+		err = authenticate()
+	default:
+		err = s.logins.Check(throttle.KeyOfBasic(e.Address, s.access.Home(), e.Authorization), s.clock.Monotonic(), authenticate)
+	}
 	if err != nil {
 		return AsError(err)
 	}
@@ -319,12 +344,13 @@ func (s *Service) Identify(ctx context.Context, c *Call, e *Envelope) error {
 }
 
 // Begin authenticates, finds the fabric and waits for the session. The
-// context must carry the deadline.
+// context must carry the deadline. Begin neither authorises nor meters, so it
+// is for trusted code in this process; gateways use Do and Open.
 func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
-	if err := s.Identify(ctx, c, e); err != nil {
+	if err := s.identify(ctx, c, e); err != nil {
 		return err
 	}
-	c.FabricName = e.Fabric
+	c.FabricName, c.mqtt = e.Fabric, e.MQTT
 	if c.FabricName == "" {
 		c.FabricName = SystemFabric
 	}
@@ -333,7 +359,7 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 	}
 	f, err := s.planet.Fabric(c.Tenant, c.FabricName)
 	if c.FabricName == SystemFabric && c.Tenant != s.access.Home() && (err != nil || !f.Here()) {
-		f, err = systemOf(ctx, s, c, e)
+		f, err = awaitSystemFabric(ctx, s, c, e)
 	}
 	if err != nil {
 		return AsError(err)
@@ -362,10 +388,10 @@ func (s *Service) entitle(c *Call) (err error) {
 	if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err != nil {
 		return AsError(err)
 	}
-	if c.FabricName != SystemFabric && c.Rights.Nothing() {
+	if c.FabricName != SystemFabric && c.Rights.Nothing() && !(c.mqtt && c.Rights.HasTopics()) {
 		return noFabric(c.FabricName)
 	}
-	c.Rights = sharedRights(c, c.Rights)
+	c.Rights = effectiveRights(c, c.Rights)
 	return nil
 }
 
@@ -390,12 +416,11 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 	if e.Session == "" {
 		return nil
 	}
-	sections, err := parseSession(e.Session)
+	own, others, err := session.Parse(e.Session, c.Tenant, c.FabricName)
 	if err != nil {
 		return err
 	}
-	own, others := splitSession(sections, fabricHash(c.Tenant, c.FabricName))
-	if c.tokens = others; wait {
+	if c.others = others; wait {
 		if err := awaitFloor(ctx, s, c); err != nil {
 			return err
 		}
@@ -403,7 +428,7 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 	if len(own) == 0 {
 		return nil
 	}
-	var recalled fabric.Recalled
+	var recalled fabric.RecallResult
 	if wait {
 		recalled, err = c.Fabric.Resume(ctx, own)
 	} else {
@@ -414,13 +439,4 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 		return AsError(err)
 	}
 	return nil
-}
-
-// quote shows a text of a request in a message, cut so that it stays short.
-func quote(text string) string {
-	const most = 60
-	if len(text) > most {
-		text = text[:most] + "..."
-	}
-	return "\"" + strings.ToValidUTF8(text, "\uFFFD") + "\""
 }

@@ -8,46 +8,47 @@ import (
 	"github.com/selvedge-db/selvedge/access/provider"
 )
 
-// Accounts are those of a provider that people may sign in with.
+// Accounts configures sign-in with an OpenID Connect provider.
 type Accounts struct {
 	Provider *provider.Provider
-	Name     string // for people
-	Begin    string // the address where signing in begins
-	Tenant   string // of the users; empty for the planet's root tenant
+	Name     string // the provider's display name
+	Begin    string // the URL at which sign-in starts
+	Tenant   string // the tenant of its users; empty for the planet's own
 	ByEmail  bool   // users are found by their e-mail address, else by their name
 	Roles    map[string]map[string][]string
 	Create   bool
 }
 
-// SignInAttempt is what a browser keeps while its person is at the provider; SignInAnswer is what it brings from there.
+// SignInAttempt is what a browser keeps while the user is at the provider. SignInAnswer is what the provider sends back.
 type (
 	SignInAttempt = provider.Attempt
 	SignInAnswer  = provider.Answer
 )
 
-// Accounts tells whose accounts people may sign in with besides their password here, nil when there are none.
+// Accounts returns the provider that users can sign in with, or nil.
 func (s *Service) Accounts() *Accounts { return s.accounts }
 
-// BeginSignIn gives the address at the provider, and what End wants.
+// BeginSignIn returns the provider's URL and the attempt to pass to EndSignIn.
 func (s *Service) BeginSignIn(ctx context.Context) (string, SignInAttempt, error) {
 	if s.accounts == nil {
-		return "", SignInAttempt{}, Fail(NotAvailable, "this location has no provider of accounts; sign-in.issuer in its configuration names one")
+		return "", SignInAttempt{}, Fail(NotAvailable, "this location has no OpenID Connect provider: set sign-in.issuer in its configuration")
 	}
 	address, attempt, err := s.accounts.Provider.Begin(ctx)
 	return address, attempt, fromProvider(err)
 }
 
-// EndSignIn gives a token for who has signed in at the provider, and tells who that is.
+// EndSignIn returns a token and the identity of the user who has signed in at the provider.
 func (s *Service) EndSignIn(ctx context.Context, attempt SignInAttempt, answer SignInAnswer) (token string, id access.Identity, err error) {
 	a := s.accounts
 	if a == nil {
-		return "", id, Fail(NotAvailable, "this location has no provider of accounts")
+		return "", id, Fail(NotAvailable, "this location has no OpenID Connect provider")
 	}
 	p, err := a.Provider.End(ctx, attempt, answer)
 	if err != nil {
 		return "", id, fromProvider(err)
 	}
-	g := access.Guest{Tenant: a.Tenant, Name: p.Name, Email: p.Email, DisplayName: p.DisplayName, Create: a.Create}
+	g := access.Guest{Tenant: a.Tenant, Name: p.Name, Email: p.Email, DisplayName: p.DisplayName, Create: a.Create,
+		Account: access.Account{Issuer: p.Issuer, ClientID: p.ClientID, Subject: p.Subject}}
 	if a.ByEmail {
 		g.Name, g.Email = "", p.Name
 	}
@@ -60,7 +61,7 @@ func (s *Service) EndSignIn(ctx context.Context, attempt SignInAttempt, answer S
 
 func fromProvider(err error) error {
 	switch {
-	case errors.Is(err, provider.ErrAway):
+	case errors.Is(err, provider.ErrUnavailable):
 		return Wrap(ProviderUnreachable, err)
 	case errors.Is(err, provider.ErrRefused):
 		return Wrap(Unauthorized, err)

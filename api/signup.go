@@ -8,20 +8,21 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/signup"
+	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // SignUp lets people make tenants of their own.
 type SignUp struct {
-	Mail signup.Config // without Link, which the service gives
-	Page string        // address of the console's page that a link opens; the text of the link comes behind it
-	Plan string        // of the tenants
+	Mail signup.Config // the service sets Link
+	Page string        // the URL of the console's page for links; the token is appended
+	Plan string        // the plan of new tenants
 }
 
-// passwordLeast is the least length of the password of somebody who signs up.
-const passwordLeast = 8
+// minPasswordBytes is the shortest password that a sign-up accepts.
+const minPasswordBytes = 8
 
-// openSignUp makes what answers people who want a tenant, nil when that is not offered.
+// openSignUp makes the mailer, or returns nil if sign-up is not offered.
 func openSignUp(s *Service, offer *SignUp) *signup.Mailer {
 	if offer == nil {
 		return nil
@@ -41,46 +42,46 @@ func openSignUp(s *Service, offer *SignUp) *signup.Mailer {
 	return signup.New(cfg)
 }
 
-// SignsUp tells whether people can make a tenant of their own here.
-func (s *Service) SignsUp() bool { return s.signUp != nil }
+// OffersSignUp reports whether this location offers sign-up.
+func (s *Service) OffersSignUp() bool { return s.signUp != nil }
 
-func signingUp(s *Service) error {
+func requireSignUp(s *Service) error {
 	if s.signUp == nil {
-		return Fail(NotAvailable, "this location offers no sign-up; sign-up.smtp in its configuration names a mail server for it")
+		return Fail(NotAvailable, "this location offers no sign-up: set sign-up.smtp in its configuration to a mail server")
 	}
 	return nil
 }
 
-// AskToSignUp sends somebody a link with which a tenant can be made. It answers the same whatever there is.
-func (s *Service) AskToSignUp(email, caller string) error {
-	if err := signingUp(s); err != nil {
+// RequestSignUp mails a link that creates a tenant. Its result does not reveal whether the address has an account.
+func (s *Service) RequestSignUp(email, caller string) error {
+	if err := requireSignUp(s); err != nil {
 		return err
 	}
 	if !signup.Plausible(email) {
-		return Fail(BadParameter, "email %s is no e-mail address", quote(email))
+		return Fail(BadParameter, "email %s is not an e-mail address", quote(email))
 	}
-	s.signUp.Ask(email, network(caller))
+	s.signUp.Request(email, throttle.Network(caller))
 	return nil
 }
 
-// namesTried is how many names are tried for the tenant of an address whose own name is taken.
-const namesTried = 100
+// maxNameAttempts limits the names that are tried for a new tenant when the one derived from its address is taken.
+const maxNameAttempts = 100
 
-// ConfirmSignUp makes the tenant of somebody who has got a link, and signs its root in.
+// ConfirmSignUp creates the tenant for a link and signs its root user in.
 func (s *Service) ConfirmSignUp(ctx context.Context, link, password string) (token string, id access.Identity, err error) {
-	if err := signingUp(s); err != nil {
+	if err := requireSignUp(s); err != nil {
 		return "", id, err
 	}
 	email, err := s.tenancy().Invited(link)
 	if err != nil {
 		return "", id, AsError(err)
 	}
-	if len(password) < passwordLeast {
-		return "", id, Fail(BadParameter, "the password has %d bytes, want at least %d", len(password), passwordLeast)
+	if len(password) < minPasswordBytes {
+		return "", id, Fail(BadParameter, "the password has %d bytes, want at least %d", len(password), minPasswordBytes)
 	}
 	t := Tenant{Email: email, Plan: s.plan, Contact: value.Object(), Metadata: value.Object()}
-	for i := range namesTried {
-		if t.Name = access.TenantName(email); i > 0 { // a+b@c and a_b@c make one name
+	for i := range maxNameAttempts {
+		if t.Name = access.TenantName(email); i > 0 { // a+b@c and a_b@c give the same name
 			t.Name = fmt.Sprintf("%s-%d", strings.TrimRight(t.Name, "-"), i+1)
 		}
 		t, err = makeTenant(ctx, s, t, password)

@@ -8,12 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-// step runs something in a transaction that the call takes part in, and which also acknowledges messages. It runs it again when other
-// transactions were faster, or the process of the functions was lost. revise puts the revisions of the commit into a text that has what was read
-// or written in the transaction.
-func step(ctx context.Context, s *Service, c *Call, done handled, do func() error) (revise func([]byte) []byte, err error) {
+// step runs do in a transaction that the call joins, and whose commit
+// acknowledges messages. It runs do again after a write conflict, and when the
+// sandbox process was lost. revise puts the committed revisions into JSON that
+// contains documents of the transaction.
+func step(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, lost := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
@@ -25,33 +27,33 @@ func step(ctx context.Context, s *Service, c *Call, done handled, do func() erro
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
 		if err == nil {
-			err = done.settle(ctx, s, func(positions []fabric.PositionWrite) error { return commitStep(ctx, c, t, positions) })
+			err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error { return commitStep(ctx, c, t, positions) })
 		}
 		if err == nil {
-			_ = state.Close() // it only frees
+			_ = state.Close() // closing only releases memory
 			c.saw(c.Fabric.Seen())
 			return state.Revise, nil
 		}
-		if !again(err) {
+		if !isRetryable(err) {
 			err = cmp.Or(state.Confirm(ctx, turnOf(c)), err)
 		}
 		ended := state
 		if errors.Is(err, sandbox.ErrLost) {
 			lost++
 		}
-		if again(err) && attempt < attempts && lost <= lostMost {
+		if isRetryable(err) && attempt < attempts && lost <= maxSandboxLosses {
 			state, err = ended.AgainTx(ctx)
 		}
-		_ = ended.Close() // it only frees
+		_ = ended.Close() // closing only releases memory
 	}
 	return nil, err
 }
 
-// lostMost is how often a step is repeated because the process of its function ended.
-const lostMost = 3
+// maxSandboxLosses is how often a step is repeated because the sandbox process of its function was lost.
+const maxSandboxLosses = 3
 
-// again tells whether what failed may succeed in another transaction.
-func again(err error) bool {
+// isRetryable reports whether another transaction may succeed.
+func isRetryable(err error) bool {
 	return errors.Is(err, sandbox.ErrLost) || AsError(err).Code == WriteConflict
 }
 
@@ -62,6 +64,6 @@ func commitStep(ctx context.Context, c *Call, t *transaction, positions []fabric
 	}
 	began := c.work.Now()
 	err := t.state.Commit(ctx, rows.CommitOptions{Turn: turnOf(c)})
-	c.work.Settled(c.work.Now() - began - writeWork)
+	c.work.Exclude(c.work.Now() - began - writeWork)
 	return err
 }

@@ -1,29 +1,96 @@
 package api
 
 import (
-	"strconv"
+	"context"
 	"time"
+
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-func checkLease(name string, last time.Duration) error {
-	if last < time.Second || last > mostLease {
-		return Fail(BadParameter, "%s is %s, want 1s to %s", name, last, mostLease)
+const maxLease = 12 * time.Hour
+
+// PullRequest asks for messages without a lasting connection.
+type PullRequest struct {
+	Stream, Subscription string
+	Max                  int
+	Lease                time.Duration // how long the caller holds the messages
+	Wait                 time.Duration // how long to wait for the first message
+}
+
+// PullResult has the messages that the caller holds until their lease ends.
+type PullResult struct {
+	Lease    string // identifies the pull in acknowledgements; empty without messages
+	Messages []StreamMessage
+	Global   bool   // all locations share the subscription, so the caller may continue at another one
+	Type     string // of the subscription
+	// Leased has the same messages as they are stored, with their receipts.
+	Leased []stream.LeasedMessage
+}
+
+func checkLease(name string, d time.Duration) error {
+	if d < time.Second || d > maxLease {
+		return Fail(BadParameter, "%s is %s, want 1s to %s", name, d, maxLease)
 	}
 	return nil
 }
 
-// Extend has the caller keep the messages of a pull that are not acknowledged yet for this long from now.
-func (s Streams) Extend(c *Call, stream, name, lease string, last time.Duration) error {
-	if err := checkLease("seconds", last); err != nil {
+// Pull leases messages. If there is none, it waits for one, and returns none after r.Wait. Messages that are not acknowledged before the lease
+// ends are delivered again.
+func (s Consumers) Pull(ctx context.Context, c *Call, r PullRequest) (PullResult, error) {
+	limits := &s.service.limits.Streams
+	if r.Max < 1 || r.Max > min(limits.Messages, limits.Window) {
+		return PullResult{}, Fail(BadParameter, "limit is %d, want 1 to %d", r.Max, min(limits.Messages, limits.Window))
+	}
+	if err := checkLease("lease", r.Lease); err != nil {
+		return PullResult{}, err
+	}
+	ref, err := StreamsOf(s.service).resolve(c, r.Stream, r.Subscription, mayConsume)
+	if err != nil {
+		return PullResult{}, err
+	}
+	request := stream.PullRequest{Max: r.Max, MaxBytes: limits.CallBytes, Window: limits.Window, Lease: r.Lease, Wait: r.Wait}
+	var result stream.PullResult
+	if ref.global != nil {
+		result, err = ref.coordinator.Pull(ctx, ref.global, request)
+	} else {
+		result, err = s.pullLocal(ctx, c, ref, request)
+	}
+	return PullResult{Lease: result.Lease, Messages: leasedMessages(result.Messages), Global: result.Global, Type: result.Type, Leased: result.Messages}, err
+}
+
+func (s Consumers) pullLocal(ctx context.Context, c *Call, ref *subscriptionRef, r stream.PullRequest) (out stream.PullResult, err error) {
+	consumer := ConsumerRequest{Stream: ref.Name, Subscription: ref.Subscription}
+	if ref.Spec, err = consumerSpec(c, &consumer, ref.Cursor); err != nil {
+		return out, err
+	}
+	return ref.Pull(ctx, ref.coordinator.Subscriptions(), r, func() error { return s.loadToConsume(ctx, c, &consumer, ref) })
+}
+
+func leasedMessages(list []stream.LeasedMessage) (out []StreamMessage) {
+	for i := range list {
+		m := deliveredMessage(&list[i].Delivery)
+		m.receipt = list[i].Receipt
+		out = append(out, m)
+	}
+	return out
+}
+
+// Extend makes the lease of a pull end d from now.
+func (s Consumers) Extend(c *Call, streamName, name, lease string, d time.Duration) error {
+	if err := checkLease("seconds", d); err != nil {
 		return err
 	}
-	consumers, err := consumersOf(c, stream, name, lease)
+	ref, err := StreamsOf(s.service).resolve(c, streamName, name, mayConsume)
 	if err != nil {
 		return err
 	}
+	holders, err := ref.holders(lease)
+	if err != nil {
+		return stream.Translate(err)
+	}
 	extended := false
-	for key, number := range consumers {
-		if k := s.service.streams.Consumer(key, number); k != nil && k.Extend(last) == nil {
+	for _, h := range holders {
+		if k := h.Consumer(); k != nil && k.Extend(d) == nil {
 			extended = true
 		}
 	}
@@ -33,41 +100,20 @@ func (s Streams) Extend(c *Call, stream, name, lease string, last time.Duration)
 	return nil
 }
 
-// Release gives back the messages of a pull that never reached its caller. That is no failed attempt.
-func (s Streams) Release(pulled []StreamMessage) {
-	for i := range pulled {
-		m := &pulled[i]
-		if k := s.service.streams.Consumer(m.holder.subscription, m.holder.consumer); k != nil {
-			_ = k.Release(m.at) // it fails when the lease is over, which has given the message back
-		}
+// holders returns the consumers that a lease names. A global subscription has one for each partition.
+func (ref *subscriptionRef) holders(lease string) (out []stream.Holder, err error) {
+	if ref.global == nil {
+		return []stream.Holder{ref.Holder(ref.coordinator.Subscriptions(), lease)}, ref.LoadExisting()
 	}
+	for _, p := range ref.global.Partitions() {
+		out = append(out, ref.coordinator.Holder(ref.global, p, lease))
+	}
+	return out, nil
 }
 
-// consumersOf gives the consumers that a lease names, by the names that their subscriptions have at this location. A global subscription has one
-// for each slice.
-func consumersOf(c *Call, stream, name, lease string) (map[string]uint64, error) {
-	at, key, err := subscriptionFor(c, stream, name, mayConsume)
-	if err != nil {
-		return nil, err
+// Release returns the messages of a pull that never reached its caller. That does not count as a failed attempt.
+func (p *PullResult) Release() {
+	for i := range p.Messages {
+		p.Messages[i].receipt.Release()
 	}
-	g, err := globalOf(at)
-	if err != nil {
-		return nil, streamError(err)
-	}
-	out := map[string]uint64{}
-	if g != nil {
-		for _, one := range g.all() {
-			out[g.named(c, one.Name)] = leased(lease, one.Name)
-		}
-		return out, nil
-	}
-	found, err := at.load()
-	if err != nil {
-		return nil, streamError(err)
-	}
-	if !found {
-		return nil, noSubscription(stream, name)
-	}
-	out[key], _ = strconv.ParseUint(lease, 10, 64) // no consumer has the number 0
-	return out, nil
 }

@@ -8,37 +8,48 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/compute/streaming"
-	"github.com/selvedge-db/selvedge/compute/subscription"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A stream is a collection that holds messages: it shares names, rights and the number that a plan allows with the others.
+// A stream is a collection that holds messages. Streams and other collections
+// share one namespace, the same rights, and the plan's limit on collections.
 
 // Streams has the verbs of streams.
 type Streams struct{ service *Service }
 
-// StreamsOf gives the verbs of streams of a location.
+// StreamsOf returns the verbs of streams of a location.
 func StreamsOf(s *Service) Streams { return Streams{s} }
+
+// TopicsStream holds the MQTT topics that have no stream of their own.
+const TopicsStream = stream.TopicsStream
+
+// SplitTopic is stream.SplitTopic for gateways.
+func SplitTopic(topic string, exists func(name string) bool) (name, key string) {
+	return stream.SplitTopic(topic, exists)
+}
 
 // StreamLimits bound streams.
 type StreamLimits struct {
-	Messages      int // of one call; default 10,000
+	Messages      int // per call; default 10,000
 	MessageBytes  int // payload, key and properties of a message; default 1 MiB
 	CallBytes     int // of all messages of one call; default 8 MiB
-	Window        int // messages that a consumer has at once; default 10,000. Without a wish it is 1,000
-	Subscriptions int // of a stream; default 1,000
+	Window        int // messages that a consumer has at once; default 10,000. A consumer that names no window gets 1,000
+	Subscriptions int // per stream; default 1,000
+	Sessions      int // persistent MQTT sessions of one credential in a fabric; default 1,000,000
 }
 
 func (l *StreamLimits) orDefaults() {
 	fill(&l.Messages, 10_000)
 	fill(&l.MessageBytes, 1<<20)
 	fill(&l.CallBytes, 8<<20)
-	fill(&l.Window, 10_000)
+	fill(&l.Window, stream.DefaultWindow)
 	fill(&l.Subscriptions, 1000)
+	fill(&l.Sessions, 1_000_000)
 }
 
 func (l *StreamLimits) infos() []LimitInfo {
@@ -48,10 +59,12 @@ func (l *StreamLimits) infos() []LimitInfo {
 		{"stream-call", float64(l.CallBytes), "bytes", "Most bytes of messages that one call publishes or receives."},
 		{"stream-window", float64(l.Window), "count", "Most messages that a consumer has without acknowledging them."},
 		{"stream-subscriptions", float64(l.Subscriptions), "count", "Most subscriptions of a stream."},
+		{"mqtt-sessions", float64(l.Sessions), "count", "Most persistent MQTT sessions of one credential in a fabric."},
 	}
 }
 
-// ParseRetention reads how long messages are kept: a duration as Go writes it, or days as in 7d. Empty is the default.
+// ParseRetention parses how long messages are kept: a Go duration, or days as
+// in 7d. An empty text selects the default.
 func ParseRetention(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -67,7 +80,7 @@ func ParseRetention(text string) (time.Duration, error) {
 	return 0, Fail(BadParameter, "retention %s: want a duration above zero, as in 7d, 12h or 90m", quote(text))
 }
 
-// RetentionText is what ParseRetention reads.
+// RetentionText formats a duration in the form that ParseRetention reads.
 func RetentionText(d time.Duration) string {
 	if d%(24*time.Hour) == 0 {
 		return strconv.Itoa(int(d/(24*time.Hour))) + "d"
@@ -86,14 +99,15 @@ type StreamInfo struct {
 	Compact   bool // the last message of each key is kept beyond the retention
 }
 
-func streamInfo(in *fabric.Collection) StreamInfo {
-	return StreamInfo{Name: in.Name, Local: in.Local, Retention: in.Stream.Kept(), Compact: in.Stream.Compact != 0}
+func streamInfo(coll *fabric.Collection) StreamInfo {
+	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.Kept(), Compact: coll.Stream.Compact != 0}
 }
 
 // Publishes reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
 func Publishes(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
 
-// streamFor opens a view of a stream that the caller has a right to, for all of its messages.
+// streamFor opens a view of a stream. The caller must have the right to all of
+// its messages.
 func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
 	if err := c.open(name); err != nil {
 		return nil, nil, err
@@ -101,33 +115,35 @@ func streamFor(c *Call, name string, right policy.Right) (*fabric.View, *fabric.
 	if err := c.may(name, right); err != nil {
 		return nil, nil, err
 	}
-	if err := notPartly(c, name); err != nil && !(right == policy.Write && Publishes(c, name)) {
+	if err := requireUnrestricted(c, name); err != nil && !(right == policy.Write && Publishes(c, name)) {
 		return nil, nil, err
 	}
 	v := c.Fabric.View()
-	in, ok := v.Collection(name)
-	if !ok || in.Stream == nil {
+	coll, ok := v.Collection(name)
+	if !ok || coll.Stream == nil {
 		shut(v)
 		if ok {
-			return nil, nil, Fail(CollectionType, "%s is no stream", quote(name))
+			return nil, nil, Fail(CollectionType, "%s is not a stream", quote(name))
 		}
 		return nil, nil, Fail(CollectionNotFound, "there is no stream %s", quote(name))
 	}
-	return v, in, nil
+	return v, coll, nil
 }
 
-// Exists tells whether there is a stream with a name for the caller.
+// Exists reports whether a stream of this name exists and is visible to the
+// caller.
 func (s Streams) Exists(c *Call, name string) bool {
-	in, ok := c.Fabric.Collection(name)
-	return ok && in.Stream != nil && !hidden(name) && c.exists(name)
+	coll, ok := c.Fabric.Collection(name)
+	return ok && coll.Stream != nil && !reserved.Hidden(name) && c.exists(name)
 }
 
 // Create makes a stream. Zero Retention is the default.
 func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo, error) {
-	if c.Rights != nil && !c.Rights.Collection(r.Name).Right().Has(policy.Admin) {
+	implied := c.mqtt && c.Rights.HasTopics() && r == StreamInfo{Name: TopicsStream} // topic patterns need this stream
+	if !implied && !c.Rights.Collection(r.Name).Right().Has(policy.Admin) {
 		return r, AsError(policy.Missing(policy.Admin, r.Name))
 	}
-	if hidden(r.Name) {
+	if reserved.Hidden(r.Name) {
 		return r, Fail(CollectionExists, "%s", quote(r.Name))
 	}
 	if err := mayCreate(c, r.Local); err != nil {
@@ -136,27 +152,27 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if err := checkName("stream", r.Name, false); err != nil {
 		return r, err
 	}
-	if err := oneMore(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
+	if err := checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return r, err
 	}
 	spec := fabric.CollectionSpec{Name: r.Name, Type: fabric.DocumentCollection, Model: ModelDoc, Local: r.Local, Stream: &fabric.StreamSpec{Retention: r.Retention}}
 	if r.Compact {
 		spec.Stream.Compact = fabric.CompactAll
 	}
-	if _, err := c.Fabric.CreateCollection(ctx, spec, nil); err != nil {
-		return r, AsError(err)
+	if _, err := c.Fabric.CreateCollection(ctx, spec, nil); err != nil || implied {
+		return r, orNil(err)
 	}
 	return s.Get(ctx, c, r.Name)
 }
 
 // Get describes a stream.
 func (s Streams) Get(ctx context.Context, c *Call, name string) (StreamInfo, error) {
-	v, in, err := streamFor(c, name, policy.Read)
+	v, coll, err := streamFor(c, name, policy.Read)
 	if err != nil {
 		return StreamInfo{}, err
 	}
 	defer shut(v)
-	return streamInfo(in), c.settle(ctx, v)
+	return streamInfo(coll), c.settle(ctx, v)
 }
 
 // List lists the streams by name.
@@ -166,14 +182,15 @@ func (s Streams) List(ctx context.Context, c *Call) ([]StreamInfo, error) {
 	var out []StreamInfo
 	all := v.Collections()
 	for i := range all {
-		if in := &all[i]; in.Stream != nil && !hidden(in.Name) && c.exists(in.Name) {
-			out = append(out, streamInfo(in))
+		if coll := &all[i]; coll.Stream != nil && !reserved.Hidden(coll.Name) && c.exists(coll.Name) {
+			out = append(out, streamInfo(coll))
 		}
 	}
 	return out, c.settle(ctx, v)
 }
 
-// StreamChange is what can change of a stream. What is nil stays, and a zero Retention is the default.
+// StreamChange holds the changeable settings of a stream. A nil field is unchanged, and a zero Retention selects the
+// default.
 type StreamChange = fabric.StreamChange
 
 // Change changes how long the messages of a stream are kept.
@@ -183,7 +200,7 @@ func (s Streams) Change(ctx context.Context, c *Call, name string, change Stream
 		return StreamInfo{}, err
 	}
 	shut(v)
-	if err := fabric.ChangeStream(ctx, c.Fabric, name, change); err != nil {
+	if err := c.Fabric.Streams().Alter(ctx, name, change); err != nil {
 		return StreamInfo{}, AsError(err)
 	}
 	return s.Get(ctx, c, name)
@@ -206,45 +223,24 @@ type StreamMessage struct {
 	Failed     int   // earlier deliveries to consumers of the subscription
 	Key        string
 	EventTime  int64       // Unix milliseconds; 0 for none
-	Due        int64       // Unix milliseconds; no consumer receives it before
+	Due        int64       // Unix milliseconds; no consumer receives it earlier
 	Properties value.Value // an object of strings, or null
 	Payload    []byte
-	JSON       bool // Payload is JSON text
-	at         subscription.ID
-	holder     holder
+	JSON       bool           // Payload is JSON text
+	Tag        MessageTag     // set by the MQTT gateway and for faults; never taken from a request or shown in a reply
+	receipt    stream.Receipt // its ID is set for all messages that are read, its Holder for pulled ones
 }
 
-// holder is the consumer that has a message after a pull.
-type holder struct {
-	subscription string // as the Book names it
-	consumer     uint64
-}
+// MessageTag says how a message was published over MQTT, or that it is a fault.
+type MessageTag = delivery.Tag
 
-// messageID is the same at every location.
-func messageID(m *streaming.Message) string {
-	return m.Stamp.String() + "-" + strconv.FormatUint(uint64(m.ID.Index), 10)
-}
-
-func shownMessage(m *streaming.Message) StreamMessage {
-	out := StreamMessage{ID: messageID(m), Published: m.Stamp.Time.Millis(), Key: string(m.Key), EventTime: m.EventTime, Due: m.Due,
-		Payload: m.Payload, JSON: m.JSON, at: m.ID}
+func toStreamMessage(m *delivery.Message) StreamMessage {
+	out := StreamMessage{ID: stream.MessageID(m), Published: m.Stamp.Time.Millis(), Key: string(m.Key), EventTime: m.EventTime, Due: m.Due,
+		Payload: m.Payload, JSON: m.JSON, receipt: stream.Receipt{ID: m.ID}}
 	if m.Properties != nil {
 		out.Properties, _ = value.Parse(m.Properties, value.DefaultLimits) // they were checked when they were published
 	}
 	return out
-}
-
-// parseMessageID reads what messageID wrote.
-func parseMessageID(id string) (clock.Stamp, uint32, error) {
-	at := strings.LastIndexByte(id, '-')
-	if at > 0 {
-		stamp, err := clock.ParseStamp(id[:at])
-		index, failed := strconv.ParseUint(id[at+1:], 10, 32)
-		if err == nil && failed == nil {
-			return stamp, uint32(index), nil
-		}
-	}
-	return clock.Stamp{}, 0, Fail(BadParameter, "%s is no id of a message", quote(id))
 }
 
 // encode checks the messages of a call and makes a batch of them.
@@ -252,20 +248,25 @@ func (l *StreamLimits) encode(messages []StreamMessage) ([]byte, error) {
 	if len(messages) == 0 || len(messages) > l.Messages {
 		return nil, Fail(BadParameter, "%d messages: a call publishes from 1 to %d", len(messages), l.Messages)
 	}
-	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(messages))
+	const framing = 8 // an estimate for each message, which saves copies of a growing batch
+	tags, size := make([]MessageTag, len(messages)), 0
+	for i := range messages {
+		tags[i], size = messages[i].Tag, size+len(messages[i].Key)+len(messages[i].Payload)+framing
+	}
+	batch := slices.Grow(codec.AppendMessagesHead(nil, stream.Producer(tags), len(messages)), min(size, l.CallBytes))
 	for i := range messages {
 		m := &messages[i]
-		one := codec.Message{Key: []byte(m.Key), EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON}
+		encoded := codec.Message{Key: []byte(m.Key), EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON}
 		if !m.Properties.IsNull() {
 			if m.Properties.Kind() != value.KindObject || slices.ContainsFunc(m.Properties.Members(), func(p value.Member) bool { return p.Value.Kind() != value.KindString }) {
 				return nil, atIndex(i, Fail(BadParameter, "the properties of a message are an object of strings"))
 			}
-			one.Properties = value.AppendJSON(nil, m.Properties)
+			encoded.Properties = value.AppendJSON(nil, m.Properties)
 		}
-		if n := len(one.Key) + len(one.Properties) + len(one.Payload); n > l.MessageBytes {
+		if n := len(encoded.Key) + len(encoded.Properties) + len(encoded.Payload); n > l.MessageBytes {
 			return nil, atIndex(i, Fail(DocumentTooLarge, "a message has %d bytes, at most %d are allowed", n, l.MessageBytes))
 		}
-		if batch = codec.AppendMessage(batch, &one); len(batch) > l.CallBytes {
+		if batch = codec.AppendMessage(batch, &encoded); len(batch) > l.CallBytes {
 			return nil, atIndex(i, Fail(BodyTooLarge, "a call publishes at most %d bytes: use several", l.CallBytes))
 		}
 	}
@@ -277,7 +278,7 @@ func atIndex(i int, e *Error) *Error {
 	return e
 }
 
-// MayPublish fails where Publish would, whatever the messages.
+// MayPublish returns the error that Publish would return for any message to the stream.
 func (s Streams) MayPublish(c *Call, stream string) error {
 	v, _, err := streamFor(c, stream, policy.Write)
 	if err == nil {
@@ -287,8 +288,9 @@ func (s Streams) MayPublish(c *Call, stream string) error {
 	return err
 }
 
-// Publish publishes messages in one transaction, and gives their ids. Those of a transaction that the call takes part in have none before
-// its commit.
+// Publish publishes messages in one transaction, and returns their ids. If the
+// call has joined a transaction, it returns no ids, because the commit assigns
+// them.
 func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages []StreamMessage) ([]string, error) {
 	if err := s.MayPublish(c, stream); err != nil {
 		return nil, err
@@ -305,7 +307,7 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 	if c.joined != nil {
 		return nil, c.joined.publish(stream, batch)
 	}
-	receipt, err := s.service.carryOut(ctx, c, fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: stream, Batch: batch}}, Idempotency: c.Idempotency})
+	receipt, err := s.service.commitAsCaller(ctx, c, fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: stream, Batch: batch}}, Idempotency: c.Idempotency})
 	if err != nil {
 		return nil, AsError(err)
 	}

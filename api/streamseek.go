@@ -2,17 +2,19 @@ package api
 
 import (
 	"context"
+
+	"github.com/selvedge-db/selvedge/stream"
 )
 
-// SeekRequest moves a subscription to a place in its stream.
+// SeekRequest moves a subscription to a position in its stream.
 type SeekRequest struct {
 	Stream, Subscription string
 	After                string // as for Read
 	DryRun               bool   // changes nothing
 }
 
-// Seek moves a subscription to a place, back to deliver messages again or forward to skip them, and describes it as it is then. Its
-// consumers end, and can join again.
+// Seek moves a subscription back, to deliver messages again, or forward, to skip them, and describes the result. Its consumers end, and can
+// join again.
 func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (SubscriptionInfo, error) {
 	if r.After == "" {
 		return SubscriptionInfo{}, Fail(BadParameter, "after is missing: want earliest, latest, a time as in 2026-01-31T12:00:00Z, or the id of a message")
@@ -21,49 +23,53 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 	if err != nil {
 		return info, err
 	}
-	at, key, err := subscriptionOf(c, r.Stream, r.Subscription)
+	ref, err := s.locate(c, r.Stream, r.Subscription)
 	if err != nil {
 		return info, err
 	}
 	if r.DryRun {
-		info.Backlog, err = backlogAfter(at, r.After)
+		info.Backlog, err = backlogAfter(ref.Log, r.After)
 		return info, err
 	}
-	if err := mayManage(c, at, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
+	if err := mayManage(c, ref.Cursor, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
 		return SubscriptionInfo{}, err
 	}
-	if g, err := sharedOf(c, r.Stream, r.Subscription, mayManage); err != nil || g != nil {
-		if err == nil {
-			err = globalVerbs{s}.moveGlobal(ctx, c, g, r.After)
-		}
-		if err != nil {
-			return info, streamError(err)
-		}
-		return s.Subscription(ctx, c, r.Stream, r.Subscription)
+	if ref, err = s.resolve(c, r.Stream, r.Subscription, mayManage); err != nil {
+		return info, err
 	}
-	err = s.service.streams.Replace(ctx, key, func() error {
-		if err := at.loadToManage(c); err != nil {
-			return err
-		}
-		return s.declare(ctx, c, at, r.After, at.record.SubscriptionSpec)
+	isSession, err := s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error {
+		m.Disconnect(ctx, c, r.Subscription)
+		return m.Move(ctx, c, r.Stream, r.Subscription, r.After)
 	})
+	switch {
+	case isSession || err != nil:
+	case ref.global != nil:
+		err = s.moveGlobal(ctx, c, ref, r.After)
+	default:
+		err = ref.coordinator.Subscriptions().Replace(ctx, ref.Key(), func() error {
+			if err := loadToManage(c, ref.Cursor); err != nil {
+				return err
+			}
+			return s.storeLocal(ctx, c, ref.Cursor, r.After, ref.Spec)
+		})
+	}
 	if err != nil {
-		return info, streamError(err)
+		return info, stream.Translate(err)
 	}
 	return s.Subscription(ctx, c, r.Stream, r.Subscription)
 }
 
-// backlogAfter is how many messages a subscription has not handled that begins at a place.
-func backlogAfter(at *storedStream, place string) (int64, error) {
-	v, in, err := at.open()
+// backlogAfter returns the backlog of a subscription that begins at a position.
+func backlogAfter(l stream.Log, position string) (int64, error) {
+	v, coll, err := l.Open()
 	if err != nil {
-		return 0, streamError(err)
+		return 0, stream.Translate(err)
 	}
 	defer shut(v)
-	after, err := placeOf(v, in, place)
+	after, err := stream.Seek(v, coll, position)
 	if err != nil {
 		return 0, err
 	}
-	n, err := countAfter(v, in, after)
+	n, err := stream.CountAfter(v, coll, after)
 	return n, orNil(err)
 }

@@ -3,154 +3,79 @@ package api
 import (
 	"cmp"
 	"context"
-	"strings"
-	"time"
+	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/compute/streaming"
-	"github.com/selvedge-db/selvedge/compute/subscription"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// SubscriptionSpec declares a subscription. It is stored as JSON.
-type SubscriptionSpec struct {
-	Type       string `json:"type"`                 // exclusive (default), failover, shared or key-shared
-	AckTimeout int64  `json:"ackTimeout,omitempty"` // milliseconds; 0 for none
-	RetryDelay int64  `json:"retryDelay,omitempty"` // milliseconds before the second delivery; doubles up to a minute
-	Attempts   int    `json:"attempts,omitempty"`   // deliveries before a message is dead; 0 for any number
-	DeadLetter string `json:"deadLetter,omitempty"` // the stream for dead messages
-	Filter     string `json:"filter,omitempty"`     // which messages its consumers want, as a gateway writes it; the others are acknowledged unseen
-	Scope      string `json:"scope,omitempty"`      // ScopeGlobal when all locations share it; empty for one of this location alone
-	Pipeline   string `json:"pipeline,omitempty"`   // the pipeline that handles the messages; empty for consumers
-	Creator    string `json:"creator,omitempty"`    // see creatorOf; set by the database, and empty in what earlier versions stored
-	Private    bool   `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
-}
+// SubscriptionSpec declares a subscription.
+type SubscriptionSpec = stream.Spec
 
 // SubscriptionInfo describes a subscription.
 type SubscriptionInfo struct {
 	Name string
 	SubscriptionSpec
-	Consumers int         // at this location
-	Backlog   int64       // messages that are not acknowledged
-	Skipped   int64       // messages that retention removed before they were
-	Slices    []SliceInfo // of a global subscription: those with a home
-	Worker    bool        // it belongs to a function or pipeline, so no caller can use or change it
-}
-
-var subscriptionTypes = map[string]subscription.Mode{"exclusive": subscription.Exclusive, "failover": subscription.Failover,
-	"shared": subscription.Shared, "key-shared": subscription.KeyShared}
-
-const (
-	mostAckTimeout  = int64(24 * time.Hour / time.Millisecond)
-	defaultRetry    = int64(1000)
-	longestBackoff  = time.Minute
-	deadLetterEnd   = "-DLQ"
-	positionPace    = 200 * time.Millisecond
-	defaultWindow   = 1000
-	subscriptionMax = 64
-)
-
-// check completes a normalized declaration, and refuses what it cannot be. A stream for dead messages that the caller names is one that the
-// caller may write to.
-func (p *SubscriptionSpec) check(c *Call, stream, name string) error {
-	if name == "" || len(name) > subscriptionMax || strings.ContainsAny(name, "\x00/") {
-		return Fail(BadName, "a subscription has a name of 1 to %d bytes without slashes", subscriptionMax)
-	}
-	switch _, ok := subscriptionTypes[p.Type]; {
-	case !ok:
-		return Fail(BadParameter, "type %s: want exclusive, failover, shared or key-shared", quote(p.Type))
-	case p.Scope != "" && p.Scope != ScopeGlobal:
-		return Fail(BadParameter, "scope %s: want local or global", quote(p.Scope))
-	case p.AckTimeout < 0 || p.AckTimeout > mostAckTimeout || p.RetryDelay < 0 || p.RetryDelay > mostAckTimeout:
-		return Fail(BadParameter, "ackTimeout and retryDelay are from 0 to %d milliseconds", mostAckTimeout)
-	case p.Attempts < 0 || p.Attempts > 1000:
-		return Fail(BadParameter, "attempts is %d, want 0 to 1000", p.Attempts)
-	case p.Attempts == 0 && p.DeadLetter != "":
-		return Fail(BadParameter, "deadLetter needs attempts: say after how many deliveries a message is dead")
-	case p.Attempts == 0:
-		return nil
-	}
-	if p.DeadLetter == "" {
-		p.DeadLetter = defaultDeadLetter(stream, name)
-	} else if c.Rights != nil && !c.Rights.Collection(p.DeadLetter).Right().Has(policy.Write) {
-		return AsError(policy.Missing(policy.Write, p.DeadLetter))
-	}
-	if err := mayRequest(c, p.DeadLetter); err != nil {
-		return err
-	}
-	if err := checkName("stream for dead messages", p.DeadLetter, false); err != nil {
-		return err
-	}
-	if in, ok := c.Fabric.Collection(p.DeadLetter); ok && in.Stream == nil || p.DeadLetter == stream {
-		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(p.DeadLetter))
-	}
-	return mayDerive(c, p.DeadLetter)
-}
-
-func (p *SubscriptionSpec) config(window int) streaming.Config {
-	retry := p.RetryDelay
-	if retry == 0 {
-		retry = defaultRetry
-	}
-	return streaming.Config{Pace: positionPace, Config: subscription.Config{Mode: subscriptionTypes[p.Type], Timeout: time.Duration(p.AckTimeout) * time.Millisecond,
-		Backoff: time.Duration(retry) * time.Millisecond, BackoffMost: max(longestBackoff, time.Duration(retry)*time.Millisecond), Attempts: uint16(p.Attempts), Window: window}}
-}
-
-// subscriptionOf finds a subscription, which may not exist yet. The name is that of the Book.
-func subscriptionOf(c *Call, stream, name string) (*storedStream, string, error) {
-	v, in, err := streamFor(c, stream, policy.Read)
-	if err != nil {
-		return nil, "", err
-	}
-	shut(v)
-	s := &storedStream{fabric: c.Fabric, core: c.Fabric.Core(), name: stream, id: in.ID(), subscription: name}
-	return s, strings.Join([]string{c.Tenant, c.FabricName, in.ID(), name}, "\x00"), nil
+	Consumers  int             // at this location
+	Backlog    int64           // messages that are not acknowledged
+	Skipped    int64           // messages that retention removed before they were acknowledged
+	Partitions []PartitionInfo // of a global subscription: those that were claimed or have a backlog
+	Worker     bool            // it belongs to a function or pipeline, so no caller can use or change it
 }
 
 // Subscribe is Declare with all members of the declaration.
-func (s Streams) Subscribe(ctx context.Context, c *Call, stream, name, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
+func (s Streams) Subscribe(ctx context.Context, c *Call, streamName, name, from string, spec SubscriptionSpec) (SubscriptionInfo, error) {
 	if spec.Pipeline != "" { // no request can set it: the call deploys that pipeline
 		c.OwnSubscription = name
 	}
-	return s.Declare(ctx, c, stream, name, from, func(p *SubscriptionSpec) { *p = spec })
+	return s.Declare(ctx, c, streamName, name, from, func(p *SubscriptionSpec) { *p = spec })
 }
 
-// Declare makes a subscription that begins at a place in the stream: FromLatest when empty. One that exists keeps its position, and gets
-// the change while it has no consumers. Seek moves it.
-func (s Streams) Declare(ctx context.Context, c *Call, stream, name, from string, change SubscriptionChange) (SubscriptionInfo, error) {
-	at, key, err := subscriptionOf(c, stream, name)
+// Declare creates a subscription that begins at a position in the stream, by
+// default FromLatest. An existing one keeps its position, which Seek moves, and
+// accepts the change only while it has no consumers.
+func (s Streams) Declare(ctx context.Context, c *Call, streamName, name, from string, change SubscriptionChange) (SubscriptionInfo, error) {
+	ref, err := s.locate(c, streamName, name)
 	if err != nil {
 		return SubscriptionInfo{}, err
 	}
-	stored, err := at.declaration()
+	stored, err := storedSpec(ref.Cursor)
 	if err != nil {
 		return SubscriptionInfo{}, err
 	}
-	spec, err := revise(c, at, stored, change)
+	spec, err := applySpecChange(c, ref.Cursor, stored, change)
 	if err != nil {
 		return SubscriptionInfo{}, err
 	}
 	if spec.Scope == ScopeGlobal {
-		return globalVerbs{s}.share(ctx, c, at, from, change)
+		return s.declareGlobal(ctx, c, ref, from, change)
 	}
-	if err := notGlobal(at); err != nil {
-		return SubscriptionInfo{}, err
+	if g, err := partition.Lookup(ref.Log, name); err != nil || g != nil {
+		return SubscriptionInfo{}, cmp.Or(stream.Translate(err), errIsGlobal(name))
 	}
 	if stored == nil || *stored != spec {
-		if err := s.service.streams.Alone(ctx, key, func() error { return s.declareLocal(ctx, c, at, from, change) }); err != nil {
-			return SubscriptionInfo{}, streamError(err)
+		if err := ref.whileIdle(ctx, func() error { return s.declareLocal(ctx, c, ref, from, change) }); err != nil {
+			return SubscriptionInfo{}, err
 		}
 	}
-	return s.Subscription(ctx, c, stream, name)
+	return s.Subscription(ctx, c, streamName, name)
+}
+
+// whileIdle changes a local subscription, and fails if it has consumers.
+func (ref *subscriptionRef) whileIdle(ctx context.Context, change func() error) error {
+	return stream.Translate(ref.coordinator.Subscriptions().WhileIdle(ctx, ref.Key(), change))
 }
 
 // declareLocal loads a local subscription that has no consumers, and changes or creates it.
-func (s Streams) declareLocal(ctx context.Context, c *Call, at *storedStream, from string, change SubscriptionChange) error {
-	stored, err := at.loadDeclaration()
+func (s Streams) declareLocal(ctx context.Context, c *Call, ref *subscriptionRef, from string, change SubscriptionChange) error {
+	stored, err := loadSpec(ref.Cursor)
 	if err != nil {
 		return err
 	}
-	spec, err := revise(c, at, stored, change)
+	spec, err := applySpecChange(c, ref.Cursor, stored, change)
 	if err != nil || stored != nil && *stored == spec {
 		return err
 	}
@@ -158,43 +83,44 @@ func (s Streams) declareLocal(ctx context.Context, c *Call, at *storedStream, fr
 		return err
 	}
 	if stored != nil {
-		return s.declare(ctx, c, at, "", spec)
+		return s.storeLocal(ctx, c, ref.Cursor, "", spec)
 	}
-	return s.createSubscription(ctx, c, at, func() error {
-		if err := s.oneMoreLocal(c, at); err != nil {
+	return createSubscription(ctx, c, ref, func() error {
+		if err := s.admitLocal(c, ref.Log); err != nil {
 			return err
 		}
-		return s.declare(ctx, c, at, cmp.Or(from, FromLatest), spec)
+		return s.storeLocal(ctx, c, ref.Cursor, cmp.Or(from, FromLatest), spec)
 	})
 }
 
-// oneMoreLocal refuses a local subscription beyond the limits.
-func (s Streams) oneMoreLocal(c *Call, at *storedStream) error {
-	v, in, err := at.open()
+// admitLocal refuses a local subscription beyond the limits.
+func (s Streams) admitLocal(c *Call, l stream.Log) error {
+	v, coll, err := l.Open()
 	if err != nil {
 		return err
 	}
 	defer shut(v)
-	all := 0
-	if err := v.Positions(in, func(fabric.Position) bool { all++; return true }); err != nil {
+	total := 0
+	if err := v.Positions(coll, func(fabric.Position) bool { total++; return true }); err != nil {
 		return err
 	}
-	return admitSubscription(c, at.name, all, s.service.limits.Streams.Subscriptions, func(creator string) (own int, failed error) {
-		err := v.Positions(in, func(p fabric.Position) bool {
-			var r subscriptionRecord
-			if r, failed = readSubscription(p.Data); r.Creator == creator {
+	return admitSubscription(c, l.Name, total, s.service.limits.Streams.Subscriptions, func(creator string) (own int, decodeErr error) {
+		err := v.Positions(coll, func(p fabric.Position) bool {
+			var r stream.Record
+			if r, decodeErr = stream.DecodeRecord(p.Data); r.Spec.Creator == creator {
 				own++
 			}
-			return failed == nil
+			return decodeErr == nil
 		})
-		return own, cmp.Or(err, failed)
+		return own, cmp.Or(err, decodeErr)
 	})
 }
 
-// declare stores the declaration of a subscription that has no consumers, and moves it to a place unless that is empty.
-func (s Streams) declare(ctx context.Context, c *Call, at *storedStream, from string, spec SubscriptionSpec) error {
+// storeLocal stores the declaration of a local subscription that has no
+// consumers, and moves it to a position unless that is empty.
+func (s Streams) storeLocal(ctx context.Context, c *Call, cursor *stream.Cursor, from string, spec SubscriptionSpec) error {
 	if from != "" {
-		v, in, err := at.open()
+		v, coll, err := cursor.Open()
 		if err != nil {
 			return err
 		}
@@ -202,184 +128,147 @@ func (s Streams) declare(ctx context.Context, c *Call, at *storedStream, from st
 		if err := c.settle(ctx, v); err != nil {
 			return err
 		}
-		if at.record, err = startAt(v, in, from, c.Fabric.Seen()); err != nil {
-			return err
-		}
-		at.passed = at.record.Position.Upto.Number
-	}
-	if spec.DeadLetter != "" { // so that it can be read and subscribed to before a message is dead
-		if err := ensureDerived(ctx, c.Fabric, spec.DeadLetter, true, at.name); err != nil {
+		if err := cursor.Seek(v, coll, from); err != nil {
 			return err
 		}
 	}
-	at.record.SubscriptionSpec = spec
-	t, err := at.transaction()
+	if spec.DeadLetter != "" { // create it first, so that callers can subscribe before the first dead letter
+		if err := stream.EnsureDerived(ctx, c.Fabric, spec.DeadLetter, true, cursor.Name); err != nil {
+			return err
+		}
+	}
+	cursor.Spec = spec
+	t, err := cursor.Transaction()
 	if err != nil {
 		return err
 	}
-	_, err = s.service.carryOut(ctx, c, t)
+	_, err = s.service.commitAsCaller(ctx, c, t)
 	return err
 }
 
-func noSubscription(stream, name string) error {
-	return Fail(SubscriptionNotFound, "the stream %s has no subscription %s", quote(stream), quote(name))
-}
-
-// Subscriptions lists the subscriptions of a stream by name.
-func (s Streams) Subscriptions(ctx context.Context, c *Call, stream string) ([]SubscriptionInfo, error) {
-	return s.subscriptions(ctx, c, stream, "")
+// Subscriptions lists the subscriptions of a stream by name, with its MQTT sessions up to a limit.
+func (s Streams) Subscriptions(ctx context.Context, c *Call, streamName string) ([]SubscriptionInfo, error) {
+	return s.subscriptions(ctx, c, streamName, "", s.service.Sessions.listed)
 }
 
 // Subscription describes one subscription.
-func (s Streams) Subscription(ctx context.Context, c *Call, stream, name string) (SubscriptionInfo, error) {
-	all, err := s.subscriptions(ctx, c, stream, name)
+func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name string) (SubscriptionInfo, error) {
+	all, err := s.subscriptions(ctx, c, streamName, name, 1)
 	if err != nil {
 		return SubscriptionInfo{}, err
 	}
 	if len(all) == 0 {
-		return SubscriptionInfo{}, noSubscription(stream, name)
+		return SubscriptionInfo{}, stream.NoSubscription(streamName, name)
 	}
 	return all[0], nil
 }
 
-func (s Streams) subscriptions(ctx context.Context, c *Call, stream, only string) (out []SubscriptionInfo, err error) {
-	v, in, err := streamFor(c, stream, policy.Read)
+// subscriptions describes the subscription named only, or all when only is empty.
+func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
+	v, coll, err := streamFor(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
 	}
 	defer shut(v)
-	var failed error
-	err = v.Positions(in, func(p fabric.Position) bool {
+	coordinator, err := s.service.delivery(c.Tenant, c.FabricName)
+	if err != nil {
+		return nil, err
+	}
+	l := stream.NewLog(c.Fabric, streamName, coll.ID())
+	var visitErr error
+	err = v.Positions(coll, func(p fabric.Position) bool {
 		if only != "" && p.Name != only {
 			return p.Name < only
 		}
-		r, err := readSubscription(p.Data)
-		if err != nil {
-			failed = err
+		var r stream.Record
+		if r, visitErr = stream.DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		one := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.SubscriptionSpec, Skipped: int64(p.Skipped)}
-		if one.Backlog, err = countAfter(v, in, r.Position.Upto); err != nil {
-			failed = err
-		}
-		one.Backlog += int64(len(r.Position.Left))
-		one.Consumers = s.service.streams.Consumers(strings.Join([]string{c.Tenant, c.FabricName, in.ID(), p.Name}, "\x00"))
-		out = append(out, one)
-		return failed == nil
+		info := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.Spec, Skipped: int64(p.Skipped), Consumers: coordinator.Subscriptions().Consumers(l.Cursor(p.Name).Key())}
+		info.Backlog, visitErr = stream.CountAfter(v, coll, r.Position.Upto)
+		info.Backlog += int64(len(r.Position.Left))
+		out = append(out, info)
+		return visitErr == nil
 	})
-	if err == nil {
-		err = failed
+	if err = cmp.Or(err, visitErr); err == nil {
+		out, err = s.withGlobal(c, v, coll, only, out)
 	}
-	if err == nil {
-		out, err = globalVerbs{s}.withGlobal(c, v, in, only, out)
+	if sessions := s.service.Sessions.gateway.Load(); err == nil && sessions != nil && (only == "" || IsSessionSubscription(only)) {
+		var list []SubscriptionInfo
+		list, err = (*sessions).List(ctx, c, streamName, only, maxSessions)
+		out = append(out, list...)
+		slices.SortStableFunc(out, func(a, b SubscriptionInfo) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	if err != nil {
 		return nil, AsError(err)
 	}
 	for i := range out {
-		out[i].Worker = notOfWorker(stream, out[i].Name, &out[i].SubscriptionSpec) != nil
+		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil
 	}
 	return out, c.settle(ctx, v)
 }
 
-// Declared finds the subscriptions with a name in all streams that the caller may read.
-func (s Streams) Declared(ctx context.Context, c *Call, name string) (map[string]SubscriptionSpec, error) {
-	streams, err := s.List(ctx, c)
+// Unsubscribe removes a subscription that has no consumers, and reports whether it existed.
+func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name string) (found bool, err error) {
+	ref, err := s.resolve(c, streamName, name, mayManage)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	out := map[string]SubscriptionSpec{}
-	for i := range streams {
-		at, _, err := subscriptionOf(c, streams[i].Name, name)
-		if err != nil {
-			continue // the stream was dropped, or the caller may not read it
-		}
-		found, err := at.load()
-		if err != nil {
-			return nil, streamError(err)
-		}
-		if found {
-			out[at.name] = at.record.SubscriptionSpec
-		}
-	}
-	return out, nil
-}
-
-// Unsubscribe removes a subscription that has no consumers, and tells whether it was there.
-func (s Streams) Unsubscribe(ctx context.Context, c *Call, stream, name string) (found bool, err error) {
-	if g, err := sharedOf(c, stream, name, mayManage); err != nil || g != nil {
-		if err == nil {
-			err = globalVerbs{s}.removeGlobal(ctx, c, g)
-		}
+	if ref.global != nil {
+		err = s.removeGlobal(ctx, c, ref.global)
 		return err == nil, err
 	}
-	err = s.alone(ctx, c, stream, name, func(*storedStream) error {
-		_, err := s.service.carryOut(ctx, c, fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: stream, Name: name}}})
-		return err
-	})
+	found, err = s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error { return m.Remove(ctx, c, streamName, name) })
+	if !found && err == nil {
+		err = ref.whileIdle(ctx, func() error {
+			if err := loadToManage(c, ref.Cursor); err != nil {
+				return err
+			}
+			_, err := s.service.commitAsCaller(ctx, c, fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: streamName, Name: name}}})
+			return err
+		})
+	}
 	if err != nil && AsError(err).Code == SubscriptionNotFound {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// SkipBacklog moves a subscription that has no consumers to a place; FromLatest acknowledges all of its messages.
-func (s Streams) SkipBacklog(ctx context.Context, c *Call, stream, name, to string) error {
-	if g, err := sharedOf(c, stream, name, mayManage); err != nil || g != nil {
-		if err == nil {
-			err = globalVerbs{s}.moveGlobal(ctx, c, g, to)
-		}
+// SkipBacklog moves a subscription that has no consumers to a position;
+// FromLatest acknowledges all of its messages.
+func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to string) error {
+	ref, err := s.resolve(c, streamName, name, mayManage)
+	if err != nil {
 		return err
 	}
-	return s.alone(ctx, c, stream, name, func(at *storedStream) error {
-		return s.declare(ctx, c, at, to, at.record.SubscriptionSpec)
+	if ref.global != nil {
+		return s.moveGlobal(ctx, c, ref, to)
+	}
+	if found, err := s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error { return m.Move(ctx, c, streamName, name, to) }); found || err != nil {
+		return err
+	}
+	return ref.whileIdle(ctx, func() error {
+		if err := loadToManage(c, ref.Cursor); err != nil {
+			return err
+		}
+		return s.storeLocal(ctx, c, ref.Cursor, to, ref.Spec)
 	})
 }
 
-// OnAll runs Unsubscribe or another verb for the subscriptions of all streams that have the name, or for all when it is empty, except
-// those of functions and pipelines. It goes on after an error, and returns the first.
-func (s Streams) OnAll(ctx context.Context, c *Call, name string, verb func(stream, name string) error) error {
+// ForEachSubscription runs Unsubscribe or another verb for the subscriptions with a name in all streams. Without a name it runs for all subscriptions
+// except those of functions and pipelines. It continues after an error, and returns the first.
+func (s Streams) ForEachSubscription(ctx context.Context, c *Call, name string, verb func(streamName, name string) error) error {
 	streams, err := s.List(ctx, c)
 	for i := range streams {
-		list, failed := s.subscriptions(ctx, c, streams[i].Name, name)
-		if err == nil && failed != nil && AsError(failed).Code != Forbidden {
-			err = failed
+		list, listErr := s.subscriptions(ctx, c, streams[i].Name, name, math.MaxInt)
+		if err == nil && listErr != nil && AsError(listErr).Code != Forbidden {
+			err = listErr
 		}
 		for k := range list {
-			if name == "" && list[k].Worker {
-				continue
-			}
-			if failed := verb(streams[i].Name, list[k].Name); err == nil {
-				err = failed
+			if name != "" || !list[k].Worker {
+				err = cmp.Or(err, verb(streams[i].Name, list[k].Name))
 			}
 		}
 	}
 	return err
-}
-
-// alone changes a local subscription that has no consumers, for a caller who may manage it.
-func (s Streams) alone(ctx context.Context, c *Call, stream, name string, do func(*storedStream) error) error {
-	at, key, err := subscriptionOf(c, stream, name)
-	if err != nil {
-		return err
-	}
-	return streamError(s.service.streams.Alone(ctx, key, func() error {
-		if err := at.loadToManage(c); err != nil {
-			return err
-		}
-		return do(at)
-	}))
-}
-
-// loadToManage loads a local subscription that has to exist. It repeats the check of the caller, as another caller may have created
-// the subscription again.
-func (s *storedStream) loadToManage(c *Call) error {
-	stored, err := s.loadDeclaration()
-	if err != nil {
-		return err
-	}
-	if stored == nil {
-		return noSubscription(s.name, s.subscription)
-	}
-	return mayManage(c, s, stored)
 }

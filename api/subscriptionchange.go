@@ -1,28 +1,24 @@
 package api
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/stream"
+)
 
 // SubscriptionChange sets members of a declaration. It gets the stored declaration, or an empty one for a new subscription, and may run more than once.
 type SubscriptionChange func(*SubscriptionSpec)
 
-// normalize gives each type and scope one spelling.
-func (p *SubscriptionSpec) normalize() {
-	if p.Type == "" {
-		p.Type = "exclusive"
-	}
-	if p.Scope == "local" {
-		p.Scope = ""
-	}
-	p.Type = strings.ReplaceAll(strings.ToLower(p.Type), "_", "-")
+const deadLetterSuffix = "-DLQ"
+
+func defaultDeadLetter(cursor *stream.Cursor) string {
+	return strings.ReplaceAll(cursor.Name, ":", "-") + "-" + cursor.Subscription + deadLetterSuffix
 }
 
-func defaultDeadLetter(stream, subscription string) string {
-	return strings.ReplaceAll(stream, ":", "-") + "-" + subscription + deadLetterEnd
-}
-
-// revise gives the declaration after a change, if it is valid and the caller may make it. Every consumer may repeat the stored declaration.
+// applySpecChange returns the declaration after a change, if it is valid and the caller may make it. Every consumer may repeat the stored declaration.
 // stored is nil for a subscription that does not exist.
-func revise(c *Call, at *storedStream, stored *SubscriptionSpec, change SubscriptionChange) (SubscriptionSpec, error) {
+func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, change SubscriptionChange) (SubscriptionSpec, error) {
 	before := SubscriptionSpec{Creator: creatorOf(c)}
 	if stored != nil {
 		before = *stored
@@ -30,31 +26,49 @@ func revise(c *Call, at *storedStream, stored *SubscriptionSpec, change Subscrip
 	spec := before
 	change(&spec)
 	spec.Creator = before.Creator
-	spec.normalize()
+	spec.Normalize()
 	if stored != nil && spec == before {
-		return spec, mayConsume(c, at, stored)
+		return spec, mayConsume(c, cursor, stored)
 	}
 	if stored != nil && spec.Pipeline != before.Pipeline && before.Pipeline == "" {
-		return spec, Fail(BadParameter, "%s has a subscription %s that is not the pipeline's: remove it first, or use another name", quote(at.name), quote(at.subscription))
+		return spec, Fail(BadParameter, "%s has a subscription %s that is not the pipeline's: remove it first, or use another name", quote(cursor.Name), quote(cursor.Subscription))
 	}
-	// A stored dead-letter stream goes with its attempts. The default one needs no right of the caller, so check has to derive it again.
-	if spec.DeadLetter == before.DeadLetter && (spec.Attempts == 0 || spec.DeadLetter == defaultDeadLetter(at.name, at.subscription)) {
+	// A stored dead-letter stream is cleared when the limit on attempts is
+	// removed. The default stream needs no right of the caller, so
+	// checkDeadLetter has to derive it again.
+	if spec.DeadLetter == before.DeadLetter && (spec.Attempts == 0 || spec.DeadLetter == defaultDeadLetter(cursor)) {
 		spec.DeadLetter = ""
 	}
-	if err := spec.check(c, at.name, at.subscription); err != nil {
+	if err := spec.Validate(cursor.Subscription); err != nil {
+		return spec, err
+	}
+	if err := checkDeadLetter(c, cursor, &spec); err != nil {
 		return spec, err
 	}
 	if stored != nil && spec == before {
-		return spec, mayConsume(c, at, stored)
+		return spec, mayConsume(c, cursor, stored)
 	}
-	return spec, mayManage(c, at, stored)
+	return spec, mayManage(c, cursor, stored)
 }
 
-// loadDeclaration is load that gives the declaration of the local subscription, or nil when there is none.
-func (s *storedStream) loadDeclaration() (*SubscriptionSpec, error) {
-	if found, err := s.load(); err != nil || !found {
-		return nil, err
+// checkDeadLetter fills in the default dead-letter stream, and refuses one that the caller may not write to.
+func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) error {
+	switch {
+	case spec.Attempts == 0:
+		return nil
+	case spec.DeadLetter == "":
+		spec.DeadLetter = defaultDeadLetter(cursor)
+	case c.Rights != nil && !c.Rights.Collection(spec.DeadLetter).Right().Has(policy.Write):
+		return AsError(policy.Missing(policy.Write, spec.DeadLetter))
 	}
-	spec := s.record.SubscriptionSpec
-	return &spec, nil
+	if err := mayRequest(c, spec.DeadLetter); err != nil {
+		return err
+	}
+	if err := checkName("stream for dead messages", spec.DeadLetter, false); err != nil {
+		return err
+	}
+	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {
+		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(spec.DeadLetter))
+	}
+	return mayTakeDeadLetters(c, spec.DeadLetter)
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
 // Every use of a subscription needs the right to read its stream. This file has the rules beyond that.
@@ -14,7 +17,8 @@ import (
 // sessionPrefix begins the names of the subscriptions of MQTT sessions.
 const sessionPrefix = "mqtt:"
 
-// SessionSubscription names the subscriptions of an MQTT client. The same client id has another name under another credential.
+// SessionSubscription names the subscriptions of an MQTT client. The name
+// depends on both the client id and the credential.
 func SessionSubscription(c *Call, client string) string {
 	sum := sha256.Sum256([]byte(c.Identity.Bearer() + "\x00" + client))
 	id := hex.EncodeToString(sum[:])
@@ -42,98 +46,77 @@ func administersStream(c *Call, stream string) bool {
 	return c.Rights.Collection(stream).Right().Has(policy.Admin)
 }
 
-// declaration reads the stored declaration of the local or global subscription. It is nil when there is neither.
-func (s *storedStream) declaration() (*SubscriptionSpec, error) {
-	local := storedStream{fabric: s.fabric, core: s.core, name: s.name, id: s.id, subscription: s.subscription}
-	found, err := local.load()
-	if err != nil || found {
-		return &local.record.SubscriptionSpec, streamError(err)
-	}
-	g, err := globalOf(&local)
-	if g == nil {
-		return nil, streamError(err)
-	}
-	return &g.spec, streamError(err)
-}
-
-// notOfWorker refuses the subscription of a function or pipeline, even to administrators: a message that they moved or took would be
+// refuseWorkerSubscription refuses the subscription of a function or pipeline, even to administrators: a message that they moved or took would be
 // handled twice or never. stored is nil for a subscription that does not exist.
-func notOfWorker(stream, name string, stored *SubscriptionSpec) error {
+func refuseWorkerSubscription(stream, name string, stored *SubscriptionSpec) error {
 	switch {
 	case stored != nil && stored.Pipeline != "":
 		return Fail(SubscriptionInUse, "it is that of the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(stored.Pipeline)).
 			WithHelp("Only the pipeline uses this subscription. DELETE /pipelines/NAME removes both.")
-	case strings.HasPrefix(name, functionPrefix), strings.HasPrefix(name, pipelinePrefix) && strings.HasSuffix(stream, pipelineRequests):
+	case strings.HasPrefix(name, trigger.SubscriptionPrefix), strings.HasPrefix(name, pipelinerunner.SubscriptionPrefix) && strings.HasSuffix(stream, pipelinerunner.OutboxSuffix):
 		return Fail(Forbidden, "the subscription %s is reserved for a function or pipeline: use another name", quote(name))
 	}
 	return nil
 }
 
 // mayManage refuses callers who may not create, change, move or remove a subscription.
-func mayManage(c *Call, at *storedStream, stored *SubscriptionSpec) error {
-	name := at.subscription
+func mayManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
+	name := cursor.Subscription
 	if name == c.OwnSubscription {
 		return nil
 	}
-	if err := notOfWorker(at.name, name, stored); err != nil {
+	if err := refuseWorkerSubscription(cursor.Name, name, stored); err != nil {
 		return err
 	}
 	switch {
 	case stored == nil && IsSessionSubscription(name):
 		return Fail(Forbidden, "the subscription %s is reserved for an MQTT session: use another name", quote(name))
-	case stored == nil, administersStream(c, at.name), stored.Creator == creatorOf(c):
+	case stored == nil, administersStream(c, cursor.Name), stored.Creator == creatorOf(c):
 		return nil
 	case stored.Creator != "" || IsSessionSubscription(name):
 		return Fail(Forbidden, "another caller created the subscription %s: this needs the right to admin the stream %s; or use a subscription of your own",
-			quote(name), quote(at.name))
-	case !c.Rights.Collection(at.name).Right().Has(policy.Write):
+			quote(name), quote(cursor.Name))
+	case !c.Rights.Collection(cursor.Name).Right().Has(policy.Write):
 		return Fail(Forbidden, "the creator of the subscription %s is not known: this needs the right to write the stream %s; or use a subscription of your own",
-			quote(name), quote(at.name))
+			quote(name), quote(cursor.Name))
 	}
 	return nil
 }
 
 // mayConsume refuses callers who may not receive or acknowledge the messages of a subscription.
-func mayConsume(c *Call, at *storedStream, stored *SubscriptionSpec) error {
+func mayConsume(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	switch {
-	case at.subscription == c.OwnSubscription:
+	case cursor.Subscription == c.OwnSubscription:
 		return nil
-	case stored != nil && (stored.Private || IsSessionSubscription(at.subscription)):
-		return mayManage(c, at, stored)
+	case stored != nil && (stored.Private || IsSessionSubscription(cursor.Subscription)):
+		return mayManage(c, cursor, stored)
 	}
-	return notOfWorker(at.name, at.subscription, stored)
+	return refuseWorkerSubscription(cursor.Name, cursor.Subscription, stored)
 }
 
-// subscriptionFor is subscriptionOf for a caller that has to pass mayManage or mayConsume. A subscription that does not exist passes: the
-// verb reports that.
-func subscriptionFor(c *Call, stream, name string, may func(*Call, *storedStream, *SubscriptionSpec) error) (*storedStream, string, error) {
-	at, key, err := subscriptionOf(c, stream, name)
-	if err != nil || name == c.OwnSubscription {
-		return at, key, err
-	}
-	stored, err := at.declaration()
-	if err == nil && stored != nil {
-		err = may(c, at, stored)
-	}
-	return at, key, err
-}
+// maxPatternGroups limits the subscriptions of a caller who reads a stream only by topic patterns. They outlive the credential of a device.
+const maxPatternGroups = 10
 
-// admitSubscription refuses one more subscription of a stream that has so many of that scope. Up to the limit every caller is admitted.
-// Beyond it, a tenth more is for callers who have created few, and another tenth for administrators and workers, so that one
-// caller cannot lock out the others. countOwn counts those that the caller has created.
-func admitSubscription(c *Call, stream string, all, limit int, countOwn func(creator string) (int, error)) error {
-	if all < limit {
+// admitSubscription enforces the limit on a stream's subscriptions of one scope. Up to the limit every caller is admitted. Beyond it, a
+// tenth more is reserved for callers who have created few, and another tenth for administrators and workers, so that one caller cannot
+// lock out the others. countOwn counts the subscriptions that the caller has created.
+func admitSubscription(c *Call, stream string, total, limit int, countOwn func(creator string) (int, error)) error {
+	byPatterns := c.Rights.HasTopics() && !c.Rights.MaySubscribe(stream, "#")
+	if total < limit && !byPatterns {
 		return nil
 	}
 	own, err := countOwn(creatorOf(c))
 	if err != nil {
 		return err
 	}
+	if byPatterns && own >= maxPatternGroups {
+		return Fail(TooManyOpen, "the caller has created %d groups in the stream %s, the limit for topic patterns: join an existing group, or have one removed", own, quote(stream))
+	}
 	reserve := (limit + 9) / 10
-	if all < limit+reserve && own < reserve || administersStream(c, stream) && all < limit+2*reserve && own < limit {
+	if total < limit || total < limit+reserve && own < reserve || administersStream(c, stream) && total < limit+2*reserve && own < limit {
 		return nil
 	}
-	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), all)
+	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), total)
 }
 
 // admitDeadLetters refuses a declaration whose dead-letter stream would be one collection more than the plan of the tenant allows.
@@ -141,14 +124,15 @@ func (s Streams) admitDeadLetters(c *Call, spec *SubscriptionSpec) error {
 	if _, exists := c.Fabric.Collection(spec.DeadLetter); exists || spec.DeadLetter == "" {
 		return nil
 	}
-	return oneMore(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) })
+	return checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) })
 }
 
-// createSubscription runs create, which counts the subscriptions of a stream and adds one. Callers without admin take turns, because
-// parallel requests would all see the same count.
-func (s Streams) createSubscription(ctx context.Context, c *Call, at *storedStream, create func() error) error {
-	if administersStream(c, at.name) {
+// createSubscription runs create, which counts the subscriptions of a stream
+// and adds one. Calls without the admin right are serialised, because parallel
+// requests would all see the same count.
+func createSubscription(ctx context.Context, c *Call, ref *subscriptionRef, create func() error) error {
+	if administersStream(c, ref.Name) {
 		return create()
 	}
-	return s.service.streams.Alone(ctx, strings.Join([]string{c.Tenant, c.FabricName, at.id}, "\x00"), create)
+	return ref.coordinator.Subscriptions().WhileIdle(ctx, ref.ID, create)
 }

@@ -2,11 +2,15 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/compute/streaming"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -14,8 +18,9 @@ import (
 func TestSubscriptionsWithoutCreator(t *testing.T) {
 	t.Parallel()
 	f, machine := alone(t), env.Real()
-	s := &Service{clock: machine.Clock, limits: Limits{}.orDefaults(), streams: streaming.NewBook(machine.Clock)}
-	defer s.streams.Close()
+	coordinator := partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+	defer coordinator.Stop()
+	s := &Service{clock: machine.Clock, limits: Limits{}.orDefaults(), delivery: func(string, string) (*partition.Coordinator, error) { return coordinator, nil }}
 	streams := StreamsOf(s)
 	callWith := func(role string) *Call {
 		builtin, _ := policy.Builtin(role)
@@ -37,9 +42,9 @@ func TestSubscriptionsWithoutCreator(t *testing.T) {
 		{session, callWith("write"), false}, {session, callWith("admin"), true}, {session, device, true},
 	} {
 		root := &Call{Fabric: f}
-		at, _, err := subscriptionOf(root, "s", c.name)
+		at, err := streams.locate(root, "s", c.name)
 		if err == nil {
-			err = streams.declare(t.Context(), root, at, FromLatest, SubscriptionSpec{Type: "exclusive"})
+			err = streams.storeLocal(t.Context(), root, at.Cursor, FromLatest, SubscriptionSpec{Type: "exclusive"})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -54,4 +59,21 @@ func TestSubscriptionsWithoutCreator(t *testing.T) {
 			}
 		}
 	}
+}
+
+// alone opens a fabric of one location with a stream s.
+func alone(t *testing.T) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	if err := f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}); err != nil {
+		t.Fatal(err)
+	}
+	spec := fabric.CollectionSpec{Name: "s", Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: time.Hour}}
+	if _, err := f.CreateCollection(t.Context(), spec, nil); err != nil {
+		t.Fatal(err)
+	}
+	return f
 }

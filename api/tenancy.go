@@ -22,15 +22,15 @@ type (
 
 func (s *Service) tenancy() access.Tenancy { return access.TenancyOf(s.access) }
 
-// runsPlanet refuses callers that are not the user root of the planet's own tenant.
-func runsPlanet(c *Call) error {
+// requirePlanetAdmin refuses callers that are not the user root of the planet's own tenant.
+func requirePlanetAdmin(c *Call) error {
 	if !c.Identity.Admin() {
 		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")
 	}
 	return nil
 }
 
-// Tenants lists all tenants for who runs the planet, else the caller's own, without what the operator notes of it.
+// Tenants lists all tenants for the planet's administrator. Other callers get their own tenant, without the operator's notes.
 func (s *Service) Tenants(_ context.Context, c *Call) ([]Tenant, error) {
 	if c.Identity.Admin() {
 		out, err := s.tenancy().All()
@@ -41,19 +41,19 @@ func (s *Service) Tenants(_ context.Context, c *Call) ([]Tenant, error) {
 	return []Tenant{own}, orNil(err)
 }
 
-// Tenant describes a tenant to who runs the planet.
+// Tenant describes a tenant to the planet's administrator.
 func (s *Service) Tenant(_ context.Context, c *Call, name string) (Tenant, error) {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return Tenant{}, err
 	}
 	t, err := s.tenancy().Get(name)
 	return t, orNil(err)
 }
 
-// CreateTenant makes a tenant with the user root and the fabric _system. Without a name it is made of the e-mail address. A
-// tenant may use all locations: those that are given are only looked at.
+// CreateTenant creates a tenant with the user root and the fabric _system. The default name is derived from the e-mail address. A tenant may
+// use all locations, so the given ones are only validated.
 func (s *Service) CreateTenant(ctx context.Context, c *Call, t Tenant, password string, locations []string) (Tenant, error) {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return t, err
 	}
 	if err := s.knownLocations(locations); err != nil {
@@ -62,7 +62,7 @@ func (s *Service) CreateTenant(ctx context.Context, c *Call, t Tenant, password 
 	return makeTenant(ctx, s, t, password)
 }
 
-// makeTenant makes the fabric first: a location that has the record of a tenant knows what belongs to it.
+// makeTenant creates the fabric before the record, so that a location which has the record also knows the fabric.
 func makeTenant(ctx context.Context, s *Service, t Tenant, password string) (Tenant, error) {
 	if t.Name == "" {
 		t.Name = access.TenantName(t.Email)
@@ -71,17 +71,17 @@ func makeTenant(ctx context.Context, s *Service, t Tenant, password string) (Ten
 	case password == "":
 		return t, Fail(BadParameter, "passwd is missing: the password of the tenant's user root")
 	case t.Email != "" && !signup.Plausible(t.Email):
-		return t, Fail(BadParameter, "email %s is no e-mail address", quote(t.Email))
+		return t, Fail(BadParameter, "email %s is not an e-mail address", quote(t.Email))
 	}
-	if err := s.tenancy().Free(&t); err != nil {
+	if err := s.tenancy().CheckNew(&t); err != nil {
 		return t, AsError(err)
 	}
 	err := s.tenancy().Create(ctx, t, password, func() error {
-		if err := s.planet.DropFabric(ctx, t.Name, ""); err != nil { // what is left of an earlier tenant of that name
+		if err := s.planet.DropFabric(ctx, t.Name, ""); err != nil { // removes the remains of an earlier tenant with that name
 			return err
 		}
 		err := s.planet.CreateFabric(ctx, t.Name, FabricSpec{Name: SystemFabric, Metadata: value.Object()})
-		if err != nil && AsError(err).Code == FabricExists { // another location makes the tenant, too
+		if err != nil && AsError(err).Code == FabricExists { // another location is creating the same tenant
 			return nil
 		}
 		return err
@@ -95,26 +95,25 @@ func makeTenant(ctx context.Context, s *Service, t Tenant, password string) (Ten
 
 // ChangeTenant changes a tenant.
 func (s *Service) ChangeTenant(ctx context.Context, c *Call, name string, change TenantChange) (Tenant, error) {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return Tenant{}, err
 	}
 	t, err := s.tenancy().Change(ctx, name, change)
 	return t, orNil(err)
 }
 
-// DropTenant removes a tenant with its fabrics, users and keys. Its credentials are refused first; when that ends halfway it can
-// be done again.
+// DropTenant removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.
 func (s *Service) DropTenant(ctx context.Context, c *Call, name string) error {
-	if err := runsPlanet(c); err != nil {
+	if err := requirePlanetAdmin(c); err != nil {
 		return err
 	}
 	if name == s.access.Home() {
 		return Fail(Forbidden, "the planet's own tenant cannot be removed")
 	}
 	fabrics := s.planet.ListFabrics(name)
-	no := false
-	_, err := s.tenancy().Change(ctx, name, TenantChange{Active: &no})
-	if errors.Is(err, access.ErrTenantNotFound) { // there may be fabrics that another location made while it was removed
+	inactive := false
+	_, err := s.tenancy().Change(ctx, name, TenantChange{Active: &inactive})
+	if errors.Is(err, access.ErrTenantNotFound) { // another location may have created fabrics during the removal
 		return AsError(cmp.Or(s.tenancy().Vacate(name, func() error { return s.planet.DropFabric(ctx, name, "") }), err))
 	}
 	if err != nil {
@@ -126,20 +125,20 @@ func (s *Service) DropTenant(ctx context.Context, c *Call, name string) error {
 	}
 	for _, f := range fabrics {
 		s.states.drop(name, f.Name)
-		s.functions.logs.drop(name, f.Name)
+		s.functions.dropLog(name, f.Name)
 	}
-	theirs := func(o lease.Owner) bool { return o.Tenant == name }
-	s.cursors.Evict(theirs)
-	s.transactions.Evict(theirs)
-	s.jobs.Evict(theirs)
+	ofTenant := func(o lease.Owner) bool { return o.Tenant == name }
+	s.cursors.Evict(ofTenant)
+	s.transactions.Evict(ofTenant)
+	s.jobs.Evict(ofTenant)
 	return orNil(err)
 }
 
-// arriveEvery is how often is looked whether a fabric has come.
-const arriveEvery = 20 * time.Millisecond
+// systemPollInterval is the time between two checks for a tenant's fabric _system.
+const systemPollInterval = 20 * time.Millisecond
 
-// systemOf waits for the fabric _system of a tenant other than the planet's, which comes to each location just behind the tenant.
-func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
+// awaitSystemFabric waits for the fabric _system of a tenant, which reaches each location shortly after the tenant's record.
+func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
 	tenant := c.Tenant
 	for {
 		if err := route(ctx, s, c, e); err != nil { // this location may have started to copy the fabric since the first check
@@ -149,8 +148,8 @@ func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fa
 		if err == nil && f.Here() {
 			return f, nil
 		}
-		if _, unknown := s.tenancy().Get(tenant); unknown != nil {
-			return nil, cmp.Or(err, unknown)
+		if _, tenantErr := s.tenancy().Get(tenant); tenantErr != nil {
+			return nil, cmp.Or(err, tenantErr)
 		}
 		if err := pauseForSystem(ctx, s, tenant); err != nil {
 			return nil, err
@@ -160,7 +159,7 @@ func systemOf(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fa
 
 // pauseForSystem waits between two checks for a tenant's fabric _system. It fails when ctx ends.
 func pauseForSystem(ctx context.Context, s *Service, tenant string) error {
-	if env.Sleep(ctx, s.clock, arriveEvery) != nil {
+	if env.Sleep(ctx, s.clock, systemPollInterval) != nil {
 		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
 	}
 	return nil

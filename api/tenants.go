@@ -12,18 +12,20 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// writeWork is about what the processor does for a write while its request waits for the disk.
+// writeWork estimates the processor time that a write uses while its request
+// waits for the disk.
 const writeWork = 40 * time.Microsecond
 
-func newBook(s *Service, cfg *Config) *metering.Book {
+func newMeter(s *Service, cfg *Config) *metering.Meter {
 	clock, cores := cfg.Env.Clock, cfg.Cores
 	if cores <= 0 {
 		cores = min(runtime.GOMAXPROCS(0), runtime.NumCPU())
 	}
-	plans := func() access.Plans { return access.PlansOf(s.access) } // which may be attached later
-	return metering.New(metering.Config{PlanTurn: func() uint64 { return plans().Turn() },
+	plans := func() access.Plans { return access.PlansOf(s.access) } // Attach may set s.access later
+	return metering.New(metering.Config{PlanVersion: func() uint64 { return plans().Version() },
 		Plan:  func(tenant string) *TenantLimits { return limitsByPlan(plans(), tenant, cfg.Log) },
 		Cores: cores, Now: clock.Monotonic, Timer: clock.Timer, UnixMs: clock.WallMs, Limits: cfg.TenantLimits})
 }
@@ -31,71 +33,53 @@ func newBook(s *Service, cfg *Config) *metering.Book {
 // TenantLimits are what a tenant may use at this location.
 type TenantLimits = metering.Limits
 
-// Admit counts a request that Begin or Identify let in, and waits for the turn of its tenant when the processor is busy. It
-// refuses what goes beyond the limits of the tenant; grows says that the request may add to what is stored. Leave ends it.
-// What lasts as long as its reader wants is of the class Streams.
-func (s *Service) Admit(ctx context.Context, c *Call, class Class, grows bool) error {
-	err := s.tenants.Begin(ctx, &c.work, c.Tenant, class)
-	if err == nil && grows {
-		err = c.work.Grow()
-	}
-	if err == nil {
-		return nil
-	}
-	if class == ClassCalls && c.Identity.Admin() && errors.As(err, new(*metering.Exceeded)) {
-		return nil // whoever runs the planet can always manage it
-	}
-	return limited(c, err)
-}
+// CheckEgress fails if the tenant of a long-lived request has reached its egress limit.
+func CheckEgress(c *Call) error { return limitError(c, c.work.CheckEgress()) }
 
-// GoOn ends a stream whose tenant is at its limit of egress.
-func GoOn(c *Call) error { return limited(c, c.work.GoOn()) }
+// maxMeasurementAge is the largest age of the estimate of stored bytes.
+const maxMeasurementAge = 10 * time.Second
 
-// measuredWithin is how old the estimate of what is stored may be.
-const measuredWithin = 10 * time.Second
-
-// limited makes an error of the catalogue of a limit that is reached.
-func limited(c *Call, err error) error {
-	var e *metering.Exceeded
+// limitError translates an exceeded limit into an error of the catalogue.
+func limitError(c *Call, err error) error {
+	var e *metering.LimitError
 	if !errors.As(err, &e) {
 		return orNil(err)
 	}
-	out := Fail(TenantLimit, "%s of tenant %s: %d of %d %s are used", e.Limit, quote(c.Tenant), e.Used, e.Most, e.Unit)
-	wait := e.Again
+	out := Fail(TenantLimit, "%s of tenant %s: %d of %d %s are used", e.Limit, quote(c.Tenant), e.Used, e.Max, e.Unit)
+	wait := e.RetryAfter
 	if wait == 0 {
-		wait = measuredWithin
+		wait = maxMeasurementAge
 	}
 	out.RetryAfter = int((wait + time.Second - 1) / time.Second)
-	out.cause = e
-	return out
+	return out.WithCause(e)
 }
 
-// LimitedFor tells for how long a request is refused because of a limit per time; 0 when the error is another one.
-func LimitedFor(err error) time.Duration {
-	var e *metering.Exceeded
+// RateLimitDelay returns the time until the rate limit that caused an error resets. It is 0 for other errors.
+func RateLimitDelay(err error) time.Duration {
+	var e *metering.LimitError
 	if !errors.As(err, &e) {
 		return 0
 	}
-	return e.Again
+	return e.RetryAfter
 }
 
-// MeasureTenants looks again at how much is stored by tenants that wrote, and forgets those that did nothing for a day.
+// MeasureTenants updates the stored bytes of tenants that wrote, and forgets tenants that have been idle for a day.
 func (s *Service) MeasureTenants() {
-	s.tenants.Measure(func(tenant string) int64 { return storedBy(s, tenant) })
+	s.tenants.Measure(func(tenant string) int64 { return storedBy(s.planet, tenant) })
 	s.tenants.Forget(24 * time.Hour)
 }
 
-// storedBy estimates how much the documents of a tenant take here as JSON.
-func storedBy(s *Service, tenant string) (total int64) {
-	for _, in := range s.planet.ListFabrics(tenant) {
-		f, err := s.planet.Fabric(tenant, in.Name)
+// storedBy estimates the size of a tenant's documents at this location, as JSON.
+func storedBy(fabrics Fabrics, tenant string) (total int64) {
+	for _, listed := range fabrics.ListFabrics(tenant) {
+		f, err := fabrics.Fabric(tenant, listed.Name)
 		if err != nil {
-			continue // it was dropped meanwhile
+			continue // it was dropped after the listing
 		}
 		v := f.View()
 		for _, c := range v.Collections() {
-			if !hidden(c.Name) { // which the location fills itself
-				total += weigh(v, c.Name)
+			if !reserved.Hidden(c.Name) { // tenants are not charged for system collections
+				total += estimateSize(v, c.Name)
 			}
 		}
 		shut(v)
@@ -103,9 +87,9 @@ func storedBy(s *Service, tenant string) (total int64) {
 	return total
 }
 
-// weigh estimates the size of a collection by the documents at both of its ends.
-func weigh(v *fabric.View, collection string) int64 {
-	const looked, enough = 32, 1 << 20 // documents and bytes at each end
+// estimateSize estimates the size of a collection from the documents at both of its ends.
+func estimateSize(v *fabric.View, collection string) int64 {
+	const maxDocuments, maxBytes = 32, 1 << 20 // documents and bytes at each end
 	n, err := v.Count(collection)
 	if err != nil || n == 0 {
 		return 0
@@ -113,18 +97,18 @@ func weigh(v *fabric.View, collection string) int64 {
 	var text []byte
 	read, size := int64(0), int64(0)
 	for _, reverse := range []bool{false, true} {
-		left, until := looked, size+enough
-		_ = v.Each(collection, "", reverse, func(d Document) bool { // of what cannot be read the rest is guessed
+		remaining, sizeLimit := maxDocuments, size+maxBytes
+		_ = v.Each(collection, "", reverse, func(d Document) bool { // after an error the estimate uses what was read
 			text = d.AppendServed(text[:0])
-			read, size, left = read+1, size+int64(len(text)), left-1
-			return left > 0 && size < until
+			read, size, remaining = read+1, size+int64(len(text)), remaining-1
+			return remaining > 0 && size < sizeLimit
 		})
 	}
 	return n * size / max(read, 1)
 }
 
-// grows tells whether a query may write documents, and not only remove them.
-func grows(text string) bool {
+// queryGrows reports whether a query may add or change documents.
+func queryGrows(text string) bool {
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) }) {
 		if slices.ContainsFunc([]string{"insert", "update", "replace", "upsert"}, func(w string) bool { return strings.EqualFold(w, word) }) {
 			return true
@@ -133,18 +117,6 @@ func grows(text string) bool {
 	return false
 }
 
-// Class is the kind of a request, as tenants are charged for it.
-type Class = metering.Class
-
-// The classes of requests.
-const (
-	ClassCalls   = metering.Calls
-	ClassReads   = metering.Reads
-	ClassWrites  = metering.Writes
-	ClassQueries = metering.Queries
-	ClassStreams = metering.Streams
-)
-
 // Received counts bytes of the request's body.
 func (c *Call) Received(bytes int) {
 	if c.work.Tenant != nil {
@@ -152,19 +124,18 @@ func (c *Call) Received(bytes int) {
 	}
 }
 
-// buffered is how much of an answer goes out without waiting for who reads it.
-const buffered = 4 << 10
+// socketBufferBytes is the size of a write that socket buffers take without waiting for the client.
+const socketBufferBytes = 4 << 10
 
-// Sending is called before a part of the answer goes out, and Sent after it with what Sending gave: to wait for a slow reader
-// is no work.
+// Sending is called before a part of the reply is written. It stops the meter, because waiting for a slow client is not work.
 func (c *Call) Sending(bytes int) time.Duration {
-	if bytes <= buffered {
+	if bytes <= socketBufferBytes {
 		return 0
 	}
 	return c.work.Pause()
 }
 
-// Sent is explained above.
+// Sent counts the bytes of that write and restarts the meter. began is the result of Sending.
 func (c *Call) Sent(ctx context.Context, bytes int, began time.Duration) {
 	if c.work.Tenant == nil {
 		return
@@ -184,14 +155,14 @@ func (s *Service) SentBefore(tenant string, bytes int64) {
 	})
 }
 
-// ForgetTenant drops what was counted of a tenant that was removed.
+// ForgetTenant drops the counters of a removed tenant.
 func ForgetTenant(s *Service, tenant string) { s.tenants.Drop(tenant) }
 
-// Used is what a tenant has used at this location, in counters that only grow.
-type Used = metering.Used
+// UsageCounters is what a tenant has used at this location, in counters that only grow.
+type UsageCounters = metering.Counters
 
-// EachTenant gives what the tenants have used that were at work lately.
-func (s *Service) EachTenant(f func(tenant string, used Used)) {
+// EachTenant calls f with the usage of each recently active tenant.
+func (s *Service) EachTenant(f func(tenant string, used UsageCounters)) {
 	s.tenants.Each(func(t *metering.Tenant) { f(t.Name, t.Used()) })
 }
 
@@ -203,14 +174,14 @@ type Usage struct {
 	Limits []LimitUse
 }
 
-// LimitUse is how much of a limit is used; Most is 0 for no limit.
+// LimitUse is the current use of a limit. Max is 0 if there is no limit.
 type LimitUse struct {
 	Name, Unit string
-	Used, Most int64
+	Used, Max  int64
 }
 
-// Usage gives what the caller's tenant used at this location in the last hour, day or month; for who runs the planet that of
-// any tenant.
+// Usage returns what a tenant used at this location in the last hour, day or month. Only the planet's administrator may ask for another
+// tenant.
 func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	if tenant == "" {
 		tenant = c.Tenant

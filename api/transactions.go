@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
 // TransactionRequest says what an interactive transaction will touch. When it names no collection, anything. Otherwise
@@ -38,7 +39,7 @@ type transaction struct {
 	wait          time.Duration
 	until         time.Duration // of the monotonic clock
 	doomed        string        // why it cannot be committed
-	handled       handled       // messages that the commit acknowledges
+	acks          stream.Acks   // messages that the commit acknowledges
 	newest        bool          // it began at the level strong
 	lagging       bool          // it began at the level strong without word from every home
 	copies        int           // the highest durability that one of its requests has asked for
@@ -100,7 +101,7 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 	if err := t.declare(c, r); err != nil {
 		return "", err
 	}
-	state, err := s.began(ctx, c, t, int(most))
+	state, err := s.openTransaction(ctx, c, t, int(most))
 	if err != nil {
 		return "", err
 	}
@@ -153,8 +154,8 @@ func (t *transaction) allows(collection string, write bool) error {
 	return Fail(TransactionCollection, "%s is not declared, and allowImplicit is false", quote(collection))
 }
 
-// Join makes a call part of a transaction, until Leave. Another request of the same transaction is waited for.
-func (s *Service) Join(ctx context.Context, c *Call, id string) error {
+// joinTransaction makes a call part of a transaction, until Request.Close. Another request of the same transaction is waited for.
+func (s *Service) joinTransaction(ctx context.Context, c *Call, id string) error {
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
 		return err
@@ -189,15 +190,6 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 	return nil, e
 }
 
-// Leave ends the call's part in its transaction. It may be called for any call.
-func (s *Service) Leave(c *Call) {
-	s.tenants.End(&c.work)
-	if c.joined != nil {
-		c.joined.held.Return()
-		c.joined = nil
-	}
-}
-
 // CommitTransaction makes what was written in a transaction happen. After a failure it is rolled back; but when the
 // caller's time is over it goes on, and who asks again is told how it ended.
 func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (string, error) {
@@ -227,7 +219,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 		return "", e.WithHelp(repeatCommitHelp)
 	}
 	if err != nil {
-		return "", failedCommit(c.told(err))
+		return "", failedCommit(c.redactError(err))
 	}
 	c.saw(c.Fabric.Seen())
 	return TransactionDone, nil
@@ -236,7 +228,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 // conclude commits a transaction and notes how that ended. It stays in the hand until that is known, whoever may have
 // gone away meanwhile.
 func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) error {
-	err := h.Item.handled.settle(ctx, s, func(positions []fabric.PositionWrite) error {
+	err := h.Item.acks.Commit(ctx, func(positions []fabric.PositionWrite) error {
 		for _, p := range positions {
 			h.Item.state.Tx().Position(p)
 		}
@@ -300,7 +292,7 @@ func (s *Service) TransactionStatus(ctx context.Context, c *Call, id string) (st
 	}
 	c.saw(c.Fabric.Seen())
 	c.commits = true
-	return end.how, s.Conclude(ctx, c, true) // with Selvedge-Durability, "committed" means at that many locations
+	return end.how, s.awaitDurability(ctx, c, true) // with Selvedge-Durability, "committed" means at that many locations
 }
 
 // Transactions lists the caller's open transactions.
@@ -376,7 +368,7 @@ func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 		if p := j.rights.Collection(w.Collection); !p.Right().Has(policy.Write) {
 			return WriteReply{}, policy.Missing(policy.Write, w.Collection)
 		} else if !p.Whole() {
-			return j.writePart(w)
+			return j.writeRestricted(w)
 		}
 	}
 	done, err := j.state.Tx().Write(*w)
@@ -385,7 +377,7 @@ func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 		if errors.As(err, &fe) && fe.Code == fabric.TooLarge && fe.Collection == "" {
 			return WriteReply{}, Wrap(TransactionTooLarge, fe)
 		}
-		return WriteReply{}, j.told(err)
+		return WriteReply{}, j.redactError(err)
 	}
 	reply := WriteReply{Collection: w.Collection, Key: done.Key, Created: done.Old == nil}
 	if done.Old != nil {

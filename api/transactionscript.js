@@ -1,5 +1,5 @@
-// This stands behind `const action = (...)`, a transaction as clients of the AQL family send it. It has what require('@arangodb') gives there, over
-// the database of a function.
+// This code is appended to `const action = (...)`, a transaction as clients of the AQL family send it. It implements require('@arangodb') over the
+// database of a function.
 let database
 
 class Cursor {

@@ -30,14 +30,14 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 		return nil, err
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && in.Stream != nil {
-		if err := notPartly(c, collection); err != nil {
+		if err := requireUnrestricted(c, collection); err != nil {
 			return nil, err
 		}
 	}
 	if p.Offset < 0 {
 		return nil, Fail(BadParameter, "offset %d: want zero or more", p.Offset)
 	}
-	if err := s.showing(ctx, c, collection); err != nil {
+	if err := s.awaitReadable(ctx, c, collection); err != nil {
 		return nil, err
 	}
 	if c.joined != nil {
@@ -68,7 +68,7 @@ func (l *Listing) walk(visit func(Document) bool) error {
 	if l.joined != nil {
 		return l.joined.walk(l.collection, l.page.Descending, visit)
 	}
-	return l.view.Each(l.collection, "", l.page.Descending, func(d Document) bool { return !l.call.shows(&d) || visit(d) })
+	return l.view.Each(l.collection, "", l.page.Descending, func(d Document) bool { return !l.call.filterDocument(&d) || visit(d) })
 }
 
 // Each visits the documents until an error, which it gives as it is. A
@@ -118,7 +118,7 @@ func (s *Service) Edges(ctx context.Context, c *Call, collection, vertex, direct
 	default:
 		return nil, Fail(BadParameter, "direction %s: want in, out or any", quote(direction))
 	}
-	if err := s.showing(ctx, c, collection); err != nil {
+	if err := s.awaitReadable(ctx, c, collection); err != nil {
 		return nil, err
 	}
 	if c.joined != nil {
@@ -139,7 +139,7 @@ func (s *Service) Edges(ctx context.Context, c *Call, collection, vertex, direct
 	}
 	seen := docs[:0]
 	for i := range docs {
-		if c.shows(&docs[i]) {
+		if c.filterDocument(&docs[i]) {
 			seen = append(seen, docs[i])
 		}
 	}
@@ -156,16 +156,19 @@ type ImportRequest struct {
 	PrimaryKey  string // the member that becomes _key
 	FromPrefix  string // put before a _from or _to without a slash
 	ToPrefix    string
+	// Batch counts the calls before this one that wrote rows of the same request. Each has idempotency keys of its own.
+	Batch int
 }
 
 // ImportReply counts what became of the rows. Details says, per failed row,
-// which and why; Failed has the indexes of those rows and Nums the numbers of
-// their errors. Undecided are the failed rows that may still be written, or
+// which and why; Failed has the indexes of those rows, Errs their errors and Nums
+// the numbers of those. Undecided are the failed rows that may still be written, or
 // would be by a repeat: under the same idempotency key it writes no row twice.
 type ImportReply struct {
 	Created, Updated, Ignored, Errors, Undecided int
 	Details                                      []string
 	Failed, Nums                                 []int
+	Errs                                         []*Error
 }
 
 const importDetailsMost = 1000
@@ -185,8 +188,8 @@ func (r *ImportRequest) emptiesFirst(c *Call) error {
 	return nil
 }
 
-// Import writes rows, each as a transaction of its own unless Complete.
-func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportReply, error) {
+// writeOptions gives the options that OnDuplicate stands for.
+func (r *ImportRequest) writeOptions() (WriteOptions, error) {
 	o := DefaultWriteOptions()
 	switch r.OnDuplicate {
 	case "", "error":
@@ -197,27 +200,69 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 	case "ignore":
 		o.Overwrite = OverwriteIgnore
 	default:
-		return ImportReply{}, Fail(BadParameter, "onDuplicate %s: want error, update, replace or ignore", quote(r.OnDuplicate))
+		return o, Fail(BadParameter, "onDuplicate %s: want error, update, replace or ignore", quote(r.OnDuplicate))
+	}
+	return o, nil
+}
+
+// CheckImport refuses an import that cannot succeed whatever its rows are, so that no file is received for it. The collection of a dry
+// run need not exist.
+func CheckImport(s *Service, c *Call, r *ImportRequest, dryRun bool) error {
+	if _, err := r.writeOptions(); err != nil {
+		return err
 	}
 	if err := r.emptiesFirst(c); err != nil {
-		return ImportReply{}, err
+		return err
 	}
-	if err := s.bulk(c, r.Collection, len(r.Rows)); err != nil {
-		return ImportReply{}, err
+	if dryRun {
+		return c.open(r.Collection)
 	}
-	var reply ImportReply
-	rows, from := make([]value.Value, 0, len(r.Rows)), make([]int, 0, len(r.Rows))
+	return s.bulk(c, r.Collection, len(r.Rows))
+}
+
+// PreviewImport gives the documents that Import would try to write. The reply has the rows that make none.
+func PreviewImport(r *ImportRequest) (documents []value.Value, reply ImportReply) {
+	documents, _ = r.documents(&reply)
+	return documents, reply
+}
+
+// documents makes the documents of the rows, and gives the index of the row of each. The other rows are failures in the reply.
+func (r *ImportRequest) documents(reply *ImportReply) (documents []value.Value, from []int) {
+	documents, from = make([]value.Value, 0, len(r.Rows)), make([]int, 0, len(r.Rows))
 	for i, row := range r.Rows {
-		doc, err := r.document(row)
-		if err != nil {
-			if r.Complete {
-				err.Index = i
-				return reply, err
-			}
+		if doc, err := r.document(row); err != nil {
 			reply.fail(i, err)
-			continue
+		} else {
+			documents, from = append(documents, doc), append(from, i)
 		}
-		rows, from = append(rows, doc), append(from, i)
+	}
+	return documents, from
+}
+
+// WaitForClient runs wait, which blocks until the client has sent more. The tenant is not charged for that time.
+func WaitForClient(ctx context.Context, c *Call, wait func()) { c.work.Wait(ctx, wait) }
+
+// GiveWay charges the tenant for the long work of a gateway, and lets other tenants have a turn.
+func GiveWay(ctx context.Context, c *Call) { c.work.GiveWay(ctx) }
+
+// Import writes rows, each as a transaction of its own unless Complete.
+func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportReply, error) {
+	var reply ImportReply
+	if err := CheckImport(s, c, &r, false); err != nil {
+		return reply, err
+	}
+	o, _ := r.writeOptions() // CheckImport has tested them
+	if key := c.Idempotency; r.Batch > 0 && key != "" {
+		c.Idempotency = key + "\n" + strconv.Itoa(r.Batch) // no header holds a line feed, so no client has this key
+		defer func() { c.Idempotency = key }()
+	}
+	if err := limitError(c, c.work.CheckStorage()); r.Batch > 0 && err != nil { // the first batch was admitted with the request
+		return reply, err
+	}
+	rows, from := r.documents(&reply)
+	if r.Complete && reply.Errors > 0 {
+		reply.Errs[0].Index = reply.Failed[0]
+		return ImportReply{}, reply.Errs[0]
 	}
 	if r.Overwrite {
 		if _, err := s.Truncate(ctx, c, r.Collection); err != nil {
@@ -244,6 +289,7 @@ func (r *ImportReply) fail(i int, err *Error) {
 		r.Undecided++
 	}
 	r.Failed, r.Nums = append(r.Failed, i), append(r.Nums, err.Num)
+	r.Errs = append(r.Errs, err)
 	if len(r.Details) < importDetailsMost {
 		r.Details = append(r.Details, "row "+strconv.Itoa(i+1)+": "+err.Message)
 	}

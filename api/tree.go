@@ -12,11 +12,12 @@ import (
 // Tree is the planned route of one location's writes to the other members of a fabric.
 type Tree struct {
 	Origin string
-	Direct bool       // the fabric is a full mesh: the origin sends to every member itself
-	Nodes  []TreeNode // each after its feeder
+	Direct bool       // the fabric is a full mesh: the writing location sends to every member itself
+	Nodes  []TreeNode // each node comes after its parent, the Feeder
 }
 
-// TreeNode is a member that receives the writes of a tree's origin.
+// TreeNode is a member that receives the writes of the location at the tree's
+// root.
 type TreeNode struct {
 	Name   string
 	Feeder string        // the neighbour that sends them
@@ -46,11 +47,11 @@ func TreeOf(s *Service, c *Call, location string) (Tree, error) {
 		}
 	}
 	tree := Tree{Origin: location, Direct: plan.Complete()}
-	var descend func(feeder member.Member, above TreeNode)
-	descend = func(feeder member.Member, above TreeNode) {
+	var descend func(feeder member.Member, parent TreeNode)
+	descend = func(feeder member.Member, parent TreeNode) {
 		for _, m := range children[feeder.Origin] {
-			delay := above.Delay + mesh.RoundTrip(memberPlace(feeder), memberPlace(m))/2
-			node := TreeNode{Name: m.Name, Feeder: feeder.Name, Hops: above.Hops + 1, Delay: delay}
+			delay := parent.Delay + mesh.RoundTrip(memberPlace(feeder), memberPlace(m))/2
+			node := TreeNode{Name: m.Name, Feeder: feeder.Name, Hops: parent.Hops + 1, Delay: delay}
 			tree.Nodes = append(tree.Nodes, node)
 			descend(m, node)
 		}

@@ -8,15 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Why tells how a document came to be what it is: the writes that its fields are from, and those that lost.
+// Why is the provenance of a document: the writes that its fields come from, and the writes that lost.
 type Why struct {
-	ID, Rev string // Rev is empty when the document is not there
+	ID, Rev string // Rev is empty if the document does not exist
 	Writes  []SourceWrite
 	Settled [][]string // fields whose writes are older than the history
 	Lost    []LostWrite
 }
 
-// SourceWrite is a write that present fields are from.
+// SourceWrite is a write that current fields come from.
 type SourceWrite struct {
 	Stamped
 	Paths [][]string
@@ -28,26 +28,26 @@ type LostWrite struct {
 	Conflict
 }
 
-// Why tells where the value of a document comes from, newest writes first.
+// Why returns the provenance of a document, newest writes first.
 func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why, error) {
 	out := Why{ID: collection + "/" + key}
-	from, err := s.Provenance(ctx, c, collection, key)
+	provenance, err := s.Provenance(ctx, c, collection, key)
 	if err != nil && AsError(err).Code != DocumentNotFound {
 		return out, err
 	}
-	absent := err
-	out.Rev = from.Rev
-	for _, f := range from.Fields {
-		if len(f.Path) == 0 && len(from.Fields) > 1 {
-			continue // the document itself is from the newest of the others
+	notFoundErr := err
+	out.Rev = provenance.Rev
+	for _, f := range provenance.Fields {
+		if len(f.Path) == 0 && len(provenance.Fields) > 1 {
+			continue // the document's own stamp is that of its newest field
 		}
-		out.source(f.Stamped, f.Path)
+		out.addSource(f.Stamped, f.Path)
 		for _, part := range f.Parts {
-			out.source(part.Stamped, f.Path)
+			out.addSource(part.Stamped, f.Path)
 		}
 	}
 	slices.SortFunc(out.Writes, func(a, b SourceWrite) int { return int(b.At - a.At) })
-	lost, err := s.lost(ctx, c, collection, key)
+	lost, err := s.lostWrites(ctx, c, collection, key)
 	if err != nil {
 		return out, err
 	}
@@ -59,24 +59,24 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 		out.Lost = append(out.Lost, LostWrite{r.ID, Conflict{Collection: r.Collection, Key: r.Key, Path: r.Path, Reason: r.Reason, At: r.At,
 			Kept: side(r.Kept, state.Names), Lost: side(r.Lost, state.Names)}})
 	}
-	if absent != nil && len(out.Lost) == 0 {
-		return out, absent
+	if notFoundErr != nil && len(out.Lost) == 0 {
+		return out, notFoundErr
 	}
 	c.saw(c.Fabric.Seen())
 	return out, nil
 }
 
-// source adds a field to the write that it is from.
-func (w *Why) source(from Stamped, path []string) {
-	if from.Stamp == "" {
+// addSource lists a field under the write that it comes from.
+func (w *Why) addSource(source Stamped, path []string) {
+	if source.Stamp == "" {
 		if !slices.ContainsFunc(w.Settled, func(p []string) bool { return slices.Equal(p, path) }) {
 			w.Settled = append(w.Settled, path)
 		}
 		return
 	}
-	at := slices.IndexFunc(w.Writes, func(s SourceWrite) bool { return s.Stamp == from.Stamp })
+	at := slices.IndexFunc(w.Writes, func(s SourceWrite) bool { return s.Stamp == source.Stamp })
 	if at < 0 {
-		w.Writes = append(w.Writes, SourceWrite{Stamped: from})
+		w.Writes = append(w.Writes, SourceWrite{Stamped: source})
 		at = len(w.Writes) - 1
 	}
 	if paths := &w.Writes[at].Paths; !slices.ContainsFunc(*paths, func(p []string) bool { return slices.Equal(p, path) }) {
@@ -84,20 +84,20 @@ func (w *Why) source(from Stamped, path []string) {
 	}
 }
 
-func (s *Service) lost(ctx context.Context, c *Call, collection, key string) ([]fabric.LostWrite, error) {
+func (s *Service) lostWrites(ctx context.Context, c *Call, collection, key string) ([]fabric.LostWrite, error) {
 	if err := c.known(collection); err != nil {
 		return nil, err
 	}
-	list, err := fabric.LostWrites(ctx, c.Fabric, collection, key)
+	list, err := c.Fabric.LostWrites(ctx, collection, key)
 	if err != nil {
 		return nil, AsError(err)
 	}
 	return list, nil
 }
 
-// Restore writes again what had lost: the field that it wrote, or the whole document. The rest of the document stays.
+// Restore repeats a lost write of a field or of the whole document. The other fields are unchanged.
 func (s *Service) Restore(ctx context.Context, c *Call, collection, key, id string) (WriteReply, error) {
-	list, err := s.lost(ctx, c, collection, key)
+	list, err := s.lostWrites(ctx, c, collection, key)
 	if err != nil {
 		return WriteReply{}, err
 	}
@@ -106,21 +106,21 @@ func (s *Service) Restore(ctx context.Context, c *Call, collection, key, id stri
 		return WriteReply{}, Fail(BadParameter, "restore: %s; this location knows no such lost write of %s. It keeps them for a day: ask for the list again", quote(id), quote(collection+"/"+key))
 	}
 	for attempt := 1; ; attempt++ {
-		reply, err := s.restore(ctx, c, &list[at])
+		reply, err := s.tryRestore(ctx, c, &list[at])
 		if err == nil || attempt == attempts || AsError(err).Code != RevisionConflict {
 			return reply, err
 		}
 	}
 }
 
-// restore does it once, over what the document is now.
-func (s *Service) restore(ctx context.Context, c *Call, l *fabric.LostWrite) (WriteReply, error) {
+// tryRestore makes one attempt, conditional on the document's current revision.
+func (s *Service) tryRestore(ctx context.Context, c *Call, l *fabric.LostWrite) (WriteReply, error) {
 	path, err := value.ParsePath(l.Path)
 	if err != nil {
 		return WriteReply{}, AsError(err)
 	}
 	o := DefaultWriteOptions()
-	now, found, err := c.get(ctx, l.Collection, l.Key)
+	current, found, err := c.get(ctx, l.Collection, l.Key)
 	switch {
 	case err != nil:
 		return WriteReply{}, AsError(err)
@@ -129,19 +129,19 @@ func (s *Service) restore(ctx context.Context, c *Call, l *fabric.LostWrite) (Wr
 	case !found:
 		return s.Write(ctx, c, OpInsert, l.Collection, l.Key, l.Lost.Value, &o)
 	}
-	o.IfRev = now.Rev()
+	o.IfRev = current.Rev()
 	if len(path) == 0 && !l.Lost.Present {
 		return s.Write(ctx, c, OpRemove, l.Collection, l.Key, value.Null(), &o)
 	}
-	doc, err := now.Value()
+	doc, err := current.Value()
 	if err != nil {
 		return WriteReply{}, AsError(err)
 	}
-	return s.Write(ctx, c, OpReplace, l.Collection, l.Key, put(doc, path, &l.Lost), &o)
+	return s.Write(ctx, c, OpReplace, l.Collection, l.Key, restoreAt(doc, path, &l.Lost), &o)
 }
 
-// put gives a value with one part of it replaced by what a write had there.
-func put(v value.Value, path value.Path, side *fabric.ConflictSide) value.Value {
+// restoreAt returns v with the value at path replaced by that of a conflict's side.
+func restoreAt(v value.Value, path value.Path, side *fabric.ConflictSide) value.Value {
 	if len(path) == 0 {
 		if side.Partial {
 			return value.MergePatch(v, side.Value, true, true)
@@ -151,9 +151,9 @@ func put(v value.Value, path value.Path, side *fabric.ConflictSide) value.Value 
 	if v.Kind() != value.KindObject {
 		v = value.Object()
 	}
-	part, there := v.Get(path[0])
-	if !side.Present && (!there || len(path) == 1) {
+	part, exists := v.Get(path[0])
+	if !side.Present && (!exists || len(path) == 1) {
 		return v.Without(path[0])
 	}
-	return v.With(path[0], put(part, path[1:], side))
+	return v.With(path[0], restoreAt(part, path[1:], side))
 }

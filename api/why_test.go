@@ -34,12 +34,12 @@ func TestPutPart(t *testing.T) {
 		if side.Present {
 			side.Value = parse(c.lost)
 		}
-		if got := string(value.AppendJSON(nil, put(parse(c.now), path, &side))); got != c.want {
+		if got := string(value.AppendJSON(nil, restoreAt(parse(c.now), path, &side))); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
 	partial := fabric.ConflictSide{Present: true, Partial: true, Value: parse(`{"x":7}`)}
-	if got := string(value.AppendJSON(nil, put(parse(`{"a":{"x":1,"y":2}}`), value.Path{"a"}, &partial))); got != `{"a":{"x":7,"y":2}}` {
+	if got := string(value.AppendJSON(nil, restoreAt(parse(`{"a":{"x":1,"y":2}}`), value.Path{"a"}, &partial))); got != `{"a":{"x":7,"y":2}}` {
 		t.Errorf("a part of an object: %s", got)
 	}
 }

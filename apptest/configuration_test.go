@@ -34,6 +34,9 @@ func TestPackagedConfigurations(t *testing.T) {
 		if err != nil || !c.Mesh.Create || c.Data != "/var/lib/selvedge/data" {
 			t.Errorf("%s: %+v, %v", name, c, err)
 		}
+		if strings.HasPrefix(c.HTTP.Listen, "0.0.0.0") && (c.HTTP.FallbackURL == "" || c.HTTP.URL != "") {
+			t.Errorf("%s needs a fallback URL, and no URL that sign-in would accept: %+v", name, c.HTTP)
+		}
 		c, err = node.LoadConfig(text, joining)
 		if err != nil || c.Mesh.Create || len(c.Mesh.Join) != 1 {
 			t.Errorf("%s, joining: %+v, %v", name, c, err)
@@ -55,8 +58,8 @@ func TestPackagedConfigurations(t *testing.T) {
 			config = object["data"].(map[string]any)["selvedge.yaml"].(string)
 		}
 	}
-	if _, err := node.LoadConfig([]byte(config), secrets); err != nil || config == "" {
-		t.Errorf("the manifest for Kubernetes: %v", err)
+	if c, err := node.LoadConfig([]byte(config), secrets); err != nil || c.HTTP.FallbackURL == "" || c.HTTP.URL != "" {
+		t.Errorf("the manifest for Kubernetes has %+v: %v", c.HTTP, err)
 	}
 	if _, err := node.LoadConfig([]byte(config), unchanged); err == nil || len(unchanged) != 2 {
 		t.Errorf("the manifest starts a location with secrets that everybody can read in it: %q", unchanged)

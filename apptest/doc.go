@@ -10,13 +10,16 @@
 //
 // The test of a rolling upgrade builds the previous release, so it needs a clone with its history.
 //
+// The tests with real counterparts start Debian's Mosquitto, nginx and HAProxy on loopback.
+//
 // # Settings
 //
 //   - SELVEDGE_KILLS: rounds of the kill test, 5 unless set.
 //   - SELVEDGE_PIPELINE_KILLS: rounds of the test that kills locations under pipelines, 3 unless set.
 //   - SELVEDGE_FLEET: vehicles, positions of each and the time between them in the guide about a fleet, "40 25 200ms" unless set.
+//   - SELVEDGE_TEST_ENGINE: a folder in which all locations cache the compiled JavaScript engine; a temporary one unless set.
 //   - SELVEDGE_BINARY: a binary to test instead of building one.
-//   - CI=true: data that is missing is a failure.
+//   - CI=true: data or a program that is missing is a failure, and TEST_SIZE=short does not shorten the write matrix.
 //
 // # What it does not test
 //

@@ -102,14 +102,16 @@ func metres(lat1, lon1, lat2, lon2 float64) float64 {
 // ask runs a query of the flights at the third location and decodes its rows.
 type ask func(t *testing.T, out any, query string, more ...string) (explained string)
 
-// importFlights imports the airports and routes at the location on a port, and returns what the files hold.
-func importFlights(t *testing.T, folder string, port int) *world {
+// importFlights imports the airports and routes at the location on a port, and returns what the files hold. It takes only the routes
+// whose lines contain routeText.
+func importFlights(t *testing.T, folder string, port int, routeText string) *world {
 	t.Helper()
 	data := filepath.Join(datatest.Dir(t), "openflights")
-	for _, name := range []string{"airports.dat", "routes.dat"} {
+	for name, wanted := range map[string]string{"airports.dat": "", "routes.dat": routeText} {
 		text, err := os.ReadFile(filepath.Join(data, name))
 		must(t, err)
-		must(t, os.WriteFile(filepath.Join(folder, name), text, 0o600))
+		lines := slices.DeleteFunc(strings.SplitAfter(string(text), "\n"), func(line string) bool { return !strings.Contains(line, wanted) })
+		must(t, os.WriteFile(filepath.Join(folder, name), []byte(strings.Join(lines, "")), 0o600))
 	}
 	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
 	for _, call := range [][]string{
@@ -123,7 +125,7 @@ func importFlights(t *testing.T, folder string, port int) *world {
 			t.Fatalf("%v ended with %d: %s", call, code, out)
 		}
 	}
-	return readWorld(t, data)
+	return readWorld(t, folder)
 }
 
 // flights brings the flights in at the first of three locations, and waits until the third has them.
@@ -131,7 +133,7 @@ func flights(t *testing.T) (*world, ask) {
 	t.Helper()
 	folder, port := t.TempDir(), testport.Take(t, 3)
 	dev(t, folder, port, "--locations", "fra,syd,tok", "--api-key", apiKey)
-	w := importFlights(t, folder, port)
+	w := importFlights(t, folder, port, "")
 	tok := at(t, port+2)
 	until(t, "flights in Tokyo", func() string {
 		n, err := tok.Count(t.Context(), "routes")

@@ -3,6 +3,7 @@ package apptest
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -51,9 +52,12 @@ func callsWebhooks(t *testing.T, folder string, environment []string) {
 		body, _ := io.ReadAll(r.Body)
 		sum := hmac.New(sha256.New, []byte(secret))
 		sum.Write(body)
+		standard := hmac.New(sha256.New, []byte(secret))
+		fmt.Fprintf(standard, "%s.%s.%s", r.Header.Get("webhook-id"), r.Header.Get("webhook-timestamp"), body)
 		var content struct{ Type, Key string }
 		_ = json.Unmarshal(body, &content) // the comparison fails then
-		got <- fmt.Sprint(r.Method, " ", r.URL.Path, " ", content, " ", r.Header.Get("Selvedge-Signature") == hex.EncodeToString(sum.Sum(nil)))
+		got <- fmt.Sprint(r.Method, " ", r.URL.Path, " ", content, " ", r.Header.Get("Selvedge-Signature") == hex.EncodeToString(sum.Sum(nil)),
+			" ", r.Header.Get("webhook-signature") == "v1,"+base64.StdEncoding.EncodeToString(standard.Sum(nil)))
 	}))
 	defer server.Close()
 	run := func(want int, line string) {
@@ -74,8 +78,8 @@ func callsWebhooks(t *testing.T, folder string, environment []string) {
 	run(0, "fn webhook removed "+server.URL+"/removed --collection orders --on remove --secret key")
 	run(0, "fn webhook refunded "+server.URL+"/refunded --stream refunds")
 	for _, step := range []struct{ lines, want string }{
-		{"put orders/a {}; delete orders/a", "POST /removed {remove a} true"},
-		{`stream publish refunds {"key":"b"}`, "POST /refunded { b} false"},
+		{"put orders/a {}; delete orders/a", "POST /removed {remove a} true true"},
+		{`stream publish refunds {"key":"b"}`, "POST /refunded { b} false false"},
 	} {
 		for line := range strings.SplitSeq(step.lines, ";") {
 			run(0, line)

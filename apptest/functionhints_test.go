@@ -17,7 +17,8 @@ import (
 func TestFunctionHints(t *testing.T) {
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 1)
-	dev(t, folder, port, "--locations", "fra", "--api-key", apiKey, "--data", "planet")
+	// This location caches the JavaScript engine in its data folder, as those of users do.
+	start(t, folder, []string{"SELVEDGE_TEST_ENGINE="}, "dev", "--port", fmt.Sprint(port), "--locations", "fra", "--api-key", apiKey, "--data", "planet").waitReady()
 	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
 	says := func(line string, wants ...string) string {
 		t.Helper()
@@ -35,6 +36,9 @@ func TestFunctionHints(t *testing.T) {
 	says("fn deploy f.js --stream orders:events", "selvedge collection events orders")
 	says("collection events orders")
 	says("fn deploy f.js --stream orders:events --public", "is deployed")
+	if cached, err := os.ReadDir(filepath.Join(folder, "planet", "SELVEDGE-ENGINE")); len(cached) == 0 {
+		t.Errorf("the engine is not cached in the data folder: %v", err)
+	}
 	says("fn rollback f 99", `no version "99"`, "selvedge fn show f")
 	says(`fn call f {"url":"`+url(port)+`"}`, "--host", "selvedge fn logs f")
 	says("fn call none", "selvedge fn list")

@@ -28,21 +28,30 @@ const patience = 90 * time.Second
 // built is where TestMain puts the binary.
 var built string
 
+// buildFolder holds the binaries that several tests share.
+var buildFolder string
+
 func TestMain(m *testing.M) {
 	os.Exit(runTests(m))
 }
 
 func runTests(m *testing.M) int {
-	if built = os.Getenv("SELVEDGE_BINARY"); built != "" {
-		return m.Run()
-	}
-	folder, err := os.MkdirTemp("", "selvedge-apptest-")
-	if err != nil {
+	var err error
+	if buildFolder, err = os.MkdirTemp("", "selvedge-apptest-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer func() { _ = os.RemoveAll(folder) }()
-	built = filepath.Join(folder, "selvedge")
+	defer func() { _ = os.RemoveAll(buildFolder) }()
+	if os.Getenv("SELVEDGE_TEST_ENGINE") == "" {
+		if err := os.Setenv("SELVEDGE_TEST_ENGINE", filepath.Join(buildFolder, "engine")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+	}
+	if built = os.Getenv("SELVEDGE_BINARY"); built != "" {
+		return m.Run()
+	}
+	built = filepath.Join(buildFolder, "selvedge")
 	build := exec.Command("go", "build", "-o", built, "../cmd/selvedge")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -77,11 +86,11 @@ func start(t *testing.T, folder string, environment []string, args ...string) *p
 func startCommand(t *testing.T, c *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: c, ready: make(chan struct{}), exited: make(chan struct{})}
-	p.cmd.Stderr = p
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.cmd.Stderr = p.cmd.Stdout // with one pipe, all that was logged before `ready` has been read by then
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -99,6 +108,7 @@ func startCommand(t *testing.T, c *exec.Cmd) *process {
 // the pipe is closed by waiting.
 func (p *process) follow(lines *bufio.Scanner) {
 	seen := false
+	lines.Buffer(nil, 64<<20) // a line of the log can be long
 	for lines.Scan() {
 		_, _ = p.Write(append(bytes.Clone(lines.Bytes()), '\n'))
 		if !seen && lines.Text() == "ready" {
@@ -195,18 +205,20 @@ func until(t *testing.T, what string, check func() (missing string)) {
 
 func untilWithin(t *testing.T, most time.Duration, what string, check func() (missing string)) {
 	t.Helper()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	end := time.After(most)
-	missing := check()
-	for missing != "" {
-		select {
-		case <-ticker.C:
-			missing = check()
-		case <-end:
+	for began := time.Now(); ; pauseAfter(began) {
+		missing := check()
+		if missing == "" {
+			return
+		}
+		if time.Since(began) > most {
 			t.Fatalf("%s: still %s", what, missing)
 		}
 	}
+}
+
+// pauseAfter waits between two polls. The pause grows with the time since the first poll, so that a long wait costs little processor time.
+func pauseAfter(began time.Time) {
+	wait(min(40*time.Millisecond+time.Since(began)/8, time.Second))
 }
 
 // must ends the test on an error.

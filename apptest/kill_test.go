@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,12 @@ func (r *recorder) acknowledge(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.acknowledged[id] = true
+}
+
+func (r *recorder) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.acknowledged)
 }
 
 // TestKill kills one of three locations at a random moment, again and again,
@@ -132,28 +139,37 @@ func killRounds(t *testing.T, disk string, rounds int) string {
 			return fmt.Sprintf("round %d, %s killed: %s", round, m.names[victim], wrong)
 		}
 	}
-	if len(r.acknowledged) < rounds*50 {
-		t.Fatalf("only %d writes were acknowledged in %d rounds", len(r.acknowledged), rounds)
-	}
 	t.Logf("%s: %d acknowledged, %d attempted", disk, len(r.acknowledged), len(r.attempted))
 	return ""
 }
 
-const writersEach = 4
+const (
+	writersEach = 4
+	// Writers rest between their writes, except in a burst around the kill.
+	writerRest  = 50 * time.Millisecond
+	burstWrites = 100 // acknowledged before the kill
+)
 
 // killOnce writes at all locations, kills one after the pause, lets the others
 // go on for a while and starts it again.
 func (m *planetOfProcesses) killOnce(r *recorder, round, victim int, pause time.Duration) (wrong string) {
 	ctx, stop := context.WithCancel(m.t.Context())
-	defer stop()
 	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop()
+	var burst atomic.Bool
 	for i := range m.files {
 		for w := range writersEach {
-			writers.Go(func() { m.writeUntil(ctx, r, i, fmt.Sprintf("%d-%s-%d", round, m.names[i], w)) })
+			writers.Go(func() { m.writeUntil(ctx, r, &burst, i, fmt.Sprintf("%d-%s-%d", round, m.names[i], w)) })
 		}
 	}
 	wait(pause)
+	burst.Store(true)
+	if before := r.count(); !eventually(func() bool { return r.count() >= before+burstWrites }) {
+		m.t.Fatalf("round %d: only %d writes were acknowledged", round, r.count()-before)
+	}
 	m.processes[victim].kill()
+	burst.Store(false)
 	wait(pause / 2)
 	m.launch(victim)
 	select {
@@ -164,14 +180,12 @@ func (m *planetOfProcesses) killOnce(r *recorder, round, victim int, pause time.
 		wrong = "it is not ready again"
 	}
 	wait(pause / 4)
-	stop()
-	writers.Wait()
 	return wrong
 }
 
 // writeUntil inserts documents with names of its own. Each goes again under
 // its Idempotency-Key until it is acknowledged or the round ends.
-func (m *planetOfProcesses) writeUntil(ctx context.Context, r *recorder, i int, name string) {
+func (m *planetOfProcesses) writeUntil(ctx context.Context, r *recorder, burst *atomic.Bool, i int, name string) {
 	c := at(m.t, m.port+i)
 	for n := 0; ctx.Err() == nil; n++ {
 		id := fmt.Sprintf("%s-%d", name, n)
@@ -185,6 +199,9 @@ func (m *planetOfProcesses) writeUntil(ctx context.Context, r *recorder, i int, 
 			if ctx.Err() == nil {
 				wait(20 * time.Millisecond)
 			}
+		}
+		if !burst.Load() {
+			wait(writerRest)
 		}
 	}
 }
@@ -206,15 +223,14 @@ func (m *planetOfProcesses) incarnations() (text, wrong string) {
 // checkContent wants every location to hold, once, all that was acknowledged,
 // at most once what was attempted, and nothing else.
 func (m *planetOfProcesses) checkContent(r *recorder) string {
-	for try := 0; ; try++ {
+	for began := time.Now(); ; pauseAfter(began) {
 		wrong := m.contentOf(r)
 		if wrong == "" {
 			wrong = m.digestsDiffer()
 		}
-		if wrong == "" || try == 300 { // 30 seconds to converge
+		if wrong == "" || time.Since(began) > patience/2 {
 			return wrong
 		}
-		wait(100 * time.Millisecond)
 	}
 }
 

@@ -136,11 +136,10 @@ func TestMQTTSubscribers(t *testing.T) {
 	})
 	writer := newDevice(t, m.port, "writer")
 	for n := range messages {
-		writer.publish([]string{"all/a", "all/b", "other"}[n%3], fmt.Sprint(n), 0, 0)
-	}
-	writer.publish("other", "end", 1, 1)
-	if got := writer.next(); got.FixedHeader.Type != packets.Puback || got.ReasonCode != 0 { // all before it are published
-		t.Fatalf("PUBLISH is answered with %+v", got)
+		writer.publish([]string{"all/a", "all/b", "other"}[n%3], fmt.Sprint(n), 1, uint16(n%100+1))
+		for id := uint16(1); id <= 100 && n%100 == 99; id++ {
+			writer.expect(packets.Puback, id)
+		}
 	}
 	_, err := s.Publish(t.Context(), client.StreamMessage{Key: "all/a", Value: []byte(`"last"`)}, client.StreamMessage{Key: "all/b", Value: []byte(`"last"`)})
 	must(t, err)

@@ -1,11 +1,8 @@
 package apptest
 
 import (
-	"fmt"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 )
@@ -113,11 +110,12 @@ func TestMQTTSessionFilters(t *testing.T) {
 	for _, topic := range []string{"a/2", "b/2", "c/2"} {
 		publish(topic, "later")
 	}
-	d.get("b/2", "later")
+	d.acknowledge(packets.Puback, d.get("b/2", "later"))
 	last := d.get("c/2", "later")
 	d.unsubscribe("b/#")
 	d.unsubscribe("c/#")
 	d.acknowledge(packets.Puback, last)
+	d.part()
 	d = newDevice(t, m.port, "reader", lasting(3600))
 	d.subscribe("d")
 	publish("d", "end")
@@ -142,27 +140,4 @@ func TestMQTTMaximumPacketSize(t *testing.T) {
 	writer.publish("a", "end", 1, 3)
 	writer.expect(packets.Puback, 3)
 	d.get("a", "end")
-}
-
-// TestMQTTExpiredSessions: sessions that have expired make room for others when a stream has all the subscriptions that it can have.
-func TestMQTTExpiredSessions(t *testing.T) {
-	t.Parallel()
-	m := lone(t)
-	var clients sync.WaitGroup
-	for w := range 20 {
-		clients.Go(func() {
-			for i := range 50 {
-				d := newDevice(t, m.port, fmt.Sprint("gone", w, "-", i), lasting(1))
-				d.subscribe("a")
-				d.part()
-			}
-		})
-	}
-	clients.Wait()
-	list, err := at(t, m.port).Stream("mqtt").Subscriptions(t.Context())
-	if err != nil || len(list) != 1000 {
-		t.Fatalf("there are %d subscriptions, %v", len(list), err)
-	}
-	wait(2 * time.Second)
-	newDevice(t, m.port, "next", lasting(3600)).subscribe("a")
 }

@@ -42,6 +42,15 @@ func newInstallStory(t *testing.T, version string) *story {
 	return s
 }
 
+// withoutAptSources keeps apt from reading the lists of all Debian packages at every step. The package needs none of them.
+func (s *story) withoutAptSources() {
+	s.t.Helper()
+	const settings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/dev/null"; Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";`
+	config := filepath.Join(s.t.TempDir(), "apt.conf")
+	must(s.t, os.WriteFile(config, []byte(settings+"\n"), 0o644))
+	s.env = append(s.env, "APT_CONFIG="+config)
+}
+
 // receive replaces the files in the folder by those of a version.
 func (s *story) receive(version string) {
 	s.t.Helper()
@@ -52,7 +61,7 @@ func (s *story) receive(version string) {
 	}
 	files, err := filepath.Glob(filepath.Join(packaged(version), "selvedge?[0-9]*"))
 	must(s.t, err)
-	if len(files) < 4 {
+	if len(files) == 0 || version == "new" && len(files) < 4 { // the upgrade needs only the old Debian package
 		s.t.Fatalf("%s has only %v: packaging/check.sh builds the packages", packaged(version), files)
 	}
 	for _, f := range files {
@@ -217,6 +226,7 @@ func TestPackageDebian(t *testing.T) {
 			"or remove it and its data with `apt purge selvedge`", strings.Join(found, ", "))
 	}
 	s := newInstallStory(t, "old")
+	s.withoutAptSources()
 	t.Cleanup(func() {
 		if len(traces()) > 0 {
 			purge(t)

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
@@ -201,13 +202,13 @@ func (p *pyCall) error(reply map[string]any) bool {
 }
 
 // described holds what the real binary answers to the OpenAPI document.
-var described = func() *conform.Checker {
+var described = sync.OnceValue(func() *conform.Checker {
 	c, err := conform.New()
 	if err != nil {
 		panic(err)
 	}
 	return c
-}()
+})
 
 func (c *pyClient) send(t *testing.T, method, path, body string, headers ...string) (int, http.Header, string) {
 	t.Helper()
@@ -231,7 +232,7 @@ func (c *pyClient) send(t *testing.T, method, path, body string, headers ...stri
 	defer func() { _ = reply.Body.Close() }()
 	text, err := io.ReadAll(reply.Body)
 	must(t, err)
-	if err := described.Check(conform.Exchange{Method: method, URL: path, Body: []byte(body), Status: reply.StatusCode, Answer: text,
+	if err := described().Check(conform.Exchange{Method: method, URL: path, Body: []byte(body), Status: reply.StatusCode, Answer: text,
 		Background: r.Header.Get("X-C8-Async") != "", Foreign: true}); err != nil {
 		t.Errorf("the OpenAPI document: %v", err)
 	}

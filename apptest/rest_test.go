@@ -81,8 +81,8 @@ func jsonText(v any) string {
 
 // eventually is until for goroutines other than that of the test, which must not end it.
 func eventually(holds func() bool) bool {
-	for end := time.Now().Add(patience); !holds(); wait(50 * time.Millisecond) {
-		if time.Now().After(end) {
+	for began := time.Now(); !holds(); pauseAfter(began) {
+		if time.Since(began) > patience {
 			return false
 		}
 	}

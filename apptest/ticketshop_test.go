@@ -97,7 +97,7 @@ func openTicketShop(t *testing.T) *ticketShop {
 	s := &ticketShop{bookings: map[string]booking{}, signals: map[int]chan struct{}{}}
 	s.planetOfProcesses, s.wan = newDistantMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	s.launchAll()
-	s.world = importFlights(t, s.folder, s.port)
+	s.world = importFlights(t, s.folder, s.port, ",FRA,")
 	s.root(0, "POST", "/collection", object{"name": "flights", "crdt": object{"seats": object{"type": "counter", "min": 0}}})
 	s.root(0, "POST", "/collection", object{"name": "bookings", "events": true, "invariants": object{"reference": object{"flight": "flights"}}})
 	s.root(0, "PUT", "/pipelines/totals", object{"text": totalsPipeline})

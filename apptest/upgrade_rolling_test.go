@@ -21,28 +21,34 @@ import (
 // previousRelease is the commit that planets are upgraded from. packaging/check.sh names it too.
 const previousRelease = "601b33a"
 
-// buildPrevious builds the previous release from the repository's history. It uses the same flags as packaging/check.sh, so
-// both builds share Go's build cache.
-func buildPrevious(t *testing.T) (binary string) {
-	t.Helper()
+// buildPrevious builds the previous release from the repository's history, once for all tests. It uses the same flags as
+// packaging/check.sh, so both builds share Go's build cache.
+var buildPrevious = sync.OnceValues(func() (binary string, err error) {
 	if out, err := exec.Command("git", "cat-file", "-e", previousRelease+"^{commit}").CombinedOutput(); err != nil {
-		t.Fatalf("the history lacks commit %s, the release to upgrade from: use a clone, and git fetch --unshallow (%v: %s)", previousRelease, err, out)
+		return "", fmt.Errorf("the history lacks commit %s, the release to upgrade from: use a clone, and git fetch --unshallow (%w: %s)", previousRelease, err, out)
 	}
-	work, source := t.TempDir(), t.TempDir()
-	archive, binary := filepath.Join(work, "source.tar"), filepath.Join(work, "selvedge")
-	run := func(folder, program string, args ...string) {
-		t.Helper()
-		c := exec.CommandContext(t.Context(), program, args...)
-		c.Dir, c.Env = folder, append(os.Environ(), "CGO_ENABLED=0")
+	source := filepath.Join(buildFolder, previousRelease)
+	archive, binary := filepath.Join(source, "source.tar"), filepath.Join(source, "selvedge")
+	if err := os.Mkdir(source, 0o700); err != nil {
+		return "", err
+	}
+	for _, step := range []struct {
+		folder  string
+		command []string
+	}{
+		{"..", []string{"git", "archive", "--output", archive, previousRelease}},
+		{source, []string{"tar", "-xf", archive}},
+		// go run keeps the linked program in the build cache, which go build does not. It copies the program here instead of running it.
+		{source, []string{"go", "run", "-exec", "cp", "-trimpath", "-ldflags", "-s -w -X main.version=" + previousRelease, "./cmd/selvedge", binary}},
+	} {
+		c := exec.Command(step.command[0], step.command[1:]...)
+		c.Dir, c.Env = step.folder, append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", c, err, out)
+			return "", fmt.Errorf("%s: %w\n%s", c, err, out)
 		}
 	}
-	run("..", "git", "archive", "--output", archive, previousRelease)
-	run(source, "tar", "-xf", archive)
-	run(source, "go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+previousRelease, "-o", binary, "./cmd/selvedge")
-	return binary
-}
+	return binary, nil
+})
 
 // rollingWriter commits at one location, again and again, a new document together with an increment of a counter that all locations share.
 type rollingWriter struct {
@@ -128,7 +134,9 @@ func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) s
 // startPrevious starts the documented planet with the previous release, and gives it a fabric and a writer for each location.
 func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	t.Helper()
-	previous, m := buildPrevious(t), newMesh(t, nil)
+	previous, err := buildPrevious()
+	must(t, err)
+	m := newMesh(t, nil)
 	for i, file := range m.files {
 		c := exec.Command(previous, "serve", "--config", file)
 		c.Dir = m.folder
@@ -149,7 +157,7 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 		_, err := first.CreateCollection(t.Context(), spec)
 		must(t, err)
 	}
-	_, err := first.Insert(t.Context(), "counters", map[string]any{"_key": "all", "n": 0}, writeOptions())
+	_, err = first.Insert(t.Context(), "counters", map[string]any{"_key": "all", "n": 0}, writeOptions())
 	must(t, err)
 	for _, w := range writers {
 		until(t, "the counter at "+w.name, func() string { return lostWrites(t, w, nil) })

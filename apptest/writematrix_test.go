@@ -3,6 +3,7 @@ package apptest
 import (
 	"fmt"
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,9 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestWriteMatrixIsComplete fails when the server has an operation that can write, or a kind of promise, that the write matrix lacks.
@@ -26,7 +29,7 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 	}
 	for _, o := range openapi.Operations() {
 		// Operations that need admin and cannot be part of a transaction change definitions, not documents.
-		canWrite := o.Right == openapi.Write || o.Right == openapi.Run || o.Right == openapi.Known || o.Right == openapi.Admin && o.Transaction == openapi.Joined
+		canWrite := o.Right == operation.Write || o.Right == operation.Run || o.Right == operation.Authenticated || o.Right == operation.Admin && o.Transaction == operation.TxJoined
 		if _, ok := listed[o.ID]; !ok && canWrite && o.Data && o.Method != "GET" && o.Method != "HEAD" {
 			t.Errorf("%s (%s %s) can write: add it to writePaths, or to notDocumentWrites with the reason", o.ID, o.Method, o.Path)
 		}
@@ -45,7 +48,7 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 
 // TestWriteMatrix sends every scenario of every promise through every write path, with each durability level: at the deciding
 // location, at one whose copy is stale, and at both during a cut. It repeats each write, and compares the answers and the
-// converged documents with the scenario.
+// converged documents with the scenario. With TEST_SIZE=short, except in CI, each cell runs in only two of the eight rounds.
 func TestWriteMatrix(t *testing.T) {
 	t.Parallel()
 	m := newWriteMatrix(t)
@@ -68,7 +71,8 @@ type situation struct {
 
 type writeMatrix struct {
 	fra, syd restClient
-	cells    []*matrixCell
+	all      []*matrixCell
+	cells    []*matrixCell // of the current round
 	round    int
 }
 
@@ -133,7 +137,8 @@ func matrixCells(t *testing.T) (cells []*matrixCell) {
 func newWriteMatrix(t *testing.T) *writeMatrix {
 	port := testport.Take(t, 2)
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none")
-	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, cells: matrixCells(t)}
+	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: matrixCells(t)}
+	m.cells = m.all
 	m.admin(t, "POST", "/collection", object{"name": "results"})
 	m.admin(t, "POST", "/collection", object{"name": "vertices"})
 	m.admin(t, "POST", "/document/vertices", object{"_key": "a"})
@@ -214,10 +219,14 @@ func (m *writeMatrix) admin(t *testing.T, method, path string, body any) restRep
 }
 
 // each runs a step of all cells. Most of them wait for the other location, so many run at once.
-func (m *writeMatrix) each(step func(*matrixCell)) {
+func (m *writeMatrix) each(step func(*matrixCell)) { m.eachLimited(matrixWorkers, step) }
+
+const matrixWorkers = 96
+
+func (m *writeMatrix) eachLimited(atOnce int, step func(*matrixCell)) {
 	var next atomic.Int64
 	var workers sync.WaitGroup
-	for range 96 {
+	for range atOnce {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(m.cells)); i = next.Add(1) - 1 {
 				step(m.cells[i])
@@ -244,11 +253,19 @@ func (m *writeMatrix) setLinks(t *testing.T, settings object) {
 	m.admin(t, "PUT", "/mesh/links/syd/fra", settings)
 }
 
-func (m *writeMatrix) run(t *testing.T, s situation) {
+// nextRound chooses the cells of the next round. A quarter of them is chosen so that each cell meets both durability levels, in different situations.
+func (m *writeMatrix) nextRound() {
+	if testsize.Short() && os.Getenv("CI") != "true" {
+		m.cells = slices.DeleteFunc(slices.Clone(m.all), func(c *matrixCell) bool { return (c.number+m.round+m.round/4)%4 != 0 })
+	}
 	m.round++
+}
+
+func (m *writeMatrix) run(t *testing.T, s situation) {
+	m.nextRound()
 	m.each(func(c *matrixCell) {
 		c.round = m.round
-		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint("r", m.round, "c", c.number), stream: c.stream()}
+		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint("r", m.round, "c", c.number), stream: c.stream(), cut: s.cut}
 		c.write.document = c.documentOf(c.write.key, c.scenario.value)
 		if c.promise.exclusive {
 			m.store(t, c, "home", c.round) // brings the home of the collection back to fra
@@ -263,8 +280,12 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 	} else if s.remote {
 		m.admin(t, "PUT", "/mesh/links/fra/syd", object{"oneWayMs": 150})
 	}
+	atOnce := matrixWorkers
+	if s.cut && s.durability == "local" {
+		atOnce /= 3 // These writes have the short default deadline, which must not pass while they queue on a busy machine.
+	}
 	var stale atomic.Int64
-	m.each(func(c *matrixCell) {
+	m.eachLimited(atOnce, func(c *matrixCell) {
 		m.commitRival(t, c)
 		if r := c.scenario.rival; s.remote && r != nil && r.target == "" && c.valueAt(m.syd) != jsonText(c.resolve(r.value)) {
 			stale.Add(1)
@@ -276,6 +297,7 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 		m.awaitWorker(t, c, s)
 		m.awaitCommit(t, c, s)
 	})
+	m.checkNoOpenTransactions(t, s)
 	m.converge(t)
 	var committedUndecided atomic.Int64
 	m.each(func(c *matrixCell) {
@@ -411,7 +433,7 @@ func (m *writeMatrix) awaitWorker(t *testing.T, c *matrixCell, s situation) {
 
 // awaitCommit waits for the end of an interactive commit, which goes on after its deadline.
 func (m *writeMatrix) awaitCommit(t *testing.T, c *matrixCell, s situation) {
-	if c.write.transaction == "" || outcomeOf(c.first) != undecided {
+	if c.write.transaction == "" || c.first.ok() {
 		return
 	}
 	writer, _ := m.locations(s)
@@ -419,6 +441,14 @@ func (m *writeMatrix) awaitCommit(t *testing.T, c *matrixCell, s situation) {
 		return outcomeOf(writer.send("PUT", "/transaction/"+c.write.transaction, nil)) != undecided
 	}) {
 		t.Errorf("%s: the commit does not end after the cut", c)
+	}
+}
+
+// checkNoOpenTransactions fails if a transaction that has ended still counts against the tenant's limit.
+func (m *writeMatrix) checkNoOpenTransactions(t *testing.T, s situation) {
+	writer, _ := m.locations(s)
+	if r := writer.with("Selvedge-Deadline", "1m").send("GET", "/transaction", nil); !r.ok() || strings.Contains(r.body, `"running"`) {
+		t.Errorf("transactions are left open: %s", r)
 	}
 }
 
@@ -470,7 +500,9 @@ func (m *writeMatrix) verify(t *testing.T, c *matrixCell, s situation) string {
 	// A write that is carried out a second time meets the effect of the first.
 	meetsItself := (first == accepted || first == undecided) && !c.path.idempotent && c.write.transaction == "" &&
 		(repeat == violation || repeat == missing || c.path.conditional && c.repeat.status == 412)
-	if repeat != first && !meetsItself && (first == accepted && c.path.idempotent || !c.allows(s, repeat, value)) {
+	// A commit can fail between its deadline and its repeat.
+	failedLate := first == undecided && repeat == aborted && value == jsonText(c.valueBefore())
+	if repeat != first && !meetsItself && !failedLate && (first == accepted && c.path.idempotent || !c.allows(s, repeat, value)) {
 		t.Errorf("%s: %s, but %s when repeated: %s", c, first, repeat, c.repeat)
 	}
 	return value

@@ -48,6 +48,7 @@ type matrixWrite struct {
 	revision        string
 	stream          string // that the worker reads
 	transaction     string // that the first attempt has tried to commit
+	cut             bool   // the link between the locations is cut
 }
 
 func verbsOf(operation string, verbs ...writeVerb) map[writeVerb]string {
@@ -216,8 +217,15 @@ func sendSavedQuery(c restClient, w *matrixWrite) restReply {
 	return c.send("POST", "/restql/execute/"+string(w.verb), object{"bindVars": w.bindVars()})
 }
 
-// transactionSlots keeps the matrix below the limit of open transactions of a tenant.
-var transactionSlots = make(chan struct{}, 48)
+// beginTransaction waits while the tenant is at its limit of open transactions. The client cannot stay below the limit by counting,
+// because a commit that has missed its deadline keeps its transaction open until it ends.
+func beginTransaction(c restClient, collection string) (r restReply) {
+	eventually(func() bool {
+		r = c.send("POST", "/transaction/begin", object{"collections": object{"write": collection}})
+		return !strings.Contains(r.body, `"too-many-open"`)
+	})
+	return r
+}
 
 // inTransaction writes in an interactive transaction, and begins again after a write conflict as applications do.
 // A repeat sends the same commit again.
@@ -226,15 +234,19 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 		if w.transaction != "" {
 			return c.send("PUT", "/transaction/"+w.transaction, nil)
 		}
-		// Durability and deadline are those of the commit.
-		steps := restClient{port: c.port}
-		r := steps.send("POST", "/transaction/begin", object{"collections": object{"write": w.collection}})
+		// The durability and deadline of c are for the commit. During a cut the steps have no deadline, so that they are refused at once.
+		patient := restClient{port: c.port}.with("Selvedge-Deadline", "1m")
+		steps := patient
+		if w.cut {
+			steps = restClient{port: c.port}
+		}
+		r := beginTransaction(steps, w.collection)
 		var begun struct{ Result struct{ ID string } }
 		if r.decode(&begun); !r.ok() {
 			return r
 		}
 		if r = send(steps.with("x-gdn-trxid", begun.Result.ID), w); !r.ok() {
-			steps.send("DELETE", "/transaction/"+begun.Result.ID, nil)
+			patient.send("DELETE", "/transaction/"+begun.Result.ID, nil)
 			return r
 		}
 		if r = c.send("PUT", "/transaction/"+begun.Result.ID, nil); r.ok() || outcomeOf(r) == undecided {
@@ -243,8 +255,6 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 		return r
 	}
 	return func(c restClient, w *matrixWrite) restReply {
-		transactionSlots <- struct{}{}
-		defer func() { <-transactionSlots }()
 		r := attempt(c, w)
 		for tries := 0; tries < 20 && strings.Contains(r.body, `"write-conflict"`); tries++ {
 			w.transaction = ""
@@ -398,6 +408,8 @@ func outcomeOf(r restReply) outcome {
 		return unreachable
 	case 30004, 18: // 18 answers the repeat of a commit that is still running
 		return undecided
+	case 1654:
+		return aborted
 	}
 	return "an unexpected error"
 }

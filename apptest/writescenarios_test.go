@@ -9,6 +9,7 @@ const (
 	violation   outcome = "violation"   // the key is taken, or the write would break a promise
 	unreachable outcome = "unreachable" // the deciding location is cut off, and nothing was written
 	undecided   outcome = "undecided"   // the deadline passed, and the write may be committed
+	aborted     outcome = "aborted"     // a commit that went on after its deadline has failed
 )
 
 // action is what a scenario does to a document, whichever path carries it.

@@ -63,13 +63,13 @@ func TestPercentilesAreExact(t *testing.T) {
 
 func TestReportFillsTheTables(t *testing.T) {
 	t.Parallel()
-	results := `{"name":"machine","notes":{"processor":"two cores"}}
+	results := `{"name":"machine","notes":{"processor":"two cores","Selvedge":"abc1234","date":"2026-01-31","Redis":"absent"}}
 {"name":"insert","figures":{"per_second":50000}}
 {"name":"postgres-insert","figures":{"per_second":20000}}
 {"name":"insert","figures":{"per_second":60000}}
 {"name":"postgres-insert","figures":{"per_second":25000}}
 {"name":"insert","figures":{"per_second":55000}}
-{"name":"read-http","figures":{"p99_ms":1.5}}
+{"name":"read-http","figures":{"p99_ms":1.5,"unpublished":7}}
 {"name":"wire","figures":{"insert_ratio_alone":3}}
 `
 	tables, err := partOf("")
@@ -81,16 +81,16 @@ func TestReportFillsTheTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"before\n", "\nafter\n", "- processor: two cores",
-		"| Durable inserts, in process, against PostgreSQL | 2.50 x | 1.25 | 2.44 x | 1 | between floor and target |",
-		"| 1 ms | 2 | 1.50 ms | 0 | between floor and target |", "| 3 x | 0 | **below the floor** |", "not taken",
-		"| insert | per_second | 55,000 | 10,000 | 3 |"} {
+	for _, want := range []string{"before\n", "\nafter\n", "Run: commit abc1234; 2026-01-31; two cores.\n", "### Replication\n",
+		"| Durable inserts, in process | 55,000 /s | 10,000 |  |",
+		"| Durable inserts, in process, against PostgreSQL | 2.44 x | 1 | 2.50, missed |",
+		"| 1.50 ms |  | 1, missed |", "| 3 x |  | 1.30, **below the floor of 2.60** |", "| not measured |  | 400,000 |"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
-	if strings.Contains(string(out), "old") {
-		t.Error("the tables before are still there")
+	if strings.Contains(string(out), "old") || strings.Contains(string(out), "unpublished") {
+		t.Errorf("the earlier tables or a figure without a row are in\n%s", out)
 	}
 	again, err := Report([]byte(results), out, "")
 	if err != nil || string(again) != string(out) {

@@ -11,28 +11,30 @@ import (
 )
 
 const (
-	bornFabric = "shop"
-	bornLimit  = 30 * time.Minute // for the whole copy
-	bornPause  = 20 * time.Millisecond
+	newLocationFabric = "shop"
+	copyTimeout       = 30 * time.Minute // for the whole copy
+	copyPollInterval  = 20 * time.Millisecond
 )
 
-// born fills a fabric at one location, starts a second one, puts it on the fabric's list, and uses it over HTTP from the first moment.
+// born, the workload of a newly started location, measures how soon a new location is usable. It fills a fabric at one
+// location, starts a second one, adds that to the fabric, and uses it over HTTP
+// from the first moment.
 func born(o Options) (r Result, err error) {
 	r.Name = "born"
-	dir, own, err := folder(o.Dir)
+	dir, tempDir, err := folder(o.Dir)
 	if err != nil {
 		return r, err
 	}
-	p := &planet{own: own}
+	p := &planet{own: tempDir}
 	defer func() { err = errors.Join(err, p.close()) }()
-	first, err := p.bornMember(o, dir)
+	first, err := p.startNextMember(o, dir)
 	if err != nil {
 		return r, err
 	}
-	if err := bornData(first); err != nil {
+	if err := createNewLocationFabric(first); err != nil {
 		return r, err
 	}
-	if err := fillIn(p.services[0], bornFabric, benchDocuments, max(o.Documents, 1)); err != nil {
+	if err := fillIn(p.services[0], newLocationFabric, benchDocuments, max(o.Documents, 1)); err != nil {
 		return r, err
 	}
 	r.set("documents", float64(o.Documents))
@@ -40,34 +42,35 @@ func born(o Options) (r Result, err error) {
 	r.note("size", "documents of 600 bytes; their index and the log come with them, uncounted")
 
 	began := time.Now()
-	second, err := p.bornMember(o, dir)
+	second, err := p.startNextMember(o, dir)
 	if err != nil {
 		return r, err
 	}
 	r.set("ready_seconds", time.Since(began).Seconds())
-	ctx, cancel := context.WithTimeout(context.Background(), bornLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), copyTimeout)
 	defer cancel()
-	if err := first.SetFabricLocations(ctx, bornFabric, p.names); err != nil {
+	if err := first.SetFabricLocations(ctx, newLocationFabric, p.names); err != nil {
 		return r, err
 	}
 	return r, useNewcomer(ctx, second, began, &r)
 }
 
-// bornMember starts the next location, and gives a client of it that neither repeats requests nor keeps a session.
-func (p *planet) bornMember(o Options, dir string) (*client.Client, error) {
+// startNextMember starts the next location, and returns a client for it that neither
+// retries requests nor keeps a session.
+func (p *planet) startNextMember(o Options, dir string) (*client.Client, error) {
 	i := len(p.names)
 	n, err := startMember(o, dir, i)
 	if err != nil {
 		return nil, err
 	}
 	p.stop, p.services, p.names = append(p.stop, n.Close), append(p.services, n.Service()), append(p.names, memberName(i))
-	return client.New(client.Config{URL: n.URL(), APIKey: rootKey, Fabric: bornFabric, Sessionless: true, Retries: -1})
+	return client.New(client.Config{URL: n.URL(), APIKey: rootKey, Fabric: newLocationFabric, Sessionless: true, Retries: -1})
 }
 
-// bornData makes the fabric, with the collection and the index of the other workloads.
-func bornData(c *client.Client) error {
+// createNewLocationFabric makes the fabric, with the collection and the index of the other workloads.
+func createNewLocationFabric(c *client.Client) error {
 	ctx := context.Background()
-	if err := c.InFabric("_system").CreateFabric(ctx, bornFabric); err != nil {
+	if err := c.InFabric("_system").CreateFabric(ctx, newLocationFabric); err != nil {
 		return err
 	}
 	if _, err := c.CreateCollection(ctx, client.CollectionSpec{Name: benchDocuments}); err != nil {
@@ -87,10 +90,10 @@ func useNewcomer(ctx context.Context, c *client.Client, began time.Time, r *Resu
 		if client.NumOf(err) != client.NumFabricNotFound && client.StatusOf(err) != 503 {
 			return fmt.Errorf("the first read: %w", err)
 		}
-		time.Sleep(bornPause)
+		time.Sleep(copyPollInterval)
 	}
 	r.set("first_read_seconds", time.Since(began).Seconds())
-	var took latencies
+	var writeLatencies latencies
 	for n, copying := 0, true; copying; n++ {
 		near, err := c.Nearest(ctx, nil)
 		if err != nil {
@@ -107,15 +110,15 @@ func useNewcomer(ctx context.Context, c *client.Client, began time.Time, r *Resu
 			r.set("first_write_seconds", time.Since(began).Seconds())
 		}
 		if copying {
-			took.add(time.Since(sent))
+			writeLatencies.add(time.Since(sent))
 		}
 		if _, err := c.Get(ctx, benchDocuments, written.Key, nil); err != nil {
 			return fmt.Errorf("reading write %d back: %w", n, err)
 		}
-		time.Sleep(bornPause)
+		time.Sleep(copyPollInterval)
 	}
-	r.set("forwarded_writes", float64(took.count()))
-	r.set("forwarded_write_p50_ms", took.at(0.5))
-	r.set("forwarded_write_p99_ms", took.at(0.99))
+	r.set("forwarded_writes", float64(writeLatencies.count()))
+	r.set("forwarded_write_p50_ms", writeLatencies.at(0.5))
+	r.set("forwarded_write_p99_ms", writeLatencies.at(0.99))
 	return nil
 }

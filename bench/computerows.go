@@ -1,17 +1,22 @@
 package bench
 
-// computeRows are those of functions and pipelines.
+// computeRows are the figures that bench/compute.sh writes.
 func computeRows() []row {
 	beside := func(what, phase string) row {
-		return row{what: "Short calls beside a function " + what + ": p99 to that without it", unit: "x", target: 2, limit: true, value: one("functions-beside", "ratio_"+phase)}
+		return row{what: "Short calls beside a function " + what + ": p99, relative to none", unit: "x", target: 2, limit: true, value: one("functions-beside", "ratio_"+phase)}
 	}
 	events := func(what, benchmark string, target float64) row {
 		return row{what: "Pipeline: " + what, unit: "events/s", target: target, value: one("go-"+benchmark, "events_per_second")}
 	}
+	nexmark := func(query string) row {
+		return untargeted("Nexmark "+query, "events per processor second", "nexmark", query+"_events_per_core_second")
+	}
 	return []row{
 		{what: "Warm call of a small function in a child process", unit: "µs", target: 100, limit: true, value: one("go-Process", "us")},
 		{what: "the same within the process", unit: "µs", target: 50, limit: true, value: one("go-WarmCall", "us")},
+		untargeted("Call through `api`, in a transaction, p50", "ms", "functions", "p50_ms"),
 		{what: "First call of a function that is not in memory, p50", unit: "ms", target: 5, limit: true, value: one("functions", "cold_p50_ms")},
+		untargeted("Start of the child process", "ms", "functions", "process_start_ms"),
 		{what: "100 functions in memory", unit: "MiB", target: 64, limit: true, value: one("functions", "warm_mib")},
 		beside("that never ends", "loop"),
 		beside("in one long operation", "native"),
@@ -19,7 +24,9 @@ func computeRows() []row {
 		events("filter and projection", "Filter", 300_000),
 		events("5-second windows grouped by 10,000 keys", "TumblingWindowOf10000Keys", 150_000),
 		events("`EVERY a -> b WITHIN 5 sec` for each key", "Pattern", 100_000),
+		untargeted("Pipeline: filter and projection, from stream to stream", "events/s", "pipelines", "events_per_second"),
 		{what: "From an event to its committed result, idle, p99", unit: "ms", target: 5, limit: true, value: one("pipelines", "p99_ms_idle")},
 		{what: "the same at half of the highest rate", unit: "ms", target: 50, limit: true, value: one("pipelines", "p99_ms_half")},
+		nexmark("q0"), nexmark("q1"), nexmark("q2"), nexmark("q5"), nexmark("q7"), nexmark("q8"),
 	}
 }

@@ -2,5 +2,6 @@
 
 package bench
 
-// fileSystem names the file system of a folder, where the system has numbers for them.
+// fileSystem returns "unknown", because the file system is identified only on
+// Linux.
 func fileSystem(string) string { return "unknown" }

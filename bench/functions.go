@@ -21,7 +21,7 @@ const (
 	smallEvent    = `{"id":"o-1872","customer":{"name":"Ada Lovelace","city":"London"},"items":[{"sku":"a-1","count":2,"price":10},{"sku":"b-2","count":1,"price":3},{"sku":"c-3","count":3,"price":10}],"paid":true,"created":"2026-01-31T12:00:00Z"}`
 )
 
-// misbehaving are functions that take all that they can get.
+// misbehaving lists functions that use as much time or memory as they can.
 var misbehaving = []struct{ name, code string }{
 	{"loop", `export default () => { while (true) {} }`},
 	{"native", `export default () => { const text = 'ab'.repeat(1 << 20); let n = 0; for (let i = 0; i < 1e6; i++) n += text.lastIndexOf('b' + 'b'); return n }`},
@@ -41,7 +41,7 @@ func (l *location) deploy(name, code string) error {
 	return err
 }
 
-// callFunction calls one as the HTTP gateway does, without the wire.
+// callFunction calls a function as the HTTP gateway does, without the network.
 func (l *location) callFunction(name string) error {
 	c, err := begin(l.service)
 	if err == nil {
@@ -50,7 +50,7 @@ func (l *location) callFunction(name string) error {
 	return err
 }
 
-func small(i int64) string { return "small-" + strconv.FormatInt(i%warmFunctions, 10) }
+func smallFunctionName(i int64) string { return "small-" + strconv.FormatInt(i%warmFunctions, 10) }
 
 // functions measures calls of small functions, warm and cold, and the memory of 100 that are warm.
 func functions(o Options) (r Result, err error) {
@@ -61,7 +61,7 @@ func functions(o Options) (r Result, err error) {
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
 	for i := range int64(warmFunctions) {
-		if err := l.deploy(small(i), smallFunction); err != nil {
+		if err := l.deploy(smallFunctionName(i), smallFunction); err != nil {
 			return r, err
 		}
 	}
@@ -77,7 +77,7 @@ func functions(o Options) (r Result, err error) {
 		return r, err
 	}
 	o.Writers = 1
-	calls, err := closedLoop(o, &r, func(i int64) error { return l.callFunction(small(i)) })
+	calls, err := closedLoop(o, &r, func(i int64) error { return l.callFunction(smallFunctionName(i)) })
 	if err != nil {
 		return r, err
 	}
@@ -86,8 +86,9 @@ func functions(o Options) (r Result, err error) {
 	return r, err
 }
 
-// coldStarts ends the process of the functions, as the system may, and calls each function again: the first call starts the process, and
-// those after it load one function each.
+// coldStarts kills the function process, as the system may, and calls each
+// function again. The first call starts the process, and each later one loads
+// one function.
 func (l *location) coldStarts(r *Result) error {
 	child, err := childOf(os.Getpid())
 	if err != nil {
@@ -106,10 +107,10 @@ func (l *location) coldStarts(r *Result) error {
 		return err
 	}
 	var cold latencies
-	alone := 0.0
+	baselineMiB := 0.0
 	for i := range int64(warmFunctions) {
 		began := time.Now()
-		if err := l.callFunction(small(i)); err != nil {
+		if err := l.callFunction(smallFunctionName(i)); err != nil {
 			return err
 		}
 		took := time.Since(began)
@@ -119,18 +120,18 @@ func (l *location) coldStarts(r *Result) error {
 		}
 		r.set("process_start_ms", took.Seconds()*1000)
 		if child, err = childOf(os.Getpid()); err == nil {
-			alone, _, err = memory(child)
+			baselineMiB, _, err = memory(child)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	all, _, err := memory(child)
+	totalMiB, _, err := memory(child)
 	r.set("cold_p50_ms", cold.at(0.5))
 	r.set("cold_p99_ms", cold.at(0.99))
 	r.set("warm_functions", warmFunctions)
-	r.set("warm_mib", all-alone)
-	r.set("process_mib", all)
+	r.set("warm_mib", totalMiB-baselineMiB)
+	r.set("process_mib", totalMiB)
 	return err
 }
 
@@ -155,7 +156,7 @@ func childOf(parent int) (int, error) {
 	return 0, errNoChild
 }
 
-// besideOthers measures short calls while another function takes all that it can get, again and again.
+// besideOthers measures short calls while another function saturates the processor.
 func besideOthers(o Options) (r Result, err error) {
 	r.Name = "functions-beside"
 	l, err := startFunctions(o)
@@ -165,7 +166,7 @@ func besideOthers(o Options) (r Result, err error) {
 	defer func() { err = errors.Join(err, l.close()) }()
 	const called = 10
 	for i := range int64(called) {
-		if err := l.deploy(small(i), smallFunction); err != nil {
+		if err := l.deploy(smallFunctionName(i), smallFunction); err != nil {
 			return r, err
 		}
 	}
@@ -175,11 +176,11 @@ func besideOthers(o Options) (r Result, err error) {
 		if err := l.deploy(f.name, f.code); err != nil {
 			return r, err
 		}
-		var over atomic.Bool
+		var stop atomic.Bool
 		var stopped latencies
 		var group sync.WaitGroup
 		group.Go(func() {
-			for !over.Load() {
+			for !stop.Load() {
 				began := time.Now()
 				if err := l.callFunction(f.name); err != nil {
 					stopped.add(time.Since(began))
@@ -187,7 +188,7 @@ func besideOthers(o Options) (r Result, err error) {
 			}
 		})
 		l.shortCalls(o, &r, called, f.name)
-		over.Store(true)
+		stop.Store(true)
 		group.Wait()
 		r.set("stopped_after_ms_"+f.name, stopped.at(0.5))
 		r.set("ratio_"+f.name, r.Figures["p99_ms_"+f.name]/r.Figures["p99_ms_alone"])
@@ -201,7 +202,7 @@ func (l *location) shortCalls(o Options, r *Result, functions int64, phase strin
 	var failed atomic.Int64
 	var last atomic.Pointer[error]
 	call := func(i int64, planned time.Time) {
-		if err := l.callFunction(small(i % functions)); err != nil {
+		if err := l.callFunction(smallFunctionName(i % functions)); err != nil {
 			last.Store(&err)
 			failed.Add(1)
 		}

@@ -13,14 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// restAfter is how long a planet is left alone before it counts as idle: fabrics rest 10 s after their last commit.
-const restAfter = 20 * time.Second
+// idleAfter is how long a planet is left alone before it counts as idle:
+// fabrics go idle 10 s after their last commit.
+const idleAfter = 20 * time.Second
 
-// idleFor is how long an idle planet is measured at most.
-const idleFor = 10 * time.Second
+// maxIdleMeasurement is how long an idle planet is measured at most.
+const maxIdleMeasurement = 10 * time.Second
 
-// catchUpWithin bounds the wait for the last writes.
-const catchUpWithin = 2 * time.Minute
+// catchUpTimeout bounds the wait for the last writes.
+const catchUpTimeout = 2 * time.Minute
 
 // manyLocations starts a planet as `selvedge dev` does, lets it rest, and then writes at all of its locations in turn.
 func manyLocations(o Options) (r Result, err error) {
@@ -28,7 +29,7 @@ func manyLocations(o Options) (r Result, err error) {
 	if o.WAN == "none" {
 		o.WAN = "real"
 	}
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	p, err := startPlanet(o)
 	if err != nil {
 		return r, err
@@ -36,14 +37,14 @@ func manyLocations(o Options) (r Result, err error) {
 	defer func() { err = errors.Join(err, p.close()) }()
 	r.set("locations", float64(o.Locations))
 	r.set("ready_seconds", time.Since(began).Seconds())
-	r.set("ready_cpu_seconds", cpu()-used)
+	r.set("ready_cpu_seconds", cpu()-cpuBefore)
 	if err := p.awaitCollection(context.Background()); err != nil {
 		return r, err
 	}
-	time.Sleep(restAfter)
-	began, used = time.Now(), cpu()
-	time.Sleep(min(o.Duration, idleFor))
-	r.set("idle_cores", (cpu()-used)/time.Since(began).Seconds())
+	time.Sleep(idleAfter)
+	began, cpuBefore = time.Now(), cpu()
+	time.Sleep(min(o.Duration, maxIdleMeasurement))
+	r.set("idle_cores", (cpu()-cpuBefore)/time.Since(began).Seconds())
 	if err := p.writeEverywhere(o, &r); err != nil {
 		return r, err
 	}
@@ -52,7 +53,8 @@ func manyLocations(o Options) (r Result, err error) {
 	return r, err
 }
 
-// writeEverywhere commits at a rate, each time at the next location. Of every tenth commit it measures when the last location has it on disk.
+// writeEverywhere commits at a rate, each time at the next location. For every
+// tenth commit it measures when the last location has it on disk.
 func (p *planet) writeEverywhere(o Options, r *Result) error {
 	fabrics := make([]*fabric.Fabric, len(p.services))
 	for i := range fabrics {
@@ -61,16 +63,16 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), o.Duration+catchUpWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), o.Duration+catchUpTimeout)
 	defer cancel()
 	var acked, visible latencies
 	var failed atomic.Pointer[error]
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	openLoop(o.Rate, o.Duration, func(n int64, planned time.Time) {
-		at := int(n) % len(p.services)
-		err := put(ctx, p.services[at], api.OpInsert, fmt.Sprintf("n%09d", n), document(nil, n))
+		writer := int(n) % len(p.services)
+		err := put(ctx, p.services[writer], api.OpInsert, fmt.Sprintf("n%09d", n), document(nil, n))
 		if acked.add(time.Since(planned)); err == nil && n%10 == 0 {
-			own := fabrics[at].Progress()
+			own := fabrics[writer].Progress()
 			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd})
 			visible.add(time.Since(planned))
 		}
@@ -88,7 +90,7 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 		}
 	}
 	r.set("writes_per_second", float64(acked.count())/time.Since(began).Seconds())
-	r.set("writing_cores", (cpu()-used)/time.Since(began).Seconds())
+	r.set("writing_cores", (cpu()-cpuBefore)/time.Since(began).Seconds())
 	r.set("acknowledged_p99_ms", acked.at(0.99))
 	r.set("everywhere_p50_ms", visible.at(0.5))
 	r.set("everywhere_p99_ms", visible.at(0.99))
@@ -98,13 +100,13 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 // awaitEverywhere returns when all locations have an entry on disk.
 func (p *planet) awaitEverywhere(ctx context.Context, fabrics []*fabric.Fabric, entry clock.Row) error {
 	for i := 0; i < len(fabrics); {
-		if has, _ := fabrics[i].Known(); has.At(entry.Origin) >= entry.Time {
+		if known, _ := fabrics[i].Known(); known.At(entry.Origin) >= entry.Time {
 			i++
 			continue
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("location %s lacks a write %v after the last one", p.names[i], catchUpWithin)
+			return fmt.Errorf("location %s lacks a write %v after the last one", p.names[i], catchUpTimeout)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

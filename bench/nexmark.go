@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	nexmarkRate   = 1000 // events a second, in their own time
+	nexmarkRate   = 1000 // events per second of event time
 	nexmarkEvents = 100_000
-	nexmarkStep   = 5000 // events, as many as a step has at a location
+	nexmarkStep   = 5000 // events per step, as at a real location
 )
 
-// nexmarkQueries measures how many events each query of Nexmark takes in for a second of the processor, without streams to read and write.
+// nexmarkQueries measures how many events each Nexmark query processes per
+// second of processor time, without reading or writing streams.
 func nexmarkQueries(o Options) (r Result, err error) {
 	r.Name = "nexmark"
 	g := nexmark.New(1, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli(), nexmarkRate)
@@ -42,7 +43,8 @@ func nexmarkQueries(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// nexmarkPass runs all events through a pipeline, with its state behind each step.
+// nexmarkPass runs all events through a pipeline, and encodes its state after
+// each step.
 func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 	run := plan.New()
 	for len(events) > 0 {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes every figure of docs/benchmarks.md and writes its tables; about half an hour on a machine that does
+# Takes every figure of docs/benchmarks.md and writes its tables; about an hour on a machine that does
 # nothing else. usage: bench/run.sh [RESULTS]
 #
 # BENCH_SECONDS, BENCH_WARMUP, BENCH_ROUNDS: length and number of the runs compared with other databases (30, 10, 3).
@@ -12,6 +12,7 @@ export PROGRAM=$PWD/bin/selvedge RESULTS=${1:-$PWD/bin/bench-results.jsonl}
 short=${BENCH_SHORT:-10} rounds=${BENCH_ROUNDS:-3} only=${BENCH_ONLY:-.}
 root=$PWD
 go=${GO:-go}
+command -v wrk >/dev/null || { echo "install wrk, which generates the load over HTTP" >&2; exit 1; }
 "$go" build -trimpath -ldflags '-s -w' -o "$PROGRAM" ./cmd/selvedge
 [ "$only" = . ] && : >"$RESULTS"
 touch "$RESULTS"
@@ -101,3 +102,5 @@ run console console
 cd "$root"
 "$PROGRAM" bench report "$RESULTS" docs/benchmarks.md
 [ "$only" != . ] || bench/compute.sh
+[ "$only" != . ] || [ ! -x "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/postgres" ] || bench/import.sh
+[ "$only" != . ] || [ ! -x "${MOSQUITTO:-/usr/sbin/mosquitto}" ] || bench/mqtt.sh

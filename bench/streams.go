@@ -23,7 +23,7 @@ import (
 const (
 	benchStream  = "events"
 	messageBytes = 128
-	batchOf      = 100
+	batchSize    = 100
 	streamsPath  = "/_fabric/_system/_api/streams/" + benchStream
 	socketPath   = "/_ws/ws/v2/%s/persistent/demo/c8global._system/" + benchStream
 )
@@ -58,7 +58,7 @@ func httpClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConns: 1024, MaxIdleConnsPerHost: 1024, DisableCompression: true}}
 }
 
-func ask(client *http.Client, method, url string, body []byte, into *bytes.Buffer) error {
+func doRequest(client *http.Client, method, url string, body []byte, replyBody *bytes.Buffer) error {
 	request, err := http.NewRequestWithContext(context.Background(), method, url, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -68,15 +68,15 @@ func ask(client *http.Client, method, url string, body []byte, into *bytes.Buffe
 	if err != nil {
 		return err
 	}
-	into.Reset()
-	_, err = io.Copy(into, reply.Body)
+	replyBody.Reset()
+	_, err = io.Copy(replyBody, reply.Body)
 	if err = errors.Join(err, reply.Body.Close()); err == nil && reply.StatusCode >= http.StatusBadRequest {
-		err = fmt.Errorf("%s: status %d: %.200s", url, reply.StatusCode, into)
+		err = fmt.Errorf("%s: status %d: %.200s", url, reply.StatusCode, replyBody)
 	}
 	return err
 }
 
-// publishBatches publishes over HTTP, 100 messages of 128 bytes in each call, and counts what is there then.
+// publishBatches publishes over HTTP, 100 messages of 128 bytes per call, and then counts the stored messages.
 func publishBatches(o Options) (r Result, err error) {
 	r.Name = "publish"
 	l, err := startStream(o)
@@ -92,19 +92,19 @@ func publishBatches(o Options) (r Result, err error) {
 		defer buffers.Put(b)
 		body := &b[0]
 		body.Reset()
-		for n := range int64(batchOf) {
+		for n := range int64(batchSize) {
 			body.WriteString(map[bool]string{true: `[{"payload":"`, false: `"},{"payload":"`}[n == 0])
-			body.Write(base64.StdEncoding.AppendEncode(body.AvailableBuffer(), message(i*batchOf+n)))
+			body.Write(base64.StdEncoding.AppendEncode(body.AvailableBuffer(), message(i*batchSize+n)))
 		}
 		body.WriteString(`"}]`)
-		return ask(client, http.MethodPost, l.node.URL()+streamsPath+"/messages", body.Bytes(), &b[1])
+		return doRequest(client, http.MethodPost, l.node.URL()+streamsPath+"/messages", body.Bytes(), &b[1])
 	})
 	if err != nil {
 		return r, err
 	}
-	r.set("messages_per_second", r.Figures["per_second"]*batchOf)
-	r.set("cpu_us_per_message", r.Figures["cpu_us_per_call"]/batchOf)
-	return r, l.finishStream(&r, done*batchOf)
+	r.set("messages_per_second", r.Figures["per_second"]*batchSize)
+	r.set("cpu_us_per_message", r.Figures["cpu_us_per_call"]/batchSize)
+	return r, l.finishStream(&r, done*batchSize)
 }
 
 // finishStream counts the messages of the stream.
@@ -120,7 +120,8 @@ func (l *location) finishStream(r *Result, done int64) error {
 	return err
 }
 
-// publishSingly publishes over WebSockets, a message in each transaction: no connection sends one before the last is acknowledged.
+// publishSingly publishes over WebSockets, one message per transaction. Each
+// connection waits for the acknowledgement before it sends the next message.
 func publishSingly(o Options) (r Result, err error) {
 	r.Name = "publish-single"
 	l, err := startStream(o)
@@ -143,7 +144,7 @@ func publishSingly(o Options) (r Result, err error) {
 		if err := socket.Write(context.Background(), websocket.MessageText, messageFrame(i)); err != nil {
 			return err
 		}
-		return acknowledged(socket)
+		return readAck(socket)
 	})
 	if err != nil {
 		return r, err
@@ -151,7 +152,8 @@ func publishSingly(o Options) (r Result, err error) {
 	return r, l.finishStream(&r, done)
 }
 
-// publishAhead publishes over a few WebSockets, as programs do that send a message without waiting for the answer to the last.
+// publishAhead publishes over a few WebSockets, and sends each message without
+// waiting for the answer to the previous one.
 func publishAhead(o Options) (r Result, err error) {
 	r.Name = "publish-ahead"
 	l, err := startStream(o)
@@ -199,7 +201,7 @@ func (p *producer) send(i int64) error {
 
 func (p *producer) listen() {
 	for answer := range p.answers {
-		answer <- acknowledged(p.socket)
+		answer <- readAck(p.socket)
 	}
 }
 
@@ -208,8 +210,8 @@ func messageFrame(i int64) []byte {
 	return append(base64.StdEncoding.AppendEncode([]byte(`{"payload":"`), message(i)), `"}`...)
 }
 
-// acknowledged reads the answer to a message.
-func acknowledged(socket *websocket.Conn) error {
+// readAck reads the answer to a message.
+func readAck(socket *websocket.Conn) error {
 	_, answer, err := socket.Read(context.Background())
 	if err == nil && !bytes.Contains(answer, []byte(`"ok"`)) {
 		err = fmt.Errorf("refused: %s", answer)
@@ -240,7 +242,7 @@ func publish(s *api.Service, first int64, n int) error {
 	return err
 }
 
-// replay reads a stream from its beginning to its end over HTTP, 1,000 messages at a time, again and again.
+// replay repeatedly reads a whole stream over HTTP, 1,000 messages at a time.
 func replay(o Options) (r Result, err error) {
 	r.Name = "replay"
 	l, err := startStream(o)
@@ -248,18 +250,18 @@ func replay(o Options) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
-	for i := 0; i < o.Documents; i += batchOf {
-		if err := publish(l.service, int64(i), batchOf); err != nil {
+	for i := 0; i < o.Documents; i += batchSize {
+		if err := publish(l.service, int64(i), batchSize); err != nil {
 			return r, err
 		}
 	}
 	client := httpClient()
 	defer client.CloseIdleConnections()
 	var page bytes.Buffer
-	read, began, used := 0, time.Now(), cpu()
+	read, began, cpuBefore := 0, time.Now(), cpu()
 	for time.Since(began) < o.Duration {
 		for after, n := api.FromEarliest, 0; n < o.Documents; {
-			if err := ask(client, http.MethodGet, l.node.URL()+streamsPath+"/messages?limit=1000&after="+after, nil, &page); err != nil {
+			if err := doRequest(client, http.MethodGet, l.node.URL()+streamsPath+"/messages?limit=1000&after="+after, nil, &page); err != nil {
 				return r, err
 			}
 			at := bytes.LastIndex(page.Bytes(), []byte(`"next":"`))
@@ -272,12 +274,13 @@ func replay(o Options) (r Result, err error) {
 		}
 	}
 	r.set("messages_per_second", float64(read)/time.Since(began).Seconds())
-	r.set("cpu_us_per_message", (cpu()-used)*1e6/float64(read))
+	r.set("cpu_us_per_message", (cpu()-cpuBefore)*1e6/float64(read))
 	return r, nil
 }
 
-// subscribe measures how long messages take to a subscriber: each is published at its planned time, in a transaction of its own, by
-// one location, and read from the stream at each location.
+// subscribe measures how long messages take to reach a subscriber. One location
+// publishes each at its scheduled time in its own transaction, and every
+// location reads it from the stream.
 func subscribe(o Options) (r Result, err error) {
 	r.Name = "subscribe"
 	if o.Locations > 1 {
@@ -318,7 +321,7 @@ func subscribe(o Options) (r Result, err error) {
 			}
 		})
 	}
-	used := cpu()
+	cpuBefore := cpu()
 	openLoop(o.Rate, (o.Warmup + o.Duration).Truncate(time.Second), func(i int64, at time.Time) {
 		planned[i] = at
 		if err := publish(p.services[0], i, 1); err != nil {
@@ -333,7 +336,7 @@ func subscribe(o Options) (r Result, err error) {
 	default:
 	}
 	r.set("rate", float64(o.Rate))
-	r.set("cpu_seconds", cpu()-used)
+	r.set("cpu_seconds", cpu()-cpuBefore)
 	for i, name := range p.names {
 		prefix := ""
 		if i > 0 {
@@ -361,7 +364,7 @@ func (p *planet) reader(ctx context.Context, i int) (*api.StreamReader, error) {
 	}
 }
 
-// heap is what is in use after a collection, in bytes.
+// heap returns the live heap in bytes, after a garbage collection.
 func heap() float64 {
 	runtime.GC()
 	runtime.GC()
@@ -370,7 +373,7 @@ func heap() float64 {
 	return float64(m.HeapAlloc + m.StackInuse)
 }
 
-// idleStreams measures the memory that streams take which nobody uses.
+// idleStreams measures the memory of unused streams.
 func idleStreams(o Options) (r Result, err error) {
 	r.Name = "idle-streams"
 	l, err := startLocation(o)
@@ -407,7 +410,8 @@ func idleStreams(o Options) (r Result, err error) {
 	return r, err
 }
 
-// liveQueries measures the processor time of writes, each of which touches one of 10,000 live queries, against the same writes without.
+// liveQueries measures the processor time of writes, each of which touches one
+// of 10,000 live queries, compared with the same writes without live queries.
 func liveQueries(o Options) (r Result, err error) {
 	r.Name = "live-queries"
 	l, err := startLocation(o)
@@ -438,7 +442,7 @@ func liveQueries(o Options) (r Result, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var open sync.WaitGroup
 	defer func() { cancel(); open.Wait() }()
-	var told latencies
+	var updates latencies
 	before := heap()
 	for i := range queries {
 		q, err := liveQuery(ctx, l.service, i)
@@ -450,12 +454,12 @@ func liveQueries(o Options) (r Result, err error) {
 				if _, err := q.Next(ctx); err != nil {
 					return
 				}
-				told.add(1)
+				updates.add(1)
 			}
 		})
 	}
 	r.set("memory_bytes_each", (heap()-before)/queries)
-	told.clear()
+	updates.clear()
 	if _, err := closedLoop(o, &with, write(api.OpReplace)); err != nil {
 		return r, err
 	}
@@ -465,11 +469,11 @@ func liveQueries(o Options) (r Result, err error) {
 	r.set("cpu_us_per_write_without", a)
 	r.set("cpu_us_per_write", b)
 	r.set("cpu_us_added", b-a)
-	r.set("messages", float64(told.count()))
+	r.set("messages", float64(updates.count()))
 	return r, nil
 }
 
-// liveQuery opens one that looks at a city, and takes its first result.
+// liveQuery opens a live query for one city, and waits for its first result.
 func liveQuery(ctx context.Context, s *api.Service, city int) (*api.LiveQuery, error) {
 	c, err := begin(s)
 	if err != nil {

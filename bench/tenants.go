@@ -9,60 +9,54 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// guest is a tenant of a location, with a fabric and documents of its own.
-type guest struct {
+// tenantClient is a tenant of a location, with a fabric and documents of its own.
+type tenantClient struct {
 	service  *api.Service
 	envelope api.Envelope
-	counted  bool // its requests are admitted as those of a gateway
+	metered  bool // its requests are metered, like those of a gateway
 }
 
-const guestFabric = "work"
+const tenantFabric = "work"
 
 // planetKey may use every tenant.
 const planetKey = "_mm.root.secret"
 
-// newGuest makes a tenant with documents.
-func newGuest(l *location, name string, documents int) (*guest, error) {
-	g := &guest{l.service, api.Envelope{Authorization: "apikey " + planetKey, Tenant: name, Fabric: guestFabric}, true}
-	if err := l.node.CreateFabric(context.Background(), name, api.FabricSpec{Name: guestFabric}); err != nil {
+// newTenantClient makes a tenant with documents.
+func newTenantClient(l *location, name string, documents int) (*tenantClient, error) {
+	g := &tenantClient{l.service, api.Envelope{Authorization: "apikey " + planetKey, Tenant: name, Fabric: tenantFabric}, true}
+	if err := l.node.CreateFabric(context.Background(), name, api.FabricSpec{Name: tenantFabric}); err != nil {
 		return nil, err
 	}
-	err := g.call(api.ClassCalls, func(ctx context.Context, c *api.Call) error {
+	err := g.call(operation.Calls, func(ctx context.Context, c *api.Call) error {
 		_, err := g.service.CreateCollection(ctx, c, api.CollectionRequest{Name: benchDocuments})
 		return err
 	})
-	for at := 0; err == nil && at < documents; at += guestLot {
-		err = g.write(at, guestLot)
+	for at := 0; err == nil && at < documents; at += bulkSize {
+		err = g.write(at, bulkSize)
 	}
 	return g, err
 }
 
 // call does what a gateway does around a verb.
-func (g *guest) call(class api.Class, verb func(context.Context, *api.Call) error) error {
+func (g *tenantClient) call(class operation.Class, verb func(context.Context, *api.Call) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	var c api.Call
-	defer g.service.Leave(&c)
-	if err := g.service.Begin(ctx, &c, &g.envelope); err != nil {
-		return err
-	}
-	if g.counted {
-		if err := g.service.Admit(ctx, &c, class, false); err != nil {
-			return err
-		}
-	}
-	return verb(ctx, &c)
+	op := operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Class: class, Fabric: true, Unmetered: !g.metered}
+	envelope := g.envelope
+	return g.service.Do(ctx, &api.Request{Operation: &op, Envelope: &envelope, Call: new(api.Call)},
+		func(ctx context.Context, r *api.Request) error { return verb(ctx, r.Call) })
 }
 
-const guestLot = 500 // documents of one bulk write
+const bulkSize = 500 // documents of one bulk write
 
 // write replaces documents, many in one call.
-func (g *guest) write(from, n int) error {
-	return g.call(api.ClassWrites, func(ctx context.Context, c *api.Call) error {
+func (g *tenantClient) write(from, n int) error {
+	return g.call(operation.Writes, func(ctx context.Context, c *api.Call) error {
 		docs := make([]value.Value, n)
 		for i := range docs {
 			text := document(nil, int64(from+i))
@@ -83,22 +77,22 @@ func (g *guest) write(from, n int) error {
 	})
 }
 
-func (g *guest) read(i int) error {
-	return g.call(api.ClassReads, func(ctx context.Context, c *api.Call) error {
+func (g *tenantClient) read(i int) error {
+	return g.call(operation.Reads, func(ctx context.Context, c *api.Call) error {
 		_, err := g.service.Read(ctx, c, benchDocuments, fmt.Sprintf("k%d", i))
 		return err
 	})
 }
 
-// search looks at every document.
-func (g *guest) search() error {
-	return g.call(api.ClassQueries, func(ctx context.Context, c *api.Call) error {
+// search scans every document.
+func (g *tenantClient) search() error {
+	return g.call(operation.Queries, func(ctx context.Context, c *api.Call) error {
 		_, err := g.service.Query(ctx, c, &api.QueryRequest{Text: "FOR d IN " + benchDocuments + " FILTER CONTAINS(d.text, 'selvage') COLLECT WITH COUNT INTO n RETURN n"})
 		return err
 	})
 }
 
-// tenants measures what a tenant at full load does to the short requests of another.
+// tenants measures how a tenant at full load delays the short requests of another.
 func tenants(o Options) (r Result, err error) {
 	r.Name = "tenants"
 	l, err := startWith(o, func(cfg *node.Config) { cfg.RootKey = planetKey })
@@ -106,12 +100,12 @@ func tenants(o Options) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
-	o.Documents = max(o.Documents/guestLot, 1) * guestLot
-	quiet, err := newGuest(l, "quiet", guestLot)
+	o.Documents = max(o.Documents/bulkSize, 1) * bulkSize
+	quiet, err := newTenantClient(l, "quiet", bulkSize)
 	if err != nil {
 		return r, err
 	}
-	busy, err := newGuest(l, "busy", o.Documents)
+	busy, err := newTenantClient(l, "busy", o.Documents)
 	if err != nil {
 		return r, err
 	}
@@ -122,9 +116,9 @@ func tenants(o Options) (r Result, err error) {
 	}
 	for _, phase := range []struct {
 		name    string
-		counted bool
+		metered bool
 	}{{"not_shared", false}, {"shared", true}} {
-		busy.counted = phase.counted
+		busy.metered = phase.metered
 		stop := busy.load(o, &r, phase.name)
 		err := quiet.measure(o, &r, phase.name)
 		if err = errors.Join(err, stop()); err != nil {
@@ -136,13 +130,13 @@ func tenants(o Options) (r Result, err error) {
 }
 
 // measure sends reads and writes in turn at a steady rate.
-func (g *guest) measure(o Options, r *Result, phase string) error {
+func (g *tenantClient) measure(o Options, r *Result, phase string) error {
 	var reads, writes latencies
 	var failed atomic.Pointer[error]
 	call := func(i int64, planned time.Time) {
-		took, work := &reads, func() error { return g.read(int(i) % guestLot) }
+		took, work := &reads, func() error { return g.read(int(i) % bulkSize) }
 		if i%2 == 1 {
-			took, work = &writes, func() error { return g.write(int(i)%guestLot, 1) }
+			took, work = &writes, func() error { return g.write(int(i)%bulkSize, 1) }
 		}
 		if err := work(); err != nil {
 			failed.Store(&err)
@@ -164,20 +158,20 @@ func (g *guest) measure(o Options, r *Result, phase string) error {
 }
 
 // load keeps writers busy with searches, bulk writes and reads until stop is called.
-func (g *guest) load(o Options, r *Result, phase string) (stop func() error) {
-	var over atomic.Bool
+func (g *tenantClient) load(o Options, r *Result, phase string) (stop func() error) {
+	var stopped atomic.Bool
 	var failed atomic.Pointer[error]
 	var group sync.WaitGroup
 	var done [3]atomic.Int64
 	for writer := range o.Writers {
 		group.Go(func() {
-			for i := writer; !over.Load() && failed.Load() == nil; i++ {
+			for i := writer; !stopped.Load() && failed.Load() == nil; i++ {
 				err := error(nil)
 				switch kind := writer % len(done); kind {
 				case 0:
 					err = g.search()
 				case 1:
-					err = g.write(int(spread(int64(i)))%(o.Documents/guestLot)*guestLot, guestLot)
+					err = g.write(int(spread(int64(i)))%(o.Documents/bulkSize)*bulkSize, bulkSize)
 				default:
 					err = g.read(int(spread(int64(i))) % o.Documents)
 				}
@@ -188,14 +182,14 @@ func (g *guest) load(o Options, r *Result, phase string) (stop func() error) {
 			}
 		})
 	}
-	began, used := time.Now(), cpu()
+	began, cpuBefore := time.Now(), cpu()
 	return func() error {
 		span := time.Since(began).Seconds()
 		for i, name := range []string{"searches", "bulk_writes", "reads"} {
 			r.set("load_"+name+"_per_second_"+phase, float64(done[i].Load())/span)
 		}
-		r.set("cores_"+phase, (cpu()-used)/span)
-		over.Store(true)
+		r.set("cores_"+phase, (cpu()-cpuBefore)/span)
+		stopped.Store(true)
 		group.Wait()
 		if err := failed.Load(); err != nil {
 			return *err

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/sim"
 )
 
-// trees measures replication in a simulated planet, two thirds of whose locations write five times a second. A fifteenth of them is lost then.
+// trees measures replication along relay trees in a simulated planet, two thirds of whose
+// locations write five times a second. A fifteenth of the locations then fails.
 func trees(o Options) (r Result, err error) {
 	r.Name = "trees"
 	t, err := sim.Measure(sim.Load{Seed: 1, Locations: o.Locations, Writers: o.Locations * 2 / 3, PerSecond: 5, Duration: o.Duration, Lost: o.Locations / 15})
@@ -34,7 +35,8 @@ func trees(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// simulator measures how fast simulations run, until all is judged: one with all faults and one without.
+// simulator measures how fast simulations run, including their final checks:
+// one with all faults and one without.
 func simulator(o Options) (r Result, err error) {
 	r.Name = "simulator"
 	cfg := sim.Config{Seed: 1, Locations: o.Locations, Duration: o.Duration}

@@ -7,10 +7,11 @@ import (
 	"net/http"
 )
 
-// Assignment is what a user or an API key gets at its creation, in the same commit. Only the user root may give one.
+// Assignment holds the roles and attributes that a user or an API key gets in the commit
+// that creates it. Only the user root may pass one.
 type Assignment struct {
-	Roles      []string       // in the fabric of the client; nil leaves all rights, empty gives none
-	Attributes map[string]any // what conditions of roles ask for
+	Roles      []string       // in the client's fabric; nil grants all rights, empty grants none
+	Attributes map[string]any // read by the conditions of roles
 }
 
 // addTo puts the assignment into the body of a request.
@@ -24,12 +25,13 @@ func (as Assignment) addTo(body map[string]any) map[string]any {
 	return body
 }
 
-// confirmation is the member of a reply by which a location shows that it knows assignments.
+// confirmation holds the member of a reply that shows that the location supports assignments.
 type confirmation struct {
 	Unlimited *bool `json:"unlimited"`
 }
 
-// check removes what a location of an earlier version created: such a location ignores the assignment and gives all rights.
+// check verifies that the location applied the assignment. A location of an earlier version ignores it and grants all
+// rights, so check then removes what was created and returns an error.
 func (as Assignment) check(reply confirmation, remove func() error) error {
 	if reply.Unlimited != nil || as.Roles == nil && len(as.Attributes) == 0 {
 		return nil
@@ -41,7 +43,7 @@ func (as Assignment) check(reply confirmation, remove func() error) error {
 	return errors.New(cause + "; what it created was removed: upgrade the location, or set roles in a second step")
 }
 
-// CreateKeyWith makes an API key that has roles and attributes from its first moment.
+// CreateKeyWith atomically creates an API key with roles and attributes.
 func (c *Client) CreateKeyWith(ctx context.Context, id string, as Assignment) (NewKey, error) {
 	var out struct {
 		NewKey
@@ -56,7 +58,7 @@ func (c *Client) CreateKeyWith(ctx context.Context, id string, as Assignment) (N
 	return out.NewKey, nil
 }
 
-// CreateUserWith makes a user who has roles and attributes from the first moment.
+// CreateUserWith atomically creates a user with roles and attributes.
 func (c *Client) CreateUserWith(ctx context.Context, user User, password string, as Assignment) (User, error) {
 	body := map[string]any{"user": user.Name, "passwd": password, "active": true}
 	for name, v := range map[string]string{"email": user.Email, "displayName": user.DisplayName} {

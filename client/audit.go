@@ -7,48 +7,51 @@ import (
 	"strconv"
 )
 
-// AuditCollection has the entries of the audit log, for Changes alone: FeedConfig.Collection of a client of _system.
+// AuditCollection holds the audit log. It can only be followed with Changes, as the
+// FeedConfig.Collection of a client of _system.
 const AuditCollection = "_audit"
 
-// AuditEntry is something that somebody did or was refused. Times are as in ISO 8601, in UTC.
+// AuditEntry records an action or a refusal. Times are ISO 8601, in UTC.
 type AuditEntry struct {
 	Key        string `json:"_key"`
 	Time       string `json:"time"`
 	Location   string `json:"location"`
 	Operation  string `json:"operation,omitempty"` // its id in the OpenAPI document
 	Outcome    string `json:"outcome"`             // done, refused or failed
-	Status     int    `json:"status"`              // of HTTP
+	Status     int    `json:"status"`              // the HTTP status
 	Tenant     string `json:"tenant,omitempty"`
 	User       string `json:"user,omitempty"`
 	APIKey     string `json:"key,omitempty"`
 	Ticket     bool   `json:"ticket,omitempty"`
-	Of         string `json:"of,omitempty"` // the tenant that it was about, when that is another
+	Subject    string `json:"subject,omitempty"` // the MQTT device, if its ticket or certificate names one
+	Of         string `json:"of,omitempty"`      // the tenant that was affected, if it differs from Tenant
 	Fabric     string `json:"fabric,omitempty"`
 	Collection string `json:"collection,omitempty"`
 	Name       string `json:"name,omitempty"`
 	Address    string `json:"address,omitempty"`
-	Count      int64  `json:"count,omitempty"` // when it happened several times within a minute
-	Last       string `json:"last,omitempty"`  // of these
+	Count      int64  `json:"count,omitempty"` // how often it happened, if it was repeated within a minute
+	Last       string `json:"last,omitempty"`  // the time of the last repetition
 }
 
-// AuditQuery says which entries to read. Since and Until are times as in ISO 8601, Unix milliseconds, spans before now as 24h, or
-// keys of entries; Until itself is left out. Empty fields match all.
+// AuditQuery selects audit entries. Since and Until accept ISO 8601 times, Unix
+// milliseconds, durations before now such as 24h, and keys of entries. Until is exclusive.
+// Empty fields match everything.
 type AuditQuery struct {
 	Since, Until    string
 	User, Operation string
 	Limit           int // 100 when it is 0
 }
 
-// Audit gives the newest entries of the audit log that match, the older ones first. It needs the right to administer _system.
-func (c *Client) Audit(ctx context.Context, of AuditQuery) ([]AuditEntry, error) {
+// Audit returns the newest matching entries, oldest first. It needs the admin right to _system.
+func (c *Client) Audit(ctx context.Context, filter AuditQuery) ([]AuditEntry, error) {
 	q := url.Values{}
-	for name, text := range map[string]string{"since": of.Since, "until": of.Until, "user": of.User, "operation": of.Operation} {
+	for name, text := range map[string]string{"since": filter.Since, "until": filter.Until, "user": filter.User, "operation": filter.Operation} {
 		if text != "" {
 			q.Set(name, text)
 		}
 	}
-	if of.Limit > 0 {
-		q.Set("limit", strconv.Itoa(of.Limit))
+	if filter.Limit > 0 {
+		q.Set("limit", strconv.Itoa(filter.Limit))
 	}
 	var answer struct {
 		Result []AuditEntry `json:"result"`

@@ -133,7 +133,7 @@ func newTransport(hosts int) http.RoundTripper {
 		t = t.Clone()
 		t.MaxIdleConnsPerHost = 64
 		if hosts > 1 {
-			t.DialContext = (&net.Dialer{Timeout: checkTime, KeepAlive: 30 * time.Second}).DialContext
+			t.DialContext = (&net.Dialer{Timeout: checkTimeout, KeepAlive: 30 * time.Second}).DialContext
 		}
 		return t
 	}
@@ -148,7 +148,7 @@ func (c *Client) URL() string {
 	if c.bound != "" {
 		return c.bound
 	}
-	return c.locations.now()
+	return c.locations.active()
 }
 
 // FabricName is the fabric this client talks to.

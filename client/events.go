@@ -15,18 +15,19 @@ import (
 )
 
 const (
-	defaultSilence = 45 * time.Second
-	maxFeedLine    = 256 << 20
+	defaultIdleTimeout = 45 * time.Second
+	maxFeedLine        = 256 << 20
 )
 
-// events is a connection on which a location tells what happens. It is made anew when it breaks, at another location if need be.
+// events is a connection for server-sent events. It reconnects when it breaks, to another
+// location if necessary.
 type events struct {
-	client  *Client
-	silence time.Duration
-	failed  int  // tries since the last message
-	moves   int  // to other locations since then
-	moved   bool // the last try failed so that the next goes to another location
-	down    bool // Config.Outage was given a cause, and no connection has been made since
+	client     *Client
+	silence    time.Duration
+	failed     int  // attempts since the last message
+	failovers  int  // failovers since the last message
+	failedOver bool // the last attempt caused a failover
+	down       bool // Config.Outage was notified, and no connection has succeeded since
 
 	body   io.ReadCloser // nil while not connected
 	lines  *bufio.Reader
@@ -34,8 +35,8 @@ type events struct {
 	alive  chan struct{}
 }
 
-// insist tries until it goes well, is refused for good or the context ends.
-func (e *events) insist(ctx context.Context, try func() error) error {
+// retry calls try until it succeeds, is refused permanently or the context ends.
+func (e *events) retry(ctx context.Context, try func() error) error {
 	for {
 		if err := ctx.Err(); err != nil {
 			e.disconnect()
@@ -43,7 +44,7 @@ func (e *events) insist(ctx context.Context, try func() error) error {
 		}
 		err := try()
 		if err == nil {
-			e.failed, e.moves = 0, 0
+			e.failed, e.failovers = 0, 0
 			return nil
 		}
 		connected := e.body != nil
@@ -56,12 +57,12 @@ func (e *events) insist(ctx context.Context, try func() error) error {
 		if errors.As(err, &broken) {
 			return err
 		}
-		if e.moved && e.moves < len(e.client.locations.list)-1 {
-			e.moved = false
-			e.moves++
+		if e.failedOver && e.failovers < len(e.client.locations.list)-1 {
+			e.failedOver = false
+			e.failovers++
 			continue
 		}
-		if !connected && ctx.Err() == nil { // a connection that breaks is no outage yet
+		if !connected && ctx.Err() == nil { // a broken connection is not an outage yet
 			e.report(err)
 		}
 		if err := e.client.pause(ctx, e.client.backoff(e.failed)); err != nil {
@@ -71,7 +72,7 @@ func (e *events) insist(ctx context.Context, try func() error) error {
 	}
 }
 
-// report calls Config.Outage when an outage begins or, without a cause, ends.
+// report calls Config.Outage when an outage begins, or ends if cause is nil.
 func (e *events) report(cause error) {
 	if outage := e.client.cfg.Outage; outage != nil && e.down != (cause != nil) {
 		e.down = cause != nil
@@ -79,8 +80,7 @@ func (e *events) report(cause error) {
 	}
 }
 
-// brokenMessageError is an event that is complete and not understood; asking
-// again would bring it again.
+// brokenMessageError is a complete event that cannot be parsed. A retry would receive it again.
 type brokenMessageError struct{ err error }
 
 func (e *brokenMessageError) Error() string {
@@ -88,52 +88,52 @@ func (e *brokenMessageError) Error() string {
 }
 func (e *brokenMessageError) Unwrap() error { return e.err }
 
-// open connects for good, to the location whose turn it is.
+// open connects to the current location. The connection outlives ctx.
 func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	body, err := encodeBody(k.body)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", k.method, k.path, err)
 	}
 	k.header = http.Header{"Accept": {"text/event-stream"}}
-	// Values such as a trace of the caller travel on, its end does not.
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	// The connection keeps the context's values, such as a trace, but not its cancellation.
+	connCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, cancel)
-	response, err := e.client.once(life, k, body)
+	response, err := e.client.once(connCtx, k, body)
 	stop()
 	if err != nil {
 		cancel()
-		e.moved = e.client.failed(k, err)
+		e.failedOver = e.client.failed(k, err)
 		return nil, documented(err)
 	}
 	e.report(nil)
 	e.body, e.cancel = response.Body, cancel
 	e.lines = bufio.NewReaderSize(response.Body, 64<<10)
 	e.alive = make(chan struct{}, 1)
-	silence := e.silence
-	if silence <= 0 {
-		silence = defaultSilence
+	idleTimeout := e.silence
+	if idleTimeout <= 0 {
+		idleTimeout = defaultIdleTimeout
 	}
-	go watch(life, e.client.machine.Clock, silence, e.alive, cancel)
+	go watch(connCtx, e.client.machine.Clock, idleTimeout, e.alive, cancel)
 	return response.Header, nil
 }
 
-// read waits for the next event. The connection outlives the call, so the call's context ends it only while read runs.
+// read waits for the next event. ctx cancels the connection only while read runs.
 func (e *events) read(ctx context.Context) (event, error) {
 	stop := context.AfterFunc(ctx, e.cancel)
 	defer stop()
-	return readEvent(e.lines, e.sign)
+	return readEvent(e.lines, e.markAlive)
 }
 
-// watch ends a connection that is silent for too long.
-func watch(life context.Context, clock env.Clock, silence time.Duration, alive <-chan struct{}, cancel context.CancelFunc) {
-	timer := clock.Timer(silence)
+// watch cancels a connection that is silent for too long.
+func watch(connCtx context.Context, clock env.Clock, idleTimeout time.Duration, alive <-chan struct{}, cancel context.CancelFunc) {
+	timer := clock.Timer(idleTimeout)
 	defer timer.Stop()
 	for {
 		select {
-		case <-life.Done():
+		case <-connCtx.Done():
 			return
 		case <-alive:
-			timer.Reset(silence)
+			timer.Reset(idleTimeout)
 		case <-timer.C():
 			cancel()
 			return
@@ -141,8 +141,8 @@ func watch(life context.Context, clock env.Clock, silence time.Duration, alive <
 	}
 }
 
-// sign notes that something came from the server.
-func (e *events) sign() {
+// markAlive records that the server sent something.
+func (e *events) markAlive() {
 	select {
 	case e.alive <- struct{}{}:
 	default:
@@ -162,12 +162,12 @@ func (e *events) disconnect() {
 type event struct {
 	id, name string
 	data     []byte
-	waiting  []string // locations that a comment names
+	waiting  []string // locations named in a comment
 }
 
-// readEvent reads up to the empty line that ends an event; comments are signs
-// of life, and may say for whom the feed waits.
-func readEvent(lines *bufio.Reader, sign func()) (event, error) {
+// readEvent reads up to the empty line that ends an event. Comments are keepalives, and may
+// name the locations that the feed waits for.
+func readEvent(lines *bufio.Reader, markAlive func()) (event, error) {
 	var e event
 	seen := false
 	for {
@@ -175,7 +175,7 @@ func readEvent(lines *bufio.Reader, sign func()) (event, error) {
 		if err != nil {
 			return event{}, err
 		}
-		sign()
+		markAlive()
 		if len(line) == 0 {
 			if seen {
 				return e, nil
@@ -205,7 +205,7 @@ func readEvent(lines *bufio.Reader, sign func()) (event, error) {
 	}
 }
 
-// readLine returns a line without its end; LF and CRLF both end one.
+// readLine returns a line without its LF or CRLF.
 func readLine(lines *bufio.Reader) ([]byte, error) {
 	var line []byte
 	for {

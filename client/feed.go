@@ -104,7 +104,7 @@ func (f *Feed) Close() error {
 // written after that will be told, and Token is a place. It is for those who
 // read the documents next; Next opens by itself.
 func (f *Feed) Open(ctx context.Context) error {
-	return f.insist(ctx, func() error {
+	return f.retry(ctx, func() error {
 		if f.body != nil {
 			return nil
 		}
@@ -118,7 +118,7 @@ func (f *Feed) Open(ctx context.Context) error {
 // keeps, and the reader must reload the documents and open a new feed.
 func (f *Feed) Next(ctx context.Context) (Message, error) {
 	var message Message
-	err := f.insist(ctx, func() (err error) {
+	err := f.retry(ctx, func() (err error) {
 		message, err = f.next(ctx)
 		return err
 	})

@@ -6,7 +6,8 @@ import (
 	"net/url"
 )
 
-// FunctionBacklog counts the messages of its stream or schedule that a function has not handled, at all locations. It is 0 for a function that does not exist.
+// FunctionBacklog counts a function's unhandled stream or schedule messages at all
+// locations. It returns 0 for a function that does not exist.
 func (c *Client) FunctionBacklog(ctx context.Context, name string) (int64, error) {
 	var answer struct {
 		Result []struct {

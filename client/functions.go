@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// Deployment is a version of a function: code in JavaScript that runs at the locations of its fabric.
+// Deployment is a version of a function, which runs at the locations of its fabric.
 type Deployment struct {
 	Name     string   `json:"name"`
 	Version  string   `json:"version"`
-	Deployed string   `json:"deployed"`           // as in ISO 8601, in UTC
-	User     string   `json:"user"`               // who deployed it
-	Roles    []string `json:"roles,omitempty"`    // what it may do; everything in the fabric when there are none
-	Stream   string   `json:"stream,omitempty"`   // whose messages it handles
+	Deployed string   `json:"deployed"`           // ISO 8601, in UTC
+	User     string   `json:"user"`               // the user that deployed it
+	Roles    []string `json:"roles,omitempty"`    // the roles that it runs with; without any it has all rights in the fabric
+	Stream   string   `json:"stream,omitempty"`   // the stream whose messages it handles
 	Attempts int      `json:"attempts,omitempty"` // how often it tries a message
-	Schedule string   `json:"schedule,omitempty"` // when it runs by itself: `every 10m`, or the five fields of cron in UTC
-	Hosts    []string `json:"hosts,omitempty"`    // to which it may send requests
-	Secrets  []string `json:"secrets,omitempty"`  // that it may read
+	Schedule string   `json:"schedule,omitempty"` // when it runs by itself: `every 10m`, `@daily`, or the five fields of cron; in UTC unless `CRON_TZ=ZONE` comes first
+	Hosts    []string `json:"hosts,omitempty"`    // the hosts that it may send requests to
+	Secrets  []string `json:"secrets,omitempty"`  // the secrets that it may read
 	Public   bool     `json:"public,omitempty"`   // it answers requests without credentials
-	Path     string   `json:"path,omitempty"`     // where, behind the address of a location; set by Client.DeployFunction alone
-	Language string   `json:"language,omitempty"` // of the code: ts for TypeScript, wasm for a module in base64, empty for JavaScript
+	Path     string   `json:"path,omitempty"`     // the path of a public function at any location; set only by Client.DeployFunction
+	Language string   `json:"language,omitempty"` // ts for TypeScript, wasm for a WebAssembly module in base64, empty for JavaScript
 
-	// Code and Versions are set by Client.Deployment alone.
+	// Only Client.Deployment sets Code and Versions.
 	Code     string       `json:"code,omitempty"`
 	Versions []Deployment `json:"versions,omitempty"`
 }
@@ -32,7 +32,7 @@ type Deployment struct {
 // FunctionLog is a line of the log of a function.
 type FunctionLog struct {
 	Number  uint64 `json:"number"`
-	At      string `json:"at"` // as in ISO 8601, in UTC
+	At      string `json:"at"` // ISO 8601, in UTC
 	Version string `json:"version"`
 	Level   string `json:"level"` // debug, info, warn or error
 	Text    string `json:"text"`
@@ -56,7 +56,8 @@ func (c *Client) Deployment(ctx context.Context, name string) (Deployment, error
 	return c.function(ctx, &call{method: http.MethodGet, path: functionPath(name, ""), repeat: repeatSafe})
 }
 
-// DeployFunction stores a version of a function and uses it from then on. Versions, Version, Deployed and User are not looked at.
+// DeployFunction stores a version of a function and activates it. It ignores Versions,
+// Version, Deployed and User.
 func (c *Client) DeployFunction(ctx context.Context, f Deployment) (Deployment, error) {
 	body := map[string]any{"code": f.Code}
 	if f.Language != "" {
@@ -86,7 +87,8 @@ func (c *Client) DeployFunction(ctx context.Context, f Deployment) (Deployment, 
 	return c.function(ctx, &call{method: http.MethodPut, path: functionPath(f.Name, ""), body: body, repeat: repeatSafe})
 }
 
-// RollBackFunction uses an earlier version of a function again: the one before the present one if the version is empty.
+// RollBackFunction activates an earlier version of a function, or the previous one if
+// version is empty.
 func (c *Client) RollBackFunction(ctx context.Context, name, version string) (Deployment, error) {
 	body := map[string]any{}
 	if version != "" {
@@ -108,13 +110,13 @@ func (c *Client) DropFunction(ctx context.Context, name string) error {
 	return c.do(ctx, &call{method: http.MethodDelete, path: functionPath(name, "")}, nil)
 }
 
-// CallFunction calls a function with an event, and decodes its result into what result points to.
+// CallFunction calls a function with an event and decodes its result into result.
 func (c *Client) CallFunction(ctx context.Context, name string, event, result any) error {
 	return c.do(ctx, &call{method: http.MethodPost, path: functionPath(name, "/call"), body: event}, result)
 }
 
-// FunctionLogs gives up to limit lines that a function has logged at this location: the last ones after a number. If there is none it
-// waits for one, a minute at most.
+// FunctionLogs returns the last lines, up to limit, that a function has logged at this
+// location after a line number. If there are none, it waits up to wait, at most a minute.
 func (c *Client) FunctionLogs(ctx context.Context, name string, after uint64, limit int, wait time.Duration) ([]FunctionLog, error) {
 	var answer struct {
 		Result []FunctionLog `json:"result"`
@@ -125,11 +127,11 @@ func (c *Client) FunctionLogs(ctx context.Context, name string, after uint64, li
 	return answer.Result, err
 }
 
-// Secret is a value that functions can read and nobody sees.
+// Secret describes a value that only functions can read.
 type Secret struct {
 	Name    string `json:"name"`
-	Changed string `json:"changed"` // as in ISO 8601, in UTC
-	User    string `json:"user"`    // who has set it
+	Changed string `json:"changed"` // ISO 8601, in UTC
+	User    string `json:"user"`    // the user that set it
 }
 
 func secretPath(name string) string { return "/secrets/" + url.PathEscape(name) }
@@ -143,7 +145,7 @@ func (c *Client) Secrets(ctx context.Context) ([]Secret, error) {
 	return answer.Result, err
 }
 
-// SetSecret gives a secret a value, which functions read from their next call on.
+// SetSecret creates or replaces a secret. Functions see the value from their next call on.
 func (c *Client) SetSecret(ctx context.Context, name, value string) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: secretPath(name), body: map[string]any{"value": value}, repeat: repeatSafe}, nil)
 }

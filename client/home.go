@@ -7,14 +7,15 @@ import (
 	"net/url"
 )
 
-// Home tells which location alone writes a document of a strong collection. It is empty where every location writes.
+// Home returns the only location that writes a document of a strong collection. It is empty
+// if every location writes.
 func (c *Client) Home(ctx context.Context, collection, key string) (string, error) {
 	var out struct{ Home string }
 	err := c.do(ctx, &call{method: http.MethodGet, path: homePath(collection, key), repeat: repeatSafe}, &out)
 	return out.Home, err
 }
 
-// MoveHome lets a location be the home of a strong document.
+// MoveHome makes a location the home of a strong document.
 func (c *Client) MoveHome(ctx context.Context, collection, key, location string) error {
 	body, err := json.Marshal(map[string]string{"location": location})
 	if err != nil {

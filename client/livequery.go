@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// LiveQuery is a query whose result follows the data. It connects again by
-// itself, to another location if need be. It belongs to one goroutine; Close
-// must be called.
+// LiveQuery is a query whose result follows the data. It reconnects automatically, to
+// another location if necessary. It is not safe for concurrent use, and must be closed.
 type LiveQuery struct {
 	events
 	query Query
@@ -20,10 +19,9 @@ type LiveQuery struct {
 	rows  []json.RawMessage
 }
 
-// Live opens a live query of a text that only reads; the connection is made by
-// the first Next. Of the options only Bind and the limits count. Every is for
-// results that depend on the time: how often the query is run, in full seconds,
-// even when the data has not changed. Zero means never.
+// Live opens a live query, which must be read-only. The first Next connects. Only Bind and
+// the limits of q apply. every reruns a time-dependent query even without changes, rounded
+// up to seconds; zero disables that.
 func (c *Client) Live(q Query, every time.Duration) *LiveQuery {
 	return &LiveQuery{events: events{client: c}, query: q, every: every}
 }
@@ -34,11 +32,11 @@ func (l *LiveQuery) Close() error {
 	return nil
 }
 
-// Next waits for the first result, and then until the result has changed. It
-// gives all rows; the next call changes the list. While no location answers,
-// or one answers 503, it keeps trying for as long as ctx lasts.
+// Next waits for the first result or for a change, and returns all rows. The next call
+// modifies the slice. While no location answers, or one answers 503, it retries until ctx
+// ends.
 func (l *LiveQuery) Next(ctx context.Context) ([]json.RawMessage, error) {
-	err := l.insist(ctx, func() error { return l.next(ctx) })
+	err := l.retry(ctx, func() error { return l.next(ctx) })
 	return l.rows, err
 }
 
@@ -73,7 +71,7 @@ func (l *LiveQuery) next(ctx context.Context) error {
 		if err := json.Unmarshal(event.data, &message); err != nil {
 			return &brokenMessageError{err}
 		}
-		if message.Result != nil { // also after each new connection
+		if message.Result != nil { // the whole result is also sent after each reconnect
 			l.rows = *message.Result
 		}
 		for _, c := range message.Changes {

@@ -12,32 +12,33 @@ import (
 	"time"
 )
 
-// How a client with several locations moves between them.
+// Failover settings of a client with several locations.
 const (
-	checkEvery  = 10 * time.Second // while it is away from the first location
-	checkTime   = 3 * time.Second
-	checksToGo  = 3 // in a row that the first location passes before the client returns to it
-	answerTime  = 10 * time.Second
-	rememberKey = 10 * time.Minute // as long as the server remembers an Idempotency-Key
+	checkInterval        = 10 * time.Second // between health checks of the first location after a failover
+	checkTimeout         = 3 * time.Second
+	checksBeforeFailback = 3 // consecutive good checks before the client returns to it
+	answerTimeout        = 10 * time.Second
+	keyRetention         = 10 * time.Minute // as long as the server remembers an Idempotency-Key
 )
 
-// locations are the addresses that a client may call, in the order in which it prefers them. The copies of a client for
-// other fabrics share them.
+// locations holds the addresses that a client may call, in order of preference. Copies of a
+// client for other fabrics share it.
 type locations struct {
 	list []string
 
-	mu      sync.Mutex
-	current int           // guarded by mu, as all below
-	passed  int           // checks in a row that the first location has passed
-	checked time.Duration // when the last check began
-	asking  bool          // a check runs
-	// held says by Idempotency-Key where a write may have happened that was not answered; older has the keys of the time
-	// before turned, which were forgotten by the servers when it is replaced.
+	mu       sync.Mutex
+	current  int           // mu guards this and the following fields
+	passed   int           // consecutive good checks of the first location
+	checked  time.Duration // when the last check began
+	checking bool          // a check is running
+	// held maps an Idempotency-Key to the location of a write with an unknown outcome. older
+	// is the previous generation, replaced at rotatedAt; the servers have forgotten its keys
+	// by the time it is dropped.
 	held, older map[string]string
-	turned      time.Duration
+	rotatedAt   time.Duration
 }
 
-// parseLocations reads addresses with commas between them.
+// parseLocations parses a comma-separated list of addresses.
 func parseLocations(text string) (*locations, error) {
 	l := &locations{held: map[string]string{}}
 	for part := range strings.SplitSeq(text, ",") {
@@ -50,96 +51,97 @@ func parseLocations(text string) (*locations, error) {
 	return l, nil
 }
 
-// now is the location that calls go to.
-func (l *locations) now() string {
+// active returns the location that calls go to.
+func (l *locations) active() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.list[l.current]
 }
 
-// due tells whether it is time to check the first location, and notes that this is done.
-func (l *locations) due(now time.Duration) bool {
+// checkDue reports whether the first location should be checked now, and records the check.
+func (l *locations) checkDue(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.current == 0 || now-l.checked < checkEvery {
+	if l.current == 0 || now-l.checked < checkInterval {
 		return false
 	}
 	l.checked = now
 	return true
 }
 
-// leave goes on to the next location, unless the client has left this one already.
-func (l *locations) leave(at string, now time.Duration) {
+// failOverFrom fails over to the next location, unless the client has already left this one.
+func (l *locations) failOverFrom(address string, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.list[l.current] == at {
+	if l.list[l.current] == address {
 		l.current = (l.current + 1) % len(l.list)
 		l.passed, l.checked = 0, now
 	}
 }
 
-// returns counts a check of the first location. The client goes back to it after several good ones in a row, so that a
-// location that comes and goes does not take it along.
-func (l *locations) returns(good bool) {
+// recordCheck counts a check of the first location. Failing back needs several good checks
+// in a row, so that the client does not follow a flapping location.
+func (l *locations) recordCheck(good bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.passed++; !good {
 		l.passed = 0
 	}
-	if l.passed >= checksToGo {
+	if l.passed >= checksBeforeFailback {
 		l.current, l.passed = 0, 0
 	}
 }
 
-// hold notes where the write with a key may have happened.
-func (l *locations) hold(key, at string, now time.Duration) {
+// hold records where the write with a key may have happened.
+func (l *locations) hold(key, address string, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now-l.turned > rememberKey {
-		l.held, l.older, l.turned = map[string]string{}, l.held, now
+	if now-l.rotatedAt > keyRetention {
+		l.held, l.older, l.rotatedAt = map[string]string{}, l.held, now
 	}
-	l.held[key] = at
+	l.held[key] = address
 }
 
 func (l *locations) holder(key string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if at := l.held[key]; at != "" {
-		return at
+	if address := l.held[key]; address != "" {
+		return address
 	}
 	return l.older[key]
 }
 
-// begin lets one check run at a time.
+// begin reports whether a health check may start. Only one runs at a time.
 func (l *locations) begin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	free := !l.asking
-	l.asking = true
-	return free
+	idle := !l.checking
+	l.checking = true
+	return idle
 }
 
 func (l *locations) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.asking = false
+	l.checking = false
 }
 
-// reads tells whether the call changes nothing, so that any location may answer it.
+// reads reports whether the call changes nothing, so that any location may answer it.
 func (k *call) reads() bool {
 	return k.method == http.MethodGet || k.method == http.MethodHead || k.repeat == repeatRead
 }
 
-// own tells whether the call has an Idempotency-Key that the caller may use again.
-func (k *call) own() bool { return k.key != "" && !k.made }
+// hasCallerKey reports whether the caller supplied the Idempotency-Key, and so may reuse it. k.made marks a generated key.
+func (k *call) hasCallerKey() bool { return k.key != "" && !k.made }
 
-// place chooses the location of the next try: the one that the client or the call is bound to, else the current one.
-func (c *Client) place(k *call) string {
+// target picks the location of the next attempt: the one that the client or the call is
+// bound to, or else the active one.
+func (c *Client) target(k *call) string {
 	l := c.locations
 	if len(l.list) == 1 {
 		return l.list[0]
 	}
-	if k.held == "" && k.own() {
+	if k.held == "" && k.hasCallerKey() {
 		k.held = l.holder(k.key)
 	}
 	switch {
@@ -148,26 +150,27 @@ func (c *Client) place(k *call) string {
 	case k.held != "":
 		return k.held
 	}
-	at := l.now() // a check decides on later calls only, however fast it is
-	if l.due(c.machine.Clock.Monotonic()) {
-		c.ask(l.list[0], l.returns)
+	address := l.active() // a check affects only later calls, however fast it is
+	if l.checkDue(c.machine.Clock.Monotonic()) {
+		c.checkAsync(l.list[0], l.recordCheck)
 	}
-	return at
+	return address
 }
 
-// ask checks a location beside the calls.
-func (c *Client) ask(base string, then func(good bool)) {
+// checkAsync checks a location in the background, unless a check is running.
+func (c *Client) checkAsync(base string, report func(good bool)) {
 	if c.locations.begin() {
 		go func() {
 			defer c.locations.end()
-			then(c.check(base))
+			report(c.check(base))
 		}()
 	}
 }
 
-// check asks a location whether it serves, and takes writes: one that does not may lack what others have taken since.
+// check reports whether a location serves and accepts writes. A read-only location may lack
+// recent writes.
 func (c *Client) check(base string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), checkTime)
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/health/ready", nil)
 	if err != nil {
@@ -181,12 +184,12 @@ func (c *Client) check(base string) bool {
 	var health struct {
 		ReadOnly string `json:"readOnly"`
 	}
-	_ = json.NewDecoder(response.Body).Decode(&health) // what is between may answer with another text
+	_ = json.NewDecoder(response.Body).Decode(&health) // a proxy may answer with another body
 	return response.StatusCode == http.StatusOK && health.ReadOnly == ""
 }
 
-// failed draws the conclusions of a try that went wrong, and tells whether the next one goes to another location. A write
-// that may have happened stays with its location, which alone knows its Idempotency-Key.
+// failed handles a failed attempt and reports whether the next goes to another location. A write that may have happened
+// stays with its location, because only that location knows its Idempotency-Key.
 func (c *Client) failed(k *call, err error) (moved bool) {
 	l := c.locations
 	if len(l.list) == 1 {
@@ -197,54 +200,55 @@ func (c *Client) failed(k *call, err error) (moved bool) {
 		c.hold(k)
 	}
 	switch {
-	case errors.Is(err, context.DeadlineExceeded): // the caller's time is over, which may be the location's fault
-		c.ask(k.at, func(good bool) {
+	case errors.Is(err, context.DeadlineExceeded): // the location may be the cause of the timeout
+		c.checkAsync(k.at, func(good bool) {
 			if !good {
-				l.leave(k.at, now)
+				l.failOverFrom(k.at, now)
 			}
 		})
 		return false
 	case !serves(err, k):
-		l.leave(k.at, now)
+		l.failOverFrom(k.at, now)
 	}
-	return c.bound == "" && k.held == "" && l.now() != k.at
+	return c.bound == "" && k.held == "" && l.active() != k.at
 }
 
-// hold binds a write to the location that may have it, and later calls with the caller's own key too.
+// hold binds a write to the location that may have committed it, and also later calls with
+// the caller's key.
 func (c *Client) hold(k *call) {
-	if k.held = k.at; k.own() {
+	if k.held = k.at; k.hasCallerKey() {
 		c.locations.hold(k.key, k.at, c.machine.Clock.Monotonic())
 	}
 }
 
-// behind tells whether a location could not answer in time, and the client has seen writes at another one that this one may
-// lack. A read moves on then.
+// behind reports whether a location timed out while it may lack writes that the client has
+// seen elsewhere. A read then fails over.
 func (c *Client) behind(k *call, err error) bool {
 	l := c.locations
 	if len(l.list) == 1 || c.bound != "" || StatusOf(err) != http.StatusGatewayTimeout || !c.session.elsewhere(k.at) {
 		return false
 	}
 	if k.reads() {
-		l.leave(k.at, c.machine.Clock.Monotonic())
+		l.failOverFrom(k.at, c.machine.Clock.Monotonic())
 	}
 	return true
 }
 
-// serves tells whether the location can still be expected to answer calls after a failure.
+// serves reports whether the location is likely to answer further calls after a failure.
 func serves(err error, k *call) bool {
 	switch e := err.(type) {
 	case *dialError:
 		return false
-	case *UnreachableError: // a write is tried again where it was, which shows more
+	case *UnreachableError: // a write is retried at the same location, and that attempt shows whether it is down
 		return !k.reads()
-	case *busyError: // without a number it is of a proxy that has no location behind it, or the answer to HEAD
+	case *busyError: // a refusal without an error number comes from a proxy without a backend, or answers a HEAD
 		n := e.refusal.ErrorNum
 		return n != numShuttingDown && n != numReadOnly && (n != 0 || k.method == http.MethodHead)
 	}
 	return true
 }
 
-// mayHaveHappened tells whether a write that failed so may be committed all the same.
+// mayHaveHappened reports whether a write that failed with err may have been committed.
 func mayHaveHappened(err error) bool {
 	switch e := err.(type) {
 	case *dialError:
@@ -257,17 +261,17 @@ func mayHaveHappened(err error) bool {
 	return true
 }
 
-// boundTo gives a client whose calls all go to one location, as what they speak of is there alone.
-func (c *Client) boundTo(at string) *Client {
+// boundTo returns a client that calls only one location, for state that exists only there.
+func (c *Client) boundTo(address string) *Client {
 	if len(c.locations.list) == 1 {
 		return c
 	}
 	other := *c
-	other.bound = at
+	other.bound = address
 	return &other
 }
 
-// single refuses calls that change the location that they go to, which must not be another one by chance.
+// single returns an error if the client could fail over. It guards calls that change the location that receives them.
 func (c *Client) single(what string) error {
 	if len(c.locations.list) == 1 || c.bound != "" {
 		return nil
@@ -275,23 +279,23 @@ func (c *Client) single(what string) error {
 	return fmt.Errorf("%s changes the location that receives it, and the client has %d: give the URL of a single location", what, len(c.locations.list))
 }
 
-// patient limits how long a read waits for the beginning of an answer when another location could give it. The request
-// carries the context; the end of the body ends it.
-func (c *Client) patient(ctx context.Context, k *call) (context.Context, func(*http.Response, error) error) {
+// withAnswerTimeout limits how long a read waits for the response headers if another
+// location could answer. Closing the body cancels the returned context.
+func (c *Client) withAnswerTimeout(ctx context.Context, k *call) (context.Context, func(*http.Response, error) error) {
 	if len(c.locations.list) == 1 || c.bound != "" || !k.reads() || k.long {
 		return ctx, func(_ *http.Response, err error) error { return err }
 	}
-	limit := answerTime + c.cfg.Deadline
-	try, cancel := context.WithCancel(ctx)
+	limit := answerTimeout + c.cfg.Deadline
+	attemptCtx, cancel := context.WithCancel(ctx)
 	waiting, answered := context.WithCancel(ctx)
 	go watch(waiting, c.machine.Clock, limit, nil, cancel)
-	return try, func(response *http.Response, err error) error {
+	return attemptCtx, func(response *http.Response, err error) error {
 		answered()
 		if err == nil {
-			response.Body = &endingBody{response.Body, cancel}
+			response.Body = &cancelBody{response.Body, cancel}
 			return nil
 		}
-		if try.Err() != nil && ctx.Err() == nil {
+		if attemptCtx.Err() != nil && ctx.Err() == nil {
 			err = fmt.Errorf("nothing came for %s", limit)
 		}
 		cancel()
@@ -299,13 +303,13 @@ func (c *Client) patient(ctx context.Context, k *call) (context.Context, func(*h
 	}
 }
 
-// endingBody ends the context of its request when it is closed.
-type endingBody struct {
+// cancelBody cancels the context of its request when it is closed.
+type cancelBody struct {
 	io.ReadCloser
 	end context.CancelFunc
 }
 
-func (b *endingBody) Close() error {
+func (b *cancelBody) Close() error {
 	defer b.end()
 	return b.ReadCloser.Close()
 }

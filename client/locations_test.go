@@ -264,7 +264,7 @@ func TestReturn(t *testing.T) {
 		}
 		get() // too early for a check
 		health.Store(state)
-		clock.now.Add(int64(checkEvery))
+		clock.now.Add(int64(checkInterval))
 		get()
 		<-checks
 		for !c.locations.begin() { // until the check has been counted

@@ -21,7 +21,7 @@ type Position struct{ Latitude, Longitude float64 }
 type NearLocation struct {
 	Name      string  `json:"name"`
 	URL       string  `json:"url"`
-	Local     bool    `json:"local"`   // the one that was asked
+	Local     bool    `json:"local"`   // it is the location that answered this call
 	Copying   bool    `json:"copying"` // it has no complete copy yet, and forwards requests
 	City      string  `json:"city"`
 	Country   string  `json:"country"`
@@ -32,10 +32,9 @@ type NearLocation struct {
 	Milliseconds float64 `json:"milliseconds"`
 }
 
-// Nearest lists the locations that hold the client's fabric, the nearest to a
-// position first; without one, the nearest to the location that is asked. Those
-// whose address cannot be meant for this client are left out: a location
-// without http.url in its configuration knows only where it listens.
+// Nearest lists the locations that hold the client's fabric, by distance from a position, or
+// from the answering location if to is nil. It omits addresses that this client cannot use,
+// because a location without http.url knows only its listen address.
 func (c *Client) Nearest(ctx context.Context, to *Position) ([]NearLocation, error) {
 	q := url.Values{}
 	if to != nil {
@@ -57,29 +56,28 @@ func (c *Client) Nearest(ctx context.Context, to *Position) ([]NearLocation, err
 	return slices.DeleteFunc(out.Result, func(l NearLocation) bool { return !usable(k.at, l.URL) }), nil
 }
 
-// usable says whether a client that has reached one address can use another: one of its own machine only if the first is, too, and
-// an unencrypted one only if the first is.
+// usable reports whether a client that has reached one address can use another. A loopback
+// or unencrypted address is usable only if the first is too.
 func usable(reached, other string) bool {
 	from, err := url.Parse(reached)
-	to, wrong := url.Parse(other)
-	if err != nil || wrong != nil || to.Host == "" || from.Scheme == "https" && to.Scheme != "https" {
+	to, otherErr := url.Parse(other)
+	if err != nil || otherErr != nil || to.Host == "" || from.Scheme == "https" && to.Scheme != "https" {
 		return false
 	}
-	return ownMachine(from.Hostname()) || !ownMachine(to.Hostname())
+	return isLoopback(from.Hostname()) || !isLoopback(to.Hostname())
 }
 
-func ownMachine(host string) bool {
+func isLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// mostMeasured is how many locations Connect measures.
-const mostMeasured = 16
+// maxMeasured bounds the locations that Connect measures.
+const maxMeasured = 16
 
-// Connect makes a client for the location nearest to a position that holds the
-// fabric. When it fails, the client goes on to the next one, as the package
-// comment says. Config.URL need name only one location, which is asked for the
-// others. Without a position, Connect measures how fast the locations answer.
+// Connect returns a client for the location nearest to a position that holds the fabric,
+// with failover to the next ones. Config.URL needs only one location, which supplies the
+// others. Without a position, Connect measures the locations' response times.
 func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -93,11 +91,11 @@ func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 		return nil, fmt.Errorf("no location that holds the fabric %s answers; ask again, or name one in the URL", c.cfg.Fabric)
 	}
 	if from == nil {
-		complete := slices.IndexFunc(list, func(l NearLocation) bool { return l.Copying }) // the others stay last
+		complete := slices.IndexFunc(list, func(l NearLocation) bool { return l.Copying }) // locations that are copying stay last
 		if complete < 0 {
 			complete = len(list)
 		}
-		c.measure(list[:min(complete, mostMeasured)])
+		c.measure(list[:min(complete, maxMeasured)])
 	}
 	urls := make([]string, len(list))
 	for i, l := range list {
@@ -107,19 +105,18 @@ func Connect(ctx context.Context, cfg Config, from *Position) (*Client, error) {
 	return New(cfg)
 }
 
-// measure puts the locations in the order in which they answer; those that do
-// not are the last.
+// measure sorts the locations by response time, with those that do not answer last.
 func (c *Client) measure(list []NearLocation) {
-	var all sync.WaitGroup
+	var group sync.WaitGroup
 	for i := range list {
-		all.Go(func() {
+		group.Go(func() {
 			clock := c.machine.Clock
-			list[i].Milliseconds = float64(checkTime / time.Millisecond)
-			if begun := clock.Monotonic(); c.check(list[i].URL) {
-				list[i].Milliseconds = float64(clock.Monotonic()-begun) / float64(time.Millisecond)
+			list[i].Milliseconds = float64(checkTimeout / time.Millisecond)
+			if began := clock.Monotonic(); c.check(list[i].URL) {
+				list[i].Milliseconds = float64(clock.Monotonic()-began) / float64(time.Millisecond)
 			}
 		})
 	}
-	all.Wait()
+	group.Wait()
 	slices.SortStableFunc(list, func(a, b NearLocation) int { return cmp.Compare(a.Milliseconds, b.Milliseconds) })
 }

@@ -2,17 +2,17 @@ package client
 
 import "encoding/json"
 
-// Home says where the documents of a strong collection are written: HomeDocument, HomeCollection, or the name of a field that
-// holds the name of a location. The zero value is for collections that are not strong.
+// Home specifies how a strong collection picks the home of a document, the one location that may write it. It is HomeDocument,
+// HomeCollection, or the name of a field that holds the name of a location. The zero value is for collections that are not strong.
 type Home string
 
-// The homes besides a field.
+// The values of Home that are not field names.
 const (
-	HomeDocument   Home = "document"   // each document has its own, which follows the requests
-	HomeCollection Home = "collection" // all documents have the same
+	HomeDocument   Home = "document"   // each document has its own home, which moves to where the requests are
+	HomeCollection Home = "collection" // all documents share one home
 )
 
-// MarshalJSON writes what the server reads as "strong".
+// MarshalJSON encodes the property "strong".
 func (h Home) MarshalJSON() ([]byte, error) {
 	if h == "" || h == HomeDocument {
 		return json.Marshal(h == HomeDocument)
@@ -20,7 +20,7 @@ func (h Home) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]string{"home": string(h)})
 }
 
-// UnmarshalJSON reads what the server shows as "strong".
+// UnmarshalJSON decodes the property "strong".
 func (h *Home) UnmarshalJSON(data []byte) error {
 	var strong bool
 	if json.Unmarshal(data, &strong) == nil {
@@ -29,13 +29,13 @@ func (h *Home) UnmarshalJSON(data []byte) error {
 		}
 		return nil
 	}
-	var at struct{ Home string }
-	err := json.Unmarshal(data, &at)
-	*h = Home(at.Home)
+	var object struct{ Home string }
+	err := json.Unmarshal(data, &object)
+	*h = Home(object.Home)
 	return err
 }
 
-// Invariants are what must be true of the documents of a collection, whichever locations write them.
+// Invariants are the constraints on a collection's documents, which hold across all locations.
 type Invariants struct {
 	// Unique has the fields of each unique key.
 	Unique [][]string `json:"unique,omitempty"`
@@ -60,21 +60,21 @@ func (r *Reference) UnmarshalJSON(data []byte) error {
 	if json.Unmarshal(data, &r.Collection) == nil {
 		return nil
 	}
-	type long Reference
-	return json.Unmarshal(data, (*long)(r))
+	type plain Reference
+	return json.Unmarshal(data, (*plain)(r))
 }
 
-// Promise is the state of one thing that a collection promises.
+// Promise is the state of one constraint of a collection.
 type Promise struct {
 	Name  string `json:"name"`  // as in check(end > start)
 	State string `json:"state"` // pending, or active when it holds at every location
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
-	// BrokenBy has the documents for which it is still pending.
+	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
 }
 
-// BrokenBy are documents that break a promise.
+// BrokenBy lists documents that break a promise.
 type BrokenBy struct {
 	Count int64    `json:"count"`
-	Keys  []string `json:"keys"` // the first of them
+	Keys  []string `json:"keys"` // the keys of the first few
 }

@@ -88,7 +88,7 @@ func (c *Client) doHeader(ctx context.Context, k *call, out any) (http.Header, e
 	if out == nil || k.method == http.MethodHead {
 		return response.Header, nil
 	}
-	if err := json.Unmarshal(text, out); err != nil {
+	if err := decodeAnswer(text, out); err != nil {
 		return nil, fmt.Errorf("%s %s: the answer is not what it should be: %w", k.method, k.path, err)
 	}
 	return response.Header, nil
@@ -156,8 +156,8 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 
 // once is one try.
 func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response, error) {
-	k.at = c.place(k)
-	try, began := c.patient(ctx, k)
+	k.at = c.target(k)
+	try, began := c.withAnswerTimeout(ctx, k)
 	request, err := c.request(try, k, body)
 	if err != nil {
 		return nil, began(nil, err)

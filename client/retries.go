@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Refusals that name an unreachable location which must decide the request.
+// These error numbers mean that the location which must decide the request is unreachable.
 const (
 	numHomeUnreachable   = 30020
 	numRightsUnreachable = 30029
 )
 
-// reportsOutage says whether a refusal is due to a partition. A partition usually outlasts all retries, so only a caller that has set a
-// deadline waits for its end.
+// reportsOutage reports whether a refusal is due to a network partition. A partition usually outlasts all retries, so only
+// a caller that has set a deadline waits for its end.
 func reportsOutage(err error) bool {
 	var busy *busyError
 	return errors.As(err, &busy) && (busy.refusal.ErrorNum == numHomeUnreachable || busy.refusal.ErrorNum == numRightsUnreachable)

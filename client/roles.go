@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// Role says what those who have it may do in a fabric. Rights are read, write and admin; "*" is every collection or query
-// worker that is not named. What is left out allows nothing.
+// Role defines what its holders may do in a fabric. The rights are read, write and admin,
+// and "*" matches every collection or query worker that is not named. Omitted members allow
+// nothing.
 type Role struct {
 	Name        string                `json:"name,omitempty"`
-	Fabric      []string              `json:"fabric,omitzero"`       // rights to all that is in the fabric
+	Fabric      []string              `json:"fabric,omitzero"`       // rights to everything in the fabric
 	Collections map[string][]string   `json:"collections,omitempty"` // rights by collection
-	Workers     map[string][]string   `json:"workers,omitempty"`     // rights by query worker; "run" is one, too
+	Workers     map[string][]string   `json:"workers,omitempty"`     // rights by query worker, which can also be "run"
 	Fields      map[string]RoleFields `json:"fields,omitempty"`      // by collection
 	Rows        map[string]string     `json:"rows,omitempty"`        // by collection: the condition for a document, as d.owner == @user
+	Topics      map[string][]string   `json:"topics,omitempty"`      // "publish" and "subscribe" by MQTT pattern, as vehicles/@device/#
 	Operations  *RoleOperations       `json:"operations,omitempty"`
 
 	// The location fills these; SetRole does not send them.
@@ -23,20 +25,20 @@ type Role struct {
 	Warnings []string      `json:"warnings,omitempty"` // implied grants, and names that match no data
 }
 
-// ImpliedRules are what a role does without saying so: collections that may be read because Fields or Rows name them, and other
-// forms of denied operations.
+// ImpliedRules are a role's implicit effects: collections that are readable because Fields
+// or Rows names them, and variants of denied operations.
 type ImpliedRules struct {
 	Collections map[string][]string `json:"collections,omitempty"`
 	Operations  *RoleOperations     `json:"operations,omitempty"`
 }
 
-// RoleFields are paths of fields that are hidden, and the only ones that can be changed.
+// RoleFields lists the hidden fields, and the only fields that may be changed.
 type RoleFields struct {
 	Hide   []string `json:"hide,omitempty"`
-	Change []string `json:"change,omitzero"` // nil: all; empty: none
+	Change []string `json:"change,omitzero"` // nil allows all fields, and an empty list allows none
 }
 
-// RoleOperations names operations of the reference that are denied whatever other roles allow.
+// RoleOperations lists operations that are denied even if other roles allow them. The API reference has their names.
 type RoleOperations struct {
 	Deny []string `json:"deny,omitempty"`
 }
@@ -59,7 +61,7 @@ func (c *Client) Role(ctx context.Context, name string) (Role, error) {
 	return out, err
 }
 
-// SetRole makes or replaces the role of that name.
+// SetRole creates or replaces a role.
 func (c *Client) SetRole(ctx context.Context, r Role) (Role, error) {
 	r.Implied, r.Warnings = nil, nil
 	var out Role
@@ -67,13 +69,13 @@ func (c *Client) SetRole(ctx context.Context, r Role) (Role, error) {
 	return out, err
 }
 
-// RemoveRole removes a role that nobody has.
+// RemoveRole removes a role that no user or key holds.
 func (c *Client) RemoveRole(ctx context.Context, name string) error {
 	return c.do(ctx, &call{method: http.MethodDelete, path: rolePath(name)}, nil)
 }
 
-// HeldRoles are the roles of a user or an API key in the fabric. Unlimited has one that was never given roles or access
-// levels in any fabric: it may do everything.
+// HeldRoles are the roles of a user or an API key in the fabric. Unlimited means that it was
+// never given roles or access levels in any fabric, and so may do everything.
 type HeldRoles struct {
 	Roles     []string `json:"result"`
 	Unlimited bool     `json:"unlimited"`
@@ -92,18 +94,19 @@ func (c *Client) UserRoles(ctx context.Context, user string) (HeldRoles, error) 
 	return c.heldRoles(ctx, http.MethodGet, userPath(user), nil)
 }
 
-// SetUserRoles gives a user exactly these roles in the fabric. From the first ones on the user may do only what roles and
-// access levels allow, in all fabrics.
+// SetUserRoles replaces a user's roles in the fabric. From then on the user may do only what
+// roles and access levels allow, in all fabrics.
 func (c *Client) SetUserRoles(ctx context.Context, user string, roles ...string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodPut, userPath(user), append([]string{}, roles...))
 }
 
-// FreeUser takes all roles and access levels from a user, who may do everything in all fabrics then.
+// FreeUser removes all roles and access levels of a user, which restores all rights in all fabrics.
 func (c *Client) FreeUser(ctx context.Context, user string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodDelete, userPath(user), nil)
 }
 
-// SetUserAttributes sets attributes of a user, which conditions of roles ask for, as @region. A nil removes one; others stay.
+// SetUserAttributes sets attributes that the conditions of roles read, such as @region. A
+// nil value removes an attribute, and omitted ones stay.
 func (c *Client) SetUserAttributes(ctx context.Context, user string, attributes map[string]any) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: userPath(user) + "/attributes", repeat: repeatSafe, body: attributes}, nil)
 }
@@ -113,35 +116,35 @@ func (c *Client) SetKeyAttributes(ctx context.Context, id string, attributes map
 	return c.do(ctx, &call{method: http.MethodPut, path: keyPath(id) + "/attributes", repeat: repeatSafe, body: attributes}, nil)
 }
 
-// KeyRoles names the roles that an API key has in the fabric. One that is unlimited may do what its user may.
+// KeyRoles returns an API key's roles in the fabric. An unlimited key has the rights of its user.
 func (c *Client) KeyRoles(ctx context.Context, id string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodGet, keyPath(id), nil)
 }
 
-// SetKeyRoles gives an API key exactly these roles in the fabric, in place of what its user may do.
+// SetKeyRoles replaces an API key's roles in the fabric. They apply instead of its user's rights.
 func (c *Client) SetKeyRoles(ctx context.Context, id string, roles ...string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodPut, keyPath(id), append([]string{}, roles...))
 }
 
-// FreeKey takes all roles and access levels from an API key, which may do what its user may then.
+// FreeKey removes all roles and access levels of an API key, which then has the rights of its user.
 func (c *Client) FreeKey(ctx context.Context, id string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodDelete, keyPath(id), nil)
 }
 
 // TicketRequest says what a ticket allows.
 type TicketRequest struct {
-	Roles      []string       // of the fabric; nil: what the caller may do there
-	Attributes map[string]any // what conditions of roles ask for, such as user
+	Roles      []string       // roles of the fabric; nil means all the caller's rights there
+	Attributes map[string]any // read by the conditions of roles, such as user
 	Life       time.Duration  // in whole seconds, at most a day; default 15 minutes
 }
 
-// Ticket is a bearer token that lets others do part of what its maker may do in one fabric.
+// Ticket is a bearer token with a subset of its issuer's rights in one fabric.
 type Ticket struct {
 	Token   string `json:"token"`
 	Expires int64  `json:"expires"` // Unix seconds
 }
 
-// Ticket makes a ticket for the fabric, for browsers and devices that should have no API key.
+// Ticket issues a ticket for the fabric, for browsers and devices that should not have an API key.
 func (c *Client) Ticket(ctx context.Context, r TicketRequest) (Ticket, error) {
 	body := map[string]any{}
 	if r.Roles != nil {

@@ -6,13 +6,13 @@ import (
 	"net/http"
 )
 
-// Guest is somebody in a room of a stream. Data is what they show of themselves.
+// Guest is a participant in a room of a stream. Data is its presence state.
 type Guest struct {
 	ID   string          `json:"id"`
 	Data json.RawMessage `json:"data"`
 }
 
-// Guests lists who is in a room of the stream.
+// Guests lists the participants in a room of the stream.
 func (s Stream) Guests(ctx context.Context, room string) ([]Guest, error) {
 	var answer struct {
 		Result []Guest `json:"result"`
@@ -21,7 +21,7 @@ func (s Stream) Guests(ctx context.Context, room string) ([]Guest, error) {
 	return answer.Result, err
 }
 
-// Say sends a message, encoded as JSON, to all who are in a room of the stream. It is not stored.
+// Say broadcasts a message, encoded as JSON, to a room of the stream. It is not stored.
 func (s Stream) Say(ctx context.Context, room string, message any) error {
 	text, err := json.Marshal(message)
 	if err != nil {

@@ -7,12 +7,12 @@ import (
 	"net/url"
 )
 
-// Seal is how far a field is that only increases until it is sealed.
+// Seal is the state of a field that only increases until it is sealed.
 type Seal struct {
 	Field string `json:"field"`
-	// Sealed is the time of the seal, empty before there is one. What was written earlier counts, at any location.
+	// Sealed is the time of the seal, or empty. Earlier writes at any location still count.
 	Sealed string `json:"sealed"`
-	// Final says that every location gives this value, now and later.
+	// Final means that every location has this value and it will not change.
 	Final bool            `json:"final"`
 	Value json.RawMessage `json:"value"`
 }
@@ -26,7 +26,8 @@ func (c *Client) Seal(ctx context.Context, collection, key, field string, wait b
 	return out, err
 }
 
-// Sealing tells how far an increasing field is. With wait it returns when the result of a sealed field is final.
+// Sealing returns the state of an increasing field. With wait it returns when the result of
+// a sealed field is final.
 func (c *Client) Sealing(ctx context.Context, collection, key, field string, wait bool) (Seal, error) {
 	var out Seal
 	err := c.do(ctx, &call{method: http.MethodGet, path: documentPath(collection, key) + "/seal", query: sealQuery(field, wait), repeat: repeatSafe}, &out)

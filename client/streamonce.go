@@ -5,35 +5,36 @@ import (
 	"errors"
 )
 
-// handled is a message, and what is to be written with its acknowledgement.
-type handled struct {
+// pendingAck is a handled message and the operations to commit with its acknowledgement.
+type pendingAck struct {
 	message    StreamMessage
 	operations []Operation
 }
 
-// ConsumeOnce hands over the messages of a subscription as Consume does. The operations that handle returns are committed in the transaction
-// that acknowledges the message. So each message has its effect exactly once, also when this program or the location stops in between.
-// Messages for which handle or the transaction fails are delivered again.
+// ConsumeOnce is like Consume, but commits the operations that handle returns in the
+// transaction that acknowledges the message. Each message therefore takes effect exactly
+// once, even if this program or the location stops. A message whose handler or transaction
+// fails is redelivered.
 func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle func(StreamMessage) ([]Operation, error)) error {
-	var ready []handled
+	var ready []pendingAck
 	return s.consume(ctx, subscription, func(m StreamMessage) error {
 		operations, err := handle(m)
 		if err == nil {
-			ready = append(ready, handled{m, operations})
+			ready = append(ready, pendingAck{m, operations})
 		}
 		return err
-	}, func(ctx context.Context, at Stream, lease string, o *outcomes) {
+	}, func(ctx context.Context, bound Stream, lease string, o *outcomes) {
 		list := ready
 		ready = nil
-		at.commit(ctx, subscription, lease, list, o)
+		bound.commit(ctx, subscription, lease, list, o)
 	})
 }
 
-// commit commits the operations for messages in one transaction, and notes the messages that fail. When several fail together, it finds
-// those that fail alone.
-func (s Stream) commit(ctx context.Context, subscription, lease string, all []handled, o *outcomes) {
-	done := Operation{Op: "ack", Stream: s.Name, Subscription: subscription, Lease: lease}
-	var list []handled
+// commit commits the operations of several messages in one transaction. If that is refused,
+// it bisects the list to find the messages that fail.
+func (s Stream) commit(ctx context.Context, subscription, lease string, all []pendingAck, o *outcomes) {
+	ack := Operation{Op: "ack", Stream: s.Name, Subscription: subscription, Lease: lease}
+	var list []pendingAck
 	var operations []Operation
 	for i := range all {
 		h := &all[i]
@@ -41,13 +42,13 @@ func (s Stream) commit(ctx context.Context, subscription, lease string, all []ha
 			o.released = append(o.released, h.message.ID)
 			continue
 		}
-		list, done.IDs = append(list, *h), append(done.IDs, h.message.ID)
+		list, ack.IDs = append(list, *h), append(ack.IDs, h.message.ID)
 		operations = append(operations, h.operations...)
 	}
 	if len(list) == 0 {
 		return
 	}
-	_, err := s.client.Atomic(ctx, append(operations, done), WriteOptions{})
+	_, err := s.client.Atomic(ctx, append(operations, ack), WriteOptions{})
 	var refused *Error
 	switch {
 	case !errors.As(err, &refused) || refused.ErrorNum == numMessageNotHeld:

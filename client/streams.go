@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Places in a stream besides a time (RFC 3339) and the ID of a message.
+// Positions in a stream, besides a time (RFC 3339) and the ID of a message.
 const (
 	FromEarliest = "earliest"
 	FromLatest   = "latest"
@@ -22,11 +22,12 @@ type Stream struct {
 	Name   string
 }
 
-// Stream gives the stream of a name, which need not exist.
+// Stream returns a handle for a stream, which need not exist.
 func (c *Client) Stream(name string) Stream { return Stream{c, name} }
 
-// EventsOf gives the stream to which a collection with events publishes each change of a document, in the transaction that makes it. The value
-// of a message is a ChangeEvent. Nobody else can publish to it.
+// EventsOf returns the stream to which a collection with events publishes each change, in
+// the transaction that makes it. The value of a message is a ChangeEvent. Clients cannot
+// publish to it.
 func (c *Client) EventsOf(collection string) Stream { return c.Stream(collection + ":events") }
 
 // ChangeEvent is one change of a document.
@@ -40,7 +41,7 @@ type ChangeEvent struct {
 // StreamInfo describes a stream.
 type StreamInfo struct {
 	Name      string `json:"_key"`
-	Local     bool   `json:"local"`     // it is at one location only
+	Local     bool   `json:"local"`     // it exists at one location only
 	Retention string `json:"retention"` // how long messages are kept, as 12h or 7d; empty for the default of 3 days
 	Compact   bool   `json:"compact"`   // the last message of each key is kept beyond the retention
 }
@@ -62,7 +63,7 @@ func (s Stream) path(rest ...string) string {
 	return path
 }
 
-// Create makes the stream. Of the description the name is not looked at.
+// Create creates the stream. It ignores d.Name.
 func (s Stream) Create(ctx context.Context, d StreamInfo) error {
 	q := url.Values{"global": {strconv.FormatBool(!d.Local)}}
 	if d.Retention != "" {
@@ -79,7 +80,7 @@ func (s Stream) Keep(ctx context.Context, retention string) error {
 	return s.client.do(ctx, &call{method: http.MethodPut, path: s.path(), query: url.Values{"retention": {retention}}, repeat: repeatSafe}, nil)
 }
 
-// Compact says whether the last message of each key is kept beyond the retention.
+// Compact sets whether the last message of each key is kept beyond the retention.
 func (s Stream) Compact(ctx context.Context, on bool) error {
 	q := url.Values{"compact": {strconv.FormatBool(on)}}
 	return s.client.do(ctx, &call{method: http.MethodPut, path: s.path(), query: q, repeat: repeatSafe}, nil)
@@ -93,17 +94,17 @@ func (s Stream) Drop(ctx context.Context) error {
 // StreamMessage is a message of a stream. ID, PublishedAt and Failed are set by the database.
 type StreamMessage struct {
 	ID          string            `json:"id,omitempty"`
-	PublishedAt string            `json:"publishedAt,omitempty"` // as in ISO 8601, in UTC
+	PublishedAt string            `json:"publishedAt,omitempty"` // ISO 8601, in UTC
 	Value       json.RawMessage   `json:"value,omitempty"`       // the content, when it is JSON
 	Payload     []byte            `json:"payload,omitempty"`     // other content
 	Key         string            `json:"key,omitempty"`
 	Properties  map[string]string `json:"properties,omitempty"`
 	EventTime   int64             `json:"eventTime,omitempty"` // Unix milliseconds
 	Due         int64             `json:"due,omitempty"`       // Unix milliseconds; no subscription delivers it before
-	Failed      int               `json:"failed,omitempty"`    // earlier deliveries of the subscription
+	Failed      int               `json:"failed,omitempty"`    // earlier failed deliveries by the subscription
 }
 
-// Publish publishes messages in one transaction, and gives their IDs. Each has a Value or a Payload.
+// Publish publishes messages in one transaction and returns their IDs. Each has a Value or a Payload.
 func (s Stream) Publish(ctx context.Context, messages ...StreamMessage) ([]string, error) {
 	var answer struct {
 		Result []string `json:"result"`
@@ -136,8 +137,8 @@ func waitQuery(limit int, wait time.Duration) url.Values {
 	return q
 }
 
-// Read gives up to limit messages after a place, and the place after them. If there is none it waits for one, a minute at most. Zero
-// limit is 100.
+// Read returns up to limit messages after a position, and the position after them. If there
+// are none, it waits up to wait, at most a minute. A zero limit means 100.
 func (s Stream) Read(ctx context.Context, after string, limit int, wait time.Duration) (list []StreamMessage, next string, err error) {
 	q := waitQuery(limit, wait)
 	if after != "" {
@@ -151,8 +152,9 @@ func (s Stream) Read(ctx context.Context, after string, limit int, wait time.Dur
 	return answer.Result, answer.Next, err
 }
 
-// first is the client for calls about subscriptions. A subscription belongs to one location unless it is global, and another location may have one of the same
-// name with a position of its own. So these calls go to the first location of the client, also while it is away.
+// first returns a client that is bound to one location, for calls about subscriptions. It never fails over, because a
+// subscription that is not global belongs to one location, and another location may have one of the same name with its own
+// position.
 func (c *Client) first() *Client {
 	if c.bound != "" {
 		return c
@@ -164,7 +166,7 @@ func (c *Client) first() *Client {
 // if consumers are connected there, and else at another location with consumers.
 const ScopeGlobal = "global"
 
-// SubscriptionInfo describes a subscription. Unless it is global it belongs to one location: the first one of a client with several.
+// SubscriptionInfo describes a subscription. Unless it is global, it belongs to one location. A client with several locations uses its first one.
 type SubscriptionInfo struct {
 	Name       string              `json:"name,omitempty"`
 	Scope      string              `json:"scope,omitempty"`      // ScopeGlobal, or local, which is the default
@@ -176,13 +178,13 @@ type SubscriptionInfo struct {
 	Private    bool                `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
 	Consumers  int                 `json:"consumers,omitempty"`
 	Backlog    int64               `json:"backlog,omitempty"` // messages that are not acknowledged
-	Skipped    int64               `json:"skipped,omitempty"` // messages that went before they were
-	Slices     []SubscriptionSlice `json:"slices,omitempty"`  // of a global subscription
+	Skipped    int64               `json:"skipped,omitempty"` // messages that were deleted before they were acknowledged
+	Slices     []SubscriptionSlice `json:"slices,omitempty"`  // the partitions of a global subscription
 }
 
-// SubscriptionSlice is a part of a global subscription that one location handles at a time.
+// SubscriptionSlice is a partition of a global subscription. One location at a time handles it.
 type SubscriptionSlice struct {
-	Name    string `json:"name"`            // where its messages were published, when the type is shared
+	Name    string `json:"name"`            // for the type shared, the location where its messages were published
 	Home    string `json:"home"`            // the location that handles it
 	Backlog int64  `json:"backlog"`         // messages that are not acknowledged
 	Waits   string `json:"waits,omitempty"` // why no location can handle it now
@@ -193,21 +195,29 @@ type SubscriptionSlice struct {
 
 // Subscriptions lists the subscriptions of the location, and the global ones.
 func (s Stream) Subscriptions(ctx context.Context) ([]SubscriptionInfo, error) {
-	var answer struct {
-		Result []SubscriptionInfo `json:"result"`
-	}
-	err := s.client.first().do(ctx, &call{method: http.MethodGet, path: s.path("backlog"), repeat: repeatSafe}, &answer)
-	return answer.Result, err
+	list, _, err := s.ListSubscriptions(ctx)
+	return list, err
 }
 
-// Subscribe declares the subscription of that name. A new one begins after a place, with the next message when that is empty. One that exists
-// stays where it is: Seek moves it. It also keeps its Scope, Type and Private where d has the zero value.
+// ListSubscriptions is Subscriptions with the number of MQTT sessions that the list leaves out.
+func (s Stream) ListSubscriptions(ctx context.Context) (list []SubscriptionInfo, moreSessions int, err error) {
+	var answer struct {
+		Result       []SubscriptionInfo `json:"result"`
+		MoreSessions int                `json:"moreSessions"`
+	}
+	err = s.client.first().do(ctx, &call{method: http.MethodGet, path: s.path("backlog"), repeat: repeatSafe}, &answer)
+	return answer.Result, answer.MoreSessions, err
+}
+
+// Subscribe declares a subscription. A new one starts after a position, or with the next
+// message if after is empty. An existing one keeps its position, which Seek moves. It also
+// keeps its Scope, Type and Private where d has the zero value.
 func (s Stream) Subscribe(ctx context.Context, d SubscriptionInfo, after string) error {
 	body := map[string]any{"type": d.Type, "ackTimeout": d.AckTimeout, "retryDelay": d.RetryDelay, "attempts": d.Attempts, "deadLetter": d.DeadLetter, "after": after}
-	if d.Scope != "" { // older locations do not know it
+	if d.Scope != "" { // older locations do not support scope
 		body["scope"] = d.Scope
 	}
-	if d.Private { // likewise
+	if d.Private { // older locations do not support private
 		body["private"] = true
 	}
 	return s.client.first().do(ctx, &call{method: http.MethodPut, path: s.path("subscriptions", d.Name), body: body, repeat: repeatSafe}, nil)
@@ -218,8 +228,8 @@ func (s Stream) Unsubscribe(ctx context.Context, subscription string) error {
 	return s.client.first().do(ctx, &call{method: http.MethodDelete, path: s.path("subscriptions", subscription), repeat: repeatSafe}, nil)
 }
 
-// Seek moves a subscription to a place: back to receive messages again, or forward to skip them. Its consumers are disconnected and can
-// connect again. With dryRun it only tells the backlog that the subscription would have.
+// Seek moves a subscription back to replay messages, or forward to skip them. Its consumers
+// are disconnected and can reconnect. With dryRun it only returns the resulting backlog.
 func (s Stream) Seek(ctx context.Context, subscription, after string, dryRun bool) (SubscriptionInfo, error) {
 	var answer struct {
 		Result SubscriptionInfo `json:"result"`
@@ -229,16 +239,17 @@ func (s Stream) Seek(ctx context.Context, subscription, after string, dryRun boo
 	return answer.Result, err
 }
 
-// Pulled are messages that are the caller's until the lease ends.
+// Pulled holds messages that are leased to the caller.
 type Pulled struct {
 	Lease    string          `json:"lease"`
 	Messages []StreamMessage `json:"result"`
-	Global   bool            `json:"global"` // all locations share the subscription, so its consumers may go on at another one
-	Type     string          `json:"type"`   // of the subscription; empty from older locations
+	Global   bool            `json:"global"` // all locations share the subscription, so its consumers may continue at another one
+	Type     string          `json:"type"`   // the type of the subscription; older locations leave it empty
 }
 
-// Pull receives up to limit messages of a subscription. If there is none it waits for one, a minute at most. The messages that are not
-// acknowledged when the lease ends are delivered again; zero lease is 30 s.
+// Pull leases up to limit messages of a subscription. If there are none, it waits up to
+// wait, at most a minute. Messages that are not acknowledged when the lease expires are
+// redelivered. A zero lease means 30 s.
 func (s Stream) Pull(ctx context.Context, subscription string, limit int, lease, wait time.Duration) (Pulled, error) {
 	q := waitQuery(limit, wait)
 	if lease > 0 {
@@ -249,27 +260,29 @@ func (s Stream) Pull(ctx context.Context, subscription string, limit int, lease,
 	return out, err
 }
 
-// Acknowledge tells what became of messages of a pull: those that failed are delivered again. It is on disk when this returns.
+// Acknowledge reports the results for messages of a pull. Failed ones are redelivered. The
+// acknowledgement is durable when it returns.
 func (s Stream) Acknowledge(ctx context.Context, subscription, lease string, done, failed []string) error {
-	return s.answer(ctx, subscription, lease, map[string][]string{"ids": done, "failed": failed})
+	return s.sendAcks(ctx, subscription, lease, map[string][]string{"ids": done, "failed": failed})
 }
 
-// Release gives messages of a pull back that were not handled. They are delivered again at once, and that is no failed attempt.
+// Release returns unhandled messages of a pull. They are redelivered immediately, without
+// counting as a failed attempt.
 func (s Stream) Release(ctx context.Context, subscription, lease string, ids []string) error {
-	return s.answer(ctx, subscription, lease, map[string][]string{"released": ids})
+	return s.sendAcks(ctx, subscription, lease, map[string][]string{"released": ids})
 }
 
-// Extend keeps the messages of a pull that are not acknowledged yet for this long from now; zero is 30 s. Once the lease is over it fails, and
-// they are delivered again.
-func (s Stream) Extend(ctx context.Context, subscription, lease string, last time.Duration) error {
+// Extend renews the lease of a pull for a duration from now; zero means 30 s. It fails if
+// the lease has expired, and the messages are then redelivered.
+func (s Stream) Extend(ctx context.Context, subscription, lease string, duration time.Duration) error {
 	body := map[string]any{"lease": lease}
-	if last > 0 {
-		body["seconds"] = int((last + time.Second - 1) / time.Second)
+	if duration > 0 {
+		body["seconds"] = int((duration + time.Second - 1) / time.Second)
 	}
 	return s.client.first().do(ctx, &call{method: http.MethodPost, path: s.path("subscriptions", subscription, "extend"), body: body, repeat: repeatSafe}, nil)
 }
 
-func (s Stream) answer(ctx context.Context, subscription, lease string, ids map[string][]string) error {
+func (s Stream) sendAcks(ctx context.Context, subscription, lease string, ids map[string][]string) error {
 	body := map[string]any{"lease": lease}
 	for name, list := range ids {
 		body[name] = notNil(list)

@@ -7,23 +7,23 @@ import (
 	"net/url"
 )
 
-// Tenant is an account of the planet: users, keys and fabrics that no other tenant sees.
+// Tenant is an account of the planet (all locations of one installation). It has users, keys and fabrics that no other tenant sees.
 type Tenant struct {
 	Name        string          `json:"tenant"`
 	Email       string          `json:"email"`
 	DisplayName string          `json:"displayName"`
 	Plan        string          `json:"plan"`
 	Active      bool            `json:"active"`
-	CreatedAt   int64           `json:"createdAt,omitempty"` // Unix milliseconds; 0 for the planet's own
+	CreatedAt   int64           `json:"createdAt,omitempty"` // Unix milliseconds; 0 for the operator's own tenant
 	Contact     json.RawMessage `json:"contact,omitempty"`
 	Metadata    json.RawMessage `json:"metadata,omitempty"`
 }
 
-// TenantChange sets what is not nil. Objects are merged, and null removes a member.
+// TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.
 type TenantChange struct {
 	DisplayName *string         `json:"displayName,omitempty"`
 	Plan        *string         `json:"plan,omitempty"`
-	Password    *string         `json:"passwd,omitempty"` // of its user root
+	Password    *string         `json:"passwd,omitempty"` // the password of its user root
 	Active      *bool           `json:"active,omitempty"`
 	Contact     json.RawMessage `json:"contact,omitempty"`
 	Metadata    json.RawMessage `json:"metadata,omitempty"`
@@ -31,7 +31,7 @@ type TenantChange struct {
 
 func tenantPath(name string) string { return "/tenant/" + url.PathEscape(name) }
 
-// Tenants lists the tenants. Who does not run the planet gets the own one alone.
+// Tenants lists all tenants for the planet's operator, and only their own for other callers.
 func (c *Client) Tenants(ctx context.Context) ([]Tenant, error) {
 	var answer struct {
 		Result []Tenant `json:"result"`
@@ -40,14 +40,15 @@ func (c *Client) Tenants(ctx context.Context) ([]Tenant, error) {
 	return answer.Result, err
 }
 
-// Tenant shows a tenant. It is for who runs the planet, as all that follow are.
+// Tenant describes a tenant. This call and the following ones are for the planet's operator.
 func (c *Client) Tenant(ctx context.Context, name string) (Tenant, error) {
 	var out Tenant
 	err := c.do(ctx, &call{method: http.MethodGet, path: tenantPath(name), repeat: repeatSafe}, &out)
 	return out, err
 }
 
-// CreateTenant makes a tenant; the password is that of its user root. Without a name it is made of the e-mail address.
+// CreateTenant creates a tenant whose user root has the password. An empty name is derived
+// from the e-mail address.
 func (c *Client) CreateTenant(ctx context.Context, t Tenant, password string) (Tenant, error) {
 	body := map[string]any{"name": t.Name, "email": t.Email, "displayName": t.DisplayName, "plan": t.Plan, "passwd": password}
 	if t.Contact != nil {

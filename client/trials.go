@@ -6,23 +6,24 @@ import (
 	"net/http"
 )
 
-// FunctionTrial is what a function does with an event, when nothing of it is written and no request is sent.
+// FunctionTrial is the result of a dry run of a function, which writes nothing and sends no request.
 type FunctionTrial struct {
 	Result  any           `json:"result,omitempty"`
 	Error   string        `json:"error"` // why the function failed, with the place in the code; empty when it did not
-	Logs    []FunctionLog `json:"logs"`  // with level and text
+	Logs    []FunctionLog `json:"logs"`  // each has a level and a text
 	Writes  []TriedWrite  `json:"writes"`
-	Omitted int           `json:"omitted"` // writes that are too large to be listed
-	MS      float64       `json:"ms"`      // that it computed
+	Omitted int           `json:"omitted"` // the number of writes left out of Writes to limit its size
+	MS      float64       `json:"ms"`      // the time that the function computed, in milliseconds
 }
 
-// TriedWrite is a method of db that would have written, published, or sent a request.
+// TriedWrite is a call of a db method that would have written, published or sent a request.
 type TriedWrite struct {
 	Method    string            `json:"method"`
 	Arguments []json.RawMessage `json:"arguments"`
 }
 
-// TryFunction runs code for an event, which is JSON, and writes nothing. Of the deployment its name, code, roles, hosts and secrets count.
+// TryFunction dry-runs code with a JSON event. It uses the name, code, language, roles,
+// hosts and secrets of f.
 func (c *Client) TryFunction(ctx context.Context, f Deployment, event any) (FunctionTrial, error) {
 	body := map[string]any{"code": f.Code, "event": event, "name": f.Name}
 	if f.Language != "" {
@@ -44,27 +45,27 @@ func (c *Client) TryFunction(ctx context.Context, f Deployment, event any) (Func
 	return answer.Result, err
 }
 
-// PipelineTrial is what a program makes of messages, when nothing of it is written.
+// PipelineTrial is the result of a dry run of a pipeline.
 type PipelineTrial struct {
 	Reads  string   `json:"reads"`
 	Writes []string `json:"writes"`
 	Rows   []struct {
 		Into       string          `json:"into"`
-		Collection bool            `json:"collection"` // Into is one, and no stream
+		Collection bool            `json:"collection"` // true if Into is a collection, false if it is a stream
 		EventTime  int64           `json:"eventTime"`
 		Value      json.RawMessage `json:"value"`
 	} `json:"rows"`
 	Faults []struct {
-		Message int    `json:"message"` // its number from 0; -1 for a row that cannot be made
+		Message int    `json:"message"` // the index of the input message; -1 if an output row could not be computed
 		Error   string `json:"error"`
 	} `json:"faults"`
 	Late    int64 `json:"late"`    // messages that came after their window had closed
-	Omitted int   `json:"omitted"` // rows that are too many to be listed
-	// Warnings say what a deployment means that its author may not expect, such as a stream that is created.
+	Omitted int   `json:"omitted"` // the number of rows left out of Rows to limit its size
+	// Warnings name effects of a deployment that its author may not expect, such as a new stream.
 	Warnings []string `json:"warnings"`
 }
 
-// TryPipeline tells what a program makes of messages with these values, and writes nothing.
+// TryPipeline dry-runs the text of a pipeline on one input message for each value.
 func (c *Client) TryPipeline(ctx context.Context, text string, values []json.RawMessage) (PipelineTrial, error) {
 	messages := make([]map[string]any, len(values))
 	for i, v := range values {

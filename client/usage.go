@@ -11,11 +11,11 @@ type Usage struct {
 	Tenant   string             `json:"tenant"`
 	Location string             `json:"location"`
 	Span     string             `json:"span"`
-	Total    map[string]float64 `json:"total"` // by figure: calls, reads, writes, queries, streams, processorMs, bytesIn, bytesOut, openStreams, storedBytes
+	Total    map[string]float64 `json:"total"` // by metric: calls, reads, writes, queries, streams, processorMs, bytesIn, bytesOut, openStreams, storedBytes
 }
 
-// Usage tells what a tenant used in the last "hour", "day" or "month". An empty name is the tenant of the client; those of
-// others are told to who runs the planet.
+// Usage returns a tenant's usage in the last "hour", "day" or "month". An empty name means the client's tenant. Only the
+// operator of the installation may name another.
 func (c *Client) Usage(ctx context.Context, tenant, span string) (Usage, error) {
 	var out Usage
 	query := url.Values{"span": {span}}

@@ -7,7 +7,7 @@ import (
 	"net/url"
 )
 
-// Why tells where the value of a document comes from.
+// Why is the provenance of a document.
 type Why struct {
 	ID      string        `json:"_id"`
 	Rev     string        `json:"_rev"` // empty when the document is not there
@@ -16,28 +16,28 @@ type Why struct {
 	Lost    []LostWrite   `json:"lost"`
 }
 
-// SourceWrite is a write that fields of the present document are from.
+// SourceWrite is a write that produced fields of the current document.
 type SourceWrite struct {
 	Stamp    string     `json:"stamp"`
 	At       string     `json:"at"`
 	Location string     `json:"location"`
-	Paths    [][]string `json:"paths"` // an empty one stands for the document
+	Paths    [][]string `json:"paths"` // an empty path stands for the whole document
 }
 
-// LostWrite is a write that lost to a concurrent one. Restore is for Client.Restore, at the same location.
+// LostWrite is a write that lost to a concurrent one. Pass its Restore field to Client.Restore at the same location to write it again.
 type LostWrite struct {
 	Conflict
 	Restore string `json:"restore"`
 }
 
-// Why tells which writes the value of a document comes from, and which lost.
+// Why returns the writes that produced a document, and those that lost.
 func (c *Client) Why(ctx context.Context, collection, key string) (Why, error) {
 	var out Why
 	err := c.do(ctx, &call{method: http.MethodGet, path: whyPath(collection, key), repeat: repeatSafe}, &out)
 	return out, err
 }
 
-// Restore writes again what had lost: a field, or the whole document.
+// Restore writes a lost value again: a field, or the whole document.
 func (c *Client) Restore(ctx context.Context, collection, key, restore string) (Meta, error) {
 	body, err := json.Marshal(map[string]string{"restore": restore})
 	if err != nil {

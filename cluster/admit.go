@@ -3,21 +3,21 @@ package cluster
 import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Admit answers a request to join. At the anchor it commits the join entry, elsewhere it says who the anchor is. An anchor
-// runs one at a time.
+// Admit answers a request to join. The anchor, the member that decides on membership, commits the join entry. Any other location
+// replies with the anchor's address. An anchor runs one Admit at a time.
 type Admit struct {
 	Fabric  Fabric
 	Request JoinRequest
-	// Listed says that the fabric is meant to live at the location: its list names it, or it has no list.
+	// Listed is true if the fabric's list names the location, or if the fabric has no list.
 	Listed bool
-	Needs  uint32    // the feature level without which a location could not take in what the fabric holds
-	Mesh   int       // with more members than this all must know how to follow logs at neighbours; 0 for any number
-	Knows  uint32    // the feature level of all members, 0 while one was not heard
-	Reply  JoinReply // the caller sets Tenant and Founding; has an Origin when the location was let in
+	Needs  uint32    // the feature level needed to read what the fabric holds
+	Mesh   int       // the largest full mesh; above it, all members must support the links of replication/plan; 0 for no limit
+	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
+	Reply  JoinReply // the caller sets Tenant and Founding; Origin is set on admission
 
 	remembered clock.Origin
 	flushed    bool
@@ -38,32 +38,33 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 		return answer(a.Reply)
 	}
 	r := a.Request
-	// One that was a member before is let in, to leave in order: it may have come back from a backup.
+	// A former member is admitted so that it can leave gracefully, since it may have been
+	// restored from a backup.
 	if !a.Listed && r.Replaces == 0 {
 		return refuse(CodeNotYet, "location %s is not on the list of %s, as far as its anchor knows", r.Name, r.Fabric)
 	}
-	if m, in := members.ByName(r.Name); in {
-		return a.known(m, members)
+	if m, isMember := members.ByName(r.Name); isMember {
+		return a.readmit(m, members)
 	}
 	return a.admit(members)
 }
 
-// known deals with a location that is a member.
-func (a *Admit) known(m member.Member, members member.Table) Effect {
+// readmit handles a request from a location that is already a member.
+func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 	r := a.Request
-	before, err := a.Fabric.Remembered(r.Name)
+	previous, err := a.Fabric.Remembered(r.Name)
 	if err != nil {
 		return Done{Err: err}
 	}
-	// The answer to its first request was lost; this location may have been started again since.
-	its := before == Admission{Nonce: r.Nonce, Origin: m.Origin}
-	// Another anchor has let it in under the identity that it proposes, and it never heard of that.
-	unheard := r.Replaces == 0 && r.Origin == m.Origin
+	// The reply to the first request was lost, and the anchor may have restarted since.
+	retried := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
+	// Another anchor admitted the location under the identity that it proposes, and the reply was lost.
+	replyLost := r.Replaces == 0 && r.Origin == m.Origin
 	switch {
-	case its && !a.flushed:
+	case retried && !a.flushed:
 		a.flushed = true
-		return Flush{} // nobody is told of an entry that a crash can undo
-	case its:
+		return Flush{} // the reply must not name an entry that a crash can undo
+	case retried:
 		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: m.Incarnation, Origin: members.Anchor()}
 		for _, other := range members.Counted() {
 			if other.Origin != m.Origin {
@@ -71,19 +72,20 @@ func (a *Admit) known(m member.Member, members member.Table) Effect {
 			}
 		}
 		return answer(a.Reply)
-	case r.Replaces != m.Origin && !unheard:
+	case r.Replaces != m.Origin && !replyLost:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
 
-// admit lets a location in that is no member.
+// admit adds a location that is not a member.
 func (a *Admit) admit(members member.Table) Effect {
 	r := a.Request
 	if r.Feature < a.Needs {
-		return refuse(CodeRefused, "fabric %s has streams, whose log the version at location %s cannot read: upgrade that location first, then it can join", r.Fabric, r.Name)
+		return refuse(CodeRefused, "fabric %s has %s, which the version at location %s does not know: upgrade that location first, then it can join",
+			r.Fabric, feature.Name(a.Needs), r.Name)
 	}
-	if refusal := a.tooMany(len(members.Remaining())); refusal != nil { // links are planned without those who leave
+	if refusal := a.checkMeshLimit(len(members.Remaining())); refusal != nil { // the plan omits members that are leaving
 		return refusal
 	}
 	origin := r.Origin
@@ -100,15 +102,16 @@ func (a *Admit) admit(members member.Table) Effect {
 	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
 }
 
-// tooMany refuses a member beyond a full mesh while a location would not know how to live with so many. Once they are more, all know it.
-func (a *Admit) tooMany(members int) Effect {
+// checkMeshLimit refuses to grow beyond a full mesh while any location lacks planned links.
+// In a fabric above the limit, all members have them.
+func (a *Admit) checkMeshLimit(members int) Effect {
 	r := a.Request
 	switch {
 	case a.Mesh == 0 || members < a.Mesh:
 		return nil
-	case r.Feature < replication.TreesLevel:
+	case r.Feature < feature.Trees:
 		return refuse(CodeRefused, "fabric %s has more than %d locations with this one, which the version at location %s does not know: upgrade that location first, then it can join", r.Fabric, a.Mesh, r.Name)
-	case members == a.Mesh && a.Knows < replication.TreesLevel:
+	case members == a.Mesh && a.Knows < feature.Trees:
 		return refuse(CodeNotYet, "fabric %s gets more than %d locations, which all must know: one of them was not heard yet, or has to be upgraded", r.Fabric, a.Mesh)
 	}
 	return nil

@@ -9,55 +9,56 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// AnchorRequest asks an anchor to let a location follow it.
+// AnchorRequest asks the anchor, the member that decides on membership, to hand its role to another location.
 type AnchorRequest struct {
 	Fabric   string `json:"fabric"`
 	Location string `json:"location"`
-	// Epoch is that of the anchor as the one who asks knows it: the anchor may have yet to hear that it is it.
+	// Epoch is the anchor epoch that the sender knows. The receiver may not have learned yet
+	// that it is the anchor.
 	Epoch uint16 `json:"epoch,omitempty"`
 }
 
-// An anchor is moved by itself: it commits who comes after it. Only when it is gone for good does the location that is to
-// follow commit that by itself, on an operator's word. Two anchors that do not know of each other may both decide on
-// members, and nothing but that word says that there are not two.
+// An anchor normally commits its own successor. The successor commits the change only if an
+// operator declares the anchor permanently gone. Nothing but that declaration prevents two
+// anchors from deciding on members at once.
 
 // MoveAnchor makes a location the anchor of a fabric.
 type MoveAnchor struct {
 	Fabric  Fabric
 	Request AnchorRequest
-	// Force lets the location take over when the anchor does not answer: it must run at that location.
+	// Force lets the location take over if the anchor does not answer. MoveAnchor must then run at that location.
 	Force bool
-	// Gone says that the present anchor does not come back. The location takes over without asking it.
+	// Gone declares that the current anchor will not return. The location takes over without asking it.
 	Gone bool
 
-	step step
-	old  member.Member
-	next member.Member
+	state moveState
+	old   member.Member
+	next  member.Member
 }
 
-// step is how far a run is.
-type step uint8
+// moveState is the phase of a MoveAnchor run.
+type moveState uint8
 
 const (
-	begin step = iota
-	asking
-	ending
+	moveStart moveState = iota
+	moveAwaitReply
+	moveDone
 )
 
 // Next takes a step.
 func (a *MoveAnchor) Next(_ int64, last Outcome) Effect {
-	switch a.step {
-	case begin:
+	switch a.state {
+	case moveStart:
 		return a.begin()
-	case asking:
-		return a.answered(last)
+	case moveAwaitReply:
+		return a.onReply(last)
 	}
 	return Done{Err: last.Err}
 }
 
 func (a *MoveAnchor) begin() Effect {
 	self, members := a.Fabric.Members()
-	here, _ := members.ByOrigin(self)
+	local, _ := members.ByOrigin(self)
 	var joined, known bool
 	a.next, joined = members.ByName(a.Request.Location)
 	a.old, known = members.ByOrigin(members.Anchor())
@@ -71,24 +72,24 @@ func (a *MoveAnchor) begin() Effect {
 	case a.old.Origin == self || a.Gone:
 		return a.pass(nil)
 	case a.Force && a.next.Origin != self:
-		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.next.Name, here.Name)
+		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.next.Name, local.Name)
 	}
-	a.step, a.Request.Epoch = asking, members.Epoch()
+	a.state, a.Request.Epoch = moveAwaitReply, members.Epoch()
 	return callAnchor(a.Fabric.Address(a.old), MethodAnchor, a.Request)
 }
 
-// answered goes on with what the anchor has said.
-func (a *MoveAnchor) answered(last Outcome) Effect {
-	var done Stamp
+// onReply handles the anchor's reply.
+func (a *MoveAnchor) onReply(last Outcome) Effect {
+	var committed Stamp
 	err := last.Err
 	if err != nil {
-		err = outOfReach(a.old.Name, err)
-	} else if err = json.Unmarshal(last.Body, &done); err != nil {
+		err = anchorUnreachable(a.old.Name, err)
+	} else if err = json.Unmarshal(last.Body, &committed); err != nil {
 		err = fmt.Errorf("answer of the anchor %s: %w", a.old.Name, err)
 	}
 	if err == nil {
-		a.step = ending
-		return Await{clock.Stamp(done)}
+		a.state = moveDone
+		return Await{clock.Stamp(committed)}
 	}
 	if !a.Force {
 		return Done{Err: err}
@@ -96,25 +97,25 @@ func (a *MoveAnchor) answered(last Outcome) Effect {
 	return a.pass(err)
 }
 
-func (a *MoveAnchor) pass(because error) Effect {
-	a.step = ending
-	return passAnchor(a.Fabric, a.next, because)
+func (a *MoveAnchor) pass(cause error) Effect {
+	a.state = moveDone
+	return passAnchor(a.Fabric, a.next, cause)
 }
 
-// passAnchor commits here that next is the anchor, in the next epoch.
-func passAnchor(f Fabric, next member.Member, because error) Effect {
+// passAnchor commits next as the anchor of the next epoch.
+func passAnchor(f Fabric, next member.Member, cause error) Effect {
 	if err := f.WritesRefused(); err != nil {
 		return Done{Err: err}
 	}
 	_, members := f.Members()
-	return Append{Change: member.Change{Kind: member.Anchor, Origin: next.Origin, Epoch: members.Epoch() + 1}, Because: because}
+	return Append{Change: member.Change{Kind: member.Anchor, Origin: next.Origin, Epoch: members.Epoch() + 1}, Cause: cause}
 }
 
-// epochEvery is how often a location looks whether it has heard that it is the anchor, in milliseconds.
-const epochEvery = 20
+// epochPollInterval is how often a location checks whether it has become the anchor, in milliseconds.
+const epochPollInterval = 20
 
-// PassAnchor answers an AnchorRequest: this location lets another one follow it, and says up to where its log must be known
-// to know of that.
+// PassAnchor answers an AnchorRequest. It commits the successor and replies with the log
+// position that includes the change.
 type PassAnchor struct {
 	Fabric  Fabric
 	Request AnchorRequest
@@ -129,7 +130,7 @@ func (p *PassAnchor) Next(_ int64, last Outcome) Effect {
 	}
 	self, members := p.Fabric.Members()
 	if members.Epoch() < p.Request.Epoch {
-		return Sleep{Millis: epochEvery}
+		return Sleep{Millis: epochPollInterval}
 	}
 	next, ok := members.ByName(p.Request.Location)
 	if !ok {

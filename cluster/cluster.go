@@ -1,36 +1,39 @@
-// Package cluster holds the protocols by which locations join a fabric, leave it and are evicted from it, and by which its
-// anchor moves.
+// Package cluster holds the protocols by which locations join a fabric, leave it and are evicted from it, and by which the role of
+// its anchor moves. The anchor is the member that decides on membership.
 //
 // # Shape
 //
-// A run of a protocol is a step machine at one location. Its Next takes the Outcome of what the run asked for last, zero
-// at first, and gives the next Effect; Done is the last one. The caller does the effects: package node over the network
-// and on disk, package sim in virtual time.
+// A run of a protocol is a step machine at one location. Next takes the Outcome of the
+// previous Effect, zero at first, and returns the next Effect. Done is the last. The caller
+// performs the effects: package node over the network and on disk, and package sim in
+// virtual time.
 //
 //	        Next(now, Outcome)
 //	runner ────────────────────► Join, Admit, Evict, MoveAnchor, …
 //	       ◄────────────────────
 //	              Effect
 //
-// A run holds nothing that must survive a crash. It reads the member table before each step, so one that begins again finds
-// there what an earlier one has done.
+// A run holds no state that must survive a crash. It reads the member table before each
+// step, so a restarted run sees what an earlier one has done.
 //
 // # Guarantees
 //
 //   - A location that repeats its request to join, with the same nonce, gets the same identity: also after its anchor has
 //     crashed between the join and the answer. No other location gets that identity.
-//   - Nobody is told of a change of the members that is not durable.
-//   - A location that leaves in order does so when every other member has reported all that it committed.
+//   - No location learns of a membership change before it is durable.
+//   - A location leaves gracefully only after every other member has reported that it has all of that location's commits.
 //
 // # Not guaranteed
 //
-// That a run ends while the anchor, or a member that has to report, cannot be reached. A newcomer that proposed no identity
-// and lost the answer is refused when the anchor has moved since: what was let in for it must be evicted.
+// A run may not end while the anchor, or a member that must report, is unreachable. A new
+// location that proposed no identity and lost the reply is refused if the anchor has moved
+// since. The identity that was admitted for it must then be evicted.
 //
 // # Units and errors
 //
-// Times are milliseconds of a monotonic clock. A refusal is a *mesh.CallError with one of the codes below; other errors say
-// that a location could not be reached, or a change not be committed, and may pass.
+// Times are milliseconds of a monotonic clock. A refusal is a *mesh.CallError with one of
+// the codes below. Other errors mean that a location was unreachable or a change could not
+// be committed, and may be transient.
 package cluster
 
 import (
@@ -59,10 +62,10 @@ const (
 	CodeLate     = "late" // the run had to end before the others were ready
 )
 
-// Effect is what a run wants done next.
+// Effect is the next action that a run asks its caller to perform.
 type Effect interface{ effect() }
 
-// Call asks another location. Its Outcome has the answer.
+// Call sends a request to another location. Its Outcome has the reply.
 type Call struct {
 	Address string
 	Method  string
@@ -70,35 +73,36 @@ type Call struct {
 	Timeout int64 // milliseconds
 }
 
-// Append commits a change of the members at this location, durably.
+// Append durably commits a membership change at this location.
 type Append struct {
 	Change member.Change
-	// Because is why this location commits what is the anchor's to commit: an operator has said that the anchor is gone.
-	Because error
+	// Cause is the anchor's failure, if this location commits in its place on an operator's order.
+	Cause error
 }
 
-// Flush makes durable what was committed here before.
+// Flush makes earlier local commits durable.
 type Flush struct{}
 
-// Remember keeps, durably, whom an identity is for, before the anchor gives it: see Fabric.Remembered.
+// Remember durably records which request an identity is for, before the anchor grants it.
+// See Fabric.Remembered.
 type Remember struct {
 	Name string // of the location
 	Admission
 }
 
-// Sleep waits. Its Outcome has an error when the run must end before the time is over.
+// Sleep waits. Its Outcome has an error if the run is cancelled first.
 type Sleep struct{ Millis int64 }
 
 // Await waits until an entry of another location is applied here.
 type Await struct{ Stamp clock.Stamp }
 
-// Gate opens or closes the fabric for writes while this location leaves it. Final says that the others have all that was
-// committed here, and that there is no way back.
+// Gate opens or closes the fabric for writes while this location leaves it. Final means that
+// the other members have all local commits and that the departure cannot be undone.
 type Gate struct{ Open, Final bool }
 
 // Done ends the run.
 type Done struct {
-	Body []byte // the answer to the location that has called
+	Body []byte // the reply to the calling location
 	Err  error
 }
 
@@ -111,50 +115,51 @@ func (Await) effect()    {}
 func (Gate) effect()     {}
 func (Done) effect()     {}
 
-// Outcome is what came of an effect.
+// Outcome is the result of an effect.
 type Outcome struct {
-	Body []byte // of a Call
+	Body []byte // the reply to a Call
 	Err  error
 }
 
-// Admission says for which request to join an identity was given.
+// Admission links an identity to the join request that received it.
 type Admission struct {
 	Nonce  string       `json:"nonce"`
 	Origin clock.Origin `json:"origin"`
 }
 
-// Fabric is what a run reads of its fabric at this location.
+// Fabric is the local state of a fabric that a run reads.
 type Fabric interface {
 	ID() string
-	Title() string // for people
-	// Members tells which member this location is, and who else there is. The newest changes may not be durable yet.
+	Title() string // the name for messages
+	// Members returns this location's origin (the number of its incarnation) and the member table. The newest changes may not
+	// be durable yet.
 	Members() (self clock.Origin, members member.Table)
-	// Address is where a member is called.
+	// Address returns the address at which a member takes calls.
 	Address(m member.Member) string
-	// Remembered is the last admission of a location that was remembered here.
+	// Remembered returns the last admission that this anchor recorded for a location.
 	Remembered(name string) (Admission, error)
-	// Up tells whether there is a connection to a location.
+	// Up reports whether a location is connected.
 	Up(name string) bool
-	// Lacking names a member that has not reported all that was committed here, empty when all have.
+	// Lacking names a member that has not reported all local commits, or is empty.
 	Lacking() string
-	// End is the time of the last entry that was committed here.
+	// End returns the time of the last local commit.
 	End() clock.Time
-	// WritesRefused is why this location must not commit, nil when it may.
+	// WritesRefused returns why this location must not commit, or nil.
 	WritesRefused() error
 }
 
-// refuse ends a run that answers another location.
+// refuse ends a run with a refusal.
 func refuse(code, format string, args ...any) Done {
 	return Done{Err: &mesh.CallError{Code: code, Message: fmt.Sprintf(format, args...)}}
 }
 
-// answer ends a run with an answer.
+// answer ends a run with a reply.
 func answer(v any) Done {
 	body, err := json.Marshal(v)
 	return Done{Body: body, Err: err}
 }
 
-// refused tells whether a location has said that asking again does not help.
+// refused reports whether err is a permanent refusal.
 func refused(err error) bool {
 	var call *mesh.CallError
 	return errors.As(err, &call) && call.Code == CodeRefused

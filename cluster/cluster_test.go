@@ -251,7 +251,7 @@ func TestLeave(t *testing.T) {
 	} {
 		p := newPlace(t, c.here, "syd", "tok")
 		p.up, p.lacking = c.up, c.lacking
-		l := Leave{Fabric: p, Location: c.here, Stays: func() bool { return c.stays }}
+		l := Leave{Fabric: p, Location: c.here, Cancelled: func() bool { return c.stays }}
 		if got := p.play(t, l.Next, c.answers...); got != c.want {
 			t.Errorf("%s:\n%s; want\n%s", c.name, got, c.want)
 		}

@@ -10,23 +10,24 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// anchorTimeout bounds how long an anchor is waited for before it counts as out of reach, in milliseconds.
+// anchorTimeout is how long a call waits before the anchor counts as unreachable, in milliseconds.
 const anchorTimeout = 2000
 
-// EvictRequest asks an anchor to end a location's membership.
+// EvictRequest asks the anchor, the member that decides on membership, to end a location's membership.
 type EvictRequest struct {
 	Fabric, Location string
-	// Origin is the incarnation that is meant; zero is the one that is a member.
+	// Origin is the incarnation to evict. Zero means the current member.
 	Origin clock.Origin `json:",omitempty"`
 }
 
-// Evict ends a location's membership. It is committed by the anchor, which the run asks when this location is another one.
+// Evict ends a location's membership. Only the anchor commits evictions, so any other
+// location forwards the request.
 type Evict struct {
 	Fabric  Fabric
 	Request EvictRequest
 
 	begun  bool
-	anchor string // that was asked, empty when it is this location
+	anchor string // the anchor that was called; empty if it is this location
 }
 
 // Next takes a step.
@@ -44,12 +45,12 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 		e.anchor = anchor.Name
 		return callAnchor(e.Fabric.Address(anchor), MethodEvict, e.Request)
 	}
-	m, in := members.ByName(e.Request.Location)
+	m, isMember := members.ByName(e.Request.Location)
 	switch {
-	case !in:
+	case !isMember:
 		return refuse(CodeNoMember, "location %q is not a member of fabric %q", e.Request.Location, e.Fabric.Title())
 	case e.Request.Origin != 0 && m.Origin != e.Request.Origin:
-		return Done{} // it is out, and has come back
+		return Done{} // that incarnation is gone, and the location has rejoined
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
@@ -61,7 +62,7 @@ func (e *Evict) explain(err error) error {
 	case e.anchor == "":
 		return &mesh.CallError{Code: CodeRefused, Message: fmt.Sprintf("fabric %s: %v", e.Fabric.Title(), err)}
 	}
-	return fmt.Errorf("evicting %s from fabric %s: %w", e.Request.Location, e.Fabric.Title(), outOfReach(e.anchor, err))
+	return fmt.Errorf("evicting %s from fabric %s: %w", e.Request.Location, e.Fabric.Title(), anchorUnreachable(e.anchor, err))
 }
 
 func callAnchor(address, method string, request any) Effect {
@@ -72,8 +73,9 @@ func callAnchor(address, method string, request any) Effect {
 	return Call{Address: address, Method: method, Body: body, Timeout: anchorTimeout}
 }
 
-// outOfReach says what can be done when an anchor has not answered. A refusal speaks for itself.
-func outOfReach(anchor string, err error) error {
+// anchorUnreachable adds the next action to the error of a call to the anchor. It leaves
+// refusals unchanged.
+func anchorUnreachable(anchor string, err error) error {
 	var call *mesh.CallError
 	if errors.As(err, &call) {
 		return err

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// JoinRequest asks an anchor to let a location join a fabric. Repeating it with the same nonce gives the same answer.
+// JoinRequest asks the anchor, the member that decides on membership, to admit a location to a fabric. A retry with the same nonce
+// gets the same reply.
 type JoinRequest struct {
 	Fabric    string       `json:"fabric"`
 	Name      string       `json:"name"`
@@ -17,9 +18,9 @@ type JoinRequest struct {
 	Latitude  float64      `json:"latitude"`
 	Longitude float64      `json:"longitude"`
 	Nonce     string       `json:"nonce"`
-	Replaces  clock.Origin `json:"replaces"` // an incarnation of this location that must not go on, to be evicted
+	Replaces  clock.Origin `json:"replaces"` // an incarnation of this location that must not continue, to be evicted
 	Origin    clock.Origin `json:"origin"`   // the identity that the location proposes, zero to let the anchor choose
-	Feature   uint32       `json:"feature"`  // level of what the program of the location knows; older ones do not say it
+	Feature   uint32       `json:"feature"`  // the location's feature level; older versions omit it
 }
 
 // JoinReply gives the newcomer its identity, or the anchor to ask.
@@ -27,45 +28,46 @@ type JoinReply struct {
 	Origin clock.Origin `json:"origin"`
 	Join   Stamp        `json:"join"`
 	Tenant string       `json:"tenant"`
-	// Founding says that other anchors may let members in, too.
+	// Founding means that other anchors may also be admitting members.
 	Founding bool        `json:"founding,omitempty"`
 	Anchor   string      `json:"anchor"`
 	Address  string      `json:"address"` // of the anchor
 	Members  []mesh.Peer `json:"members"`
-	// Directory is set for a former member that the fabric's list does not name: it is what the anchor has seen of the system fabric.
+	// Directory is the anchor's vector of the system fabric. It is set for a former member
+	// that the fabric's entry in the directory no longer names.
 	Directory []Stamp `json:"directory,omitempty"`
 }
 
-// Stamp is a stamp as calls and the registry of a location have it.
+// Stamp is the JSON form of a clock.Stamp in calls and in a location's registry.
 type Stamp struct {
 	Time   clock.Time   `json:"time,string"`
 	Origin clock.Origin `json:"origin"`
 }
 
 const (
-	joinTimeout = 5000 // of one call, in milliseconds
-	joinRetry   = 200
-	joinTell    = 5000 // between two notes for an operator
+	joinTimeout        = 5000 // per call, in milliseconds
+	joinRetry          = 200
+	joinReportInterval = 5000 // between progress reports to the operator
 )
 
-// ErrNobody says that there is no location to ask.
-var ErrNobody = errors.New("no other location is known here: set mesh.join to the address of one that is a member")
+// ErrNoAddress means that no address to join through is known.
+var ErrNoAddress = errors.New("no other location is known here: set mesh.join to the address of one that is a member")
 
-// Join asks one location after another for an identity in a fabric, until the anchor has given one or refused.
+// Join asks one location after another for an identity in a fabric, until the anchor grants one or refuses.
 type Join struct {
 	Request JoinRequest
-	// Targets lists the addresses to ask: they become known while others start.
+	// Targets returns the addresses to ask. The list grows while other locations start.
 	Targets func() []string
-	// Waits is told now and then why there is no identity yet, and which address was asked.
-	Waits func(through string, err error)
-	Reply JoinReply // when the run is done
+	// Waits is called periodically with the address that was asked and the reason for the delay.
+	Waits func(address string, err error)
+	Reply JoinReply // set when the run is done
 
-	rounds  int
-	through string // the address that this round began with
-	calling bool
-	led     bool // this round has come to the anchor
-	told    bool
-	toldAt  int64
+	rounds     int
+	address    string // the address that this round began with
+	calling    bool
+	redirected bool // this round has followed a redirect to the anchor
+	reported   bool
+	reportedAt int64
 }
 
 // Next takes a step.
@@ -74,7 +76,7 @@ func (j *Join) Next(now int64, last Outcome) Effect {
 		if last.Err != nil {
 			return j.failed(last.Err)
 		}
-		return j.ask(now)
+		return j.startRound(now)
 	}
 	j.Reply = JoinReply{}
 	err := last.Err
@@ -84,28 +86,28 @@ func (j *Join) Next(now int64, last Outcome) Effect {
 	switch {
 	case err == nil && j.Reply.Origin != 0:
 		return Done{}
-	case err == nil && j.Reply.Address != "" && !j.led:
-		j.led = true
+	case err == nil && j.Reply.Address != "" && !j.redirected:
+		j.redirected = true
 		return j.call(j.Reply.Address)
 	case err == nil:
-		err = fmt.Errorf("the anchor is %q now, as the one before says", j.Reply.Anchor)
+		err = fmt.Errorf("the anchor is %q now, according to the previous anchor", j.Reply.Anchor)
 	case refused(err):
 		return j.failed(err)
 	}
-	return j.later(now, err)
+	return j.retryLater(now, err)
 }
 
-// ask begins a round.
-func (j *Join) ask(now int64) Effect {
+// startRound asks the next target.
+func (j *Join) startRound(now int64) Effect {
 	targets := j.Targets()
-	j.through = ""
+	j.address = ""
 	if len(targets) == 0 {
-		return j.later(now, ErrNobody)
+		return j.retryLater(now, ErrNoAddress)
 	}
-	j.through = targets[j.rounds%len(targets)]
+	j.address = targets[j.rounds%len(targets)]
 	j.rounds++
-	j.calling, j.led = true, false
-	return j.call(j.through)
+	j.calling, j.redirected = true, false
+	return j.call(j.address)
 }
 
 func (j *Join) call(address string) Effect {
@@ -116,16 +118,16 @@ func (j *Join) call(address string) Effect {
 	return Call{Address: address, Method: MethodJoin, Body: body, Timeout: joinTimeout}
 }
 
-// later ends a round without an identity.
-func (j *Join) later(now int64, err error) Effect {
+// retryLater ends a round that got no identity.
+func (j *Join) retryLater(now int64, err error) Effect {
 	j.calling = false
-	if !j.told || now-j.toldAt >= joinTell {
-		j.told, j.toldAt = true, now
-		j.Waits(j.through, err)
+	if !j.reported || now-j.reportedAt >= joinReportInterval {
+		j.reported, j.reportedAt = true, now
+		j.Waits(j.address, err)
 	}
 	return Sleep{Millis: joinRetry}
 }
 
 func (j *Join) failed(err error) Done {
-	return Done{Err: fmt.Errorf("joining %s through %s: %w", j.Request.Fabric, j.through, err)}
+	return Done{Err: fmt.Errorf("joining %s through %s: %w", j.Request.Fabric, j.address, err)}
 }

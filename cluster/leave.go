@@ -5,10 +5,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// A location leaves a fabric in order: it lets another member decide when it is the anchor, refuses writes, the others get
-// all that it has acknowledged, and only then does it ask the anchor to end its membership.
+// A graceful departure has four steps. The location hands over the role of anchor (the member that decides on membership) if it has it,
+// refuses writes, waits until the other members have all that it acknowledged, and then asks
+// the anchor to end its membership.
 
-// HandOver lets another member be the anchor, when this location is it.
+// HandOver makes another member the anchor if this location is the anchor.
 type HandOver struct {
 	Fabric Fabric
 
@@ -40,16 +41,17 @@ func (h *HandOver) Next(_ int64, last Outcome) Effect {
 	return refuse(CodeRefused, "this location decides on the members of fabric %q, and no other one is up to take over", h.Fabric.Title())
 }
 
-// Drain waits until every other member has reported all that this location committed. Writes are refused already.
+// Drain waits until every other member has reported all local commits. The caller has
+// already stopped writes.
 type Drain struct {
 	Fabric Fabric
 
-	flushed bool
-	self    clock.Origin
-	behind  string
+	flushed       bool
+	self          clock.Origin
+	laggingMember string
 }
 
-const drainEvery = 20 // milliseconds
+const drainPollInterval = 20 // milliseconds
 
 // Next takes a step.
 func (d *Drain) Next(_ int64, last Outcome) Effect {
@@ -58,49 +60,49 @@ func (d *Drain) Next(_ int64, last Outcome) Effect {
 	case !d.flushed:
 		d.flushed, d.self = true, self
 		return Flush{}
-	case last.Err != nil && d.behind == "":
+	case last.Err != nil && d.laggingMember == "":
 		return Done{Err: last.Err}
 	case last.Err != nil:
-		return refuse(CodeLate, "location %s has not reported all of what was committed here: it is behind or cut off; evict it first, or evict this location at another", d.behind)
+		return refuse(CodeLate, "location %s has not reported all of what was committed here: it is behind or cut off; evict it first, or evict this location at another", d.laggingMember)
 	case self != d.self || members.StateOf(self) >= member.Evicting:
 		return refuse(CodeRefused, "this location was evicted from fabric %q before the others had all that was committed here", d.Fabric.Title())
 	}
-	if d.behind = d.Fabric.Lacking(); d.behind == "" {
+	if d.laggingMember = d.Fabric.Lacking(); d.laggingMember == "" {
 		return Done{}
 	}
-	return Sleep{Millis: drainEvery}
+	return Sleep{Millis: drainPollInterval}
 }
 
-// Leave takes this location out of a fabric in order.
+// Leave takes this location out of a fabric gracefully.
 type Leave struct {
 	Fabric   Fabric
-	Location string // this one
-	// Stays tells whether this location is to stay after all: it is asked when the others have everything.
-	Stays func() bool
+	Location string // this location's name
+	// Cancelled reports whether the departure was called off. It is called after the drain.
+	Cancelled func() bool
 
-	part func(now int64, last Outcome) Effect
-	then func(err error) Effect // after the part
-	self clock.Origin
+	phase       func(now int64, last Outcome) Effect
+	onPhaseDone func(err error) Effect // runs when the current phase is done
+	self        clock.Origin
 }
 
 // Next takes a step.
 func (l *Leave) Next(now int64, last Outcome) Effect {
-	if l.part == nil {
+	if l.phase == nil {
 		l.self, _ = l.Fabric.Members()
-		l.part, l.then = (&HandOver{Fabric: l.Fabric}).Next, l.handedOver
+		l.phase, l.onPhaseDone = (&HandOver{Fabric: l.Fabric}).Next, l.handedOver
 	}
-	e := l.part(now, last)
+	e := l.phase(now, last)
 	if done, ok := e.(Done); ok {
-		return l.then(done.Err)
+		return l.onPhaseDone(done.Err)
 	}
 	return e
 }
 
 func (l *Leave) handedOver(err error) Effect {
 	if err != nil {
-		return l.end(Gate{Open: true}, err) // the last member stays, regardless of the list
+		return l.end(Gate{Open: true}, err) // the last member stays, even if the fabric's list of locations omits it
 	}
-	l.part, l.then = (&Drain{Fabric: l.Fabric}).Next, l.drained
+	l.phase, l.onPhaseDone = (&Drain{Fabric: l.Fabric}).Next, l.drained
 	return Gate{}
 }
 
@@ -108,17 +110,17 @@ func (l *Leave) drained(err error) Effect {
 	switch {
 	case err != nil:
 		return Done{Err: err}
-	case l.Stays():
+	case l.Cancelled():
 		return l.end(Gate{Open: true}, nil)
 	}
 	request := EvictRequest{Fabric: l.Fabric.ID(), Location: l.Location, Origin: l.self}
-	l.part, l.then = (&Evict{Fabric: l.Fabric, Request: request}).Next, func(err error) Effect { return Done{Err: err} }
+	l.phase, l.onPhaseDone = (&Evict{Fabric: l.Fabric, Request: request}).Next, func(err error) Effect { return Done{Err: err} }
 	return Gate{Final: true}
 }
 
 // end ends the run after one more effect.
 func (l *Leave) end(e Effect, err error) Effect {
-	l.part = func(int64, Outcome) Effect { return Done{Err: err} }
-	l.then = func(err error) Effect { return Done{Err: err} }
+	l.phase = func(int64, Outcome) Effect { return Done{Err: err} }
+	l.onPhaseDone = func(err error) Effect { return Done{Err: err} }
 	return e
 }

@@ -6,21 +6,21 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Salvage keeps, apart from the fabric, what no other location may have: its own log after Fabric.Stable, and what is in
-// local collections.
+// Salvage saves data that may exist only here: the local log after Fabric.Stable, and local
+// collections.
 type Salvage struct{}
 
-// Drop takes the fabric away from this location, with its data.
+// Drop removes the fabric and its data from this location.
 type Drop struct{}
 
-// Retire notes, durably, that this location has no identity in the fabric: after a restart it joins, in the place of the
-// incarnation that it was.
+// Retire durably records that this location has no identity in the fabric. After a restart
+// it joins again and replaces its former incarnation.
 type Retire struct{}
 
-// Out ends this location, which is out of the planet.
+// Out stops this location, which was evicted from the planet (the whole installation).
 type Out struct{}
 
-// Empty deletes the fabric's data at this location, which is going to be copied here again.
+// Empty deletes the fabric's local data before it is copied again.
 type Empty struct{}
 
 func (Salvage) effect() {}
@@ -29,21 +29,22 @@ func (Retire) effect()  {}
 func (Out) effect()     {}
 func (Empty) effect()   {}
 
-// Replace goes on with a fabric whose incarnation at this location must not go on. What only this location has is salvaged;
-// then it joins again as a new incarnation, if it is still to have the fabric.
+// Replace handles a fabric whose local incarnation must end. It salvages the data that
+// exists only here, and joins as a new incarnation if the fabric still belongs at this
+// location.
 type Replace struct {
 	Fabric Fabric
 	Reason replication.Reason
-	// Planet says that this is the system fabric: a location that was evicted from it ends.
+	// Planet marks the system fabric. A location that is evicted from it stops.
 	Planet bool
-	// Listed tells whether the fabric is still meant to live here.
+	// Listed reports whether the fabric still belongs at this location.
 	Listed func() bool
-	// Join asks for the next incarnation. It is called after Retire.
+	// Join returns the run that requests the next incarnation. It is called after Retire.
 	Join func() *Join
 
-	steps   int
-	over    bool
-	joining *Join
+	steps    int
+	finished bool
+	joining  *Join
 }
 
 // Next takes a step.
@@ -51,7 +52,7 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 	switch {
 	case r.joining != nil:
 		return r.joining.Next(now, last)
-	case last.Err != nil || r.over:
+	case last.Err != nil || r.finished:
 		return Done{Err: last.Err}
 	}
 	r.steps++
@@ -62,15 +63,15 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 		}
 		return Salvage{}
 	case 2:
-		if r.over = !r.Planet && !r.Listed(); r.over {
-			return Drop{} // when it is listed again, it joins as one that is new
+		if r.finished = !r.Planet && !r.Listed(); r.finished {
+			return Drop{} // if it is listed again, the location joins as a new member
 		}
 		if r.Reason == replication.TwoLive {
 			return Done{Err: errTwoLive}
 		}
 		return Retire{}
 	case 3:
-		if r.over = r.Planet && r.Reason == replication.Evicted; r.over {
+		if r.finished = r.Planet && r.Reason == replication.Evicted; r.finished {
 			return Out{}
 		}
 		return Empty{}

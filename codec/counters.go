@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Bounded counters in the record of a document. They stand behind its root node, in the extension, and the flag 'counters' says
-// that there are any. The records of all other documents are as they were before there were bounded counters.
+// Bounded counters, with the rights (escrow) of each origin to change them, are stored in the extension of a document's record, after its root node. The flag 'counters' marks their
+// presence, so the record of a document without them has no extra bytes.
 //
-//	counters: count | per counter the number of names in its path and these, what it shows (varint), count of origins with rights
-//	rights:   origin (uvarint), 0 and a stamp for that of the transaction at hand | rights down (varint) | rights up (varint)
+//	counters: count | per counter the length of its path, the names in it, its value (varint), count of origins with rights
+//	rights:   origin (uvarint), or 0 and a stamp for the pending transaction | rights down (varint) | rights up (varint)
 
-func (w *documentWriter) counters(all []crdt.Bounded) {
+func (w *documentWriter) counters(all []crdt.BoundedCounter) {
 	w.out = AppendUvarint(w.out, uint64(len(all)))
 	for i := range all {
 		b := &all[i]
@@ -23,13 +23,13 @@ func (w *documentWriter) counters(all []crdt.Bounded) {
 			w.out = AppendBytes(w.out, name)
 		}
 		w.out = AppendVarint(w.out, b.Sum)
-		held := 0
+		withRights := 0
 		for _, r := range b.Rights {
 			if r != (crdt.Rights{Origin: r.Origin}) {
-				held++
+				withRights++
 			}
 		}
-		w.out = AppendUvarint(w.out, uint64(held))
+		w.out = AppendUvarint(w.out, uint64(withRights))
 		for _, r := range b.Rights {
 			if r == (crdt.Rights{Origin: r.Origin}) {
 				continue
@@ -43,19 +43,19 @@ func (w *documentWriter) counters(all []crdt.Bounded) {
 	}
 }
 
-func (d *documentReader) counters() []crdt.Bounded {
+func (d *documentReader) counters() []crdt.BoundedCounter {
 	n := d.Count(4)
 	if n == 0 {
 		d.Fail("no counters where there are some")
 	}
-	all := make([]crdt.Bounded, 0, n)
+	all := make([]crdt.BoundedCounter, 0, n)
 	for range n {
 		names := d.Count(1)
 		if names == 0 || names > crdt.MaxPath {
 			d.Fail(fmt.Sprintf("a counter at a path of %d names", names))
 			return nil
 		}
-		b := crdt.Bounded{Path: make(value.Path, names)}
+		b := crdt.BoundedCounter{Path: make(value.Path, names)}
 		for i := range b.Path {
 			b.Path[i] = d.String()
 		}
@@ -73,5 +73,5 @@ func (d *documentReader) counters() []crdt.Bounded {
 	return all
 }
 
-// RecordCounts says whether the document has bounded counters that must not be forgotten with it.
+// RecordCounts reports whether the document has bounded counters, which must outlive its removal.
 func RecordCounts(record []byte) bool { return len(record) > 0 && record[0]&recordCounters != 0 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -34,7 +35,7 @@ func (w *model) counted(key string, rec []byte) error {
 
 func TestBoundedCountersOutliveFolding(t *testing.T) {
 	t.Parallel()
-	for seed := range modelSeeds(60) {
+	for seed := range modelSeeds(testsize.Of(18, 60)) {
 		w := newModel(seed, noMistake)
 		w.counts = true
 		if err := w.run(300); err != nil {

@@ -405,7 +405,7 @@ func decodeExtended(extension []byte, text value.Value, touched clock.Stamp, hea
 	if d.Err() == nil && (root.State == crdt.Scalar || root.Slots != nil || (root.State == crdt.Absent) != removed(head)) {
 		d.Fail("the root is no document, or removed against what the record says")
 	}
-	var counters []crdt.Bounded
+	var counters []crdt.BoundedCounter
 	if head&recordCounters != 0 {
 		counters = d.counters()
 	}

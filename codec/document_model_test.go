@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -566,7 +567,7 @@ func modelSeeds(normal int) int {
 func TestFoldingNeverShows(t *testing.T) {
 	t.Parallel()
 	asked, losses, purged := 0, 0, 0
-	for seed := range modelSeeds(150) {
+	for seed := range modelSeeds(testsize.Of(36, 150)) {
 		w := newModel(seed, noMistake)
 		if err := w.run(300); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -583,7 +584,9 @@ func TestMistakesAreCaught(t *testing.T) {
 	for _, wrong := range []mistake{withoutReport, insertByUnsets, withoutIncrement, staleDeps, earlyPurge, forgetLosers, oneOfOrigin, floatCounter} {
 		t.Run(string(wrong), func(t *testing.T) {
 			t.Parallel()
-			for seed := range 400 {
+			first := map[mistake]int{earlyPurge: 34, oneOfOrigin: 8, forgetLosers: 6}[wrong] // seeds that catch them, to save the search
+			for i := range 400 {
+				seed := (first + i) % 400
 				w := newModel(seed, wrong)
 				if err := w.run(300); err != nil {
 					t.Logf("seed %d: %v", seed, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -33,7 +34,7 @@ func TestStoringCountersIsInvisible(t *testing.T) {
 
 func storingIsInvisible(t *testing.T, lastKind crdt.OpKind, folding bool) {
 	t.Helper()
-	for seed := range uint64(6000) {
+	for seed := range testsize.Of[uint64](1200, 6000) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		kept, stored := crdt.New(), crdt.New()
 		decls := crdt.Declarations{}
@@ -71,7 +72,7 @@ func storingIsInvisible(t *testing.T, lastKind crdt.OpKind, folding bool) {
 	}
 }
 
-func sameCounter(a, b crdt.Bounded) bool {
+func sameCounter(a, b crdt.BoundedCounter) bool {
 	held := func(r crdt.Rights) bool { return r.Down == 0 && r.Up == 0 }
 	return a.Path.Equal(b.Path) && a.Sum == b.Sum && slices.Equal(slices.DeleteFunc(slices.Clone(a.Rights), held), slices.DeleteFunc(slices.Clone(b.Rights), held))
 }

@@ -7,18 +7,21 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Among hundreds of locations most rows of the dependencies move from one entry of a log to the next. Nearly all of them follow from a few:
-// an entry that had seen another one had seen all that the other had. These few are its generators. A compact entry moves only their rows, and
-// the receiver, which has applied the generators by then, adds what they had seen. Rows that come or go are always named.
+// With hundreds of locations, most rows of the dependency vector change from one log entry to the next. Nearly all of these changes follow
+// from a few, because dependencies are transitive: an entry that depends on another also depends on all of that entry's dependencies. These
+// few entries are called its generators. A compact entry encodes only their rows. The receiver has applied the generators by then, and adds
+// their dependencies. Rows that are added or removed are always encoded.
 
-// mostGenerators bounds the work of a receiver, which reads a vector for each. An entry has more when locations are far behind each other.
-const mostGenerators = 48
+// maxGenerators bounds the work of a receiver, which reads one vector per generator. An entry exceeds it when locations lag far behind
+// each other.
+const maxGenerators = 48
 
-// SeenBy gives the dependencies of an entry, false when they are not known.
+// SeenBy returns the dependencies of an entry, or false if they are unknown.
 type SeenBy func(entry clock.Row) (clock.Vector, bool)
 
-// CompactBatch is the wire form of a decoded batch in which entries name their generators; past is that of the entry at After. An entry
-// stays as it is when its generators are many or all that moved, or when seenBy does not know one of them.
+// CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past belongs to the entry at
+// b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if seenBy does not know one of
+// them.
 func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 	dst := appendBatchHead(nil, b.Origin, b.After, len(b.Entries))
 	dst = AppendUint32(dst, b.Entries[0].Chain)
@@ -33,8 +36,8 @@ func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 		}
 		if !e.Deps.Equal(past.Deps) {
 			flags |= flagDeps
-			if few, ok := generators(past.Deps, e.Deps, seenBy); ok {
-				flags, rows = flags|entryGenerators, few
+			if reduced, ok := generators(past.Deps, e.Deps, seenBy); ok {
+				flags, rows = flags|entryGenerators, reduced
 			}
 		}
 		dst = appendApart(append(dst, flags), e.Prev, e.Stamp.Time, false)
@@ -52,56 +55,58 @@ func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 	return dst
 }
 
-// generators gives now with the rows set back to was that follow from the others. False when there are none, or when Expand would not give now.
-func generators(was, now clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
-	few := now.Clone()
+// generators takes the previous vector and the current one. It returns a copy of the current one in which every row
+// that other rows imply is reset to its previous value. It returns false if no row can be reset, or if Expand would not restore
+// the current vector.
+func generators(previous, current clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
+	reduced := current.Clone()
 	var risen []int
-	eachRisen(was, now, func(i int, old clock.Time) { risen, few[i].Time = append(risen, i), old })
+	eachAdvanced(previous, current, func(i int, old clock.Time) { risen, reduced[i].Time = append(risen, i), old })
 	if len(risen) < 2 {
 		return nil, false
 	}
-	// An entry has seen earlier ones only, so the newest of those that are left is a generator.
-	slices.SortFunc(risen, func(a, b int) int { return -cmp.Compare(now[a].Time, now[b].Time) })
-	rebuilt, named := few.Clone(), 0
+	// An entry depends only on earlier entries, so the newest remaining one is a generator.
+	slices.SortFunc(risen, func(a, b int) int { return -cmp.Compare(current[a].Time, current[b].Time) })
+	rebuilt, count := reduced.Clone(), 0
 	for _, i := range risen {
-		if rebuilt[i].Time >= now[i].Time {
+		if rebuilt[i].Time >= current[i].Time {
 			continue
 		}
-		seen, ok := seenBy(now[i])
-		if !ok || named == mostGenerators {
+		seen, ok := seenBy(current[i])
+		if !ok || count == maxGenerators {
 			return nil, false
 		}
-		few[i], rebuilt[i] = now[i], now[i]
+		reduced[i], rebuilt[i] = current[i], current[i]
 		raiseRows(rebuilt, seen)
-		named++
+		count++
 	}
-	return few, named < len(risen) && rebuilt.Equal(now)
+	return reduced, count < len(risen) && rebuilt.Equal(current)
 }
 
-// Expand completes the dependencies of a compact entry in place: few is what Coded.Decode gave, was those of the entry before it. False when
-// seenBy does not know a generator; few is of no use then.
-func Expand(was, few clock.Vector, seenBy SeenBy) bool {
-	named := make([]clock.Row, 0, mostGenerators)
-	eachRisen(was, few, func(i int, _ clock.Time) { named = append(named, few[i]) })
-	for _, entry := range named {
+// Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the dependencies of the
+// previous entry. If seenBy does not know a generator, Expand returns false and leaves reduced invalid.
+func Expand(previous, reduced clock.Vector, seenBy SeenBy) bool {
+	generatorRows := make([]clock.Row, 0, maxGenerators)
+	eachAdvanced(previous, reduced, func(i int, _ clock.Time) { generatorRows = append(generatorRows, reduced[i]) })
+	for _, entry := range generatorRows {
 		seen, ok := seenBy(entry)
 		if !ok {
 			return false
 		}
-		raiseRows(few, seen)
+		raiseRows(reduced, seen)
 	}
 	return true
 }
 
-// eachRisen visits the rows of now that was has, too, with an earlier time.
-func eachRisen(was, now clock.Vector, visit func(i int, old clock.Time)) {
+// eachAdvanced visits the rows whose time has risen between the previous vector and the current one.
+func eachAdvanced(previous, current clock.Vector, visit func(i int, old clock.Time)) {
 	j := 0
-	for i, row := range now {
-		for j < len(was) && was[j].Origin < row.Origin {
+	for i, row := range current {
+		for j < len(previous) && previous[j].Origin < row.Origin {
 			j++
 		}
-		if j < len(was) && was[j].Origin == row.Origin && was[j].Time < row.Time {
-			visit(i, was[j].Time)
+		if j < len(previous) && previous[j].Origin == row.Origin && previous[j].Time < row.Time {
+			visit(i, previous[j].Time)
 		}
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// increasing writes the candidates and the seals of an increasing field. Either may be missing, but not both.
+// increasing writes the candidates (values that may be the maximum) and the seals (which close it to later writes)
+// of an increasing field. Either may be missing, but not both.
 func (w *documentWriter) increasing(s *crdt.Slots) {
 	w.out = AppendUvarint(w.out, uint64(len(s.Raises)))
 	for _, c := range s.Raises {

@@ -1,7 +1,7 @@
 package codec
 
-// Messages of a stream come in batches: those that one transaction publishes to it. The log and the stream store a batch as it
-// was published.
+// Messages of a stream come in batches. A batch holds the messages that one transaction publishes to one stream. The log and the
+// stream store a batch as it was published.
 //
 //	batch    = producer, with its length | uvarint number of its last message, if there is a producer | uvarint messages | messages
 //	message  = flags | key | varint event time | varint due time | properties      each only if flags say so
@@ -12,14 +12,14 @@ package codec
 // Message is one message of a stream.
 type Message struct {
 	Key        []byte
-	EventTime  int64  // 0: the time of its transaction
-	Due        int64  // no consumer receives it before; 0 for none
+	EventTime  int64  // 0 means the time of its transaction
+	Due        int64  // earliest time of delivery; 0 for none
 	Properties []byte // a JSON object of strings; nil for none
 	Payload    []byte
 	JSON       bool // the payload is JSON text
 }
 
-// Producer names who published a batch, so that a repeated batch is recognised.
+// Producer identifies the publisher of a batch, so that a duplicate can be detected.
 type Producer struct {
 	Name string // empty for none
 	Last uint64 // number of the last message, from 1
@@ -45,26 +45,26 @@ func AppendMessagesHead(dst []byte, p Producer, messages int) []byte {
 
 // AppendMessage appends a message of a batch.
 func AppendMessage(dst []byte, m *Message) []byte {
-	at := len(dst)
+	flagsAt := len(dst)
 	dst = append(dst, 0)
 	if len(m.Key) > 0 {
-		dst[at] |= messageKey
+		dst[flagsAt] |= messageKey
 		dst = AppendBytes(dst, m.Key)
 	}
 	if m.EventTime != 0 {
-		dst[at] |= messageEventTime
+		dst[flagsAt] |= messageEventTime
 		dst = AppendVarint(dst, m.EventTime)
 	}
 	if m.Due != 0 {
-		dst[at] |= messageDue
+		dst[flagsAt] |= messageDue
 		dst = AppendVarint(dst, m.Due)
 	}
 	if m.Properties != nil {
-		dst[at] |= messageProperties
+		dst[flagsAt] |= messageProperties
 		dst = AppendBytes(dst, m.Properties)
 	}
 	if m.JSON {
-		dst[at] |= messageJSON
+		dst[flagsAt] |= messageJSON
 	}
 	return AppendBytes(dst, m.Payload)
 }
@@ -72,7 +72,7 @@ func AppendMessage(dst []byte, m *Message) []byte {
 // MessageReader reads a batch message by message.
 type MessageReader struct {
 	Producer Producer
-	Messages int // left
+	Messages int // not yet read
 	r        Reader
 }
 
@@ -86,7 +86,8 @@ func ReadMessages(data []byte) MessageReader {
 	return b
 }
 
-// Next reads the next message into m, as parts of the data. It is false at the end and after a failure; Err tells.
+// Next reads the next message into m, whose slices point into the batch. It returns false at the end or after a
+// failure, which Err reports.
 func (b *MessageReader) Next(m *Message) bool {
 	if b.Messages == 0 || b.r.err != nil {
 		if b.r.err == nil {
@@ -116,7 +117,7 @@ func (b *MessageReader) Next(m *Message) bool {
 	return b.r.err == nil
 }
 
-// CheckMessages reads a batch to its end, and says how many messages it has and how large the largest is.
+// CheckMessages validates a batch and returns its number of messages and the size of the largest.
 func CheckMessages(data []byte) (messages, largest int, err error) {
 	b, m := ReadMessages(data), Message{}
 	for b.Next(&m) {

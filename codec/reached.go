@@ -6,71 +6,71 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Reached says which messages of a stream were handled, in terms that mean the same at every location: of each origin all up to a time, but
-// not those in Left.
+// Checkpoint records which messages of a stream were handled, in terms that are valid at every location: for each origin
+// (incarnation of a location), all messages up to its time in Done, except those in Pending.
 //
-//	reached = version | vector Done | uvarint runs | runs
+//	checkpoint = version | vector Done | uvarint runs | runs
 //	run     = stamp | uvarint first index | uvarint indexes after it | uvarint failed attempts
-type Reached struct {
-	Done clock.Vector
-	Left []MessageRun // in order
+type Checkpoint struct {
+	Done    clock.Vector
+	Pending []MessageRun // in ascending order
 }
 
-// MessageRun is messages of one batch that follow one another.
+// MessageRun is a range of consecutive messages of one batch.
 type MessageRun struct {
 	Stamp       clock.Stamp
 	First, Last uint32
-	Failed      uint16 // attempts to handle each of them
+	Failed      uint16 // failed attempts of each message
 }
 
 const (
-	reachedVersion = 1
-	leastRun       = StampSize + 3
+	checkpointVersion = 1
+	minRunBytes       = StampSize + 3
 )
 
-// AppendReached encodes r.
-func AppendReached(dst []byte, r *Reached) []byte {
-	dst = AppendUvarint(AppendVector(append(dst, reachedVersion), r.Done), uint64(len(r.Left)))
-	for _, l := range r.Left {
+// AppendCheckpoint encodes r.
+func AppendCheckpoint(dst []byte, r *Checkpoint) []byte {
+	dst = AppendUvarint(AppendVector(append(dst, checkpointVersion), r.Done), uint64(len(r.Pending)))
+	for _, l := range r.Pending {
 		dst = AppendUvarint(AppendUvarint(AppendStamp(dst, l.Stamp), uint64(l.First)), uint64(l.Last-l.First))
 		dst = AppendUvarint(dst, uint64(l.Failed))
 	}
 	return dst
 }
 
-// DecodeReached reads what AppendReached wrote.
-func DecodeReached(data []byte) (Reached, error) {
-	in := NewReader("handled messages", data)
-	if in.Byte() != reachedVersion {
-		in.FailNewer("unknown version")
+// DecodeCheckpoint is the inverse of AppendCheckpoint.
+func DecodeCheckpoint(data []byte) (Checkpoint, error) {
+	dec := NewReader("handled messages", data)
+	if dec.Byte() != checkpointVersion {
+		dec.FailNewer("unknown version")
 	}
-	r := Reached{Done: in.Vector()}
-	for n := in.Count(leastRun); n > 0 && in.Err() == nil; n-- {
-		l := MessageRun{Stamp: in.Stamp(), First: in.Uvarint32()}
-		length, failed := in.Uvarint32(), in.Uvarint32()
+	r := Checkpoint{Done: dec.Vector()}
+	for n := dec.Count(minRunBytes); n > 0 && dec.Err() == nil; n-- {
+		l := MessageRun{Stamp: dec.Stamp(), First: dec.Uvarint32()}
+		length, failed := dec.Uvarint32(), dec.Uvarint32()
 		if length > ^uint32(0)-l.First || failed > 1<<16-1 {
-			in.Fail("a run of messages is too long")
+			dec.Fail("a run of messages is too long")
 		}
 		l.Last, l.Failed = l.First+length, uint16(failed)
-		if k := len(r.Left); k > 0 && !r.Left[k-1].before(l.Stamp, l.First) {
-			in.Fail("messages are out of order")
+		if k := len(r.Pending); k > 0 && !r.Pending[k-1].before(l.Stamp, l.First) {
+			dec.Fail("messages are out of order")
 		}
-		r.Left = append(r.Left, l)
+		r.Pending = append(r.Pending, l)
 	}
-	if err := in.Done(); err != nil {
-		return Reached{}, err
+	if err := dec.Done(); err != nil {
+		return Checkpoint{}, err
 	}
 	return r, nil
 }
 
-// before tells whether the whole run comes before a message.
+// before reports whether the whole run comes before a message.
 func (l *MessageRun) before(s clock.Stamp, index uint32) bool {
 	return l.Stamp.Less(s) || l.Stamp == s && l.Last < index
 }
 
-// find gives the first run that does not end before a message.
-func (r *Reached) find(s clock.Stamp, index uint32) int {
-	at, _ := slices.BinarySearchFunc(r.Left, s, func(l MessageRun, s clock.Stamp) int {
+// find returns the first run that does not end before a message.
+func (r *Checkpoint) find(s clock.Stamp, index uint32) int {
+	at, _ := slices.BinarySearchFunc(r.Pending, s, func(l MessageRun, s clock.Stamp) int {
 		if l.before(s, index) {
 			return -1
 		}
@@ -79,22 +79,22 @@ func (r *Reached) find(s clock.Stamp, index uint32) int {
 	return at
 }
 
-// Has tells whether a message was handled, and if not, how many attempts failed.
-func (r *Reached) Has(s clock.Stamp, index uint32) (done bool, failed uint16) {
+// Has reports whether a message was handled, and if not, how many attempts failed.
+func (r *Checkpoint) Has(s clock.Stamp, index uint32) (done bool, failed uint16) {
 	if !r.Done.Covers(s) {
 		return false, 0
 	}
-	if i := r.find(s, index); i < len(r.Left) && r.Left[i].Stamp == s && r.Left[i].First <= index {
-		return false, r.Left[i].Failed
+	if i := r.find(s, index); i < len(r.Pending) && r.Pending[i].Stamp == s && r.Pending[i].First <= index {
+		return false, r.Pending[i].Failed
 	}
 	return true, 0
 }
 
-// HasAll tells whether all messages of a batch were handled.
-func (r *Reached) HasAll(s clock.Stamp) bool {
+// HasAll reports whether all messages of a batch were handled.
+func (r *Checkpoint) HasAll(s clock.Stamp) bool {
 	if !r.Done.Covers(s) {
 		return false
 	}
 	i := r.find(s, 0)
-	return i == len(r.Left) || r.Left[i].Stamp != s
+	return i == len(r.Pending) || r.Pending[i].Stamp != s
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-func someReached() codec.Reached {
-	return codec.Reached{
+func someReached() codec.Checkpoint {
+	return codec.Checkpoint{
 		Done: clock.VectorOf(clock.Row{Origin: 1, Time: 500}, clock.Row{Origin: 7, Time: 90}),
-		Left: []codec.MessageRun{
+		Pending: []codec.MessageRun{
 			{Stamp: clock.Stamp{Time: 80, Origin: 7}, First: 2, Last: 4},
 			{Stamp: clock.Stamp{Time: 80, Origin: 7}, First: 5, Last: 5, Failed: 3},
 			{Stamp: clock.Stamp{Time: 400, Origin: 1}, First: 0, Last: 1<<32 - 1, Failed: 1<<16 - 1},
@@ -21,13 +21,13 @@ func someReached() codec.Reached {
 
 func TestReachedComesBack(t *testing.T) {
 	t.Parallel()
-	for _, r := range []codec.Reached{{}, someReached()} {
-		data := codec.AppendReached(nil, &r)
-		if got, err := codec.DecodeReached(data); err != nil || !reflect.DeepEqual(got, r) {
+	for _, r := range []codec.Checkpoint{{}, someReached()} {
+		data := codec.AppendCheckpoint(nil, &r)
+		if got, err := codec.DecodeCheckpoint(data); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("%+v, %v", got, err)
 		}
 		for n := range len(data) {
-			if _, err := codec.DecodeReached(data[:n]); err == nil {
+			if _, err := codec.DecodeCheckpoint(data[:n]); err == nil {
 				t.Errorf("the first %d of %d bytes were read", n, len(data))
 			}
 		}
@@ -60,18 +60,18 @@ func TestReachedHas(t *testing.T) {
 
 func FuzzReached(f *testing.F) {
 	r := someReached()
-	f.Add(codec.AppendReached(nil, &r))
-	f.Add(codec.AppendReached(nil, &codec.Reached{}))
+	f.Add(codec.AppendCheckpoint(nil, &r))
+	f.Add(codec.AppendCheckpoint(nil, &codec.Checkpoint{}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r, err := codec.DecodeReached(data)
+		r, err := codec.DecodeCheckpoint(data)
 		if err != nil {
 			return
 		}
-		again, err := codec.DecodeReached(codec.AppendReached(nil, &r))
+		again, err := codec.DecodeCheckpoint(codec.AppendCheckpoint(nil, &r))
 		if err != nil || !reflect.DeepEqual(r, again) {
 			t.Errorf("%+v became %+v, %v", r, again, err)
 		}
-		for _, l := range r.Left {
+		for _, l := range r.Pending {
 			if done, failed := r.Has(l.Stamp, l.First); done || failed != l.Failed && r.Done.Covers(l.Stamp) {
 				t.Errorf("%+v is done, or has %d attempts", l, failed)
 			}

@@ -10,16 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// A payload can leave a log while the chain hashes still verify: the chain hash of a strippable entry covers its body without
-// payloads. In the place of each payload that has a Payload record, which says what was there, with a hash of it. So the hash is the
-// same with all payloads, with some and with none, and each byte that is left is under it.
+// Payloads can be stripped from a log without breaking its chain hashes. The chain hash of a strippable entry covers its body with
+// each payload replaced by a Payload record, which describes the payload and holds its hash. The chain hash is therefore the same
+// with all, some or none of the payloads, and still covers every remaining byte.
 //
-// Only messages of streams are payloads. Another kind of change whose data is to leave needs a feature level of its own, as each new
-// kind does.
+// Only stream messages are payloads. Stripping another kind of change would need a new feature level.
 
-// Payload says what a change held, as the data of a Stripped change.
+// Payload describes a stripped payload. It is the data of a Stripped change.
 type Payload struct {
-	Kind  ChangeKind // of the change before its payload left
+	Kind  ChangeKind // of the change before it was stripped
 	Items int        // how many messages there were
 	Bytes int        // their size
 	Hash  uint64     // xxHash64 of the payload
@@ -51,19 +50,19 @@ func DecodePayload(data []byte) (Payload, error) {
 	return p, r.Done()
 }
 
-// AppendStripped appends a body without the payloads of one collection, or of all when collection is empty.
+// AppendStripped appends a body without the payloads of one collection, or without any payloads if collection is empty.
 func AppendStripped(dst, body []byte, collection string, generation uint32) ([]byte, error) {
 	r := NewReader("changes", body)
 	var name []byte
-	var of uint32
+	var changeGeneration uint32
 	for r.Len() > 0 {
 		start := r.off
 		head := r.Byte()
 		if head&changeSame == 0 {
-			name, of = r.Bytes(), r.Uvarint32()
+			name, changeGeneration = r.Bytes(), r.Uvarint32()
 		}
 		r.Bytes() // the key
-		held := r.off
+		keyEnd := r.off
 		kind := ChangeKind(head &^ changeSame)
 		if kind == Document {
 			r.skipOps()
@@ -71,13 +70,13 @@ func AppendStripped(dst, body []byte, collection string, generation uint32) ([]b
 			continue
 		}
 		data := r.Bytes()
-		if kind != Messages || r.err != nil || collection != "" && (collection != string(name) || generation != of) {
+		if kind != Messages || r.err != nil || collection != "" && (collection != string(name) || generation != changeGeneration) {
 			dst = append(dst, body[start:r.off]...)
 			continue
 		}
-		dst = append(append(dst, byte(Stripped)|head&changeSame), body[start+1:held]...)
-		at := len(dst)
-		dst = setLength(payloadOf(kind, data).append(append(dst, 0)), at)
+		dst = append(append(dst, byte(Stripped)|head&changeSame), body[start+1:keyEnd]...)
+		lengthAt := len(dst)
+		dst = setLength(payloadOf(kind, data).append(append(dst, 0)), lengthAt)
 	}
 	return dst, r.err
 }
@@ -93,11 +92,11 @@ func (r *Reader) skipOps() {
 		if head&opShared != 0 {
 			r.Uvarint()
 		}
-		own := int(head >> opSegments & opManyNames)
-		if own == opManyNames {
-			own = r.Count(1)
+		names := int(head >> opSegments & opManyNames)
+		if names == opManyNames {
+			names = r.Count(1)
 		}
-		for range own {
+		for range names {
 			r.Bytes()
 		}
 		switch {
@@ -119,16 +118,16 @@ func (r *Reader) skipOps() {
 	}
 }
 
-// StrippedHash is what BodyHash is for a strippable entry: the same whether its payloads are there or not. It is never that of an
-// entry which is not strippable, so that the chain hash covers this, too.
+// StrippedHash is the BodyHash of a strippable entry: it is the same with and without payloads. It always differs from the hash
+// of a non-strippable entry, so the chain hash covers that flag too.
 func StrippedHash(body []byte) (uint32, error) {
-	var room [256]byte
-	stripped, err := AppendStripped(room[:0], body, "", 0)
+	var buf [256]byte
+	stripped, err := AppendStripped(buf[:0], body, "", 0)
 	return ^BodyHash(stripped), err
 }
 
-// StripRecord takes the payloads of one collection out of a log record. Stripped is false when there is none that can leave: what other
-// locations have of an entry that is not strippable must stay whole.
+// StripRecord removes the payloads of one collection from a log record. stripped is false if there was nothing to remove. The
+// replicated part of a non-strippable entry stays whole, because other locations hold the same bytes.
 func StripRecord(t clock.Time, data []byte, collection string, generation uint32) (record []byte, stripped bool, err error) {
 	p, err := splitRecord(t, data)
 	if err != nil {

@@ -5,7 +5,7 @@
 // Handler serves /console/ and what is below it, out of memory: files under
 // app, pages and vendor, style.css, and index.html for every other address, so
 // that a link into the console opens where it points. The modules of app and of
-// each page are joined into app/main.js and the page.js of that page (join.go):
+// each page are bundled into app/main.js and the page.js of that page (bundle.go):
 // one request in place of forty, with source maps to the files. A file has
 // an ETag of its content, is asked for anew each time (Cache-Control:
 // no-cache) and is sent compressed to those who take gzip. A file that is not
@@ -37,10 +37,9 @@
 //
 // # Building
 //
-// Nothing is built beforehand: the server joins the modules as they stand in the
-// repository, for the first request. Imports and exports begin a line, exports have
-// names, and no modules import each other in a circle; go test ./console says where
-// that is not so. What runs at the top of a module delays the first view.
+// Nothing is built beforehand: the server bundles a folder with esbuild when
+// one of its modules is first requested, so the start of a location does not wait.
+// go test ./console reports modules that do not build. What runs at the top of a module delays the first view.
 // Libraries are bundled in vendor by vendor/build.mjs from the versions of its
 // lock file, and the bundles are committed; make console-check makes them anew
 // and compares.
@@ -74,11 +73,7 @@ func Handler() (http.Handler, error) {
 	if err != nil {
 		return nil, fmt.Errorf("console: %w", err)
 	}
-	return &handler{files: files, joined: sync.OnceValue(func() map[string]*file {
-		// Files that cannot be joined work one by one; TestJoin finds them.
-		joined, _ := join(files)
-		return joined
-	})}, nil
+	return &handler{files: files, builds: lazyBuilds(files)}, nil
 }
 
 // file is one of those that are served; packed is made when it is first asked
@@ -90,11 +85,11 @@ type file struct {
 	packed  func() []byte // nil when it is not smaller
 }
 
-// handler has the files by their path below Prefix. joined has those that take
-// the place of others; they are made for the first request.
+// handler serves files by their path below Prefix. The outputs of builds, which
+// are by folder, take the place of the modules among them.
 type handler struct {
 	files  map[string]*file
-	joined func() map[string]*file
+	builds map[string]func() (*folder, error)
 }
 
 // kinds are the types of the files that there are.
@@ -158,8 +153,11 @@ func newFile(content []byte, kind string) *file {
 
 // at gives the file at a path, or nil.
 func (c *handler) at(name string) *file {
-	if f := c.joined()[name]; f != nil {
-		return f
+	if build := c.builds[path.Dir(name)]; build != nil && (isModule(name) || path.Ext(name) == ".map") {
+		// If the build fails, the modules are served one by one. TestBundleConsole reports it.
+		if f, err := build(); err == nil {
+			return f.outputs[name]
+		}
 	}
 	return c.files[name]
 }

@@ -8,18 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A bounded counter never leaves its bounds, although every location changes it alone. What keeps it within them are rights
-// (escrow): each origin may lower the counter by the rights down that it holds, and raise it by its rights up. A change spends
-// rights of one side and creates as many of the other. Rights go from one origin to another by an operation of their own.
+// A bounded counter stays within its bounds although every location changes it without coordination. It uses escrow: each origin
+// (incarnation of a location) holds rights, and may lower the counter by its Down rights and raise it by its Up rights. A change
+// spends rights of one side and creates as many of the other. A separate operation transfers rights between origins.
 //
-// The state of a bounded counter stands beside the tree of the document, and nothing in the tree clears it: not an insert, not
-// an unset, not the removal of the document. Otherwise a concurrent change would be lost, and with it the rights that it
-// spent. The tree only says whether the field shows (Node.Counted). So there are no bases either: who writes 7 over 10
-// subtracts 3, and who creates a document with 500 adds 500 to what the counter holds unseen.
+// The state of a bounded counter is kept outside the document's tree, and no insert, unset or removal clears it. Clearing
+// would lose a concurrent change together with the rights that it spent. The tree records only whether the field is visible
+// (Node.Counted). Every write is therefore a delta: writing 7 over 10 subtracts 3, and creating a document with 500 adds 500
+// to the hidden value of the counter.
 //
-// All of it is sums, so merging needs no stamps and folding has nothing to do.
+// The state consists only of sums, so merging needs no stamps and there is no history to fold (compact).
 
-// Sides says which bounds of a counter an operation is about.
+// Sides selects the lower bound of a counter, the upper bound, or both.
 type Sides uint8
 
 const (
@@ -27,7 +27,7 @@ const (
 	Up                     // the upper bound: rights to add
 )
 
-// Rights are what one origin may subtract and add, without what was there from the beginning: Bounds.Initial.
+// Rights are the amounts that one origin may subtract and add, not counting Bounds.Initial.
 type Rights struct {
 	Origin   clock.Origin
 	Down, Up int64
@@ -41,20 +41,20 @@ func (r Rights) Of(side Sides) int64 {
 	return r.Up
 }
 
-// Bounded is the state of a bounded counter.
-type Bounded struct {
+// BoundedCounter is the state of a bounded counter.
+type BoundedCounter struct {
 	Path   value.Path
-	Sum    int64    // what it shows, in units of its scale
-	Rights []Rights // by origin; that of a transaction without a stamp is 0, as in Pending
+	Sum    int64    // the value, in units of the scale
+	Rights []Rights // sorted by origin; a transaction without a stamp has origin 0, as in Pending
 }
 
-// neutral says whether the state is that of a counter that was never changed.
-func (b *Bounded) neutral() bool {
+// isZero reports whether the state equals that of a counter that was never changed.
+func (b *BoundedCounter) isZero() bool {
 	return b.Sum == 0 && !slices.ContainsFunc(b.Rights, func(r Rights) bool { return r.Down != 0 || r.Up != 0 })
 }
 
-// of returns the rights of an origin, which it adds if need be.
-func (b *Bounded) of(o clock.Origin) *Rights {
+// rightsOf returns the rights of an origin, and adds an entry for it if there is none.
+func (b *BoundedCounter) rightsOf(o clock.Origin) *Rights {
 	i, found := slices.BinarySearchFunc(b.Rights, o, func(r Rights, o clock.Origin) int { return int(int64(r.Origin) - int64(o)) })
 	if !found {
 		b.Rights = slices.Insert(b.Rights, i, Rights{Origin: o})
@@ -62,48 +62,51 @@ func (b *Bounded) of(o clock.Origin) *Rights {
 	return &b.Rights[i]
 }
 
-// Bounded returns the state of the bounded counter at a path: the zero state when it was never changed. It is to be read only.
-func (d *Document) Bounded(path value.Path) Bounded {
+// Bounded returns the state of the bounded counter at a path, or the zero state if it was never changed. The caller must not
+// modify it.
+func (d *Document) Bounded(path value.Path) BoundedCounter {
 	if i, found := d.findBounded(path); found {
 		return d.bounded[i]
 	}
-	return Bounded{Path: path}
+	return BoundedCounter{Path: path}
 }
 
-// Counters lists the bounded counters that have a state, in order of path, for package codec. They are to be read only.
-func (d *Document) Counters() []Bounded {
-	if !slices.ContainsFunc(d.bounded, func(b Bounded) bool { return b.neutral() }) {
+// Counters lists the bounded counters with a non-zero state, sorted by path, for package codec. The caller must not
+// modify them.
+func (d *Document) Counters() []BoundedCounter {
+	if !slices.ContainsFunc(d.bounded, func(b BoundedCounter) bool { return b.isZero() }) {
 		return d.bounded
 	}
-	return slices.DeleteFunc(slices.Clone(d.bounded), func(b Bounded) bool { return b.neutral() })
+	return slices.DeleteFunc(slices.Clone(d.bounded), func(b BoundedCounter) bool { return b.isZero() })
 }
 
-// OnlyCounters returns what is left of a document that expired: its bounded counters. ok is false when nothing is.
-func (d *Document) OnlyCounters() (left *Document, ok bool) {
+// OnlyCounters returns the part of an expired document that must be kept: its bounded counters. ok is false if it has
+// none.
+func (d *Document) OnlyCounters() (kept *Document, ok bool) {
 	all := d.Counters()
 	return &Document{touched: d.touched, bounded: all}, len(all) > 0
 }
 
-// SetCounters gives a document that was just restored its bounded counters.
-func (d *Document) SetCounters(all []Bounded) {
+// SetCounters adds bounded counters to a document that was just restored.
+func (d *Document) SetCounters(all []BoundedCounter) {
 	for _, b := range all {
-		to := d.counterAt(b.Path)
-		to.Sum += b.Sum
+		counter := d.counterAt(b.Path)
+		counter.Sum += b.Sum
 		for _, r := range b.Rights {
-			of := to.of(r.Origin)
-			of.Down, of.Up = of.Down+r.Down, of.Up+r.Up
+			rights := counter.rightsOf(r.Origin)
+			rights.Down, rights.Up = rights.Down+r.Down, rights.Up+r.Up
 		}
 	}
 }
 
 func (d *Document) findBounded(path value.Path) (int, bool) {
-	return slices.BinarySearchFunc(d.bounded, path, func(b Bounded, path value.Path) int { return slices.Compare(b.Path, path) })
+	return slices.BinarySearchFunc(d.bounded, path, func(b BoundedCounter, path value.Path) int { return slices.Compare(b.Path, path) })
 }
 
-func (d *Document) counterAt(path value.Path) *Bounded {
+func (d *Document) counterAt(path value.Path) *BoundedCounter {
 	i, found := d.findBounded(path)
 	if !found {
-		d.bounded = slices.Insert(d.bounded, i, Bounded{Path: slices.Clone(path)})
+		d.bounded = slices.Insert(d.bounded, i, BoundedCounter{Path: slices.Clone(path)})
 	}
 	return &d.bounded[i]
 }
@@ -111,7 +114,7 @@ func (d *Document) counterAt(path value.Path) *Bounded {
 // account adds an operation to the state of its counter. Sums wrap around, as those of other counters do.
 func (d *Document) account(o clock.Origin, op *Op) {
 	b := d.counterAt(op.Path)
-	from := b.of(o)
+	from := b.rightsOf(o)
 	if op.Kind == OpCount {
 		b.Sum += op.Number
 		if op.Sides&Down != 0 {
@@ -124,16 +127,16 @@ func (d *Document) account(o clock.Origin, op *Op) {
 	}
 	if op.Sides&Down != 0 {
 		from.Down -= op.Number
-		b.of(op.To).Down += op.Number
+		b.rightsOf(op.To).Down += op.Number
 		return
 	}
 	from.Up -= op.Number
-	b.of(op.To).Up += op.Number
+	b.rightsOf(op.To).Up += op.Number
 }
 
-// counted makes the field of a bounded counter show, unless a later write has cleared it. Nothing is lost either way, since the
-// counter goes on unseen.
-func (m *merge) counted(n *Node) {
+// markCounted makes the field of a bounded counter visible, unless a later write has cleared it. The counter keeps its value in
+// both cases.
+func (m *merge) markCounted(n *Node) {
 	if m.stamp.Compare(n.Stamp) < 0 {
 		return
 	}
@@ -141,22 +144,22 @@ func (m *merge) counted(n *Node) {
 	n.Counted, n.Stamp = true, m.stamp
 }
 
-// CountFromHidden makes the operations of Difference, which knows only what showed, right for this document: a bounded counter
-// that did not show may hold something. old and existed are those that Difference was given.
+// CountFromHidden corrects the operations of Difference for this document. Difference sees only visible values, but a hidden
+// bounded counter may be non-zero. old and existed are the arguments that Difference was given.
 func (d *Document) CountFromHidden(old value.Value, existed bool, ops []Op, decls Declarations) {
 	for i := range ops {
 		if ops[i].Kind != OpCount {
 			continue
 		}
-		showed := int64(0)
+		shown := int64(0)
 		if v, _ := old.At(ops[i].Path); existed {
-			showed, _ = Units(v, decls.At(ops[i].Path).Scale)
+			shown, _ = Units(v, decls.At(ops[i].Path).Scale)
 		}
-		ops[i].Number += showed - d.Bounded(ops[i].Path).Sum
+		ops[i].Number += shown - d.Bounded(ops[i].Path).Sum
 	}
 }
 
-// showCounters puts the sums where the tree shows them.
+// showCounters copies the sums into the visible counter nodes of the tree.
 func (d *Document) showCounters(decls Declarations) {
 	for i := range d.bounded {
 		n := &d.root
@@ -174,18 +177,17 @@ func (d *Document) showCounters(decls Declarations) {
 	}
 }
 
-// Bounds are those of a counter, in units of its scale. The zero value has none.
+// Bounds are the limits of a counter, in units of its scale. The zero value is unbounded.
 type Bounds struct {
 	Sides    Sides
 	Min, Max int64
 }
 
-// Initial is the rights that exist before anybody has changed the counter: it begins at 0.
+// Initial returns the rights of a counter that is still at its initial value, 0.
 func (b Bounds) Initial() Rights { return Rights{Down: -b.Min, Up: b.Max} }
 
-// Room is by how much a counter that holds a sum can change before it reaches the bound of a side. It is as many rights as there
-// are, at all locations.
-func (b Bounds) Room(sum int64, side Sides) int64 {
+// Headroom returns how far a counter at sum is from the bound of a side. This equals the rights of all locations together.
+func (b Bounds) Headroom(sum int64, side Sides) int64 {
 	if side == Down {
 		return sum - b.Min
 	}
@@ -196,7 +198,7 @@ func (b Bounds) Room(sum int64, side Sides) int64 {
 func (b *Bounds) parse(name string, v value.Value, scale int) error {
 	units, exact := Units(v, scale)
 	if !exact || units > MaxCount || units < -MaxCount {
-		return fmt.Errorf("%s must be a number with at most %d digits behind the point, which is the scale, and up to 2^53 in its last digit", name, scale)
+		return fmt.Errorf("%s must be a number with at most %d digits after the point, which is the scale, and up to 2^53 in its last digit", name, scale)
 	}
 	if name == "min" {
 		if units > 0 {
@@ -212,8 +214,8 @@ func (b *Bounds) parse(name string, v value.Value, scale int) error {
 	return nil
 }
 
-// members appends the bounds to those of a declaration.
-func (b Bounds) members(out []value.Member, scale int) []value.Member {
+// appendMembers appends the bounds to the JSON members of a declaration.
+func (b Bounds) appendMembers(out []value.Member, scale int) []value.Member {
 	if b.Sides&Up != 0 {
 		out = append(out, value.Member{Name: "max", Value: Decimal(b.Max, scale)})
 	}

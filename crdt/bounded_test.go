@@ -14,8 +14,8 @@ import (
 var countedHere = value.String("the bounded counter")
 
 // counter is the state of a bounded counter as the specification has it: every operation counts, whatever was cleared.
-func (h history) counter(path value.Path) Bounded {
-	out := Bounded{Path: path}
+func (h history) counter(path value.Path) BoundedCounter {
+	out := BoundedCounter{Path: path}
 	for o := range clock.Origin(4) {
 		r := Rights{Origin: o}
 		for _, c := range h {
@@ -142,7 +142,7 @@ func TestDeclarationsOfBounds(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		`{"type":"counter","min":1}`: "0 or less", `{"type":"counter","max":-1}`: "0 or more", `{"type":"counter","min":"x"}`: "must be a number",
-		`{"type":"counter","max":0.5}`: "0 digits behind", `{"type":"max","min":0}`: "no option", `{"type":"counter","max":1e18}`: "2^53",
+		`{"type":"counter","max":0.5}`: "0 digits after", `{"type":"max","min":0}`: "no option", `{"type":"counter","max":1e18}`: "2^53",
 	} {
 		if _, err := ParseDeclaration(value.Path{"a"}, parse(t, text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want an error with %q", text, err, want)

@@ -128,7 +128,7 @@ func (d Declaration) Value() value.Value {
 	if d.Scale != 0 {
 		members = append(members, value.Member{Name: "scale", Value: value.Int(int64(d.Scale))})
 	}
-	members = d.members(members, d.Scale)
+	members = d.appendMembers(members, d.Scale)
 	if d.Disputed {
 		members = append(members, value.Member{Name: "disputed", Value: value.Bool(true)})
 	}

@@ -22,7 +22,7 @@ func (e *NotExpressible) Error() string {
 
 // Difference returns the operations that turn what the document showed into what it is to show: only what changed, and for declared
 // paths how it changed. Equal documents give none. The error is a *NotExpressible or a
-// *NotRaised, or says that the new content is no object.
+// *NotRaisedError, or says that the new content is no object.
 func Difference(old value.Value, existed bool, new value.Value, exists bool, decls Declarations) ([]Op, error) {
 	if exists && new.Kind() != value.KindObject {
 		return nil, fmt.Errorf("a document is an object, not %v", new.Kind())
@@ -318,7 +318,7 @@ func (d *difference) raises(path value.Path, old value.Value, showed bool, new v
 		return
 	}
 	if showed && (contest{by: decl.By}).compare(new, old) <= 0 {
-		d.fail(&NotRaised{Path: slices.Clone(path), Present: old})
+		d.fail(&NotRaisedError{Path: slices.Clone(path), Present: old})
 		return
 	}
 	d.emit(OpRaise, path, new)
@@ -331,7 +331,7 @@ func (d *difference) removes(path value.Path, old value.Value, decl *declared) {
 	}
 	decl.visit(slices.Clone(path), func(at value.Path, declared Declaration) {
 		if present, shows := old.At(at[len(path):]); shows && declared.Type == Increasing {
-			d.fail(&NotRaised{Path: at, Present: present, Removes: true})
+			d.fail(&NotRaisedError{Path: at, Present: present, Removes: true})
 		}
 	})
 }

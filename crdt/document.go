@@ -10,7 +10,7 @@ import (
 type Document struct {
 	root    Node
 	touched clock.Stamp
-	bounded []Bounded // by path
+	bounded []BoundedCounter // by path
 }
 
 // New returns the state of a document that was never written.

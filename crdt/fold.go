@@ -98,7 +98,7 @@ func (n *Node) settle(stable clock.Vector, decl *declared) bool {
 		return true
 	}
 	if s.used()[0] == Increasing {
-		return n.settleIncreasing(decl)
+		return n.foldIncreasing(decl)
 	}
 	shown, _ := n.show(decl)
 	if shown.Kind() != value.KindObject {

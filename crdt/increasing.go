@@ -8,16 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field is a maximum that can be sealed. It shows the best candidate that is not later than the earliest seal.
+// An increasing field is a maximum that can be sealed. Each write adds a candidate value, and the field shows the best candidate
+// that is not later than the earliest seal.
 //
-// A maximum keeps the last candidate of each origin. That is not enough here: a seal may be on its way that lies between two
-// candidates of one origin, so that the earlier one counts and the later one does not. Every candidate stays until it is stable.
-// A seal that arrives after that has seen it and is later, so of the stable candidates the best is enough.
+// A plain maximum keeps only the last candidate of each origin (incarnation of a location). That is not enough here: a seal that
+// has not arrived yet may fall between two candidates of one origin, so that only the earlier one counts. Every candidate is
+// therefore kept until it is stable, that is, until every location has it. Any seal that arrives afterwards is later than it, so
+// only the best stable candidate is needed.
 
-// Seal closes an increasing field. A folded seal has no stamp, but still a time.
+// Seal closes an increasing field. Folding, which compacts stable history, removes its stamp but keeps its time.
 type Seal struct {
 	Stamp clock.Stamp
-	At    clock.Time // the time of Stamp, also when that is folded
+	At    clock.Time // the time of Stamp, which is kept when folding clears the stamp
 }
 
 // excludes reports whether a candidate with this stamp came too late for the seal.
@@ -25,27 +27,27 @@ func (s Seal) excludes(stamp clock.Stamp) bool {
 	return !stamp.IsZero() && (clock.Stamp{Time: s.At, Origin: s.Stamp.Origin}).Less(stamp)
 }
 
-// NotRaised says that a write does not raise a field that only increases. The write is to be refused.
-type NotRaised struct {
+// NotRaisedError refuses a write that does not raise an increasing field.
+type NotRaisedError struct {
 	Path    value.Path
-	Present value.Value // what the field shows
-	Removes bool        // the write takes the field away
+	Present value.Value // the current value
+	Removes bool        // the write removes the field
 }
 
-func (e *NotRaised) Error() string {
+func (e *NotRaisedError) Error() string {
 	if e.Removes {
-		return fmt.Sprintf("%q only increases: it cannot be removed or replaced by something else; remove the document to start anew", e.Path.String())
+		return fmt.Sprintf("%q only increases: it cannot be removed or replaced by something else; remove the document to reset it", e.Path.String())
 	}
 	return fmt.Sprintf("%q only increases: write more than is there, %.200s", e.Path.String(), value.AppendJSON(nil, e.Present))
 }
 
-// Sealed says that a transaction raises or seals a field that it had seen sealed. The write is to be refused.
-type Sealed struct {
+// SealedError refuses a transaction that raises or seals a field which is already sealed in its snapshot.
+type SealedError struct {
 	Path value.Path
 	At   clock.Time
 }
 
-func (e *Sealed) Error() string {
+func (e *SealedError) Error() string {
 	return fmt.Sprintf("%q is sealed since %s: it takes no more changes", e.Path.String(), e.At)
 }
 
@@ -53,10 +55,10 @@ func compareSeals(a, b Seal) int {
 	return clock.Stamp{Time: a.At, Origin: a.Stamp.Origin}.Compare(clock.Stamp{Time: b.At, Origin: b.Stamp.Origin})
 }
 
-// raise adds a candidate. Of one transaction's candidates the last holds.
+// raise adds a candidate. It replaces an earlier candidate of the same transaction.
 func (m *merge) raise(n *Node) {
 	s := n.slots()
-	if m.sealed(s) {
+	if m.refuseSealed(s) {
 		return
 	}
 	s.Raises = slices.DeleteFunc(s.Raises, func(c Candidate) bool { return c.Stamp == m.stamp })
@@ -64,23 +66,24 @@ func (m *merge) raise(n *Node) {
 	sortCandidates(s.Raises)
 }
 
-// seal adds a seal. All of them stay until they are stable: an insert under way may have seen the earliest alone.
+// seal adds a seal. All seals are kept until they are stable, because an insert in flight may have seen only the
+// earliest.
 func (m *merge) seal(n *Node) {
 	s := n.slots()
-	if m.sealed(s) || slices.ContainsFunc(s.Seals, func(x Seal) bool { return x.Stamp == m.stamp }) {
+	if m.refuseSealed(s) || slices.ContainsFunc(s.Seals, func(x Seal) bool { return x.Stamp == m.stamp }) {
 		return
 	}
 	s.Seals = append(s.Seals, Seal{Stamp: m.stamp, At: m.stamp.Time})
 	slices.SortFunc(s.Seals, compareSeals)
 }
 
-// sealed refuses what a transaction of this location wants to do although the field is sealed here.
-func (m *merge) sealed(s *Slots) bool {
+// refuseSealed fails a local transaction that changes a field which is sealed here, and reports whether it did.
+func (m *merge) refuseSealed(s *Slots) bool {
 	if m.stamp != Pending || len(s.Seals) == 0 || s.Seals[0].Stamp == Pending {
 		return false
 	}
 	if m.err == nil {
-		m.err = &Sealed{Path: slices.Clone(m.path), At: s.Seals[0].At}
+		m.err = &SealedError{Path: slices.Clone(m.path), At: s.Seals[0].At}
 	}
 	return true
 }
@@ -89,25 +92,25 @@ func (m *merge) clearSeals(list []Seal) []Seal {
 	return slices.DeleteFunc(list, func(s Seal) bool { return m.seen(s.Stamp) })
 }
 
-// counting returns the candidates that no seal excludes. What was written while the field was declared a plain maximum counts too.
-func (s *Slots) counting() []Candidate {
+// eligible returns the candidates that no seal excludes, including those written while the field was declared a plain maximum.
+func (s *Slots) eligible() []Candidate {
 	return slices.DeleteFunc(slices.Concat(s.Raises, s.Max), func(c Candidate) bool {
 		return len(s.Seals) > 0 && s.Seals[0].excludes(c.Stamp)
 	})
 }
 
-// highest shows an increasing field, which is absent when nobody raised it before it was sealed.
+// highest returns the value of an increasing field. The field is absent if it was sealed before any raise.
 func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *Slots) (value.Value, bool) {
 	if present && len(s.Seals) > 0 && s.Seals[0].excludes(stamp) {
 		base, present = value.Value{}, false
 	}
-	if list := s.counting(); len(list) > 0 {
+	if list := s.eligible(); len(list) > 0 {
 		return c.winner(base, present, stamp, list), true
 	}
 	return base, present
 }
 
-// adoptMax takes over the stable candidates of a plain maximum, which the field was before it was declared as increasing.
+// adoptMax takes over the stable candidates that were written while the field was still declared as a plain maximum.
 func (s *Slots) adoptMax(stable clock.Vector) {
 	s.Max = slices.DeleteFunc(s.Max, func(c Candidate) bool {
 		if covers(stable, c.Stamp) {
@@ -119,17 +122,17 @@ func (s *Slots) adoptMax(stable clock.Vector) {
 	sortCandidates(s.Raises)
 }
 
-// foldRaises drops the stable candidates that cannot show any more: those that a seal excludes, and of the others all but the best.
+// foldRaises drops the stable candidates that can no longer win: those that a seal excludes, and all but the best of the others.
 func (c contest) foldRaises(s *Slots, stable clock.Vector) {
 	var best clock.Stamp
-	list := slices.DeleteFunc(s.counting(), func(x Candidate) bool { return !covers(stable, x.Stamp) })
+	list := slices.DeleteFunc(s.eligible(), func(x Candidate) bool { return !covers(stable, x.Stamp) })
 	if len(list) > 0 {
 		best = list[c.best(list)].Stamp
 	}
 	s.Raises = slices.DeleteFunc(s.Raises, func(x Candidate) bool { return covers(stable, x.Stamp) && (len(list) == 0 || x.Stamp != best) })
 }
 
-// foldSeals keeps of the stable seals the earliest of all, if it is one of them: whatever takes that away takes away the others too.
+// foldSeals drops every stable seal except the earliest seal. An operation that clears the earliest also clears the stable ones.
 func foldSeals(list []Seal, stable clock.Vector) []Seal {
 	if len(list) < 2 {
 		return list
@@ -138,8 +141,8 @@ func foldSeals(list []Seal, stable clock.Vector) []Seal {
 	return slices.DeleteFunc(list, func(s Seal) bool { return s != first && covers(stable, s.Stamp) })
 }
 
-// settleIncreasing moves the result into the register when everything at the node is stable. A seal stays, with its time alone.
-func (n *Node) settleIncreasing(decl *declared) bool {
+// foldIncreasing moves the result into the register once everything at the node is stable. Only the time of the seal is kept.
+func (n *Node) foldIncreasing(decl *declared) bool {
 	s := n.Slots
 	var rest *Slots
 	if len(s.Seals) > 0 {
@@ -161,8 +164,8 @@ func (n *Node) settleIncreasing(decl *declared) bool {
 	return true
 }
 
-// Sealed returns the time of the earliest seal of an increasing field. Its stamp is zero when it is folded, which only happens when
-// every location has it.
+// Sealed returns the earliest seal of an increasing field. Its stamp is zero once it is folded, which happens only when every
+// location has it.
 func (d *Document) Sealed(path value.Path) (Seal, bool) {
 	n := &d.root
 	for _, name := range path {

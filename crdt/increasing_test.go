@@ -34,7 +34,7 @@ func TestOnlyRaisesAreWritten(t *testing.T) {
 		{`{"lot":{"highest":{"amount":5}}}`, `{}`, true},
 		{`{"lot":{"highest":{"amount":5}}}`, `{"lot":7}`, true},
 	} {
-		var refused *NotRaised
+		var refused *NotRaisedError
 		_, err := Difference(parse(t, c.old), true, parse(t, c.new), true, decls)
 		if !errors.As(err, &refused) || refused.Removes != c.removes || refused.Path.String() != "lot.highest" || value.Identical(refused.Present, value.Null()) {
 			t.Errorf("%s over %s: %v", c.new, c.old, err)
@@ -97,7 +97,7 @@ func TestSealCountsByTime(t *testing.T) {
 		t.Errorf("at rest: sealed %v %v, %+v", seal, sealed, d.root)
 	}
 	for _, kind := range []OpKind{OpRaise, OpSeal} {
-		var refused *Sealed
+		var refused *SealedError
 		if _, err := d.Merge(Pending, nil, Op{Kind: kind, Path: path, Value: value.Int(9)}, nil); !errors.As(err, &refused) || refused.At != clock.TimeOf(15) {
 			t.Errorf("%v of what is sealed: %v", kind, err)
 		}

@@ -71,7 +71,7 @@ func (m *merge) at(n *Node, depth int) {
 	case OpSeal:
 		m.seal(n)
 	case OpCount:
-		m.counted(n)
+		m.markCounted(n)
 	case OpExpire:
 		m.clearRegister(n)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -453,7 +454,7 @@ func TestMergeFollowsTheSpecification(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(1500) {
+			for seed := range testsize.Of[uint64](300, 1500) {
 				s := script{Rand: rand.New(rand.NewPCG(seed, 7)), kinds: kinds}
 				if err := s.run(18); err != nil {
 					t.Fatalf("seed %d: %v", seed, err)

@@ -27,7 +27,7 @@ func (r *replica) declare(collection, strong, invariants string) error {
 func (r *replica) activate() bool {
 	r.t.Helper()
 	for {
-		change, more, err := fabric.Activate(r.core)
+		change, more, err := r.core.Promises().Activate()
 		if err != nil {
 			r.t.Fatal(err)
 		}

@@ -8,38 +8,37 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Recalled is what a location makes of a session's vector.
-type Recalled struct {
+// RecallResult is the result of comparing a session's vector with a location's state.
+type RecallResult struct {
 	// Seen is the part of the vector that still exists, for the next token of the session.
 	Seen clock.Vector
-	// Lost names the locations of whose log the session has seen more than was left when their incarnation was closed, or
-	// when the fabric was restored from a backup.
+	// Lost names the locations of which the session has seen entries that an eviction or a restore has discarded.
 	Lost []string
-	// missing is a row that this location has not applied and may still receive; zero when there is none.
+	// missing is a row that this location has not applied and may still receive, or zero.
 	missing clock.Row
 }
 
-// Recall compares a session's vector with what is durable here, without waiting.
+// Recall compares a session's vector with the durable local state, without waiting.
 //
-// A row that is not applied here can have four reasons. Its entry is on its way: then the session waits. Its incarnation
-// was closed with an earlier end: the entry is gone for good, and is reported as lost. The row is older than the fabric,
-// which was dropped and created again: it means nothing here. Or the watermark has passed it, so that no such entry can
-// arrive any more: then it is of an earlier fabric too, or of an incarnation that a backup does not know.
-func (c *Core) Recall(v clock.Vector) Recalled {
-	watermark := c.state.Load().watermark // first: what was durable then is in the vector that is read next
+// A row of the vector can be ahead of this location for four reasons. Its entry is in transit: the session waits. Its incarnation
+// was closed with an earlier end: the entry is reported as lost. The row predates the fabric, which was dropped and created again:
+// it is ignored. Or the watermark has passed it, so the entry cannot arrive: it belongs to an earlier fabric, or to an incarnation
+// that a backup does not know.
+func (c *Core) Recall(v clock.Vector) RecallResult {
+	watermark := c.state.Load().watermark // read first, so that the vector below covers it
 	durable := c.durable.Load()
 	if durable.vector.Dominates(v) {
-		return Recalled{Seen: v}
+		return RecallResult{Seen: v}
 	}
-	here := withClosed(durable.vector, durable.members, true)
-	if here.Dominates(v) {
-		return Recalled{Seen: v}
+	local := withClosed(durable.vector, durable.members, true)
+	if local.Dominates(v) {
+		return RecallResult{Seen: v}
 	}
-	out := Recalled{Seen: make(clock.Vector, 0, len(v))}
+	out := RecallResult{Seen: make(clock.Vector, 0, len(v))}
 	for _, row := range v {
 		m, known := durable.members.ByOrigin(row.Origin)
-		switch left := here.At(row.Origin); {
-		case left >= row.Time:
+		switch appliedUpTo := local.At(row.Origin); {
+		case appliedUpTo >= row.Time:
 			out.Seen = append(out.Seen, row)
 		case row.Time < durable.members.Created().Time:
 		case known && row.Time < m.Incarnation, !known && row.Time <= watermark:
@@ -48,8 +47,8 @@ func (c *Core) Recall(v clock.Vector) Recalled {
 			out.Seen, out.missing = append(out.Seen, row), row
 		case m.State == member.Closed:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
-			if left > 0 {
-				out.Seen = append(out.Seen, clock.Row{Origin: row.Origin, Time: left})
+			if appliedUpTo > 0 {
+				out.Seen = append(out.Seen, clock.Row{Origin: row.Origin, Time: appliedUpTo})
 			}
 		case row.Time > watermark:
 			out.Seen, out.missing = append(out.Seen, row), row
@@ -58,14 +57,14 @@ func (c *Core) Recall(v clock.Vector) Recalled {
 	return out
 }
 
-// Recall is that of the core.
-func (f *Fabric) Recall(v clock.Vector) Recalled { return f.Core().Recall(v) }
+// Recall calls Core.Recall on the current core.
+func (f *Fabric) Recall(v clock.Vector) RecallResult { return f.Core().Recall(v) }
 
-// WatermarkOf is the time up to which every entry of every location is applied here.
-func WatermarkOf(f *Fabric) clock.Time { return f.Core().state.Load().watermark }
+// Watermark returns the time up to which every entry of every location is applied here.
+func (f *Fabric) Watermark() clock.Time { return f.Core().state.Load().watermark }
 
-// Standing tells who this location is and who takes part in the fabric, as is on disk.
-func Standing(f *Fabric) (self clock.Origin, members member.Table) {
+// Membership returns the durable origin (incarnation number) of this location and the durable table of members.
+func (f *Fabric) Membership() (self clock.Origin, members member.Table) {
 	durable := f.Core().durable.Load()
 	return durable.self, durable.members
 }
@@ -83,9 +82,9 @@ func (f *Fabric) Await(ctx context.Context, v clock.Vector) error {
 	return err
 }
 
-// Resume is Await for callers that go on with the session. A timeout names the location whose entries are missing; what is
-// returned with it is as of then.
-func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (Recalled, error) {
+// Resume is Await for callers that continue the session. After a timeout the error names the location whose entries are
+// missing, and the result describes that moment.
+func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, error) {
 	for {
 		wake := f.pipeline.changed.wait()
 		core := f.Core()
@@ -96,7 +95,7 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (Recalled, error) {
 		if err := f.Failure(); err != nil {
 			return r, err
 		}
-		f.pipeline.stir() // or no time might be vouched for
+		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
 		case <-wake:
 		case <-core.retired.done:
@@ -104,12 +103,12 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (Recalled, error) {
 				return r, err
 			}
 		case <-ctx.Done():
-			return r, timedOut(ctx, f.behind(r.missing))
+			return r, timedOut(ctx, f.describeLag(r.missing))
 		}
 	}
 }
 
-func (f *Fabric) behind(missing clock.Row) string {
+func (f *Fabric) describeLag(missing clock.Row) string {
 	durable := f.Core().durable.Load()
 	text := fmt.Sprintf("the session has seen location %s up to %s, here it is known up to %s", nameOf(durable.members, missing.Origin), missing.Time,
 		durable.vector.At(missing.Origin))

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -17,7 +18,7 @@ import (
 // Commit runs a transaction: all of it or nothing. It returns when the transaction is durable here; Async asks
 // for earlier. A transaction that changes nothing, or that is refused for what it read, returns when that is durable.
 func (f *Fabric) Commit(ctx context.Context, t Transaction) (Receipt, error) {
-	return f.pipeline.commit(ctx, committing{async: t.Async, turn: t.Turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	return f.pipeline.commit(ctx, commitOptions{async: t.Async, turn: t.Turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		p, err := core.prepare(t, wall, inOrder)
 		if err == nil {
 			logReads(p, &t)
@@ -39,7 +40,7 @@ func (f *Fabric) Get(ctx context.Context, collection, key string) (Document, boo
 	core := f.Core()
 	d, found, number, err := core.Get(collection, key, f.pipeline.wall())
 	if err != nil {
-		return d, false, f.pipeline.coded(err)
+		return d, false, f.pipeline.withCode(err)
 	}
 	if number > core.durable.Load().number {
 		err = f.Settle(ctx, number)
@@ -53,8 +54,8 @@ func (f *Fabric) Collection(name string) (*Collection, bool) {
 	return c, ok && c.Number >= schema.FirstNumber
 }
 
-// SchemaOf gives all collections of a fabric as they are now. It is another one after each change.
-func SchemaOf(f *Fabric) *schema.Schema { return f.Core().state.Load().schema }
+// Schema returns the current schema. Each change of a collection makes a new one.
+func (f *Fabric) Schema() *schema.Schema { return f.Core().state.Load().schema }
 
 // Seen is what this location has durably seen, for session tokens.
 func (f *Fabric) Seen() clock.Vector { return f.Core().durable.Load().vector }
@@ -63,12 +64,12 @@ func (f *Fabric) Seen() clock.Vector { return f.Core().durable.Load().vector }
 func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 	defer deadline.Suspend(ctx)() // a new reference or bound is compared with all documents
 	for {
-		before := SchemaOf(f)
-		_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		before := f.Schema()
+		_, err := f.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 			return core.prepareSchema(change, wall, inOrder)
 		})
 		// The store can be ahead of the schema that the change was given. Then its write is refused, and the change itself knows the better answer.
-		if code := CodeOf(err); code != KeyExists && code != NotFound || SchemaOf(f) == before || ctx.Err() != nil {
+		if code := CodeOf(err); code != KeyExists && code != NotFound || f.Schema() == before || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -77,16 +78,16 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 // CreateCollection creates a collection with CRDT declarations by path.
 func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, declarations map[string]value.Value) (*Collection, error) {
 	if spec.Stream != nil && !spec.Local {
-		allowed := allowStreams
+		level := uint32(feature.Streams)
 		if spec.Stream.Compact != 0 {
-			allowed = allowCompaction
+			level = feature.Compaction
 		}
-		if err := allowed(ctx, f); err != nil {
+		if err := f.Require(ctx, level); err != nil {
 			return nil, err
 		}
 	}
 	if spec.Events && !spec.Local {
-		if err := AllowEvents(ctx, f); err != nil {
+		if err := f.Require(ctx, feature.Events); err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +141,7 @@ func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexS
 // Filled is how many documents have entries in an index that is not ready yet.
 func (f *Fabric) Filled(x *Index) int64 {
 	var n int64
-	f.pipeline.between(func(core *Core) { n = core.filling[x.Number].documents })
+	f.pipeline.betweenGroups(func(core *Core) { n = core.filling[x.Number].documents })
 	return n
 }
 
@@ -153,7 +154,7 @@ func (f *Fabric) createUnique(ctx context.Context, collection string, spec Index
 		return err
 	}
 	return f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
-		if err := f.pipeline.admits(); err != nil {
+		if err := f.pipeline.admitWrites(); err != nil {
 			return err
 		}
 		if err := core.CheckUnique(collection, spec, wall); err != nil {
@@ -191,7 +192,7 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 		return err
 	}
 	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
-		if err := f.pipeline.admits(); err != nil {
+		if err := f.pipeline.admitWrites(); err != nil {
 			return err
 		}
 		_, err := core.Truncate(collection, wall)
@@ -205,7 +206,11 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 
 // Changes opens a change feed.
 func (f *Fabric) Changes(since Token, collection string) (*Feed, error) {
-	return f.Core().Changes(since, collection)
+	feed, err := f.Core().Changes(since, collection)
+	if err == nil && !feed.Continues() {
+		feed.ahead = &aheadOfLocation{seen: since.vector, changed: &f.pipeline.changed}
+	}
+	return feed, err
 }
 
 // Conflicts lists writes that lost to concurrent ones, and waits until what it found is durable.
@@ -213,7 +218,7 @@ func (f *Fabric) Conflicts(ctx context.Context, collection, since string, limit 
 	core := f.Core()
 	list, next, err := core.Conflicts(collection, since, limit)
 	if err != nil {
-		return nil, "", f.pipeline.coded(err)
+		return nil, "", f.pipeline.withCode(err)
 	}
 	if err := f.Settle(ctx, core.applying.Load()); err != nil {
 		return nil, "", err
@@ -223,7 +228,7 @@ func (f *Fabric) Conflicts(ctx context.Context, collection, since string, limit 
 
 // Progress is what replication tells others.
 func (f *Fabric) Progress() (p Progress) {
-	f.pipeline.between(func(core *Core) { p = core.Progress(f.pipeline.trusted(core)) })
+	f.pipeline.betweenGroups(func(core *Core) { p = core.Progress(f.pipeline.checkClock(core)) })
 	return p
 }
 
@@ -246,19 +251,19 @@ func (f *Fabric) Core() *Core { return f.pipeline.core.Load() }
 
 // SetStable and SetWatermark take what replication found out.
 func (f *Fabric) SetStable(v clock.Vector) {
-	f.pipeline.between(func(core *Core) { core.SetStable(v) })
+	f.pipeline.betweenGroups(func(core *Core) { core.SetStable(v) })
 	f.pipeline.changed.fire() // an ordered feed may wait for it
 }
 
 // SetWatermark tells that no entry stamped at or below t can arrive any more.
 func (f *Fabric) SetWatermark(t clock.Time) {
-	f.pipeline.between(func(core *Core) { core.SetWatermark(t) })
+	f.pipeline.betweenGroups(func(core *Core) { core.SetWatermark(t) })
 	f.pipeline.changed.fire() // a session may wait for it
 }
 
 // OpenSnapshot opens a snapshot and waits until what it shows is durable.
 func (f *Fabric) OpenSnapshot(ctx context.Context) (s *Snapshot, err error) {
-	f.pipeline.between(func(core *Core) { s, err = core.OpenSnapshot(fmt.Sprintf("%016x", f.cfg.Env.Rand.Uint64())) })
+	f.pipeline.betweenGroups(func(core *Core) { s, err = core.OpenSnapshot(fmt.Sprintf("%016x", f.cfg.Env.Rand.Uint64())) })
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +281,7 @@ const chunksUnsynced = 8
 // InstallChunk keeps one chunk of a snapshot. The first and the last one are durable when it returns, and after the
 // last one the fabric goes on with what the snapshot holds.
 func (f *Fabric) InstallChunk(mark SnapshotMark, data []byte, last bool, vector clock.Vector, self clock.Origin) (err error) {
-	f.pipeline.between(func(core *Core) {
+	f.pipeline.betweenGroups(func(core *Core) {
 		defer core.changing()()
 		var pending kv.Pending
 		pending, err = Install(f.cfg.DB, f.cfg.Options.Number, mark, data, last, vector, self)
@@ -295,7 +300,7 @@ func (f *Fabric) InstallChunk(mark SnapshotMark, data []byte, last bool, vector 
 
 // Reset deletes everything that the fabric holds here and goes on empty, to be filled by a snapshot. Open feeds end.
 func (f *Fabric) Reset() (err error) {
-	f.pipeline.between(func(core *Core) {
+	f.pipeline.betweenGroups(func(core *Core) {
 		defer core.changing()()
 		var pending kv.Pending
 		if pending, err = Destroy(f.cfg.DB, f.cfg.Options.Number); err == nil {
@@ -316,6 +321,7 @@ func (f *Fabric) reopen(old *Core) error {
 	if err != nil {
 		return err
 	}
+	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline.replace(core)
 	return nil
 }
@@ -336,7 +342,7 @@ type Status struct {
 
 // Status tells where the fabric stands.
 func (f *Fabric) Status() (s Status) {
-	f.pipeline.between(func(c *Core) {
+	f.pipeline.betweenGroups(func(c *Core) {
 		s = Status{Self: c.Self(), Members: c.Members(), Vector: c.durable.Load().vector, Stable: c.pub.stable, Watermark: c.watermark, Counters: c.counters}
 	})
 	s.Counters.Unmarked = f.unmarked.Load()

@@ -34,10 +34,10 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 		return nil, err
 	}
 	for i := range writes {
-		if err := (promising{c, p}).declaresBounds(&writes[i]); err != nil {
+		if err := (constraintCheck{c, p}).prepareBounds(&writes[i]); err != nil {
 			return nil, err
 		}
-		if err := declareReferences(c, p, &writes[i]); err != nil {
+		if err := c.promises.declareReferences(p, &writes[i]); err != nil {
 			return nil, err
 		}
 		expelled, err := c.expelled(p, &writes[i])
@@ -141,7 +141,7 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if err := declarable(&spec, len(declarations) > 0); err != nil {
 			return nil, err
 		}
-		if err := promise(s, &spec, declarations); err != nil {
+		if err := checkNewPromises(s, &spec, declarations); err != nil {
 			return nil, err
 		}
 		generation := s.NextGeneration(spec.Name, spec.Local)
@@ -184,13 +184,13 @@ func declarable(spec *CollectionSpec, declarations bool) error {
 	k := kindOf(&Collection{CollectionSpec: *spec})
 	err := k.declare(spec)
 	if err == nil && (declarations || !spec.CRDT.Empty()) {
-		err = k.lacks(spec, ofDeclarations)
+		err = k.checkSupports(spec, ofDeclarations)
 	}
 	if err == nil && spec.Extra[schema.ExtraSchema] != "" {
-		err = k.lacks(spec, ofSchema)
+		err = k.checkSupports(spec, ofSchema)
 	}
 	if err == nil && spec.Events {
-		err = k.lacks(spec, ofEvents)
+		err = k.checkSupports(spec, ofEvents)
 	}
 	return err
 }
@@ -304,26 +304,26 @@ func patchProperties(s *schema.Schema, c *schema.Collection, props Properties) (
 		return none, err
 	}
 	if len(props.CRDT) > 0 {
-		err = kindOf(c).lacks(&c.CollectionSpec, ofDeclarations)
+		err = kindOf(c).checkSupports(&c.CollectionSpec, ofDeclarations)
 	}
 	if err == nil && props.Extra[schema.ExtraSchema] != "" {
-		err = kindOf(c).lacks(&c.CollectionSpec, ofSchema)
+		err = kindOf(c).checkSupports(&c.CollectionSpec, ofSchema)
 	}
 	if err != nil {
 		return none, err
 	}
-	if err := promised(s, c, &props); err != nil {
+	if err := checkChangedPromises(s, c, &props); err != nil {
 		return none, err
 	}
 	if props.Events != nil && *props.Events != c.Events {
-		if err := kindOf(c).lacks(&c.CollectionSpec, ofEvents); err != nil {
+		if err := kindOf(c).checkSupports(&c.CollectionSpec, ofEvents); err != nil {
 			return none, err
 		}
 		props.Extra = maps.Clone(props.Extra)
 		if props.Extra == nil {
 			props.Extra = map[string]string{}
 		}
-		props.Extra[schema.ExtraEvents] = c.Publishing(*props.Events, props.WallMs, mostAheadMs)
+		props.Extra[schema.ExtraEvents] = c.Publishing(*props.Events, props.WallMs, maxClockOffsetMs)
 	}
 	var members []value.Member
 	for _, option := range []struct {
@@ -397,7 +397,7 @@ func freeIndexName(c *schema.Collection, spec IndexSpec) string {
 const maxIndexFields = 16
 
 func checkIndex(c *schema.Collection, spec *IndexSpec) error {
-	if err := kindOf(c).lacks(&c.CollectionSpec, ofIndexes); err != nil {
+	if err := kindOf(c).checkSupports(&c.CollectionSpec, ofIndexes); err != nil {
 		return err
 	}
 	switch spec.Type {

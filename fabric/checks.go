@@ -10,53 +10,53 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Predicate is the compiled text of a check. It is used from many goroutines.
+// Predicate is a compiled check. It is safe for concurrent use.
 type Predicate struct {
-	Fields []value.Path // that it names
-	// Holds tells whether a document fulfils the check. It is true while a field is missing.
+	Fields []value.Path // the fields that the check reads
+	// Holds reports whether a document fulfils the check. It is true while a field is missing.
 	Holds func(doc value.Value) bool
 }
 
-// predicates are the checks of all collections, each compiled when it is needed first.
-type predicates struct {
+// checkCache compiles the checks of all collections on first use.
+type checkCache struct {
 	compile func(text string) (*Predicate, error)
-	made    sync.Map // compiled by text
+	byText  sync.Map // holds compiledCheck values
 }
 
-type compiled struct {
+type compiledCheck struct {
 	predicate *Predicate
 	err       error
 }
 
-func (p *predicates) of(text string) (*Predicate, error) {
-	if known, ok := p.made.Load(text); ok {
-		made, _ := known.(compiled)
-		return made.predicate, made.err
+func (p *checkCache) get(text string) (*Predicate, error) {
+	if known, ok := p.byText.Load(text); ok {
+		entry, _ := known.(compiledCheck)
+		return entry.predicate, entry.err
 	}
-	made := compiled{err: fmt.Errorf("this program cannot compute checks")}
+	entry := compiledCheck{err: fmt.Errorf("this program cannot compute checks")}
 	if p.compile != nil {
-		made.predicate, made.err = p.compile(text)
+		entry.predicate, entry.err = p.compile(text)
 	}
-	p.made.Store(text, made)
-	return made.predicate, made.err
+	p.byText.Store(text, entry)
+	return entry.predicate, entry.err
 }
 
-// know says whether this program can compute all checks of a collection, and no field in them has been given a merge rule at
-// another location that did not know them.
-func (p *predicates) know(in *Collection) bool {
-	return !slices.ContainsFunc(in.Promises.Check, func(text string) bool {
-		_, err := p.of(text)
-		return err != nil || onlyRegisters(in, text, in.Promises.Named[text]) != nil
+// canEvaluate reports whether this program can compile all checks of a collection, and no concurrent declaration has given one
+// of their fields a merge rule.
+func (p *checkCache) canEvaluate(coll *Collection) bool {
+	return !slices.ContainsFunc(coll.Promises.Check, func(text string) bool {
+		_, err := p.get(text)
+		return err != nil || onlyRegisters(coll, text, coll.Promises.Named[text]) != nil
 	})
 }
 
-// keep refuses a write after which a document breaks a check.
-func (p *predicates) keep(d *writing) error {
+// enforce refuses a write that leaves a document in violation of a check.
+func (p *checkCache) enforce(d *writing) error {
 	if !d.exists {
 		return nil
 	}
 	for _, text := range d.collection.Promises.Check {
-		reason, err := p.broken(text, d.value)
+		reason, err := p.violation(text, d.value)
 		name := schema.NameOf(schema.Check, text)
 		if err != nil {
 			return failure(SchemaInvalid, "%s cannot be computed by the version of this location: upgrade it, or take the check back: %v", name, err).in(d.collection.Name, d.key).from(err)
@@ -68,9 +68,9 @@ func (p *predicates) keep(d *writing) error {
 	return nil
 }
 
-// broken says how a document breaks a check, "" when it does not.
-func (p *predicates) broken(text string, doc value.Value) (string, error) {
-	predicate, err := p.of(text)
+// violation describes how a document violates a check, or returns "".
+func (p *checkCache) violation(text string, doc value.Value) (string, error) {
+	predicate, err := p.get(text)
 	if err != nil {
 		return "", err
 	}
@@ -85,25 +85,25 @@ func (p *predicates) broken(text string, doc value.Value) (string, error) {
 	return "", nil
 }
 
-// inspections gives, by the name of the promise, what finds the documents that break it. Promises that no document can break
-// have none. stored reads a document as it is now.
-func inspections(c *Core, in *Collection, promises map[string]uint64, stored func(key string) (value.Value, bool, error)) map[string]inspection {
+// inspections returns an inspection for each of the promises (declared constraints) that a document can violate, by name. stored
+// reads the current state of a document.
+func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, stored func(key string) (value.Value, bool, error)) map[string]inspection {
 	out := map[string]inspection{}
-	for _, text := range in.Promises.Check {
+	for _, text := range coll.Promises.Check {
 		out[schema.NameOf(schema.Check, text)] = func(_ string, doc value.Value) (bool, error) {
-			reason, err := c.checks.broken(text, doc)
+			reason, err := ps.checks.violation(text, doc)
 			return reason != "", err
 		}
 	}
-	for _, fields := range in.Promises.Unique {
+	for _, fields := range coll.Promises.Unique {
 		name := schema.NameOf(schema.Unique, fields...)
-		if x, ok := in.IndexNamed(schema.UniqueName(fields)); ok && x.Ready {
-			out[name] = indexedDuplicates(c, &x, fields)
+		if x, ok := coll.IndexNamed(schema.UniqueName(fields)); ok && x.Ready {
+			out[name] = indexedDuplicates(ps.core, &x, fields)
 		} else {
-			out[name] = repeats(fields, stored)
+			out[name] = findDuplicates(fields, stored)
 		}
 	}
-	inspectReferences(c, in, promises, out)
+	ps.inspectReferences(coll, promises, out)
 	for name := range out {
 		if _, wanted := promises[name]; !wanted {
 			delete(out, name)
@@ -112,36 +112,37 @@ func inspections(c *Core, in *Collection, promises map[string]uint64, stored fun
 	return out
 }
 
-// repeats finds documents that have the same values in some fields as one before them. It remembers the first valuesRemembered values.
-func repeats(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
+// findDuplicates finds documents whose values in the fields equal those of an earlier document. It remembers at most
+// maxRememberedValues values.
+func findDuplicates(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
 	first := map[uint64]string{}
 	return func(key string, doc value.Value) (bool, error) {
-		mine, whole := uniqueValue(fields, doc)
-		if !whole {
+		encoded, complete := uniqueValue(fields, doc)
+		if !complete {
 			return false, nil
 		}
-		other, taken := first[guard(mine)]
+		other, taken := first[guard(encoded)]
 		if !taken || other == key {
-			if len(first) < valuesRemembered {
-				first[guard(mine)] = key
+			if len(first) < maxRememberedValues {
+				first[guard(encoded)] = key
 			}
 			return false, nil
 		}
-		now, there, err := stored(other) // it may have changed since
+		otherDoc, exists, err := stored(other) // the earlier document may have changed since the scan passed it
 		if err != nil {
 			return false, err
 		}
-		if theirs, whole := uniqueValue(fields, now); there && whole && string(theirs) == string(mine) {
+		if otherEncoded, complete := uniqueValue(fields, otherDoc); exists && complete && string(otherEncoded) == string(encoded) {
 			return true, nil
 		}
-		first[guard(mine)] = key
+		first[guard(encoded)] = key
 		return false, nil
 	}
 }
 
-// storedDocument reads what the store has under a key, expired or not.
-func storedDocument(c *Core, in *Collection, key string) (doc value.Value, there bool, err error) {
-	dkey := c.keys.Document(nil, in.Number, key)
+// storedDocument reads the stored content of a document, expired or not.
+func storedDocument(c *Core, coll *Collection, key string) (doc value.Value, exists bool, err error) {
+	dkey := c.keys.Document(nil, coll.Number, key)
 	record, _, err := c.db.Get(dkey)
 	if err != nil || record == nil || codec.RecordHidden(record) {
 		return doc, false, err

@@ -111,7 +111,7 @@ func spanning(rng *rand.Rand) fabric.Write {
 	return w
 }
 
-// TestBrokenPromisesStayPending has documents from before that break promises, which become active when they are mended.
+// TestBrokenPromisesStayPending has documents from before that break promises, which become active when they are corrected.
 func TestBrokenPromisesStayPending(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 3, 2)

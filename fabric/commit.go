@@ -6,32 +6,35 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric/claims"
+	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// aloneAfter is how often a transaction is prepared beside others before it is prepared where nothing comes between.
-const aloneAfter = 2
+// inOrderAfter is how many conflicts a transaction may lose before it is prepared on the sequencing side, where it cannot
+// conflict.
+const inOrderAfter = 2
 
-// ceilingAttempts bounds how often a commit waits for the clock's ceiling to be renewed.
+// ceilingAttempts bounds how often a commit waits for a renewal of the clock's ceiling, the durable upper bound of its stamps.
 const ceilingAttempts = 4
 
-// committing is how a transaction is committed, and how long it has waited for others.
-type committing struct {
-	async    bool
-	turn     rows.Turn
-	claim    *claims.Claim // of a transaction that runs again
-	age      uint64        // in the order of claims, once it has one
-	fresh    bool          // all is applied here that others had committed when the transaction came
-	rightsBy time.Duration // it waits for rights no longer; 0 before it has waited
-	until    time.Duration // it waits for claims no longer; 0 before it has waited
-	asks     *Asking       // for what other locations own, nil for nothing
+// commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
+type commitOptions struct {
+	async          bool
+	turn           rows.Turn
+	lock           *lockqueue.Lock // set for a transaction that is retried
+	age            uint64          // position in the lock queue; 0 before the first wait
+	caughtUp       bool            // this location has applied what the others had committed when the transaction arrived
+	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow
+	lockDeadline   time.Duration   // monotonic; 0 before the first wait for locks
+	acquisition    *Acquisition    // nil if the commit needs nothing from other locations
+	// divisible means that a preparation on the sequencing side only drops the stale writes, which is cheap.
+	divisible bool
 }
 
-// rest does without the turn what only waits.
-func rest(ctx context.Context, turn rows.Turn, wait func(context.Context) error) error {
+// waitWithoutTurn gives up the caller's share of the processor while wait runs.
+func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Context) error) error {
 	if turn != nil {
 		turn.Pause()
 		defer turn.Resume(ctx)
@@ -39,39 +42,39 @@ func rest(ctx context.Context, turn rows.Turn, wait func(context.Context) error)
 	return wait(ctx)
 }
 
-// commit prepares a transaction, queues it, and returns when it is durable. It prepares the transaction again after acquiring
-// something that it must own (ownership.go), and when another one has changed what it read: up to Limits.Attempts times.
-func (p *pipeline) commit(ctx context.Context, c committing, prepare prepareFunc) (Receipt, error) {
-	defer func() { p.takeBack(c.asks) }()
-	concludes := false
-	for lost := 0; ; {
+// commit prepares a transaction, queues it, and returns when it is durable. It prepares the transaction again after acquiring a
+// prerequisite (prerequisites.go), and after a conflict, up to Limits.Attempts times.
+func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
+	defer func() { p.withdraw(c.acquisition) }()
+	withdrawsRequest := false
+	for conflicts := 0; ; {
 		if err := p.gate.check(); err != nil {
 			return Receipt{}, err
 		}
 		core := p.core.Load()
 		t, err := prepare(core, p.wall(), false)
 		if err != nil {
-			return Receipt{}, p.refused(ctx, core, err)
+			return Receipt{}, p.durableError(ctx, core, err)
 		}
 		if t.Empty() && !t.Lacks() {
 			return p.unchanged(ctx, core, t)
 		}
-		if acquire := p.missing(t, &c); acquire != nil {
-			if err := rest(ctx, c.turn, acquire); err != nil {
+		if acquire := p.nextPrerequisite(t, &c); acquire != nil {
+			if err := waitWithoutTurn(ctx, c.turn, acquire); err != nil {
 				return Receipt{}, err
 			}
-			if c.asks != nil && !concludes {
-				prepare, concludes = c.asks.concluding(prepare), true
+			if c.acquisition != nil && !withdrawsRequest {
+				prepare, withdrawsRequest = c.acquisition.withConclude(prepare), true
 			}
 			continue
 		}
-		if lost == 0 {
+		if conflicts == 0 {
 			if err := p.precede(ctx); err != nil {
 				return Receipt{}, err
 			}
 		}
-		r := &request{prepared: t, reply: make(chan ack, 1), early: c.async && t.allowsAsync(), claim: c.claim}
-		if lost >= aloneAfter && !t.needs.beside {
+		r := &request{prepared: t, reply: make(chan ack, 1), early: c.async && t.allowsAsync(), lock: c.lock}
+		if c.divisible || conflicts >= inOrderAfter && !t.needs.readsIndex {
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
@@ -83,27 +86,27 @@ func (p *pipeline) commit(ctx context.Context, c committing, prepare prepareFunc
 		case err == nil && r.prepared.Empty():
 			return p.unchanged(ctx, core, r.prepared)
 		case err == nil:
-			if c.asks != nil {
-				c.asks.End = !r.prepared.Quiet
+			if c.acquisition != nil {
+				c.acquisition.Withdraw = !r.prepared.Quiet
 			}
 			receipt := r.prepared.Receipt(stamp)
 			receipt.Vector = core.durable.Load().with(stamp)
 			return receipt, nil
 		case !errors.Is(err, sequencer.ErrStale):
-			return Receipt{}, p.coded(err)
+			return Receipt{}, p.withCode(err)
 		default:
-			if lost++; lost >= core.limits.Attempts {
-				return Receipt{}, failure(Conflict, "the transaction met %d others that changed what it reads: try again", lost)
+			if conflicts++; conflicts >= core.limits.Attempts {
+				return Receipt{}, failure(Conflict, "write conflict: %d attempts lost to concurrent commits; retry the transaction", conflicts)
 			}
 		}
 	}
 }
 
-// submit queues a request and waits for its answer, without the turn.
-func (p *pipeline) submit(ctx context.Context, r *request, turn rows.Turn) (clock.Stamp, error) {
-	over := ctx.Done()
+// submit queues a request and waits for its reply. The caller's share of the processor is released during the wait.
+func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn) (clock.Stamp, error) {
+	cancelled := ctx.Done()
 	if r.prepared.certain {
-		over = nil
+		cancelled = nil
 	}
 	if !p.queue.put(r, p.cfg.QueueLimit) {
 		if err := p.gate.check(); err != nil {
@@ -118,14 +121,14 @@ func (p *pipeline) submit(ctx context.Context, r *request, turn rows.Turn) (cloc
 	select {
 	case a := <-r.reply:
 		return a.stamp, a.err
-	case <-over:
+	case <-cancelled:
 		return clock.Stamp{}, timedOut(ctx, "the transaction may still be committed; repeat it with the same idempotency key")
 	}
 }
 
-// exclusive runs work in a group of its own while nothing else is sequenced, and waits until it is durable. Work stamps,
-// so it needs a clock that is trusted; without work nothing does.
-func (p *pipeline) exclusive(ctx context.Context, work func(core *Core, wall int64) error) error {
+// exclusive runs work in a group commit of its own and waits until the group is durable. Work takes stamps, so it needs a trusted
+// clock. With nil work it only waits.
+func (p *commitPipeline) exclusive(ctx context.Context, work func(core *Core, wall int64) error) error {
 	for attempt := 0; ; attempt++ {
 		if err := p.gate.failure(); err != nil {
 			return err
@@ -151,21 +154,21 @@ func (p *pipeline) exclusive(ctx context.Context, work func(core *Core, wall int
 			if errors.Is(a.err, clock.ErrCeiling) && attempt < ceilingAttempts {
 				continue
 			}
-			return p.latched(a.err)
+			return p.latch(a.err)
 		case <-ctx.Done():
 			return timedOut(ctx, "the change may still happen")
 		}
 	}
 }
 
-// renew makes room below the clock's durable ceiling.
-func (p *pipeline) renew(ctx context.Context) error {
+// renew raises the clock's durable ceiling, so that more stamps can be issued.
+func (p *commitPipeline) renew(ctx context.Context) error {
 	return p.exclusive(ctx, func(core *Core, _ int64) error { core.Renew(); return nil })
 }
 
-// refused gives the error of a transaction that could not be prepared, once what it is about is durable.
-func (p *pipeline) refused(ctx context.Context, core *Core, err error) error {
-	switch err = p.coded(err); CodeOf(err) {
+// durableError returns the error of a failed preparation once the state that caused it is durable.
+func (p *commitPipeline) durableError(ctx context.Context, core *Core, err error) error {
+	switch err = p.withCode(err); CodeOf(err) {
 	case Failed, Timeout, Closed, ReadOnly:
 		return err
 	}
@@ -175,8 +178,8 @@ func (p *pipeline) refused(ctx context.Context, core *Core, err error) error {
 	return err
 }
 
-// unchanged answers a transaction that writes nothing.
-func (p *pipeline) unchanged(ctx context.Context, core *Core, t *Prepared) (Receipt, error) {
+// unchanged returns the receipt of a transaction that writes nothing, once what it has read is durable.
+func (p *commitPipeline) unchanged(ctx context.Context, core *Core, t *Prepared) (Receipt, error) {
 	if err := p.waitDurable(ctx, core.applying.Load()); err != nil {
 		return Receipt{}, err
 	}
@@ -185,8 +188,8 @@ func (p *pipeline) unchanged(ctx context.Context, core *Core, t *Prepared) (Rece
 	return receipt, nil
 }
 
-// latched shuts the gate when an error is a failure of the store, and returns what callers are told of it.
-func (p *pipeline) latched(err error) error {
+// latch stops all writes if err is a failure of the store, and returns the error for the caller.
+func (p *commitPipeline) latch(err error) error {
 	if errors.Is(err, kv.ErrSync) || errors.Is(err, kv.ErrCorrupt) || errors.Is(err, kv.ErrFull) {
 		p.fail(err)
 		return p.gate.failure()
@@ -194,22 +197,22 @@ func (p *pipeline) latched(err error) error {
 	return err
 }
 
-// coded is latched for errors that may have no code yet: it gives them one.
-func (p *pipeline) coded(err error) error {
+// withCode is like latch, and also gives the code Failed to an error that has no Code.
+func (p *commitPipeline) withCode(err error) error {
 	if CodeOf(err) != "" && CodeOf(err) != Failed {
 		return err
 	}
-	if failed := p.latched(err); failed == nil || CodeOf(failed) != "" {
+	if failed := p.latch(err); failed == nil || CodeOf(failed) != "" {
 		return failed
 	}
 	return failure(Failed, "%v", err).from(err)
 }
 
-// allowsAsync says whether every collection written allows an early acknowledgement. A change of a bounded counter has none: after a
-// crash the same rights could be spent once more.
+// allowsAsync reports whether the transaction may be acknowledged before it is durable. A change of a bounded counter may not,
+// because a crash would let the same escrow be spent twice.
 func (p *Prepared) allowsAsync() bool {
 	for _, d := range p.docs {
-		if d.changed && (!d.collection.AllowAsync || p.needs.spends) {
+		if d.changed && (!d.collection.AllowAsync || p.needs.spendsEscrow) {
 			return false
 		}
 	}

@@ -6,51 +6,51 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// A stream with compaction keeps the last message of each key when its retention is over, and deletes the others. The last is the one with
-// the highest stamp, so that all locations keep the same one. Each message is compacted once, when it is old enough to go.
+// Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the highest stamp,
+// so all locations keep the same one. Each message is compacted once, when it expires.
 
-// recompact begins compaction, or begins it anew after a change of the declaration or a truncation, or ends it.
-func (k *cleaning) recompact(head messages.Head) error {
+// resetCompaction starts, restarts or ends compaction after a truncation or a change of the declaration.
+func (k *retentionRound) resetCompaction(head messages.Head) error {
 	k.core.deleteSpace(k.log.LastMessages())
-	head.Since, head.Compacted, head.Emptied = k.in.Stream.Compact, messages.Place{}, messages.Emptied{}
+	head.Since, head.Compacted, head.EmptyHorizon = k.coll.Stream.Compact, messages.Position{}, messages.EmptyHorizon{}
 	k.work.Puts = append(k.work.Puts, k.log.SetHead(head))
 	return k.finish()
 }
 
-// compacting is a round of compaction.
-type compacting struct {
-	*cleaning
+// compactionRound is a round of compaction.
+type compactionRound struct {
+	*retentionRound
 	messages.Compaction
-	head messages.Head
-	gone int64
+	head    messages.Head
+	deleted int64
 }
 
-// compact compacts a stretch, and says whether there may be more to do.
-func (k *cleaning) compact(head messages.Head) (more bool, err error) {
-	if err := k.ages(head.Compacted.Number); err != nil {
+// compact compacts a bounded range, and reports whether more may remain.
+func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
+	if err := k.computeCutoff(head.Compacted.Number); err != nil {
 		return false, err
 	}
-	r := compacting{cleaning: k, head: head, Compaction: messages.Compaction{Log: k.log, Reader: k.core.db, Since: head.Since}}
-	r.Gone = func(at messages.Place) {
-		r.gone++
-		k.skip(at.Number, 1)
+	r := compactionRound{retentionRound: k, head: head, Compaction: messages.Compaction{Log: k.log, Reader: k.core.db, Since: head.Since}}
+	r.OnDelete = func(at messages.Position) {
+		r.deleted++
+		k.countSkipped(at.Number, 1)
 	}
-	due, err := r.forgets()
+	due, err := r.canDropEmpty()
 	switch {
 	case err != nil:
 	case due:
-		more, err = true, r.forget()
+		more, err = true, r.dropEmpty()
 	default:
-		more, err = r.stretch()
+		more, err = r.compactExpired()
 	}
 	if err == nil {
-		err = r.Work(&k.work)
+		err = r.AddWrites(&k.work)
 	}
 	if err != nil {
 		return false, err
 	}
-	if r.gone > 0 {
-		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.in.Number, Delta: -r.gone})
+	if r.deleted > 0 {
+		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -r.deleted})
 	}
 	if r.head.Next = max(r.head.Next, r.head.Compacted.Number); r.head != head {
 		k.work.Puts = append(k.work.Puts, k.log.SetHead(r.head))
@@ -58,18 +58,18 @@ func (k *cleaning) compact(head messages.Head) (more bool, err error) {
 	return more, k.finish()
 }
 
-// stretch compacts what is old enough, up to a size.
-func (r *compacting) stretch() (more bool, err error) {
+// compactExpired compacts expired batches up to a size limit.
+func (r *compactionRound) compactExpired() (more bool, err error) {
 	var failed error
 	size, atEnd := 0, true
 	err = r.log.EachFrom(r.core.db, r.head.Compacted, func(b *Batch) bool {
-		r.head.Compacted = messages.Place{Number: b.Number, Index: b.First}
-		if more = r.Full() || size > streamRoundBytes; more || !r.over(b) {
+		r.head.Compacted = messages.Position{Number: b.Number, Index: b.First}
+		if more = r.Full() || size > streamRoundBytes; more || !r.deletable(b) {
 			atEnd = false
 			return false
 		}
 		size += len(b.Data)
-		more, failed = r.Take(b)
+		more, failed = r.Compact(b)
 		atEnd = failed == nil && !more
 		return atEnd
 	})
@@ -79,50 +79,50 @@ func (r *compacting) stretch() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	end, err := tailOf(r.core, r.in.Number)
+	end, err := r.core.streams.tail(r.coll.Number)
 	if atEnd {
-		r.head.Compacted = messages.Place{Number: end.Next}
+		r.head.Compacted = messages.Position{Number: end.Next}
 	}
-	if r.Emptied && r.head.Emptied.Before == 0 {
-		r.head.Emptied = messages.Emptied{Until: r.arrived(), Before: end.Next}
+	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
+		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.arrivedUpto(), Before: end.Next}
 		more = true
 	}
 	return more, err
 }
 
-// arrived is a time up to which all messages have arrived.
-func (r *compacting) arrived() clock.Time {
-	if r.in.Local {
+// arrivedUpto returns a time up to which all messages have arrived.
+func (r *compactionRound) arrivedUpto() clock.Time {
+	if r.coll.Local {
 		return r.core.seq.Clock().Now()
 	}
 	return r.core.watermark
 }
 
-// forgets says whether empty messages can go: no older message of their keys can come any more, and readers have seen them or had the
-// time to.
-func (r *compacting) forgets() (bool, error) {
-	e := r.head.Emptied
+// canDropEmpty reports whether empty messages can be deleted: no older message of their keys can arrive, and readers have
+// passed them or had the time to.
+func (r *compactionRound) canDropEmpty() (bool, error) {
+	e := r.head.EmptyHorizon
 	if e.Before == 0 || r.head.Compacted.Number < e.Before {
 		return false, nil
 	}
-	if err := r.read(); err != nil {
+	if err := r.loadReaders(); err != nil {
 		return false, err
 	}
-	return len(r.shared) == 0 && r.needed >= e.Before || e.Until.Millis()+r.kept <= r.wallMs, nil
+	return len(r.subscriptions) == 0 && r.needed >= e.Before || e.Until.Millis()+r.retentionMs <= r.wallMs, nil
 }
 
-func (r *compacting) forget() error {
-	more, err := r.Forget(r.head.Emptied.Until)
+func (r *compactionRound) dropEmpty() error {
+	more, err := r.DeleteEmpty(r.head.EmptyHorizon.Until)
 	if more || err != nil {
 		return err
 	}
-	later, err := r.HasEmpty(r.head.Emptied.Until)
+	emptyRemain, err := r.HasEmpty(r.head.EmptyHorizon.Until)
 	if err != nil {
 		return err
 	}
-	if r.head.Emptied = (messages.Emptied{}); later {
-		end, err := tailOf(r.core, r.in.Number)
-		r.head.Emptied = messages.Emptied{Until: r.arrived(), Before: end.Next}
+	if r.head.EmptyHorizon = (messages.EmptyHorizon{}); emptyRemain {
+		end, err := r.core.streams.tail(r.coll.Number)
+		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.arrivedUpto(), Before: end.Next}
 		return err
 	}
 	return nil

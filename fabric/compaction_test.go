@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // keep changes the retention of a stream.
@@ -226,7 +227,7 @@ func (w *compactWorld) settle() {
 // TestCompaction has every replica keep the state of all keys, whatever went, and in the end nothing else.
 func TestCompaction(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(25) {
+	for seed := range testsize.Of[uint64](9, 25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := &compactWorld{t: t, rng: rand.New(rand.NewPCG(seed, 13)), retention: 20_000 + int64(seed%3)*30_000}

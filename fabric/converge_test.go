@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -218,7 +219,7 @@ func differences(t testing.TB, a, b *replica, at int64) (out string) {
 
 func TestReplicasConverge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testsize.Of[uint64](15, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			p := newPlanet(t, seed, 2+int(seed%3))

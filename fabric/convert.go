@@ -13,58 +13,58 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Entries that an older version wrote are converted in place, where package index can tell them from those of now: few
-// differ, and a unique index keeps what it refuses. What is written at the same time has the new form, so what a scan has passed
-// stays converted, and one that was interrupted may begin again.
+// Index entries of an older version are converted in place if package index can recognize them. Few of them differ, and a
+// unique index stays enforced during the conversion. Concurrent writes use the new format, so a scanned range stays converted and
+// an interrupted scan can start again.
 
 const (
-	// convertScan is how many entries one round of upkeep looks at.
+	// convertScan is how many entries one round of upkeep examines.
 	convertScan = 32 * upkeepChunk
-	// openSeeks is how many places of its indexes a fabric looks at when it is opened.
+	// openSeeks limits the seeks in indexes while a fabric opens.
 	openSeeks = 10_000
 )
 
-// convertible says whether the entries of an index can be converted in place.
-func (c *Core) convertible(in *schema.Collection, x *schema.Index) bool {
-	return index.Convertible(x.Type, c.numbers.indexes[indexID(in.Identity(), x.Name)].version)
+// convertible reports whether the entries of an index can be converted in place.
+func (c *Core) convertible(coll *schema.Collection, x *schema.Index) bool {
+	return index.Convertible(x.Type, c.numbers.indexes[indexID(coll.Identity(), x.Name)].version)
 }
 
-// convertSome converts the entries in a stretch of an index.
-func (c *Core) convertSome(in *schema.Collection, x *schema.Index) error {
+// convertSome converts a bounded range of an index.
+func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 	space := c.keys.IndexSpace(nil, x.Number)
-	at, begun := c.filling[x.Number]
+	progress, begun := c.filling[x.Number]
 	if !begun {
-		at.next = space
+		progress.next = space
 	}
-	it, err := c.db.Scan(at.next, layout.End(space))
+	it, err := c.db.Scan(progress.next, layout.End(space))
 	if err != nil {
 		return err
 	}
 	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	var last []byte
 	more := it.Next()
-	seen := 0
-	for ; more && err == nil && seen < convertScan && len(work.Deletes) < upkeepChunk; seen++ {
+	scanned := 0
+	for ; more && err == nil && scanned < convertScan && len(work.Deletes) < upkeepChunk; scanned++ {
 		last = bytes.Clone(it.Key())
-		err = c.convert(in, x, last, it.Value(), &work)
+		err = c.convert(coll, x, last, it.Value(), &work)
 		more = it.Next()
 	}
-	if closed := it.Close(); err == nil {
-		err = closed
+	if closeErr := it.Close(); err == nil {
+		err = closeErr
 	}
 	if err != nil {
 		return err
 	}
 	if more {
-		c.filling[x.Number] = filling{append(last, 0), at.documents + int64(seen)} // about: some have several entries
+		c.filling[x.Number] = filling{append(last, 0), progress.documents + int64(scanned)} // an estimate: a document may have several entries
 		return c.quietly(&work)
 	}
-	return c.filled(in, x, &work)
+	return c.filled(coll, x, &work)
 }
 
-// convert puts in the place of an outdated entry those that its document makes now: several when integers looked alike in
-// it, none when the document has changed since.
-func (c *Core) convert(in *schema.Collection, x *schema.Index, ikey, holder []byte, work *sequencer.Prepared) error {
+// convert replaces an outdated entry with the document's current ones: several if integers collided in it, none if the document
+// has changed.
+func (c *Core) convert(coll *schema.Collection, x *schema.Index, ikey, holder []byte, work *sequencer.Prepared) error {
 	entry := ikey[len(c.keys.IndexSpace(nil, x.Number)):]
 	rest, outdated, err := index.Outdated(x, entry)
 	if err != nil {
@@ -78,27 +78,27 @@ func (c *Core) convert(in *schema.Collection, x *schema.Index, ikey, holder []by
 	}
 	key := string(rest)
 	work.Deletes = append(work.Deletes, sequencer.Put{Key: ikey, Guard: entryGuard(x, ikey)})
-	doc, found, err := c.stored(in, key, c.current)
+	doc, found, err := c.stored(coll, key, c.current)
 	if err != nil || !found {
 		return err
 	}
-	now := index.Entries(x, doc, key)
+	currentEntries := index.Entries(x, doc, key)
 	for i, older := range index.OlderEntries(x, doc, key) {
 		if !bytes.Equal(older, entry) {
 			continue
 		}
-		put := sequencer.Put{Key: append(c.keys.IndexSpace(nil, x.Number), now[i]...)}
+		put := sequencer.Put{Key: append(c.keys.IndexSpace(nil, x.Number), currentEntries[i]...)}
 		if x.Unique {
-			put.Value, put.Guard = []byte(key), guard(put.Key)
+			put.Value, put.Guard = []byte(key), guard(put.Key) // the guard makes concurrent readers of the key conflict
 		}
 		work.Puts = append(work.Puts, put)
 	}
 	return nil
 }
 
-// stored reads what a document holds, expired or not.
-func (c *Core) stored(in *schema.Collection, key string, get func(key []byte) ([]byte, error)) (doc value.Value, found bool, err error) {
-	dkey := c.keys.Document(nil, in.Number, key)
+// stored reads the content of a document, expired or not.
+func (c *Core) stored(coll *schema.Collection, key string, get func(key []byte) ([]byte, error)) (doc value.Value, found bool, err error) {
+	dkey := c.keys.Document(nil, coll.Number, key)
 	record, err := get(dkey)
 	if err != nil || record == nil || codec.RecordHidden(record) {
 		return doc, false, err
@@ -109,9 +109,9 @@ func (c *Core) stored(in *schema.Collection, key string, get func(key []byte) ([
 	return doc, true, nil
 }
 
-// holder finds the document that holds an entry of a unique index, nil when none does. Neighbours look alike in an entry of
-// the older form: there the document tells.
-func (c *Core) holder(in *schema.Collection, r reservation, get func(key []byte) ([]byte, error)) ([]byte, error) {
+// holder returns the key of the document that holds an entry of a unique index, or nil. Neighbouring integers collide in the
+// older format, so an entry in that format is checked against its document.
+func (c *Core) holder(coll *schema.Collection, r reservation, get func(key []byte) ([]byte, error)) ([]byte, error) {
 	holder, err := get(r.key)
 	if err != nil || holder != nil || r.older == nil {
 		return holder, err
@@ -119,7 +119,7 @@ func (c *Core) holder(in *schema.Collection, r reservation, get func(key []byte)
 	if holder, err = get(r.older); err != nil || holder == nil {
 		return nil, err
 	}
-	doc, found, err := c.stored(in, string(holder), get)
+	doc, found, err := c.stored(coll, string(holder), get)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -130,22 +130,22 @@ func (c *Core) holder(in *schema.Collection, r reservation, get func(key []byte)
 	return nil, nil
 }
 
-// skipConversions takes those indexes for converted that have nothing to convert, as far as a short look tells.
+// skipConversions marks as converted the indexes in which a bounded probe proves that no entry is outdated.
 func (c *Core) skipConversions() error {
-	look := looking{left: openSeeks}
+	probe := indexProbe{seeks: openSeeks}
 	skipped := false
-	for _, in := range c.schema.All() {
-		for i := range in.Indexes {
-			x := &in.Indexes[i]
-			if x.Ready || !c.convertible(in, x) {
+	for _, coll := range c.schema.All() {
+		for i := range coll.Indexes {
+			x := &coll.Indexes[i]
+			if x.Ready || !c.convertible(coll, x) {
 				continue
 			}
-			clean, err := look.over(c.db, c.keys.IndexSpace(nil, x.Number), len(x.Fields))
+			clean, err := probe.isCurrent(c.db, c.keys.IndexSpace(nil, x.Number), len(x.Fields))
 			if err != nil {
 				return err
 			}
 			if clean {
-				c.numbers.setIndex(indexID(in.Identity(), x.Name), indexNumber{x.Number, index.Version(x.Type)})
+				c.numbers.setIndex(indexID(coll.Identity(), x.Name), indexNumber{x.Number, index.Version(x.Type)})
 				skipped = true
 			}
 		}
@@ -153,19 +153,19 @@ func (c *Core) skipConversions() error {
 	if !skipped {
 		return nil
 	}
-	fresh, err := c.readSchema(c.db)
-	c.schema = fresh
+	reloaded, err := c.readSchema(c.db)
+	c.schema = reloaded
 	return err
 }
 
-// looking is a short look at indexes.
-type looking struct {
-	it   kv.Iterator
-	left int // places that it may look at
+// indexProbe searches indexes for outdated entries with a limited number of seeks.
+type indexProbe struct {
+	it    kv.Iterator
+	seeks int // how many seeks are left
 }
 
-// over says whether there surely is no outdated entry in an index.
-func (l *looking) over(db kv.Reader, space []byte, fields int) (bool, error) {
+// isCurrent reports whether an index certainly has no outdated entry.
+func (l *indexProbe) isCurrent(db kv.Reader, space []byte, fields int) (bool, error) {
 	it, err := db.Scan(space, layout.End(space))
 	if err != nil {
 		return false, err
@@ -175,10 +175,10 @@ func (l *looking) over(db kv.Reader, space []byte, fields int) (bool, error) {
 	return clean, it.Close()
 }
 
-// clean looks where outdated values would lie behind the beginning of entries, and then behind each value there is.
-func (l *looking) clean(prefix []byte, fields int) bool {
-	for _, r := range value.OffsetRanges() {
-		if l.left--; l.left < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
+// clean seeks to where outdated values would follow the prefix, then recurses into each value that is present.
+func (l *indexProbe) clean(prefix []byte, fields int) bool {
+	for _, r := range value.OffsetRanges() { // the key ranges of numbers too large for an exact float64
+		if l.seeks--; l.seeks < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
 			return false
 		}
 	}
@@ -186,7 +186,7 @@ func (l *looking) clean(prefix []byte, fields int) bool {
 		return true
 	}
 	for at := prefix; ; {
-		if l.left--; l.left < 0 {
+		if l.seeks--; l.seeks < 0 {
 			return false
 		}
 		if !l.it.SeekGE(at) || !bytes.HasPrefix(l.it.Key(), prefix) {
@@ -196,10 +196,10 @@ func (l *looking) clean(prefix []byte, fields int) bool {
 		if err != nil {
 			return false
 		}
-		one := bytes.Clone(l.it.Key()[:len(l.it.Key())-len(rest)])
-		if !l.clean(one, fields-1) {
+		valuePrefix := bytes.Clone(l.it.Key()[:len(l.it.Key())-len(rest)])
+		if !l.clean(valuePrefix, fields-1) {
 			return false
 		}
-		at = layout.End(one)
+		at = layout.End(valuePrefix)
 	}
 }

@@ -194,7 +194,7 @@ func TestIndexesInSnapshots(t *testing.T) {
 	}
 	number := two.index("small").Number
 	want := two.entriesOf(number)
-	two.rewriteVersions(index.Sent(index.Version("persistent")))
+	two.rewriteVersions(index.ToSnapshot(index.Version("persistent")))
 	if two.index("small").Ready {
 		t.Fatal("an index that another program kept up counts as filled")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -117,7 +118,7 @@ func (p *planet) checkFollowers(followers []*follower) {
 
 func TestCopiesEndAsTheCollections(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testsize.Of[uint64](12, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			p := newPlanet(t, 1000+seed, 2+int(seed%3))

@@ -7,75 +7,76 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cost is what it takes to keep one promise when a document is written at this location now.
+// Cost is the coordination that one promise (a declared constraint) needs for a write at this location.
 type Cost struct {
-	Promise string       // as in strong or unique(email), or the path of a bounded counter
-	At      clock.Origin // the location that has to be asked, 0 for none
-	Unique  bool         // it is asked for new values only
-	Each    bool         // each document has a home of its own
+	Promise string       // a name such as strong or unique(email), or the path of a bounded counter
+	At      clock.Origin // the location that must be asked, or 0
+	Unique  bool         // only new values need the request
+	Each    bool         // each document has its own home, the one location that may write it
 	Counter bool
-	// Down and Up are what may be taken from a bounded counter and added to it without asking, null where it has no bound.
+	// Down and Up are how far this location may lower and raise a bounded counter without coordination; null if unbounded.
 	Down, Up value.Value
 }
 
-// CostsOf lists what a write of a document costs, by promise. Without a key it is that of new documents.
-func CostsOf(c *Core, collection, key string) ([]Cost, error) {
-	state := c.state.Load()
-	in, ok := state.schema.Collection(collection)
+// Costs returns the coordination that a write of a document needs, by promise. An empty key stands for a new document.
+func (ps *Promises) Costs(collection, key string) ([]Cost, error) {
+	state := ps.core.state.Load()
+	coll, ok := state.schema.Collection(collection)
 	if !ok {
 		return nil, failure(CollectionNotFound, "collection %q does not exist", collection)
 	}
 	out := []Cost{}
-	asked := func(o clock.Origin) clock.Origin {
+	ifRemote := func(o clock.Origin) clock.Origin {
 		if o == state.self {
 			return 0
 		}
 		return o
 	}
-	for _, name := range in.Promises.Names() {
-		one := Cost{Promise: name}
+	for _, name := range coll.Promises.Names() {
+		cost := Cost{Promise: name}
 		if name == schema.StrongName {
-			home, err := HomeOf(c, collection, key)
+			home, err := ps.Home(collection, key)
 			if err != nil {
 				return nil, err
 			}
-			one.At, one.Each = asked(home), in.Promises.Home != schema.HomeCollection
+			cost.At, cost.Each = ifRemote(home), coll.Promises.Home != schema.HomeCollection
 		}
-		for _, fields := range in.Promises.Unique {
+		for _, fields := range coll.Promises.Unique {
 			if name == schema.NameOf(schema.Unique, fields...) {
-				one.At, one.Unique = asked(c.owners.heir(in.Promises.Owner)), true
+				cost.At, cost.Unique = ifRemote(ps.owners.successor(coll.Promises.Owner)), true
 			}
 		}
-		out = append(out, one)
+		out = append(out, cost)
 	}
-	counters, err := counterCosts(c, state, in, key)
+	counters, err := ps.counterCosts(state, coll, key)
 	return append(out, counters...), err
 }
 
-// counterCosts tells what rights this location has on the bounded counters of a document.
-func counterCosts(c *Core, state *published, in *schema.Collection, key string) (out []Cost, err error) {
+// counterCosts returns this location's escrow for each bounded counter of a document.
+func (ps *Promises) counterCosts(state *published, coll *schema.Collection, key string) (out []Cost, err error) {
+	c := ps.core
 	var doc *crdt.Document
-	in.CRDT.Visit(func(path value.Path, d crdt.Declaration) {
+	coll.CRDT.Visit(func(path value.Path, d crdt.Declaration) {
 		if d.Sides == 0 || err != nil {
 			return
 		}
 		if doc == nil {
 			var record []byte
-			if record, _, err = c.db.Get(c.keys.Document(nil, in.Number, key)); err == nil {
-				doc, err = c.decode(record, in, state)
+			if record, _, err = c.db.Get(c.keys.Document(nil, coll.Number, key)); err == nil {
+				doc, err = c.decode(record, coll, state)
 			}
 			if err != nil {
 				return
 			}
 		}
-		one, a := Cost{Promise: path.String(), Counter: true}, accountOf(doc, in, path)
+		cost, a := Cost{Promise: path.String(), Counter: true}, accountOf(doc, coll, path)
 		if d.Sides&crdt.Down != 0 {
-			one.Down = crdt.Decimal(a.of(c, state.self, crdt.Down), d.Scale)
+			cost.Down = crdt.Decimal(a.total(c, state.self, crdt.Down), d.Scale)
 		}
 		if d.Sides&crdt.Up != 0 {
-			one.Up = crdt.Decimal(a.of(c, state.self, crdt.Up), d.Scale)
+			cost.Up = crdt.Decimal(a.total(c, state.self, crdt.Up), d.Scale)
 		}
-		out = append(out, one)
+		out = append(out, cost)
 	})
 	return out, err
 }

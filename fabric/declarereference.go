@@ -13,30 +13,30 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// declaration is a schema document on its way, as far as it matters to references.
-type declaration struct {
+// referenceDeclaration validates a write of a schema document against the references.
+type referenceDeclaration struct {
 	core  *Core
 	p     *Prepared
 	write *Write
-	in    *schema.Collection // as it will be; the one that is there when it exists already
+	coll  *schema.Collection // the existing collection, or the one that the write creates
 }
 
-// declareReferences checks what a write to a schema document means for references, and dates those that it declares.
-func declareReferences(c *Core, p *Prepared, w *Write) error {
-	d := declaration{core: c, p: p, write: w}
+// declareReferences validates a write of a schema document against the references, and stamps those that it declares.
+func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
+	d := referenceDeclaration{core: ps.core, p: p, write: w}
 	if w.Op == Insert {
-		d.in = &schema.Collection{CollectionSpec: schema.CollectionSpec{Name: textIn(w.Document, "name"), Local: w.Collection == schema.Private}}
-		d.in.Expires = boolIn(w.Document, "expires")
+		d.coll = &schema.Collection{CollectionSpec: schema.CollectionSpec{Name: textIn(w.Document, "name"), Local: w.Collection == schema.Private}}
+		d.coll.Expires = boolIn(w.Document, "expires")
 	} else {
-		d.in, _ = p.schema.Described(w.Collection, w.Key)
+		d.coll, _ = p.schema.Described(w.Collection, w.Key)
 	}
-	if d.in == nil {
+	if d.coll == nil {
 		return nil
 	}
 	if boolIn(w.Document, "dropped") {
-		return d.drop()
+		return d.checkDrop()
 	}
-	if err := d.expiry(); err != nil {
+	if err := d.checkExpiry(); err != nil {
 		return err
 	}
 	extra, _ := w.Document.Get("extra")
@@ -45,13 +45,13 @@ func declareReferences(c *Core, p *Prepared, w *Write) error {
 		return nil
 	}
 	promises := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
-	if promises.Strong() && len(d.in.ReferencedBy) > 0 {
-		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.in.ReferencedBy[0].Name())
+	if promises.Strong() && len(d.coll.ReferencedBy) > 0 {
+		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.coll.ReferencedBy[0].Name())
 	}
-	if err := d.date(&promises); err != nil {
+	if err := d.stampNew(&promises); err != nil {
 		return err
 	}
-	w.Document = replaced(w.Document, "extra", replaced(extra, schema.ExtraPromises, value.String(promises.Text())))
+	w.Document = withMember(w.Document, "extra", withMember(extra, schema.ExtraPromises, value.String(promises.Text())))
 	return nil
 }
 
@@ -65,34 +65,34 @@ func boolIn(doc value.Value, name string) bool {
 	return v.Kind() == value.KindBool && v.Bool()
 }
 
-// replaced is an object with another value for one of its members.
-func replaced(object value.Value, name string, v value.Value) value.Value {
+// withMember returns a copy of an object with one member replaced.
+func withMember(object value.Value, name string, v value.Value) value.Value {
 	return value.Object(append(slices.Clone(object.Without(name).Members()), value.Member{Name: name, Value: v})...)
 }
 
-func (d *declaration) refuse(format string, args ...any) error {
-	return failure(BadArgument, format, args...).in(d.in.Name, "")
+func (d *referenceDeclaration) refuse(format string, args ...any) error {
+	return failure(BadArgument, format, args...).in(d.coll.Name, "")
 }
 
-// drop refuses to drop a collection that others refer to.
-func (d *declaration) drop() error {
-	for _, f := range d.in.ReferencedBy {
-		if f.From != d.in {
-			return failure(StillReferenced, "%s refers to this collection: drop %s first, or take the reference out of its invariants", f.Name(), f.From.Name).in(d.in.Name, "")
+// checkDrop refuses to drop a collection that others refer to.
+func (d *referenceDeclaration) checkDrop() error {
+	for _, f := range d.coll.ReferencedBy {
+		if f.From != d.coll {
+			return failure(StillReferenced, "%s refers to this collection: drop %s first, or take the reference out of its invariants", f.Name(), f.From.Name).in(d.coll.Name, "")
 		}
 	}
 	return nil
 }
 
-// expiry refuses a ttl index where documents must not go by themselves.
-func (d *declaration) expiry() error {
+// checkExpiry refuses a ttl index on a collection whose references forbid expiry.
+func (d *referenceDeclaration) checkExpiry() error {
 	indexes, _ := d.write.Document.Get("indexes")
 	for _, m := range indexes.Members() {
 		if parts := m.Value.Items(); len(parts) == 0 || parts[0].Str() != schema.TTL {
 			continue
 		}
-		for _, f := range slices.Concat(d.in.ReferencedBy, d.in.References) {
-			if f.To == d.in || !f.ChildGoes {
+		for _, f := range slices.Concat(d.coll.ReferencedBy, d.coll.References) {
+			if f.To == d.coll || !f.HideChild {
 				return d.refuse("documents cannot expire here, because of the reference %s: %s", f.Name(), expiryHelp)
 			}
 		}
@@ -102,55 +102,55 @@ func (d *declaration) expiry() error {
 
 const expiryHelp = "those that others refer to must not expire, and those that refer to others may do so only with onConflict child"
 
-// date checks the references that are new, and says since when they hold.
-func (d *declaration) date(promises *schema.Promises) error {
-	var fresh []*schema.ForeignKey
+// stampNew validates the new references and sets the time since which they hold.
+func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
+	var newKeys []*schema.ForeignKey
 	for i := range promises.Reference {
 		r := &promises.Reference[i]
-		if at := slices.IndexFunc(d.in.Promises.Reference, r.Same); at >= 0 {
-			r.Since = d.in.Promises.Reference[at].Since
+		if at := slices.IndexFunc(d.coll.Promises.Reference, r.Same); at >= 0 {
+			r.Since = d.coll.Promises.Reference[at].Since
 			continue
 		}
-		f, err := d.parent(r)
+		f, err := d.checkParent(r)
 		if err != nil {
 			return err
 		}
-		if x, taken := d.in.IndexNamed(schema.ReferenceIndex(r.Field)); taken && !x.Reference {
+		if x, taken := d.coll.IndexNamed(schema.ReferenceIndex(r.Field)); taken && !x.Reference {
 			return d.refuse("the index %s has the name that the index of the reference %s gets: drop it first", x.Name, r.Field)
 		}
 		if d.write.Op == Insert {
-			continue // there are no references from before, and none will be made to what is removed already
+			continue // a new collection has no earlier references
 		}
-		// Nothing comes between, so that this is later than all that the declaration has seen.
+		// No concurrent commit is allowed, so that Since is later than everything that the declaration has seen.
 		d.p.alone = true
 		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load()))
-		if r.ChildGoes {
-			fresh = append(fresh, f)
+		if r.HideChild {
+			newKeys = append(newKeys, f)
 		}
 	}
-	if len(fresh) == 0 {
+	if len(newKeys) == 0 {
 		return nil
 	}
-	return d.existing(fresh)
+	return d.checkExisting(newKeys)
 }
 
-// parent checks the two collections of a reference, as far as checkReferences does not.
-func (d *declaration) parent(r *schema.Reference) (*schema.ForeignKey, error) {
+// checkParent checks the conditions on both collections of a reference that checkReferences does not cover.
+func (d *referenceDeclaration) checkParent(r *schema.Reference) (*schema.ForeignKey, error) {
 	to, ok := d.p.schema.Collection(r.Collection)
-	if r.Collection == d.in.Name || !ok {
-		to = d.in
+	if r.Collection == d.coll.Name || !ok {
+		to = d.coll
 	}
 	switch {
 	case to.Promises.Strong():
 		return nil, d.refuse("invariants.reference: %s refers to %s, whose documents are strong: that is not possible yet", r.Field, to.Name)
-	case to.Expiring() || !r.ChildGoes && d.in.Expiring():
+	case to.Expiring() || !r.HideChild && d.coll.Expiring():
 		return nil, d.refuse("invariants.reference: %s: %s", r.Field, expiryHelp)
 	}
-	return r.Between(d.in, to)
+	return r.Between(d.coll, to)
 }
 
-// existing refuses references that would hide documents at once, because what they refer to does not exist.
-func (d *declaration) existing(fresh []*schema.ForeignKey) error {
+// checkExisting refuses references that would hide existing documents whose parents are missing.
+func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error {
 	visit := func(dkey, record []byte) error {
 		if codec.RecordHidden(record) {
 			return nil
@@ -159,7 +159,7 @@ func (d *declaration) existing(fresh []*schema.ForeignKey) error {
 		if err != nil {
 			return corrupt(dkey, err)
 		}
-		for _, f := range fresh {
+		for _, f := range newKeys {
 			if f.Value(doc).IsNull() {
 				continue
 			}
@@ -172,27 +172,27 @@ func (d *declaration) existing(fresh []*schema.ForeignKey) error {
 			}
 			if parent == nil || codec.RecordHidden(parent) {
 				return failure(ReferenceMissing, "%s is %.100s here, and %s has no such document: change this document first, then declare the reference again", f.Name(), f.Value(doc), f.To.Name).
-					in(d.in.Name, string(dkey[layout.PrefixLen+5:]))
+					in(d.coll.Name, string(dkey[layout.PrefixLen+5:]))
 			}
 		}
 		return nil
 	}
 	if d.p.inOrder {
-		return d.core.eachRecord(d.in.Number, visit)
+		return d.core.eachRecord(d.coll.Number, visit)
 	}
-	space := d.core.keys.DocumentSpace(d.in.Number)
+	space := d.core.keys.DocumentSpace(d.coll.Number)
 	return each(d.core.db, space, layout.End(space), visit)
 }
 
-// unreferenced refuses to empty a collection while documents of others refer to some of its own.
-func unreferenced(c *Core, in *schema.Collection) error {
+// checkTruncatable refuses to empty a collection while documents of other collections refer to it.
+func checkTruncatable(c *Core, coll *schema.Collection) error {
 	v := newVisibility(c, c.current, nil, true)
-	for _, f := range in.ReferencedBy {
-		if f.From.Number == in.Number {
+	for _, f := range coll.ReferencedBy {
+		if f.From.Number == coll.Number {
 			continue
 		}
 		first := ""
-		look := func(child string) (bool, error) {
+		check := func(child string) (bool, error) {
 			n, err := v.node(f.From, child)
 			if err != nil {
 				return false, err
@@ -202,38 +202,39 @@ func unreferenced(c *Core, in *schema.Collection) error {
 			}
 			return first == "", nil
 		}
-		if err := v.scan(f, c.keys.IndexSpace(nil, f.Index.Number), look); err != nil {
+		if err := v.scan(f, c.keys.IndexSpace(nil, f.Index.Number), check); err != nil {
 			return err
 		}
 		for parent, children := range c.links.referring {
-			if first == "" && bytes.HasPrefix([]byte(parent), c.keys.DocumentSpace(in.Number)) {
+			if first == "" && bytes.HasPrefix([]byte(parent), c.keys.DocumentSpace(coll.Number)) {
 				for _, child := range children {
-					if _, err := look(child[layout.PrefixLen+5:]); err != nil {
+					if _, err := check(child[layout.PrefixLen+5:]); err != nil {
 						return err
 					}
 				}
 			}
 		}
 		if first != "" {
-			return failure(StillReferenced, "%s/%s refers to a document of this collection by %s: empty %s first", f.From.Name, first, f.Name(), f.From.Name).in(in.Name, "")
+			return failure(StillReferenced, "%s/%s refers to a document of this collection by %s: empty %s first", f.From.Name, first, f.Name(), f.From.Name).in(coll.Name, "")
 		}
 	}
 	return nil
 }
 
-// fillReferences fills the indexes of references that were just declared, in the open group: what is shown depends on them from
-// here on.
-func fillReferences(c *Core, touched []*schema.Collection) error {
-	for _, in := range touched {
-		for _, f := range in.References {
-			if f.Index.Ready || c.outdated(in, f.Index) {
+// fillReferences fills the indexes of newly declared references in the open group commit, because visibility depends on them from then
+// on.
+func (ps *Promises) fillReferences(touched []*schema.Collection) error {
+	c := ps.core
+	for _, coll := range touched {
+		for _, f := range coll.References {
+			if f.Index.Ready || c.outdated(coll, f.Index) {
 				continue
 			}
 			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-			if err := c.eachRecord(in.Number, func(dkey, _ []byte) error { return c.fillOne(in, f.Index, dkey, &work) }); err != nil {
+			if err := c.eachRecord(coll.Number, func(dkey, _ []byte) error { return c.fillOne(coll, f.Index, dkey, &work) }); err != nil {
 				return err
 			}
-			c.numbers.setIndex(indexID(in.Identity(), f.Index.Name), indexNumber{f.Index.Number, index.Version(f.Index.Type)})
+			c.numbers.setIndex(indexID(coll.Identity(), f.Index.Name), indexNumber{f.Index.Number, index.Version(f.Index.Type)})
 			f.Index.Ready = true
 			if c.links.filled == nil {
 				c.links.filled = map[uint32]bool{}
@@ -247,21 +248,22 @@ func fillReferences(c *Core, touched []*schema.Collection) error {
 	return nil
 }
 
-// reviewReferences decides anew what is shown in those of the touched collections whose references have changed with the schema.
-func reviewReferences(c *Core, old *schema.Schema, touched []*schema.Collection) error {
+// reviewReferences recomputes visibility in the touched collections whose references have changed.
+func (ps *Promises) reviewReferences(old *schema.Schema, touched []*schema.Collection) error {
+	c := ps.core
 	var v *visibility
-	for _, now := range touched {
-		was, ok := old.Identified(now.Identity())
-		if !ok || within(was.ReferencedBy, now.ReferencedBy) && within(was.References, now.References) && within(now.References, was.References) {
-			continue // no document changes with a new reference to it alone
+	for _, after := range touched {
+		before, ok := old.Identified(after.Identity())
+		if !ok || containsAll(before.ReferencedBy, after.ReferencedBy) && containsAll(before.References, after.References) && containsAll(after.References, before.References) {
+			continue // a new incoming reference changes no document by itself
 		}
-		if !now.Retains() {
-			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), now.Number))
+		if !after.Retains() {
+			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
 		if v == nil {
 			v = newVisibility(c, c.current, nil, true)
 		}
-		if err := v.review(now); err != nil {
+		if err := v.review(after); err != nil {
 			return err
 		}
 	}
@@ -270,7 +272,7 @@ func reviewReferences(c *Core, old *schema.Schema, touched []*schema.Collection)
 	}
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis(), visibility: v}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
-	if err := m.settleReferences(); err != nil {
+	if err := m.resolveReferences(); err != nil {
 		return err
 	}
 	changes := m.out.Changes
@@ -281,27 +283,27 @@ func reviewReferences(c *Core, old *schema.Schema, touched []*schema.Collection)
 	return nil
 }
 
-// within says whether each foreign key of one list is in the other.
-func within(some, all []*schema.ForeignKey) bool {
-	return !slices.ContainsFunc(some, func(f *schema.ForeignKey) bool {
+// containsAll reports whether every foreign key in the first list is also in the second.
+func containsAll(subset, all []*schema.ForeignKey) bool {
+	return !slices.ContainsFunc(subset, func(f *schema.ForeignKey) bool {
 		return !slices.ContainsFunc(all, func(g *schema.ForeignKey) bool {
-			return f.Field == g.Field && f.From.Number == g.From.Number && f.To.Number == g.To.Number && f.ChildGoes == g.ChildGoes && f.Since == g.Since
+			return f.Field == g.Field && f.From.Number == g.From.Number && f.To.Number == g.To.Number && f.HideChild == g.HideChild && f.Since == g.Since
 		})
 	})
 }
 
-// review opens the documents of a collection that references decide about, or may do so.
-func (v *visibility) review(in *schema.Collection) error {
-	return v.core.eachRecord(in.Number, func(dkey, record []byte) error {
+// review marks for recomputation the documents of a collection whose visibility may depend on references.
+func (v *visibility) review(coll *schema.Collection) error {
+	return v.core.eachRecord(coll.Number, func(dkey, record []byte) error {
 		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record)
-		if !overruled && (codec.RecordHidden(record) || len(in.References) == 0) {
+		if !overruled && (codec.RecordHidden(record) || len(coll.References) == 0) {
 			return nil
 		}
-		n, err := v.node(in, string(dkey[layout.PrefixLen+5:]))
+		n, err := v.node(coll, string(dkey[layout.PrefixLen+5:]))
 		if err != nil {
 			return err
 		}
-		for _, f := range in.References {
+		for _, f := range coll.References {
 			key, ok := f.Target(n.value)
 			if !ok {
 				continue
@@ -314,7 +316,7 @@ func (v *visibility) review(in *schema.Collection) error {
 				overruled = true
 				v.consider(parent)
 			} else if !parent.opened {
-				delete(v.nodes, string(parent.dkey)) // most are of no further interest
+				delete(v.nodes, string(parent.dkey)) // bounds memory, since most parents are not needed again
 			}
 		}
 		if overruled {

@@ -16,11 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Digest computes the fabric's fingerprint at a time, the watermark when it is zero. It reads everything and ends early
-// when ctx does.
+// Digest computes the fabric's fingerprint at the given time, or at the watermark if that time is zero. It reads everything and
+// ends early when ctx does.
 func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	var v *View
-	f.pipeline.between(func(core *Core) {
+	f.pipeline.betweenGroups(func(core *Core) {
 		if at == 0 {
 			at = core.watermark
 		}
@@ -37,14 +37,13 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	return d, err
 }
 
-// Digest computes the fingerprint of everything that locations share: the documents of the collections that are
-// not local, as they show at the time, the schema documents, and the entries of the indexes as they lie in the
-// store. It is a sum, so it does not depend on the order or the numbers of anything, nor on how far metadata is
-// folded. The view must be exact (taken on the sequencing side). A time before that at which expired documents were
-// deleted here is refused: elsewhere they may still be there.
+// Digest computes the fingerprint of everything that locations share: the documents of replicated collections as they show at
+// the time, the schema documents, and the stored index entries. It is a sum, so it does not depend on order, on local numbers,
+// or on how far metadata is folded. The view must be taken on the sequencing side. A time before the last purge of expired
+// documents is refused, because other locations may still have them.
 //
-// It reads the store each time. A sum kept up with the writes would be there at once, but it would tell what was meant to be
-// stored, and the digest is there to find out when that is not so.
+// It reads the store each time. An incremental sum would be faster, but would describe what should have been stored, and the
+// digest exists to detect when the store differs.
 func (v *View) Digest(at clock.Time) (Digest, error) { return v.digest(context.Background(), at) }
 
 func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
@@ -73,7 +72,7 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 	return Digest{Hash: fmt.Sprintf("%016x", sum), Vector: v.state.vector, At: at}, nil
 }
 
-// digester adds up one collection.
+// digester computes the digest of one collection.
 type digester struct {
 	*View
 	c      *schema.Collection
@@ -83,8 +82,8 @@ type digester struct {
 	buffer []byte
 }
 
-// pause ends the work with the context, which is looked at now and then.
-func (d *digester) pause() error {
+// checkContext returns the context's error, which it polls every 4096 calls.
+func (d *digester) checkContext() error {
 	if d.read++; d.read%4096 == 0 {
 		return d.ctx.Err()
 	}
@@ -96,21 +95,21 @@ func (d *digester) collection() error {
 	documents := int64(0)
 	err := each(d.reader, space, layout.End(space), func(key, record []byte) error {
 		if codec.RecordHidden(record) {
-			return d.pause()
+			return d.checkContext()
 		}
 		text, key := codec.RecordText(record), key[len(space):]
-		shows := !d.c.Expiring() || index.ExpiresAt(d.c, value.Lazy(text)) > d.wallMs
-		if shows {
+		visible := !d.c.Expiring() || index.ExpiresAt(d.c, value.Lazy(text)) > d.wallMs
+		if visible {
 			documents++
 			stamp, _ := codec.RecordRev(record)
 			d.buffer = append(append(append(d.buffer[:0], d.c.StoredName()...), 0), key...)
 			d.buffer = codec.AppendStamp(append(d.buffer, 0), stamp)
 			d.sum += xxhash.Sum64(append(d.buffer, text...))
 		}
-		if err := d.entriesOf(key, text, shows); err != nil {
+		if err := d.entriesOf(key, text, visible); err != nil {
 			return err
 		}
-		return d.pause()
+		return d.checkContext()
 	})
 	if err != nil || !d.c.HoldsDocuments() {
 		return err
@@ -133,15 +132,14 @@ func (d *digester) collection() error {
 	return nil
 }
 
-// entriesOf makes up for what the entries in the store do not tell. How far an index is filled is no state: until it is
-// ready, the entries that it is going to have count in their place. And a document that has expired has its entries for as
-// long as it is stored, which differs between locations: they are taken off.
-func (d *digester) entriesOf(key, text []byte, shows bool) error {
+// entriesOf corrects the sum for local differences in index entries. An index that is still being filled counts the entries
+// that it will have. An expired document's entries are subtracted, because locations delete them at different times.
+func (d *digester) entriesOf(key, text []byte, visible bool) error {
 	var doc value.Value
 	parsed := false
 	for i := range d.c.Indexes {
 		x := &d.c.Indexes[i]
-		if x.Ready == shows || !d.c.HoldsDocuments() {
+		if x.Ready == visible || !d.c.HoldsDocuments() {
 			continue
 		}
 		if !parsed {
@@ -155,7 +153,7 @@ func (d *digester) entriesOf(key, text []byte, shows bool) error {
 		entries := index.Entries(x, doc, holder)
 		slices.SortFunc(entries, bytes.Compare)
 		for _, entry := range slices.CompactFunc(entries, bytes.Equal) {
-			if shows {
+			if visible {
 				d.sum += d.entry(x, entry, holder)
 			} else {
 				d.sum -= d.entry(x, entry, holder)
@@ -165,7 +163,7 @@ func (d *digester) entriesOf(key, text []byte, shows bool) error {
 	return nil
 }
 
-// entries adds up an index as it lies in the store: an entry that is missing or needless makes another sum.
+// entries hashes an index as it is stored, so that a missing or extra entry changes the sum.
 func (d *digester) entries(x *schema.Index) error {
 	space := d.core.keys.IndexSpace(nil, x.Number)
 	return each(d.reader, space, layout.End(space), func(key, data []byte) error {
@@ -177,7 +175,7 @@ func (d *digester) entries(x *schema.Index) error {
 			}
 		}
 		d.sum += d.entry(x, entry, holder)
-		return d.pause()
+		return d.checkContext()
 	})
 }
 

@@ -17,9 +17,9 @@ type documentKind struct{}
 
 func (documentKind) declare(*CollectionSpec) error { return nil }
 
-func (documentKind) lacks(*CollectionSpec, feature) error { return nil }
+func (documentKind) checkSupports(*CollectionSpec, capability) error { return nil }
 
-func (documentKind) keepUp(c *Core, wallMs int64) (bool, error) {
+func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
 	folding, err := c.fold(wallMs)
 	if err != nil {
 		return false, err
@@ -28,7 +28,7 @@ func (documentKind) keepUp(c *Core, wallMs int64) (bool, error) {
 	return folding || expiring, err
 }
 
-func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, place int) *Error {
+func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	content, key, err := c.content(collection, &w)
 	if err != nil {
 		return err.in(w.Collection, w.Key)
@@ -42,11 +42,11 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		}
 	}
 	if collection.Promises.Strong() {
-		if here, failed := (promising{c, p}).atHome(collection, key); failed != nil {
+		if isHome, failed := (constraintCheck{c, p}).atHome(collection, key); failed != nil {
 			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(failed)
-		} else if !here {
-			if w.Op == lapse {
-				p.needs.lacks, p.needs.unconfirmed = nil, false // the home publishes the expiry
+		} else if !isHome {
+			if w.Op == removeExpiredOp {
+				p.needs.missing, p.needs.unconfirmed = nil, false // the document's home, its only writer, publishes the expiry
 			}
 			return nil
 		}
@@ -59,7 +59,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last, d.depth = place, max(d.depth, w.Depth)
+	d.last, d.depth = position, max(d.depth, w.Depth)
 	switch w.Op {
 	case expel:
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
@@ -70,11 +70,11 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		}
 		p.results = append(p.results, r)
 		return nil
-	case disown:
-		d.disowned()
+	case removeOrphanOp:
+		d.removeOrphan()
 		return nil
-	case lapse:
-		d.lapses(p.judgedMs)
+	case removeExpiredOp:
+		d.removeExpired(p.judgedMs)
 		return nil
 	case SealField:
 		return d.seal(p, &w, r)
@@ -92,7 +92,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	return nil
 }
 
-// assign gives a document the content of a write, if its collection admits the result.
+// assign applies the content of a write to the document, if its collection accepts the result.
 func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	next := content
 	if d.exists && (w.Op == Update || w.Op == UpsertPatch) {
@@ -131,19 +131,19 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 	return out, nil
 }
 
-func (documentKind) keyed(*schema.Collection, string) error { return nil }
+func (documentKind) checkKeyed(*schema.Collection, string) error { return nil }
 
-func (documentKind) each(v *View, in *schema.Collection, after string, reverse bool, visit func(Document) bool) error {
-	return v.each(in, after, reverse, visit)
+func (documentKind) each(v *View, coll *schema.Collection, after string, reverse bool, visit func(Document) bool) error {
+	return v.each(coll, after, reverse, visit)
 }
 
-func (documentKind) count(v *View, in *schema.Collection) (int64, error) {
+func (documentKind) count(v *View, coll *schema.Collection) (int64, error) {
 	if v.tx != nil {
-		if err := v.tx.count(in); err != nil {
+		if err := v.tx.count(coll); err != nil {
 			return 0, err
 		}
 	}
-	return v.Estimate(in)
+	return v.Estimate(coll)
 }
 
 func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
@@ -181,19 +181,19 @@ func (documentKind) truncate(m *merging, collection *schema.Collection, stamp cl
 	})
 }
 
-func (k documentKind) drop(c *Core, was *schema.Collection, work *sequencer.Prepared) {
-	// Without records there are no entries either. Ranges that hold nothing are not deleted: each makes reads of the store slower
-	// until it is flushed.
-	holds := !c.emptyCollection(was.Number)
-	if holds {
-		for _, space := range k.spaces(c.keys, was) {
+func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared) {
+	// A collection without records has no index entries either. Empty ranges are not deleted, because each range deletion slows
+	// reads until the store is flushed.
+	hasRecords := !c.emptyCollection(dropped.Number)
+	if hasRecords {
+		for _, space := range k.spaces(c.keys, dropped) {
 			c.deleteSpace(space)
 		}
 	}
-	for i := range was.Indexes {
-		c.endIndex(was, was.Indexes[i].Name, holds, work)
+	for i := range dropped.Indexes {
+		c.endIndex(dropped, dropped.Indexes[i].Name, hasRecords, work)
 	}
-	space := c.keys.DocumentSpace(was.Number)
+	space := c.keys.DocumentSpace(dropped.Number)
 	for key := range c.overlay {
 		if strings.HasPrefix(key, string(space)) {
 			c.overlay[key] = nil
@@ -201,15 +201,15 @@ func (k documentKind) drop(c *Core, was *schema.Collection, work *sequencer.Prep
 	}
 }
 
-func (documentKind) digest(ctx context.Context, v *View, in *schema.Collection) (uint64, error) {
-	d := digester{View: v, c: in, ctx: ctx}
+func (documentKind) digest(ctx context.Context, v *View, coll *schema.Collection) (uint64, error) {
+	d := digester{View: v, c: coll, ctx: ctx}
 	err := d.collection()
 	return d.sum, err
 }
 
-func (documentKind) spaces(keys layout.Keys, in *schema.Collection) [][]byte {
-	return [][]byte{keys.DocumentSpace(in.Number),
-		layout.Number(keys.Space(nil, layout.Expiring), in.Number),
-		layout.Number(keys.Space(nil, layout.Expired), in.Number),
-		layout.Number(keys.Space(nil, layout.Hidden), in.Number)}
+func (documentKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
+	return [][]byte{keys.DocumentSpace(coll.Number),
+		layout.Number(keys.Space(nil, layout.Expiring), coll.Number),
+		layout.Number(keys.Space(nil, layout.Expired), coll.Number),
+		layout.Number(keys.Space(nil, layout.Hidden), coll.Number)}
 }

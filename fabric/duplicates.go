@@ -7,20 +7,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// valuesRemembered bounds the memory of the check that precedes the declaration of a unique key. Duplicates among later values are found
+// maxRememberedValues bounds the memory of the check that precedes the declaration of a unique key. Duplicates among later values are found
 // by the activation, which uses the index.
-const valuesRemembered = 500_000
+const maxRememberedValues = 500_000
 
 // indexedDuplicates finds documents whose unique value the index lists under another key first. It keeps nothing in memory.
 func indexedDuplicates(c *Core, x *schema.Index, fields []string) inspection {
 	return func(key string, doc value.Value) (bool, error) {
-		mine, whole := uniqueValue(fields, doc)
-		if !whole {
+		encoded, complete := uniqueValue(fields, doc)
+		if !complete {
 			return false, nil
 		}
 		space := c.keys.IndexSpace(nil, x.Number)
 		skip := len(space)
-		lower := append(space, mine...)
+		lower := append(space, encoded...)
 		entries, err := c.take(lower, layout.End(lower), 1)
 		if err != nil || len(entries) == 0 {
 			return false, err

@@ -162,7 +162,7 @@ func (r *replica) lapse() {
 	for more := true; more; {
 		var writes []fabric.Write
 		var err error
-		if writes, more, err = fabric.Lapsed(r.core, r.wall); err != nil {
+		if writes, more, err = r.core.Streams().ExpiryRemovals(r.wall); err != nil {
 			r.t.Fatal(err)
 		}
 		if len(writes) > 0 {
@@ -395,7 +395,7 @@ func TestUnsentEventsComeFromTheWrites(t *testing.T) {
 	if _, err := w.old.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "docs", "a", `{"n":1}`)}}); err != nil {
 		t.Fatal(err)
 	}
-	if fates := w.redo(after); !slices.Equal(fates, []fabric.Recommitted{fabric.Again}) {
+	if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone}) {
 		t.Errorf("the transaction became %v", fates)
 	}
 	v := w.home.View()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -101,7 +102,7 @@ func TestExpiryWaitsForItsRule(t *testing.T) {
 func TestEventsChangeNoDocument(t *testing.T) {
 	t.Parallel()
 	expired := 0
-	for seed := range uint64(30) {
+	for seed := range testsize.Of[uint64](18, 30) {
 		rng := rand.New(rand.NewPCG(seed, 23))
 		var all []*replica
 		for i := range 2 + int(seed%2) {
@@ -182,7 +183,7 @@ func TestHomesPublishExpiry(t *testing.T) {
 	a.join(b)
 	a.must(write(t, fabric.Insert, "docs", "k", fmt.Sprintf(`{"at":"b","expireAt":%d}`, wallBase/1000+10)))
 	later(all, 20_000)
-	if writes, _, err := fabric.Lapsed(a.core, a.wall); len(writes) > 0 || err != nil {
+	if writes, _, err := a.core.Streams().ExpiryRemovals(a.wall); len(writes) > 0 || err != nil {
 		t.Errorf("a has to remove %d documents: %v", len(writes), err)
 	}
 	b.lapse()

@@ -2,9 +2,9 @@ package fabric
 
 // Reopen reads the store again, as a new process does.
 func Reopen(f *Fabric) (err error) {
-	f.pipeline.between(func(core *Core) { err = f.reopen(core) })
+	f.pipeline.betweenGroups(func(core *Core) { err = f.reopen(core) })
 	return err
 }
 
-// OpenAsks counts the asks that a location knows.
-func OpenAsks(f *Fabric) int { return len(f.Core().owners.open()) }
+// OpenRequests counts the ownership requests that a location knows.
+func OpenRequests(f *Fabric) int { return len(f.Core().promises.owners.openRequests()) }

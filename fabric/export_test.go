@@ -1,4 +1,4 @@
 package fabric
 
 // Unanswered tells how many requests wait for their group to be durable.
-func Unanswered(f *Fabric) int64 { return f.pipeline.gathering.unanswered.Load() }
+func Unanswered(f *Fabric) int64 { return f.pipeline.delay.unanswered.Load() }

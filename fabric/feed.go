@@ -88,6 +88,7 @@ type FeedChange struct {
 	Origin          clock.Origin
 	Document        []byte         // served JSON; nil when the document has changed again since: a later message has it
 	Before          []byte         // stored JSON before the change, empty when the document did not show; nil when that is not known any more
+	After           []byte         // of an OrderedFeed with states: like Before, for the state after the change at this location
 	Points          changelog.Span // of points: how many came, and of what times; read them from the collection
 	Operations      []Operation    // of an OrderedFeed: what the transaction did to the document
 }
@@ -106,11 +107,13 @@ type Feed struct {
 	only       func(collection string) bool // nil for all
 	order      uint64                       // the record being read, or read
 	index      uint32                       // transactions of it that are read
-	elsewhere  *readElsewhere               // what the reader was told at another location, nil when that no longer matters
+	elsewhere  *foreignCursor               // what the reader was told at another location, nil when that no longer matters
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
 	record     *changelog.Record
 	opened     Token
+	ahead      *aheadOfLocation // nil once this location has all that the reader has seen
+	rereads    bool             // the reader reads a collection again after a drop
 }
 
 // Opened is the place at which the feed began: whoever goes on from it misses nothing that the feed would tell.
@@ -121,15 +124,15 @@ func (c *Core) Changes(since Token, collection string) (*Feed, error) {
 	return openFeed(c, &Feed{core: c, collection: collection}, since)
 }
 
-// ChangesOnly opens a feed of those collections that want says yes to.
-func ChangesOnly(c *Core, since Token, want func(collection string) bool) (*Feed, error) {
-	return openFeed(c, &Feed{core: c, only: want}, since)
+// ChangesOnly opens a feed of the collections for which want returns true. Its reader must read a collection again after a
+// drop, which may have uncovered another one of that name.
+func (c *Core) ChangesOnly(since Token, want func(collection string) bool) (*Feed, error) {
+	return openFeed(c, &Feed{core: c, only: want, rereads: true}, since)
 }
 
 func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
-	if r := c.Recall(since.vector); len(r.Lost) > 0 || len(r.Seen) < len(since.vector) {
-		return nil, failure(HistoryGone, "the reader has seen changes that are gone for good, for a location was evicted before it had sent them "+
-			"or the fabric was created again: read the collections again, then follow from now")
+	if err := checkNotLost(since.vector, c.Recall(since.vector)); err != nil {
+		return nil, err
 	}
 	durable := c.durable.Load().vector // before the newest record: a token must not claim what was not delivered
 	_, _, newest, _ := c.tail.After(0)
@@ -169,7 +172,7 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 		if err := f.unlinked(c.state.Load().schema); err != nil {
 			return nil, err
 		}
-		f.elsewhere = newReadElsewhere(seen, since.expired)
+		f.elsewhere = newForeignCursor(seen, since.expired)
 	}
 	if f.opened = since; since.kind != tokenAt {
 		f.opened = Token{kind: tokenAt, self: c.state.Load().self, line: c.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
@@ -232,11 +235,14 @@ func (f *Feed) Next(ctx context.Context) (Message, error) {
 // advance gets the next record, waiting for it when there is none.
 func (f *Feed) advance(ctx context.Context) error {
 	for {
-		found, err := f.take()
-		if found || err != nil {
+		changed, err := f.checkAhead()
+		if err != nil {
 			return err
 		}
-		if err := f.Wait(ctx); err != nil {
+		if found, err := f.take(); found || err != nil {
+			return err
+		}
+		if err := f.wait(ctx, changed); err != nil {
 			return err
 		}
 	}
@@ -273,19 +279,23 @@ func (f *Feed) next() (Message, bool, error) {
 			continue
 		}
 		if f.elsewhere != nil {
-			if f.elsewhere.has(t, f.record.At) {
+			if f.elsewhere.canSkip(t, f.record.At) {
 				continue
 			}
-			if !f.elsewhere.tell(t) {
+			if !f.elsewhere.recordDelivery(t) {
 				f.elsewhere = nil
 			}
+		}
+		if err := f.checkListed(t); err != nil {
+			f.index-- // another call must not pass over the transaction
+			return Message{}, false, err
 		}
 		m := Message{}
 		if !t.Stamp.IsZero() {
 			m.Transaction = t.Stamp.String()
 		}
 		for i := range t.Changes {
-			if ch := &t.Changes[i]; f.wants(ch) {
+			if ch := &t.Changes[i]; f.wants(ch) && !isUnlisted(ch) {
 				change, err := f.change(ch, t.Stamp)
 				if err != nil {
 					return m, false, err
@@ -391,7 +401,7 @@ func (f *Feed) Recalls(part func(collection string) bool) (bool, error) {
 		}
 		for i := int(index); i < len(r.Transactions); i++ {
 			t := &r.Transactions[i]
-			if f.elsewhere != nil && f.elsewhere.has(t, r.At) {
+			if f.elsewhere != nil && f.elsewhere.canSkip(t, r.At) {
 				continue
 			}
 			if slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool {

@@ -2,7 +2,7 @@ package fabric
 
 import "context"
 
-// Poll is Next without the wait: found is false when all that is durable here has been read.
+// Poll is Next without the wait: found is false when the feed has read everything that is durable here.
 func (f *Feed) Poll() (m Message, found bool, err error) {
 	for {
 		if f.record != nil {
@@ -17,13 +17,18 @@ func (f *Feed) Poll() (m Message, found bool, err error) {
 }
 
 // Wait returns when something became durable here that the feed has not read.
-func (f *Feed) Wait(ctx context.Context) error {
+func (f *Feed) Wait(ctx context.Context) error { return f.wait(ctx, nil) }
+
+// wait is Wait that also returns when changed is closed.
+func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
 	_, found, newest, wake := f.core.tail.After(f.order)
 	if found || f.order < newest {
 		return nil
 	}
 	select {
 	case <-wake:
+		return nil
+	case <-changed:
 		return nil
 	case <-f.core.retired.done:
 		return f.core.retired.reason
@@ -32,15 +37,15 @@ func (f *Feed) Wait(ctx context.Context) error {
 	}
 }
 
-// Over gives a channel that is closed when nothing more will become durable for the feed. Wait says why, once all was read.
+// Over returns a channel that is closed when the feed will get nothing more. Wait returns the reason once everything has been read.
 func (f *Feed) Over() <-chan struct{} { return f.core.retired.done }
 
-// Place is the token behind all that was read. It is to be asked for after Poll has found nothing.
+// Place returns the token after everything that was read. Call it after Poll has found nothing.
 func (f *Feed) Place() Token {
 	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
 }
 
-// Read is the number, at this location, of the newest group of commits that the feed has read to its end.
+// Read returns the local number of the newest group commit that the feed has read completely.
 func (f *Feed) Read() uint64 {
 	if f.record != nil {
 		return f.order - 1
@@ -48,12 +53,12 @@ func (f *Feed) Read() uint64 {
 	return f.order
 }
 
-// Continues says that the feed goes on exactly where the token was given: at this location, and with the same copy of the fabric. Other feeds
-// leave out what the reader was told elsewhere.
+// Continues reports whether the feed resumes exactly at its token: at the same location and with the same copy of the fabric.
+// Other feeds skip what the reader received elsewhere.
 func (f *Feed) Continues() bool { return f.elsewhere == nil }
 
-// NewestOrder is the number of the newest durable group of commits at this location that changed something.
-func NewestOrder(f *Fabric) uint64 {
+// NewestOrder returns the local number of the newest durable group that changed something.
+func (f *Fabric) NewestOrder() uint64 {
 	_, _, newest, _ := f.Core().tail.After(0)
 	return newest
 }

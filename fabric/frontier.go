@@ -9,37 +9,37 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Frontier shortens what a session has seen. It gives the newest entries of this location that no other one here had seen: a
-// location that has applied these has applied everything that is here, because entries come after what they depend on. They may
-// include what came in the last instant. What this location does not have stays as it is.
-func Frontier(c *Core, seen clock.Vector) clock.Vector {
+// Frontier shortens a session's vector to the newest local entries on which no other entry depends. Entries are applied in
+// causal order, so a location that has these has everything that is here. The result may include very recent entries. A vector
+// that this location does not cover is returned unchanged.
+func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	d := c.durable.Load()
 	if !withClosed(d.vector, d.members, true).Dominates(seen) {
 		return seen
 	}
 	stable := c.Stable()
-	left := make([]sequencer.Head, 0, len(d.vector))
+	heads := make([]sequencer.Head, 0, len(d.vector))
 	for _, row := range d.vector {
 		if row.Time > stable.At(row.Origin) {
-			left = append(left, d.head(row.Origin))
+			heads = append(heads, d.head(row.Origin))
 		}
 	}
-	// An entry has seen earlier ones only, and all that these had seen.
-	slices.SortFunc(left, func(a, b sequencer.Head) int { return -cmp.Compare(a.End, b.End) })
+	// An entry depends only on earlier entries, and transitively on all of their dependencies.
+	slices.SortFunc(heads, func(a, b sequencer.Head) int { return -cmp.Compare(a.End, b.End) })
 	var out clock.Vector
-	for len(left) > 0 {
-		newest := left[0]
+	for len(heads) > 0 {
+		newest := heads[0]
 		out.Raise(newest.Origin, newest.End)
-		left = slices.DeleteFunc(left[1:], func(h sequencer.Head) bool { return h.End <= newest.Past.Deps.At(h.Origin) })
+		heads = slices.DeleteFunc(heads[1:], func(h sequencer.Head) bool { return h.End <= newest.Past.Deps.At(h.Origin) })
 	}
 	return out
 }
 
-// frontierFrom is from how many members on a session may name less than all that it has seen.
-const frontierFrom = 25
+// minFrontierMembers is the number of members from which sessions may carry a frontier instead of a whole vector.
+const minFrontierMembers = 25
 
-// mayBeLost tells whether a session may be told that an entry is gone which it has seen. What the entry had seen may still be on its
-// way, and where sessions name only their newest entries, nothing else says so: it is here once nothing stamped before can come.
+// mayBeLost reports whether a session may be told that an entry which it has seen is lost. With a frontier, the entry also
+// stands for its dependencies, which may still be in transit until the watermark has passed it.
 func mayBeLost(members member.Table, row clock.Row, watermark clock.Time) bool {
-	return len(members.Members()) < frontierFrom || row.Time <= watermark
+	return len(members.Members()) < minFrontierMembers || row.Time <= watermark
 }

@@ -21,16 +21,16 @@ func TestFrontier(t *testing.T) {
 	}
 	last, first := p.all[4], p.all[0]
 	seen := last.core.Progress(last.wall).Vector
-	if got := fabric.Frontier(last.core, seen); len(seen) != 5 || len(got) != 1 || got[0] != (clock.Row{Origin: last.self, Time: seen.At(last.self)}) {
+	if got := last.core.Frontier(seen); len(seen) != 5 || len(got) != 1 || got[0] != (clock.Row{Origin: last.self, Time: seen.At(last.self)}) {
 		t.Errorf("%s, shortened: %s; want the last write alone", seen, got)
 	}
 	write(first, "later")
 	last.pull(first, first.self, 100)
 	all := last.core.Progress(last.wall).Vector
-	if got := fabric.Frontier(last.core, seen); len(got) != 2 || got.At(first.self) != all.At(first.self) || got.At(last.self) != all.At(last.self) {
+	if got := last.core.Frontier(seen); len(got) != 2 || got.At(first.self) != all.At(first.self) || got.At(last.self) != all.At(last.self) {
 		t.Errorf("%s, shortened: %s; want the two writes of which neither had seen the other", all, got)
 	}
-	if got := fabric.Frontier(first.core, all); !got.Equal(all) {
+	if got := first.core.Frontier(all); !got.Equal(all) {
 		t.Errorf("%s, shortened where not all of it is: %s", all, got)
 	}
 }

@@ -9,63 +9,63 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// MoveHome gives the home of a strong document to a location. The home comes here first if it is elsewhere.
-func MoveHome(ctx context.Context, f *Fabric, collection, key, location string) error {
-	_, err := f.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+// MoveHome makes a location the home of a strong document: the one location that may write it. This location acquires the home
+// first if necessary.
+func (ps *Promises) MoveHome(ctx context.Context, collection, key, location string) error {
+	_, err := ps.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		p := core.begin(wall, inOrder)
-		in, ok := p.schema.Collection(collection)
-		if !ok || in.Number < schema.FirstNumber {
+		coll, ok := p.schema.Collection(collection)
+		if !ok || coll.Number < schema.FirstNumber {
 			return nil, failure(CollectionNotFound, "collection %q does not exist", collection).in(collection, key)
 		}
-		if !in.Promises.Strong() {
+		if !coll.Promises.Strong() {
 			return nil, failure(BadArgument, "the documents of %s have no home, as every location writes them: declare the collection strong first", collection).in(collection, key)
 		}
 		to, known := p.seen.members.ByName(location)
 		if !known {
-			return nil, failure(BadArgument, "%q is no location of this fabric", location).in(collection, key)
+			return nil, failure(BadArgument, "%q is not a location of this fabric", location).in(collection, key)
 		}
-		c, home := promising{core, p}, homeOf(in, key)
-		here, err := c.own(home)
-		if err != nil || !here || to.Origin == p.seen.self {
+		c, home := constraintCheck{core, p}, homeResource(coll, key)
+		owned, err := c.require(home)
+		if err != nil || !owned || to.Origin == p.seen.self {
 			return p, err
 		}
-		return p, c.writeOwners("t:"+home.name(), givenTo(to.Origin))
+		return p, c.writeOwners("t:"+home.name(), ownerDocument(to.Origin))
 	})
 	return err
 }
 
-// Homes says where the documents of a strong collection are at home.
+// Homes counts the homes of a strong collection's documents by location.
 type Homes struct {
 	// Owner is the home of all documents that were never written elsewhere.
 	Owner clock.Origin
-	// Given counts documents, or for HomeCollection whole collections, that other locations were given.
+	// Given counts the transferred homes: of documents, or with HomeCollection of the whole collection.
 	Given map[clock.Origin]int
-	// Waiting counts what locations ask for and do not have yet.
+	// Waiting counts the homes that each location has requested and not yet received.
 	Waiting map[clock.Origin]int
 	More    bool // there are more than were counted
 }
 
-// mostHomes bounds how many homes are counted.
-const mostHomes = 100_000
+// maxCountedHomes bounds how many homes are counted.
+const maxCountedHomes = 100_000
 
-// HomesOf looks where the documents of a collection are at home.
-func HomesOf(f *Fabric, in *Collection) (Homes, error) {
-	core := f.Core()
-	out := Homes{Owner: core.owners.heir(in.Promises.Owner), Given: map[clock.Origin]int{}, Waiting: map[clock.Origin]int{}}
-	prefix := thing{collection: in}.name()
+// CountHomes counts the homes of a collection's documents.
+func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
+	out := Homes{Owner: ps.owners.successor(coll.Promises.Owner), Given: map[clock.Origin]int{}, Waiting: map[clock.Origin]int{}}
+	prefix := resource{collection: coll}.name()
 	prefix = prefix[:strings.LastIndexByte(prefix, ':')+1] // without kind and hash
-	v := f.View()
+	v := ps.fabric.View()
 	defer func() { _ = v.Close() }()
-	if _, some := v.Collection(OwnersCollection); some {
+	if _, exists := v.Collection(OwnersCollection); exists {
 		n := 0
 		err := v.Each(OwnersCollection, "t:"+prefix, false, func(d Document) bool {
 			kind := strings.TrimPrefix(d.Key, "t:"+prefix)
-			if n++; n > mostHomes || kind == d.Key {
-				out.More = n > mostHomes
+			if n++; n > maxCountedHomes || kind == d.Key {
+				out.More = n > maxCountedHomes
 				return false
 			}
-			if kind[0] != thingValue {
-				out.Given[core.owners.heir(originIn(value.Lazy(d.Text), "to"))]++
+			if kind[0] != uniqueValueRight {
+				out.Given[ps.owners.successor(originIn(value.Lazy(d.Text), "to"))]++
 			}
 			return true
 		})
@@ -73,9 +73,9 @@ func HomesOf(f *Fabric, in *Collection) (Homes, error) {
 			return out, err
 		}
 	}
-	for _, a := range core.owners.open() {
-		for _, name := range a.things {
-			if t, ok := thingNamed(v.state.schema, name); ok && t.collection.Number == in.Number && t.kind != thingValue {
+	for _, a := range ps.owners.openRequests() {
+		for _, name := range a.resources {
+			if t, ok := parseResource(v.state.schema, name); ok && t.collection.Number == coll.Number && t.kind != uniqueValueRight {
 				out.Waiting[a.at]++
 			}
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Fields that only increase: a write that does not raise one is refused, concurrent ones merge by the maximum, and a seal ends it.
-// What is raised before the stamp of the earliest seal counts, wherever it was written. The result is final when no such write, and
-// no earlier seal, can arrive any more.
+// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed. Every raise
+// with a stamp before the earliest seal counts, wherever it was written. The value is final when no such write and no earlier
+// seal can still arrive.
 
 // The failures of writes to increasing fields.
 const (
@@ -25,23 +25,23 @@ const (
 	PromisePending Code = "promise-pending" // not every location knows the declaration yet
 )
 
-// Increase is how far an increasing field of a document is.
+// Increase is the state of an increasing field of a document.
 type Increase struct {
 	Field  string
-	Sealed clock.Time // of the earliest seal that is known here, 0 for none
-	// Final says that every location gives this value, now and later.
+	Sealed clock.Time // the time of the earliest seal that is known here, 0 for none
+	// Final means that the value is the same at every location and cannot change.
 	Final   bool
 	Value   value.Value // what the document shows at the field
-	Present bool        // it shows something
+	Present bool        // the document has the field
 }
 
-// raising is what a transaction does to the increasing fields of a document.
-type raising struct {
-	seals  []value.Path // it closes these
-	raised bool         // it raises one
+// increaseChanges is what a transaction does to the increasing fields of a document.
+type increaseChanges struct {
+	seals  []value.Path // the fields that the transaction seals
+	raised bool         // the transaction raises a field
 }
 
-// addIncreasing makes a collection that is about to be declared merge as its increasing fields need it.
+// addIncreasing gives a collection that is about to be declared the merge rules of its increasing fields.
 func addIncreasing(c *Collection) (err error) {
 	for _, field := range c.Promises.Increasing {
 		if c.CRDT, err = schema.WithIncreasing(c.CRDT, field); err != nil {
@@ -51,10 +51,9 @@ func addIncreasing(c *Collection) (err error) {
 	return nil
 }
 
-// keepsIncreasing refuses to take back that a field only increases: what is stored of it merges so for good, as with other
-// declarations about merging.
-func keepsIncreasing(standing, next *schema.Promises) error {
-	for _, field := range standing.Increasing {
+// checkStillIncreasing refuses to withdraw an increasing declaration, because the stored values merge by maximum permanently.
+func checkStillIncreasing(current, next *schema.Promises) error {
+	for _, field := range current.Increasing {
 		if !slices.Contains(next.Increasing, field) {
 			return failure(BadArgument, "invariants.increasing: that %s only increases cannot be taken back, as its values merge so from now on: use another field", field)
 		}
@@ -62,7 +61,7 @@ func keepsIncreasing(standing, next *schema.Promises) error {
 	return nil
 }
 
-// seal closes the increasing field that the write names as {"field": ...}, "" for the only one.
+// seal closes the increasing field that the write names as {"field": ...}. An empty name selects the only one.
 func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	name, _ := w.Document.Get("field")
 	path, bad := sealable(d.collection, name.Str())
@@ -74,7 +73,8 @@ func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	return nil
 }
 
-// sealable finds the field to seal. It must be known as increasing at every location, or one could still write it otherwise.
+// sealable returns the path of the field to seal. Every location must know the field as increasing, or one could still write it
+// freely.
 func sealable(collection *schema.Collection, name string) (value.Path, *Error) {
 	field, path, found := collection.IncreasingField(name)
 	if !found {
@@ -93,8 +93,8 @@ func notIncreasing(collection *schema.Collection, name string) *Error {
 	return failure(BadArgument, "%.100q is not declared as increasing: seal a field that the invariants of the collection name under increasing", name)
 }
 
-// increases gives the operations beside those by which the document changes its content, and notes whether it raises a field.
-func (d *writing) increases(ops []crdt.Op) []crdt.Op {
+// appendSeals appends the seal operations to those that change the content, and records whether a field is raised.
+func (d *writing) appendSeals(ops []crdt.Op) []crdt.Op {
 	for i := range ops {
 		d.raised = d.raised || ops[i].Kind == crdt.OpRaise
 	}
@@ -106,14 +106,14 @@ func (d *writing) increases(ops []crdt.Op) []crdt.Op {
 	return ops
 }
 
-// inexpressible is the error of a change that the declared types do not allow.
+// inexpressible returns the error for a change that the declared types do not allow.
 func (d *writing) inexpressible(err error) *Error {
-	var low *crdt.NotRaised
-	var sealed *crdt.Sealed
-	if errors.As(err, &low) {
+	var notRaised *crdt.NotRaisedError
+	var sealed *crdt.SealedError
+	if errors.As(err, &notRaised) {
 		if doc, failed := codec.DecodeDocument(d.old); failed == nil {
-			if seal, is := doc.Sealed(low.Path); is {
-				sealed = &crdt.Sealed{Path: low.Path, At: seal.At}
+			if seal, found := doc.Sealed(notRaised.Path); found {
+				sealed = &crdt.SealedError{Path: notRaised.Path, At: seal.At}
 			}
 		}
 	}
@@ -122,12 +122,12 @@ func (d *writing) inexpressible(err error) *Error {
 		e.Present, _ = d.oldValue.At(sealed.Path)
 		return e.in(d.collection.Name, d.key).from(err)
 	}
-	if low != nil {
-		e := failure(NotRaised, "%s is %.200s, and takes only more than that", low.Path, low.Present)
-		if low.Removes {
-			e = failure(NotRaised, "%s cannot be removed or changed into something else: remove the document to start anew", low.Path)
+	if notRaised != nil {
+		e := failure(NotRaised, "%s is %.200s, and takes only more than that", notRaised.Path, notRaised.Present)
+		if notRaised.Removes {
+			e = failure(NotRaised, "%s cannot be removed or changed into something else: remove the document to reset it", notRaised.Path)
 		}
-		e.Present = low.Present
+		e.Present = notRaised.Present
 		return e.in(d.collection.Name, d.key).from(err)
 	}
 	return failure(NotExpressible, "%v", err).in(d.collection.Name, d.key).from(err)
@@ -137,7 +137,7 @@ func wallText(t clock.Time) string {
 	return time.UnixMilli(t.Millis()).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// Increase tells how far an increasing field of a document is, "" for the only one.
+// Increase returns the state of an increasing field. An empty name selects the only one.
 func (v *View) Increase(collection, key, name string) (Increase, error) {
 	var out Increase
 	c, err := v.collection(collection)
@@ -160,27 +160,28 @@ func (v *View) Increase(collection, key, name string) (Increase, error) {
 		return out, corrupt([]byte(collection+"/"+key), err)
 	}
 	out.Field = field
-	shown := doc.HiddenView(c.CRDT) // the record says whether the document is there
-	out.Value, out.Present = shown.At(path)
+	view := doc.HiddenView(c.CRDT) // the record says whether the document is there
+	out.Value, out.Present = view.At(path)
 	if seal, sealed := doc.Sealed(path); sealed {
-		// The state is older than what the reader shows, so everything up to its watermark is there.
+		// The state is older than the reader's snapshot, so the snapshot has everything up to its watermark.
 		out.Sealed, out.Final = seal.At, seal.Stamp.IsZero() || seal.At <= v.state.watermark
 	}
 	return out, nil
 }
 
 // Seal closes an increasing field. It changes nothing when the field is sealed already.
-func Seal(ctx context.Context, f *Fabric, collection, key, field string) (Receipt, error) {
-	receipt, err := f.Commit(ctx, Transaction{Writes: []Write{{Op: SealField, Collection: collection, Key: key, Document: value.Object(value.Member{Name: "field", Value: value.String(field)})}}})
+func (ps *Promises) Seal(ctx context.Context, collection, key, field string) (Receipt, error) {
+	receipt, err := ps.fabric.Commit(ctx, Transaction{Writes: []Write{{Op: SealField, Collection: collection, Key: key, Document: value.Object(value.Member{Name: "field", Value: value.String(field)})}}})
 	if CodeOf(err) == Sealed {
-		return Receipt{Vector: f.Seen()}, nil
+		return Receipt{Vector: ps.fabric.Seen()}, nil
 	}
 	return receipt, err
 }
 
-// AwaitIncrease gives the state of an increasing field when that is durable. With final it waits until the result of a sealed field
-// is final; it does not wait for the seal.
-func AwaitIncrease(ctx context.Context, f *Fabric, collection, key, field string, final bool) (Increase, error) {
+// AwaitIncrease returns the durable state of an increasing field. With final it waits until the value of a sealed field is
+// final; it does not wait for a seal.
+func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field string, final bool) (Increase, error) {
+	f := ps.fabric
 	for {
 		wake := f.pipeline.changed.wait()
 		v := f.View()
@@ -193,7 +194,7 @@ func AwaitIncrease(ctx context.Context, f *Fabric, collection, key, field string
 		if err != nil || out.Final || out.Sealed == 0 || !final {
 			return out, err
 		}
-		f.pipeline.stir() // or no time might be vouched for
+		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
 		case <-wake:
 		case <-f.Core().retired.done:

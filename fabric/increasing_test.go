@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // bid is one that was accepted.
@@ -160,7 +161,7 @@ func (a *auction) check(r *replica) {
 // TestAuctions plays auctions at several replicas. A result that one calls final must be that of all acknowledged bids and seals.
 func TestAuctions(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testsize.Of[uint64](21, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			a := newAuction(t, seed, 2+int(seed%3))

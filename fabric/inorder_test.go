@@ -12,7 +12,7 @@ import (
 func TestInOrderNeverAnswersWhatLacksSomething(t *testing.T) {
 	t.Parallel()
 	r := &request{prepare: func(*Core, int64, bool) (*Prepared, error) {
-		return &Prepared{needs: needs{lacks: make([]need, 1)}}, nil
+		return &Prepared{needs: ownershipNeeds{missing: make([]neededResource, 1)}}, nil
 	}}
 	if stamp, err := r.inOrder(nil, 0); !errors.Is(err, sequencer.ErrStale) {
 		t.Errorf("%s, %v, want it to be stale", stamp, err)

@@ -10,14 +10,14 @@ import (
 // The call can be repeated after a crash.
 func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
 	keys := layout.NewKeys(number)
-	t, interrupted, err := loadTaking(db, keys)
+	t, interrupted, err := loadTaking(db, keys) // the progress of a snapshot that was being installed
 	if err != nil {
 		return nil, err
 	}
 	if err := t.begin(db, number, 0, interrupted); err != nil {
 		return nil, err
 	}
-	t.mark = SnapshotMark{} // the next incarnation needs no entry of the one before
+	t.mark = SnapshotMark{} // the next incarnation needs no log entry of the previous one
 	batch := db.NewBatch()
 	t.clear(batch, layout.Prefix(number))
 	batch.Set(keys.State(layout.StatePartial), t.append(nil))

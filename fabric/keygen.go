@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// freshKey generates a key for a new document, as its collection wants it.
+// freshKey generates a key of the kind that the collection declares.
 func freshKey(c *Core, collection *schema.Collection, wallMs int64) (string, *Error) {
 	switch collection.Keys.Type {
 	case schema.UUIDKeys:
@@ -22,12 +22,12 @@ func freshKey(c *Core, collection *schema.Collection, wallMs int64) (string, *Er
 			return "", failure(Failed, "reading the last generated key of %s failed", collection.Name).from(err)
 		}
 		for {
-			was := last.Load()
-			next, ok := collection.Keys.After(was)
+			previous := last.Load()
+			next, ok := collection.Keys.After(previous)
 			if !ok {
 				return "", failure(BadKey, "the collection has generated its highest number: give documents a _key, or use another collection")
 			}
-			if last.CompareAndSwap(was, next) {
+			if last.CompareAndSwap(previous, next) {
 				return strconv.FormatUint(next, 10), nil
 			}
 		}
@@ -43,11 +43,10 @@ func uuid(random func() uint64) string {
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }
 
-// lastNumber is the highest number that is a key of the collection or was given to a document that may become one. It is
-// read from the store once.
+// lastNumber returns the highest number that is a key of the collection or was generated as one. It reads the store once.
 func lastNumber(c *Core, collection uint32) (*atomic.Uint64, error) {
-	if have, ok := c.numbered.Load(collection); ok {
-		return have.(*atomic.Uint64), nil
+	if cached, ok := c.numbered.Load(collection); ok {
+		return cached.(*atomic.Uint64), nil
 	}
 	last := &atomic.Uint64{}
 	space := c.keys.LastKeys(collection)
@@ -58,19 +57,19 @@ func lastNumber(c *Core, collection uint32) (*atomic.Uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	have, _ := c.numbered.LoadOrStore(collection, last)
-	return have.(*atomic.Uint64), nil
+	cached, _ := c.numbered.LoadOrStore(collection, last)
+	return cached.(*atomic.Uint64), nil
 }
 
-// numberEffects keeps the highest key of a collection with numbered keys in the store, generated or given by a client. The mark of the
-// number before goes, so that few remain; the highest one is always there, whichever transaction commits first.
+// numberEffects stores a mark for each numbered key, generated or given by a client, and deletes the mark of the previous
+// number. So few marks remain, and the highest always does, whichever transaction commits first.
 func numberEffects(c *Core, p *sequencer.Prepared, d *writing) {
 	n, err := strconv.ParseUint(d.key, 10, 64)
 	if err != nil || d.key != strconv.FormatUint(n, 10) {
 		return
 	}
 	if last, err := lastNumber(c, d.collection.Number); err == nil { // a store that cannot be read takes no writes either
-		for was := last.Load(); was < n && !last.CompareAndSwap(was, n); was = last.Load() {
+		for previous := last.Load(); previous < n && !last.CompareAndSwap(previous, n); previous = last.Load() {
 		}
 	}
 	space := c.keys.LastKeys(d.collection.Number)
@@ -80,11 +79,11 @@ func numberEffects(c *Core, p *sequencer.Prepared, d *writing) {
 	}
 }
 
-// LastNumber is the last number that was generated or given as a key, in a collection with numbered keys.
+// LastNumber returns the last number that was generated or given as a key, in a collection with numbered keys.
 func (f *Fabric) LastNumber(collection *Collection) (uint64, error) {
 	last, err := lastNumber(f.Core(), collection.Number)
 	if err != nil {
-		return 0, f.pipeline.coded(err)
+		return 0, f.pipeline.withCode(err)
 	}
 	return last.Load(), nil
 }

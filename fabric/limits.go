@@ -1,4 +1,4 @@
 package fabric
 
-// LimitsOf returns the limits that a fabric enforces, with the defaults filled in.
-func LimitsOf(f *Fabric) Limits { return f.Core().limits }
+// Limits returns the limits that a fabric enforces, with the defaults filled in.
+func (f *Fabric) Limits() Limits { return f.Core().limits }

@@ -229,7 +229,7 @@ func (f *Fabric) markSystem(ctx context.Context) error {
 		f.said(nil)
 		return nil
 	}
-	_, err := s.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	_, err := s.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		return core.prepareMark(wall, inOrder), nil
 	})
 	if err != nil && ctx.Err() != nil {
@@ -382,7 +382,7 @@ func (v *View) Provenance(collection, key string) (doc *crdt.Document, settled, 
 	if err != nil {
 		return nil, false, false, err
 	}
-	if err := kindOf(c).keyed(c, key); err != nil {
+	if err := kindOf(c).checkKeyed(c, key); err != nil {
 		return nil, false, false, err
 	}
 	record, found, err := v.reader.Get(v.core.keys.Document(nil, c.Number, key))

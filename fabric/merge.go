@@ -33,7 +33,7 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 	}
 	m := merging{core: c, entry: e, seen: c.seenBy(e), wallMs: wallMs}
 	m.out.Remote, m.out.Body, m.out.Snapshot, m.out.Mark = e, e.Body, c.seq.Number(), onlyMarks(changes)
-	m.out.Unseen = onlyGifts(changes)
+	m.out.Unseen = onlyEscrowTransfers(changes)
 	members := c.members
 	for i := range changes {
 		if err := m.change(&changes[i], i); err != nil {
@@ -42,7 +42,7 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 			return fmt.Errorf("entry %s: %w", e.Stamp, err)
 		}
 	}
-	if err := m.settleReferences(); err != nil {
+	if err := m.resolveReferences(); err != nil {
 		c.members = members
 		m.undo()
 		return fmt.Errorf("entry %s: %w", e.Stamp, err)
@@ -259,7 +259,7 @@ func (m *merging) document(ch *codec.Change) error {
 	m.losses(d, doc, losses)
 	c.counters.Merged++
 	told := len(m.out.Changes)
-	if err := m.store(d, doc); err != nil || !onlyGives(ch.Ops) {
+	if err := m.store(d, doc); err != nil || !onlyEscrowOps(ch.Ops) {
 		return err
 	}
 	m.out.Changes = m.out.Changes[:told]
@@ -330,9 +330,9 @@ func (m *merging) finish(d *writing) error {
 		return err
 	}
 	m.overlay(d.dkey, d.record)
-	m.core.links.note(m.core, d)
+	m.core.links.add(m.core, d)
 	// Also what was and stays removed is told: a reader who comes from another location may have the document.
-	m.out.Changes = append(m.out.Changes, d.told(m.wallMs))
+	m.out.Changes = append(m.out.Changes, d.changelogEntry(m.wallMs))
 	return nil
 }
 
@@ -538,7 +538,7 @@ func (c *Core) reviewCollection(collection *schema.Collection) error {
 		return m.store(d, doc)
 	})
 	if err == nil {
-		err = m.settleReferences()
+		err = m.resolveReferences()
 	}
 	if err != nil || len(m.out.Puts) == 0 {
 		return err

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// AppendMessages appends a batch as a JSON array of objects, for people: payload, and where there are some key, properties, eventTime
-// and due. What is neither JSON nor text is in base64, under the name with Base64 behind it.
+// AppendMessages appends a batch as a readable JSON array. Each object has payload and, where present, key, properties,
+// eventTime and due. A part that is neither JSON nor text is in base64, and its name has the suffix Base64.
 func AppendMessages(dst, batch []byte) []byte {
 	var list []value.Value
 	b, m := codec.ReadMessages(batch), codec.Message{}

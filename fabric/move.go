@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Move says that a collection has got another name.
+// Move records that a collection was renamed.
 type Move struct{ From, To string }
 
 const (
@@ -19,9 +19,9 @@ const (
 	movedNameBytes = 64 // the longest name that the API accepts
 )
 
-// MoveCollections gives other names to the collections that selected picks, in one commit that replicates. Documents, indexes and
-// declarations stay where they are; see schema.ExtraMovedTo. Locations that move a collection at the same time write the same.
-func MoveCollections(ctx context.Context, f *Fabric, selected func(*View, *Collection) (bool, error)) ([]Move, error) {
+// MoveCollections renames the collections for which selected returns true, in one replicated commit. Documents, indexes and
+// declarations stay in place (schema.ExtraMovedTo). Locations that rename a collection concurrently write the same change.
+func (f *Fabric) MoveCollections(ctx context.Context, selected func(*View, *Collection) (bool, error)) ([]Move, error) {
 	var picked []schema.Identity
 	v := f.View()
 	for _, c := range v.state.schema.All() {
@@ -46,6 +46,7 @@ func MoveCollections(ctx context.Context, f *Fabric, selected func(*View, *Colle
 			}
 			move := Move{From: c.Name, To: movedName(s, c.Name, moves)}
 			extra := value.Object(value.Member{Name: schema.ExtraMovedTo, Value: value.String(move.To)})
+			// home names the collection of schema documents.
 			writes = append(writes, NewWrite(Update, home(c.Local), c.Key(), value.Object(value.Member{Name: "extra", Value: extra})))
 			moves = append(moves, move)
 		}
@@ -54,8 +55,8 @@ func MoveCollections(ctx context.Context, f *Fabric, selected func(*View, *Colle
 	return moves, err
 }
 
-// movedName makes _moved_timers of _timers, with a number behind it if that name is taken. A local collection and the replicated
-// one that it hides get the same name.
+// movedName turns _timers into _moved_timers, with a number appended if that name is taken. A local collection and the
+// replicated one that it hides get the same name.
 func movedName(s *schema.Schema, from string, planned []Move) string {
 	base := movedPrefix + "_" + strings.TrimPrefix(from, "_")
 	for n, suffix := 2, ""; ; n, suffix = n+1, strconv.Itoa(n) {

@@ -5,22 +5,32 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// Observer gets the changes of each group once the store shows them, before any commit of the group returns and before replication
-// counts it as applied. It gets nil when anything may have changed, as after Reset. It runs between groups, so it must be quick, must
-// not call the fabric, and must not keep the record.
+// Observer gets the changes of each group commit once the store shows them, before any commit of the group returns and before
+// replication counts it as applied. It gets nil when anything may have changed, as after Reset. It runs between groups, so it must
+// be quick, must not call the fabric, and must not keep the record.
 type Observer func(*changelog.Record)
 
-// observers belong to a fabric, and go from one of its cores to the next.
-type observers struct {
-	mu   sync.Mutex
-	list []*Observer
+// Observers are the callbacks and watches of a fabric. They are passed from each core to the next.
+type Observers struct {
+	mu      sync.Mutex
+	list    []*Observer
+	watches []*collectionWatch
+	schema  *schema.Schema // when the last group became durable
 }
 
-// Observe calls an observer until stop is called. It is for caches that must never be behind the fabric; other readers use a feed.
-func Observe(f *Fabric, observer Observer) (stop func()) {
-	o := f.Core().observers
+type collectionWatch struct {
+	collection string
+	wake       chan<- struct{}
+}
+
+// Observers returns the observers of the fabric.
+func (f *Fabric) Observers() *Observers { return f.Core().observers }
+
+// Add calls an observer until stop is called. It is for caches that must never be behind the fabric; other readers use a feed.
+func (o *Observers) Add(observer Observer) (stop func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.list = append(o.list, &observer)
@@ -31,10 +41,52 @@ func Observe(f *Fabric, observer Observer) (stop func()) {
 	}
 }
 
-func (o *observers) notify(r *changelog.Record) {
+// Watch signals a buffered channel after a durable change of a collection, which need not exist, and after a change of the schema or a
+// snapshot. Unlike a feed, it wakes no goroutine for other commits. It never blocks, and ends when stop is called.
+func (o *Observers) Watch(collection string, wake chan<- struct{}) (stop func()) {
+	w := &collectionWatch{collection, wake}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.watches = append(o.watches, w)
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.watches = slices.DeleteFunc(o.watches, func(other *collectionWatch) bool { return other == w })
+	}
+}
+
+func (o *Observers) notify(r *changelog.Record) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, observer := range o.list {
 		(*observer)(r)
 	}
+}
+
+// wake signals the watches that a durable group concerns. A nil record concerns all.
+func (o *Observers) wake(r *changelog.Record, current *schema.Schema) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := r == nil || current != o.schema
+	o.schema = current
+	for _, w := range o.watches {
+		if all || w.concerns(r) {
+			select {
+			case w.wake <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+func (w *collectionWatch) concerns(r *changelog.Record) bool {
+	for i := range r.Transactions {
+		changes := r.Transactions[i].Changes
+		for j := range changes {
+			if changes[j].Name == w.collection {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -6,32 +6,29 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// FormsLevel is the feature level since which a program reads what a snapshot has in the forms of now. The released version
-// 0.1.0 has the level before it.
-const FormsLevel = 2
-
-// olderForm puts what a snapshot holds into the forms that programs below FormsLevel read: entries of indexes without the
-// offsets of integers, and conflict records of version 1.
+// olderForm converts a snapshot for programs below feature.Forms: index entries lose the offsets of integers, and conflict
+// records get version 1.
 type olderForm struct {
 	records map[string]bool          // keys of the records of indexes whose entries change
-	entries map[string]*schema.Index // by the beginning of their keys
+	entries map[string]*schema.Index // those indexes, by the key prefix of their entries
 }
 
-// ForLevel tells the feature level of the location that installs the snapshot. It is called before the first Chunk.
+// ForLevel sets the feature level of the location that installs the snapshot. Call it before the first Chunk.
 func (s *Snapshot) ForLevel(level uint32) error {
-	if level >= FormsLevel {
+	if level >= feature.Forms {
 		return nil
 	}
 	s.older = &olderForm{map[string]bool{}, map[string]*schema.Index{}}
-	for _, in := range s.core.state.Load().schema.All() {
-		for i := range in.Indexes {
-			x := &in.Indexes[i]
+	for _, coll := range s.core.state.Load().schema.All() {
+		for i := range coll.Indexes {
+			x := &coll.Indexes[i]
 			if !index.HasValues(x.Type) {
 				continue
 			}
-			key := append(s.core.keys.State(layout.StateIndex), indexID(in.Identity(), x.Name)...)
+			key := append(s.core.keys.State(layout.StateIndex), indexID(coll.Identity(), x.Name)...)
 			record, found, err := s.reader.Get(key)
 			if err != nil {
 				return err
@@ -45,8 +42,9 @@ func (s *Snapshot) ForLevel(level uint32) error {
 	return nil
 }
 
+// of returns a record of the store in the older format.
 func (o *olderForm) of(key, data []byte) (olderKey, olderData []byte) {
-	const space = layout.PrefixLen + 5 // of an index
+	const space = layout.PrefixLen + 5 // the length of an index's key prefix
 	switch key[layout.PrefixLen] {
 	case layout.Conflicts:
 		return key, olderConflict(data)

@@ -17,23 +17,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Ordered delivers the transactions of all locations in the order of their stamps, which is the same at every location.
-// A transaction comes once the watermark has passed it, so that none with an earlier stamp can arrive any more, and once
-// every member has it, so that it cannot be lost. So the feed waits while a member of the fabric is not heard. It reads the logs, not the changelog, whose order is that of this location:
-// what only this location knows (local collections, expiry) is not in it.
+// OrderedReader delivers the transactions of all locations in stamp order, which is the same at every location. It delivers a
+// transaction once the watermark has passed it, so that no earlier one can arrive, and every member has it, so that it cannot
+// be lost. The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it omits local
+// collections and expiry.
 //
-// It belongs to one goroutine.
-type Ordered struct {
-	core       func() *Core // another one after a snapshot was taken in
+// It is not safe for concurrent use.
+type OrderedReader struct {
+	core       func() *Core // changes when a snapshot is installed
 	collection string       // "" for all
-	at         clock.Stamp  // all up to this is delivered
+	at         clock.Stamp  // everything up to this stamp is delivered
 	opened     string
 	ready      []orderedEntry
+	states     *tailIndex // nil unless IncludeStates was called
 }
 
-// OrderedFeed is Ordered with a wait.
+// OrderedFeed is an OrderedReader that can block until the next transaction is ready.
 type OrderedFeed struct {
-	*Ordered
+	*OrderedReader
 	fabric *Fabric
 }
 
@@ -53,28 +54,28 @@ type Operation struct {
 }
 
 const (
-	orderedToken = "stable-" // in front of a stamp
+	orderedToken = "stable-" // a token is this prefix and a stamp
 	lastOrigin   = clock.Origin(math.MaxUint32)
 
-	orderedEntries = 256     // read at once, at most
-	orderedBytes   = 4 << 20 // likewise, but for the last one
+	orderedEntries = 256     // the most entries that are read at once
+	orderedBytes   = 4 << 20 // the same limit in bytes, which the last entry may exceed
 )
 
-// NewOrderedFeed opens an ordered feed of one collection, or of all (""), after a token: "start", "now" or "", or what such a feed
-// gave, at this location or another one.
+// NewOrderedFeed opens an ordered feed of one collection, or of all (""). since is "start", "now", "", or a token from an ordered
+// feed at any location.
 func NewOrderedFeed(f *Fabric, since, collection string) (*OrderedFeed, error) {
 	feed, err := ordered(f.Core, since, collection)
 	return &OrderedFeed{feed, f}, err
 }
 
-// NewOrdered is NewOrderedFeed for callers that wait themselves.
-func NewOrdered(c *Core, since, collection string) (*Ordered, error) {
+// NewOrderedReader is NewOrderedFeed for callers that wait themselves.
+func NewOrderedReader(c *Core, since, collection string) (*OrderedReader, error) {
 	return ordered(func() *Core { return c }, since, collection)
 }
 
-func ordered(from func() *Core, since, collection string) (*Ordered, error) {
-	core := allLogs{from()}
-	out := &Ordered{core: from, collection: collection}
+func ordered(currentCore func() *Core, since, collection string) (*OrderedReader, error) {
+	core := logMerger{currentCore()}
+	out := &OrderedReader{core: currentCore, collection: collection}
 	switch text, ordered := strings.CutPrefix(since, orderedToken); {
 	case since == "" || since == "now":
 		out.at = core.orderedNow()
@@ -86,11 +87,11 @@ func ordered(from func() *Core, since, collection string) (*Ordered, error) {
 		if _, err := ParseToken(since); err == nil {
 			return nil, failure(BadArgument, "the token %.20q is of a feed with another order: at the consistency stable use start, now, or a token of a feed at that level", since)
 		}
-		return nil, failure(BadArgument, "%.60q is no feed token: use start, now, or the token of an earlier message", since)
+		return nil, failure(BadArgument, "%.60q is not a feed token: use start, now, or the token of an earlier message", since)
 	default:
 		at, err := clock.ParseStamp(text)
 		if err != nil {
-			return nil, failure(BadArgument, "%.60q is no feed token: %v", since, err)
+			return nil, failure(BadArgument, "%.60q is not a feed token: %v", since, err)
 		}
 		out.at = at
 	}
@@ -101,18 +102,18 @@ func ordered(from func() *Core, since, collection string) (*Ordered, error) {
 	return out, nil
 }
 
-// orderedNow is a place before which no entry will come any more. After a start nobody has told the watermark yet; then each
-// log goes on behind its end here, and at the earliest where its location joined.
-func (c allLogs) orderedNow() clock.Stamp {
+// orderedNow returns a position before which no entry can still arrive. After a start the watermark is unknown; each log then
+// continues after its local end, and no earlier than its location joined.
+func (c logMerger) orderedNow() clock.Stamp {
 	state, durable := c.state.Load(), c.durable.Load()
-	least := clock.MaxTime
+	lowest := clock.MaxTime
 	for _, m := range durable.members.Counted() {
-		least = min(least, max(durable.vector.At(m.Origin), m.Incarnation))
+		lowest = min(lowest, max(durable.vector.At(m.Origin), m.Incarnation))
 	}
-	if least == clock.MaxTime {
-		least = 0
+	if lowest == clock.MaxTime {
+		lowest = 0
 	}
-	at := clock.Stamp{Time: max(state.watermark, least), Origin: lastOrigin}
+	at := clock.Stamp{Time: max(state.watermark, lowest), Origin: lastOrigin}
 	for _, row := range c.trimmedVector() {
 		at = later(at, clock.Stamp{Time: row.Time, Origin: row.Origin})
 	}
@@ -126,38 +127,40 @@ func later(a, b clock.Stamp) clock.Stamp {
 	return a
 }
 
-// trimmedAfter tells whether entries behind a place are gone from the logs here.
-func (c allLogs) trimmedAfter(at clock.Stamp) bool {
+// trimmedAfter reports whether entries after a position have been trimmed from the local logs.
+func (c logMerger) trimmedAfter(at clock.Stamp) bool {
 	return slices.ContainsFunc(c.trimmedVector(), func(row clock.Row) bool { return at.Less(clock.Stamp{Time: row.Time, Origin: row.Origin}) })
 }
 
-// Opened is the place at which the feed began.
-func (f *Ordered) Opened() string { return f.opened }
+// Opened returns the token at which the feed began.
+func (f *OrderedReader) Opened() string { return f.opened }
 
-// Token is the place behind what was delivered, and behind what followed and was not wanted. It names the same place at
-// every location.
-func (f *Ordered) Token() string { return orderedToken + f.at.String() }
+// Token returns the position after all delivered and skipped transactions. It is valid at every location.
+func (f *OrderedReader) Token() string { return orderedToken + f.at.String() }
 
-// Poll gives the next transaction that changed something in the feed's collections, if it can be told by now.
-func (f *Ordered) Poll() (m Message, found bool, err error) {
+// Poll returns the next transaction that changed one of the feed's collections, if one can be delivered now.
+func (f *OrderedReader) Poll() (m Message, found bool, err error) {
 	for {
 		for len(f.ready) > 0 {
 			e := f.ready[0]
-			changes, err := allLogs{f.core()}.orderedChanges(&e, f.collection)
+			changes, err := logMerger{f.core()}.orderedChanges(&e, f.collection)
 			if err != nil {
 				return m, false, err
 			}
 			f.ready[0], f.ready, f.at = orderedEntry{}, f.ready[1:], e.stamp
 			if len(changes) > 0 {
+				if f.states != nil {
+					f.states.addStates(f.core(), e.stamp, changes)
+				}
 				return Message{Transaction: e.stamp.String(), Changes: changes}, true, nil
 			}
 		}
-		passed, err := allLogs{f.core()}.orderedAfter(f.at, &f.ready)
+		reached, err := logMerger{f.core()}.orderedAfter(f.at, &f.ready)
 		if err != nil {
 			return m, false, err
 		}
 		if len(f.ready) == 0 {
-			f.at = later(f.at, passed)
+			f.at = later(f.at, reached)
 			return m, false, nil
 		}
 	}
@@ -169,7 +172,7 @@ func (f *OrderedFeed) Next(ctx context.Context) (Message, error) {
 		wake, core := f.fabric.pipeline.changed.wait(), f.fabric.Core()
 		m, found, err := f.Poll()
 		if err != nil {
-			return m, f.fabric.pipeline.coded(err)
+			return m, f.fabric.pipeline.withCode(err)
 		}
 		if found {
 			return m, nil
@@ -186,8 +189,8 @@ func (f *OrderedFeed) Next(ctx context.Context) (Message, error) {
 	}
 }
 
-// allLogs is a core as ordered feeds read it.
-type allLogs struct{ *Core }
+// logMerger reads the logs of all origins (incarnations of locations) in stamp order.
+type logMerger struct{ *Core }
 
 // orderedLog is one log that is being read.
 type orderedLog struct {
@@ -200,10 +203,10 @@ func (l *orderedLog) stamp() clock.Stamp {
 	return clock.Stamp{Time: clock.Time(binary.BigEndian.Uint64(l.it.Key()[l.from:])), Origin: l.origin}
 }
 
-// orderedAfter appends the next entries behind a place, in order, up to the watermark. Without any it gives the place up to
-// which there are none.
-func (c allLogs) orderedAfter(at clock.Stamp, out *[]orderedEntry) (passed clock.Stamp, err error) {
-	state := c.state.Load() // first: what the watermark speaks of is in the vector that is read next
+// orderedAfter appends the next entries after a position, in order, up to the watermark. If there are none, it returns the
+// position up to which none can arrive.
+func (c logMerger) orderedAfter(at clock.Stamp, out *[]orderedEntry) (reached clock.Stamp, err error) {
+	state := c.state.Load() // read first, so that the durable vector covers the watermark
 	watermark := state.watermark
 	if watermark <= at.Time {
 		return at, nil
@@ -217,12 +220,12 @@ func (c allLogs) orderedAfter(at clock.Stamp, out *[]orderedEntry) (passed clock
 	if err != nil {
 		return at, err
 	}
-	size, left := 0, slices.Clone(logs)
-	for len(*out) < orderedEntries && size < orderedBytes && len(left) > 0 {
-		first := slices.MinFunc(left, func(a, b *orderedLog) int { return a.stamp().Compare(b.stamp()) })
+	size, unfinished := 0, slices.Clone(logs)
+	for len(*out) < orderedEntries && size < orderedBytes && len(unfinished) > 0 {
+		first := slices.MinFunc(unfinished, func(a, b *orderedLog) int { return a.stamp().Compare(b.stamp()) })
 		stamp := first.stamp()
 		if !state.stable.Covers(stamp) {
-			watermark = 0 // what follows has to wait for this one
+			watermark = 0 // later entries must wait for this one
 			break
 		}
 		body, err := codec.RecordBody(stamp.Time, first.it.Value())
@@ -235,10 +238,10 @@ func (c allLogs) orderedAfter(at clock.Stamp, out *[]orderedEntry) (passed clock
 			if err := first.it.Err(); err != nil {
 				return at, err
 			}
-			left = slices.DeleteFunc(left, func(l *orderedLog) bool { return l == first })
+			unfinished = slices.DeleteFunc(unfinished, func(l *orderedLog) bool { return l == first })
 		}
 	}
-	if c.trimmedAfter(at) { // asked last: what is trimmed meanwhile may be missing
+	if c.trimmedAfter(at) { // checked last, because a concurrent trim may have removed entries
 		*out = nil
 		return at, historyGone()
 	}
@@ -248,12 +251,12 @@ func (c allLogs) orderedAfter(at clock.Stamp, out *[]orderedEntry) (passed clock
 	return clock.Stamp{Time: watermark, Origin: lastOrigin}, nil
 }
 
-// logsBetween opens the logs that have entries behind a place and up to a time, each at the first of them.
-func (c allLogs) logsBetween(at clock.Stamp, until clock.Time) (logs []*orderedLog, err error) {
+// logsBetween opens an iterator at the first entry of each log that has entries after a position and up to a time.
+func (c logMerger) logsBetween(at clock.Stamp, until clock.Time) (logs []*orderedLog, err error) {
 	durable := c.durable.Load()
 	ends := durable.vector.Clone()
 	for _, m := range durable.members.Members() {
-		ends.Raise(m.Origin, m.End) // of closed ones, which are not in the vector
+		ends.Raise(m.Origin, m.End) // the vector omits closed incarnations
 	}
 	for _, row := range ends {
 		from := at.Time
@@ -277,7 +280,7 @@ func (c allLogs) logsBetween(at clock.Stamp, until clock.Time) (logs []*orderedL
 }
 
 // orderedChanges lists what an entry did to a collection, or to all, in the order in which it did it.
-func (c allLogs) orderedChanges(e *orderedEntry, only string) ([]FeedChange, error) {
+func (c logMerger) orderedChanges(e *orderedEntry, collection string) ([]FeedChange, error) {
 	all, err := codec.DecodeChanges(e.body)
 	if err != nil {
 		return nil, corrupt([]byte(e.stamp.String()), err)
@@ -285,40 +288,40 @@ func (c allLogs) orderedChanges(e *orderedEntry, only string) ([]FeedChange, err
 	var out []FeedChange
 	for i := range all {
 		ch := &all[i]
-		one := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
+		change := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
 		switch {
 		case ch.Collection == schema.Replicated:
-			if one.Collection, one.Key, one.Type = droppedBy(ch), "", "drop"; one.Collection == "" {
+			if change.Collection, change.Key, change.Type = droppedBy(ch), "", "drop"; change.Collection == "" {
 				continue
 			}
 		case ch.Kind == codec.Truncate:
-			one.Type = "truncate"
+			change.Type = "truncate"
 		case ch.Kind == codec.Points:
 			span, _, err := points.Verify(nil, ch.Data)
 			if err != nil {
 				return nil, corrupt([]byte(e.stamp.String()), err)
 			}
-			one.Type, one.Points.Count, one.Points.From, one.Points.To = "points", span.Points, span.First, span.Last
+			change.Type, change.Points.Count, change.Points.From, change.Points.To = "points", span.Points, span.First, span.Last
 		case ch.Kind != codec.Document:
 			continue
 		}
-		if only != "" && one.Collection != only {
+		if collection != "" && change.Collection != collection {
 			continue
 		}
-		if one.Type == "" {
-			if err := c.orderedDocument(&one, ch, e.stamp); err != nil {
+		if change.Type == "" {
+			if err := c.orderedDocument(&change, ch, e.stamp); err != nil {
 				return nil, err
 			}
-			if len(one.Operations) == 0 {
+			if len(change.Operations) == 0 {
 				continue
 			}
 		}
-		out = append(out, one)
+		out = append(out, change)
 	}
 	return out, nil
 }
 
-// droppedBy names the collection that a change of the schema drops, "" when it does something else.
+// droppedBy names the collection that a schema change drops. It returns "" for any other change.
 func droppedBy(ch *codec.Change) string {
 	drops := slices.ContainsFunc(ch.Ops, func(op crdt.Op) bool {
 		return op.Kind == crdt.OpAssign && len(op.Path) == 1 && op.Path[0] == "dropped" && op.Value.Bool()
@@ -330,25 +333,25 @@ func droppedBy(ch *codec.Change) string {
 	return name
 }
 
-// orderedDocument tells what an entry did to a document, and shows the document when nothing has changed it since: only then
-// is what this location has the state right behind the entry.
-func (c allLogs) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.Stamp) error {
+// orderedDocument describes what an entry did to a document. It adds the document only if nothing has changed it since, because
+// only then is the stored state the one that follows the entry.
+func (c logMerger) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.Stamp) error {
 	out.Type = "write"
-	in, there := c.state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+	coll, exists := c.state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	for i := range ch.Ops {
 		op := &ch.Ops[i]
 		if op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire {
-			continue // rights on a bounded counter move, and it stays as it is; what expires says so itself
+			continue // escrow transfers change no value, and an expiring document carries its own time
 		}
-		one := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, Bare: !op.Kind.HasValue()}
+		operation := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, Bare: !op.Kind.HasValue()}
 		if op.Kind == crdt.OpDelta || op.Kind == crdt.OpCount {
 			scale := 0
-			if there {
-				scale = in.CRDT.At(op.Path).Scale
+			if exists {
+				scale = coll.CRDT.At(op.Path).Scale
 			}
-			one.Type, one.Value, one.Bare = crdt.OpDelta.String(), crdt.Decimal(op.Number, scale), false
+			operation.Type, operation.Value, operation.Bare = crdt.OpDelta.String(), crdt.Decimal(op.Number, scale), false
 		}
-		out.Operations = append(out.Operations, one)
+		out.Operations = append(out.Operations, operation)
 		if len(op.Path) == 0 {
 			out.Type = "write"
 			if op.Kind == crdt.OpUnset {
@@ -356,10 +359,10 @@ func (c allLogs) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.
 			}
 		}
 	}
-	if !there {
+	if !exists {
 		return nil
 	}
-	record, found, err := c.db.Get(c.keys.Document(nil, in.Number, ch.Key))
+	record, found, err := c.db.Get(c.keys.Document(nil, coll.Number, ch.Key))
 	if err != nil || !found {
 		return err
 	}
@@ -367,7 +370,7 @@ func (c allLogs) orderedDocument(out *FeedChange, ch *codec.Change, stamp clock.
 	if newest != stamp || codec.RecordHidden(record) {
 		return nil
 	}
-	d := Document{Collection: in.Name, Key: ch.Key, Stamp: newest, Hash: hash, Text: codec.RecordText(record)}
+	d := Document{Collection: coll.Name, Key: ch.Key, Stamp: newest, Hash: hash, Text: codec.RecordText(record)}
 	out.Rev, out.Document = d.Rev(), d.AppendServed(make([]byte, 0, len(d.Text)+128))
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // told lists what an ordered feed can tell now.
-func told(t testing.TB, feed *fabric.Ordered) (out []fabric.Message) {
+func told(t testing.TB, feed *fabric.OrderedReader) (out []fabric.Message) {
 	t.Helper()
 	for {
 		m, found, err := feed.Poll()
@@ -24,9 +24,9 @@ func told(t testing.TB, feed *fabric.Ordered) (out []fabric.Message) {
 	}
 }
 
-func (r *replica) ordered(token, collection string) *fabric.Ordered {
+func (r *replica) ordered(token, collection string) *fabric.OrderedReader {
 	r.t.Helper()
-	feed, err := fabric.NewOrdered(r.core, token, collection)
+	feed, err := fabric.NewOrderedReader(r.core, token, collection)
 	if err != nil {
 		r.t.Fatalf("%s: ordered feed from %q: %v", r.name, token, err)
 	}
@@ -103,7 +103,7 @@ func TestOrderedFeedsAreTheSame(t *testing.T) {
 	if rest := told(t, b.ordered(feed.Token(), "")); wrote(rest) != wrote(one[7:]) {
 		t.Errorf("after seven, b tells\n%s", wrote(rest))
 	}
-	if _, err := fabric.NewOrdered(a.core, a.feed("now", "").Opened().String(), ""); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "another order") {
+	if _, err := fabric.NewOrderedReader(a.core, a.feed("now", "").Opened().String(), ""); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "another order") {
 		t.Errorf("a token of another feed: %v", err)
 	}
 	if last := one[len(one)-1]; last.Changes[0].Type != "truncate" && last.Changes[0].Type != "remove" {

@@ -11,28 +11,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Orphans are hidden at once, at every location. The location that removed what they refer to removes them for good, so that they
-// do not come back with a document that gets the same key later.
+// An orphan is a document whose referenced parent was removed. Every location hides it at once. The location that removed the
+// parent also removes the orphan permanently, so that it does not reappear when the parent's key is reused.
 
-// orphansMost is how many orphans one round looks at.
-const orphansMost = 1024
+// orphanBatch is how many orphans one round examines.
+const orphanBatch = 1024
 
-// Orphans lists the removals of orphans that this location owes, of a stretch of them. It runs while no group is open. more says
-// that it has not looked at all.
-func Orphans(c *Core) (writes []Write, more bool, err error) {
+// OrphanRemovals returns the next batch of orphan removals for which this location is responsible. It runs between group commits.
+// more is true until the scan has ended.
+func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
+	c := ps.core
 	if c.usable() != nil || c.pub.self == 0 {
 		return nil, false, nil
 	}
-	after := c.upkeep.orphans
-	c.upkeep.orphans = nil
-	left := orphansMost
-	for _, in := range c.pub.schema.WithUpkeep() {
-		for _, f := range in.References {
+	after := ps.orphanCursor
+	ps.orphanCursor = nil
+	left := orphanBatch
+	for _, coll := range c.pub.schema.WithUpkeep() {
+		for _, f := range coll.References {
 			space := c.keys.OrphanSpace(f.Index.Number)
 			lower := space
 			if len(after) > 0 {
 				if number := after[:len(space)]; string(number) != string(space) {
-					continue // of an index that comes later, or is gone
+					continue // the cursor belongs to a later index, or to a dropped one
 				}
 				lower, after = append(after, 0), nil
 			}
@@ -45,14 +46,14 @@ func Orphans(c *Core) (writes []Write, more bool, err error) {
 				if err != nil {
 					return nil, false, corrupt(entry, err)
 				}
-				if owed, err := owesRemoval(c, f, key); err != nil {
+				if responsible, err := ps.removedParent(f, key); err != nil {
 					return nil, false, err
-				} else if owed {
-					writes = append(writes, NewWrite(disown, in.Name, key, value.Value{}))
+				} else if responsible {
+					writes = append(writes, NewWrite(removeOrphanOp, coll.Name, key, value.Value{}))
 				}
 			}
 			if left -= len(keys); left == 0 {
-				c.upkeep.orphans = keys[len(keys)-1]
+				ps.orphanCursor = keys[len(keys)-1]
 				return writes, true, nil
 			}
 		}
@@ -60,8 +61,9 @@ func Orphans(c *Core) (writes []Write, more bool, err error) {
 	return writes, false, nil
 }
 
-// owesRemoval says whether this location has removed what an orphan refers to.
-func owesRemoval(c *Core, f *schema.ForeignKey, key string) (bool, error) {
+// removedParent reports whether this location is responsible for an orphan because it removed the parent.
+func (ps *Promises) removedParent(f *schema.ForeignKey, key string) (bool, error) {
+	c := ps.core
 	record, _, err := c.db.Get(c.keys.Document(nil, f.From.Number, key))
 	if err != nil || !codec.RecordOrphaned(record) {
 		return false, err
@@ -85,28 +87,28 @@ func owesRemoval(c *Core, f *schema.ForeignKey, key string) (bool, error) {
 	}
 	remover := state.Root().Stamp.Origin
 	if c.pub.members.StateOf(remover) == member.Closed {
-		remover = c.pub.members.Anchor() // another one that was the anchor may do the same, which does no harm
+		remover = c.pub.members.Anchor() // an earlier anchor may also remove it, which is harmless
 	}
 	return remover == c.pub.self, nil
 }
 
-// disowned makes the removal of a document that is an orphan still.
-func (d *writing) disowned() {
+// removeOrphan removes the document if it is still an orphan.
+func (d *writing) removeOrphan() {
 	if codec.RecordOrphaned(d.old) {
 		d.existed, d.exists, d.dirty = true, false, true
 	}
 }
 
-// orphansRound removes the orphans that this location owes. What fails is tried again in the next round.
+// orphansRound commits one batch of orphan removals. The next round retries a failure.
 func orphansRound(ctx context.Context, f *Fabric) (more bool) {
 	if f.Failure() != nil {
 		return false
 	}
 	var writes []Write
 	var err error
-	f.pipeline.between(func(core *Core) { writes, more, err = Orphans(core) })
+	f.pipeline.betweenGroups(func(core *Core) { writes, more, err = core.promises.OrphanRemovals() })
 	if err == nil && len(writes) > 0 {
 		_, err = f.Commit(ctx, Transaction{Writes: writes})
 	}
-	return more && f.pipeline.latched(err) == nil
+	return more && f.pipeline.latch(err) == nil
 }

@@ -19,7 +19,7 @@ func cutOff(all []*place, gone *place) {
 	gone.cut.Store(true)
 	for _, p := range all {
 		if p != gone {
-			fabric.SetOutage(p.Fabric, fabric.Outage{Unreachable: []clock.Origin{gone.self}, Silent: []clock.Origin{gone.self}})
+			p.Fabric.SetOutage(fabric.Outage{Unreachable: []clock.Origin{gone.self}, Silent: []clock.Origin{gone.self}})
 		}
 	}
 }
@@ -90,7 +90,7 @@ func TestUnreachableAskerGetsNothing(t *testing.T) {
 		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
 		fra, syd, tok := all[0], all[1], all[2]
 		free := time.Now().Add(time.Second)
-		fabric.KeepHome(fra.Core(), "c", "a", 0, func() bool { return time.Now().Before(free) })
+		fra.Promises().PinHome("c", "a", 0, func() bool { return time.Now().Before(free) })
 		asked := make(chan error, 1)
 		go func() { asked <- upsertAt(t.Context(), t, syd, "a", `{"n":1}`) }()
 		time.Sleep(500 * time.Millisecond)
@@ -130,7 +130,7 @@ func TestAskOfDeadProcessBlocksNobody(t *testing.T) {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(time.Second)
-		if n := fabric.OpenAsks(fra.Fabric); n != 0 {
+		if n := fabric.OpenRequests(fra.Fabric); n != 0 {
 			t.Errorf("%d asks are left", n)
 		}
 	})
@@ -143,7 +143,7 @@ func TestWaitForEvictedHomeEnds(t *testing.T) {
 		all := together(t, strong(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
 		cutOff(all, syd)
-		wait, stop := fabric.WhileHomesAnswer(t.Context(), fra.Fabric, []clock.Origin{syd.self})
+		wait, stop := fra.Fabric.Promises().WhileHomesAnswer(t.Context(), []clock.Origin{syd.self})
 		defer stop()
 		end, _ := fra.Known()
 		for _, change := range []member.Change{{Kind: member.Evict, Origin: syd.self}, {Kind: member.End, Origin: syd.self, End: end.At(syd.self)}} {

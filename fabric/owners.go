@@ -18,55 +18,55 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Some things belong to one location at a time: the right to write a strong document, the right to give a document a unique
-// value. Who owns what is data of the fabric itself, in the collection _owners, so it changes by ordinary log entries and
-// needs no messages of its own:
+// Some resources belong to one location at a time: the right to write a strong document, which is called its home, and the right
+// to use a unique value. Ownership is data of the fabric, in the collection _owners, so it changes through ordinary log entries
+// and needs no protocol of its own:
 //
-//	t:THING    {"to": ORIGIN}                                 who was given the thing; without a document it is with the
-//	                                                          location that declared the promise (schema.Promises.Owner)
-//	a:ASK      {"at": ORIGIN, "age": TIME, "until": MS, "things": [THING, ...]}    a location asks for things
-//	h:ORIGIN   {"to": ORIGIN}                                 the heir of a closed incarnation
+//	t:RESOURCE {"to": ORIGIN}  the owner; without a document it is the location that declared the constraint
+//	a:REQUEST  {"at": ORIGIN, "age": TIME, "until": MS, "things": [RESOURCE, ...]}  an ownership request
+//	h:ORIGIN   {"to": ORIGIN}  the successor of a closed incarnation
 //
-// Three rules keep each thing with one location at most, without leases, votes or clocks.
+// Three rules give each resource at most one owner, without leases, votes or clocks.
 //
-//  1. Only the owner gives a thing away, by an entry in its own log, and stops with that entry. The new owner begins when it
-//     has applied it. So it has also applied all that former owners did with the thing.
-//  2. A closed incarnation has one heir, the anchor that closed it, which names itself in an entry after the final end.
-//  3. Whoever owns what others ask for gives it to the oldest request. A request of its own counts like those of others, so
-//     two transactions that want the same things never wait for each other: the older one gets them all.
+//  1. Only the owner transfers a resource, by an entry in its own log, and it stops using the resource with that entry. The new
+//     owner starts when it has applied the entry, and with it all writes of earlier owners.
+//  2. A closed incarnation has one successor: the anchor (the member that decides on membership) that closed it. The anchor names
+//     itself in an entry once it has applied the incarnation's complete log.
+//  3. An owner grants a resource to the oldest request, its own requests included. So two transactions that need the same
+//     resources cannot deadlock: the older one gets them all.
 //
-// A thing is used when a transaction is sequenced, and at no other moment. The document that says who owns it is among what the
-// transaction has read, so a thing that was given away in between makes it stale.
+// A transaction uses a resource only at the moment when it is sequenced. Its read set includes the ownership document, so a
+// transfer after its preparation makes it stale.
 
-// OwnersCollection holds who owns what. It comes with the first promise that is declared.
+// OwnersCollection records the owner of each resource. The first declared promise (constraint) creates it.
 const OwnersCollection = "_owners"
 
-// thing is what one location owns at a time. Its identity is a hash: things that share one merely share an owner.
-type thing struct {
+// resource is something that one location owns at a time. A hash identifies it; a collision only makes two resources share an
+// owner.
+type resource struct {
 	collection *schema.Collection
-	kind       byte // thingDocument, ...
+	kind       byte // one of the constants below
 	hash       uint64
 }
 
 const (
-	thingDocument   = 'd' // the home of one document
-	thingCollection = 'c' // the home of all documents of a collection
-	thingValue      = 'v' // the right to use a unique value
+	documentHome     = 'd' // the home of one document
+	collectionHome   = 'c' // the home of all documents of a collection
+	uniqueValueRight = 'v' // the right to use a unique value
 )
 
-func thingOf(c *schema.Collection, kind byte, identity []byte) thing {
-	return thing{c, kind, xxhash.Sum64(identity)}
+func newResource(c *schema.Collection, kind byte, identity []byte) resource {
+	return resource{c, kind, xxhash.Sum64(identity)}
 }
 
-// name is the thing as asks and documents of _owners have it. Two locations may declare promises on one collection before they
-// hear of each other, each as its owner. So the owner is part of the name: once the declarations have merged, what the other one
-// gave away means nothing.
-func (t thing) name() string {
+// name identifies the resource in _owners. Two locations can declare promises on one collection concurrently, each as the
+// owner. The name includes the owner, so transfers by the losing declarer have no effect after the merge.
+func (t resource) name() string {
 	return fmt.Sprintf("%s:%d:%d:%c%016x", t.collection.StoredName(), t.collection.Generation, t.collection.Promises.Owner, t.kind, t.hash)
 }
 
-// thingNamed reads a name.
-func thingNamed(s *schema.Schema, name string) (t thing, ok bool) {
+// parseResource is the inverse of resource.name. It fails for names of a dropped collection or of an earlier owner.
+func parseResource(s *schema.Schema, name string) (t resource, ok bool) {
 	parts := strings.Split(name, ":")
 	if len(parts) != 4 || len(parts[3]) != 17 {
 		return t, false
@@ -81,33 +81,33 @@ func thingNamed(s *schema.Schema, name string) (t thing, ok bool) {
 	return t, ok && t.collection.Promises.Owner == owner
 }
 
-// homeOf is the thing whose owner alone writes a strong document.
-func homeOf(c *schema.Collection, key string) thing {
+// homeResource returns the resource whose owner alone may write a strong document.
+func homeResource(c *schema.Collection, key string) resource {
 	if c.Promises.Home == schema.HomeCollection {
-		return thingOf(c, thingCollection, nil)
+		return newResource(c, collectionHome, nil)
 	}
-	return thingOf(c, thingDocument, []byte(key))
+	return newResource(c, documentHome, []byte(key))
 }
 
-// owners is what is kept in memory of _owners: what is asked for, and who inherited.
-type owners struct {
-	mu    sync.Mutex
-	space []byte // of its documents in the store, nil before the collection exists
-	asks  map[string]ask
-	heirs map[clock.Origin]clock.Origin
-	// reserved are unique values that some location may use, by name.
+// ownershipTable is the part of _owners that stays in memory: open requests, successors and reserved unique values.
+type ownershipTable struct {
+	mu         sync.Mutex
+	space      []byte // key prefix of _owners; nil until the collection exists
+	requests   map[string]ownershipRequest
+	successors map[clock.Origin]clock.Origin
+	// reserved holds the names of the unique values that have been granted to some location.
 	reserved map[string]bool
-	busy     map[string]keeping // homes that this location does not give away, by name
-	wake     chan struct{}      // has room for one: something has changed
+	pins     map[string]homePin // homes that this location refuses to transfer, by name
+	wake     chan struct{}      // signals a change to the grant loop; capacity 1
 	// unconfirmed is set from the start until another member has answered (restart.go).
 	unconfirmed atomic.Bool
-	// live has the keys of the asks for which a commit of this process waits. Other asks of this location are from before a restart,
-	// or could not be taken back: they hold nothing up, and prepareAnswers removes them.
+	// live holds the keys of the requests on which a commit of this process waits. This location's other requests date from
+	// before a restart or could not be withdrawn. They block nothing, and prepareGrants removes them.
 	live map[string]bool
 }
 
-// await notes that a commit of this process waits for an ask.
-func (o *owners) await(key string) {
+// markLive records that a commit of this process waits on a request.
+func (o *ownershipTable) markLive(key string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.live == nil {
@@ -116,31 +116,31 @@ func (o *owners) await(key string) {
 	o.live[key] = true
 }
 
-// abandon notes that no commit waits for an ask any more.
-func (o *owners) abandon(key string) {
+// abandon records that no commit waits on a request any more.
+func (o *ownershipTable) abandon(key string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.live, key)
 }
 
-// awaited says whether a commit of this process waits for an ask.
-func (o *owners) awaited(key string) bool {
+// isLive reports whether a commit of this process waits on a request.
+func (o *ownershipTable) isLive(key string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.live[key]
 }
 
-// ask is a location's request for things.
-type ask struct {
-	key    string
-	at     clock.Origin
-	age    uint64 // the oldest is served first
-	until  int64  // wall time in milliseconds from which on nobody waits any more
-	things []string
-	wishes []wish // for rights of bounded counters, see gifts.go
+// ownershipRequest is a location's request for resources and escrow.
+type ownershipRequest struct {
+	key       string
+	at        clock.Origin
+	age       uint64 // the oldest is served first
+	until     int64  // wall time in milliseconds at which the requester stops waiting
+	resources []string
+	escrow    []escrowRequest // see escrowtransfer.go
 }
 
-func (a ask) before(b ask) int {
+func (a ownershipRequest) compare(b ownershipRequest) int {
 	if a.age != b.age {
 		return cmpUint(a.age, b.age)
 	}
@@ -154,38 +154,38 @@ func cmpUint(a, b uint64) int {
 	return 1
 }
 
-// follow begins to know the collection once it exists.
-func (o *owners) follow(c *Core) error {
+// load reads _owners from the store. It does nothing if the collection does not exist yet or is already loaded.
+func (o *ownershipTable) load(c *Core) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	in, ok := c.schema.Collection(OwnersCollection)
+	coll, ok := c.schema.Collection(OwnersCollection)
 	if !ok || o.space != nil {
 		return nil
 	}
-	o.space, o.asks, o.heirs, o.reserved = c.keys.DocumentSpace(in.Number), map[string]ask{}, map[clock.Origin]clock.Origin{}, map[string]bool{}
+	o.space, o.requests, o.successors, o.reserved = c.keys.DocumentSpace(coll.Number), map[string]ownershipRequest{}, map[clock.Origin]clock.Origin{}, map[string]bool{}
 	return each(c.db, o.space, layout.End(o.space), func(key, record []byte) error {
-		if o.saw(string(key[len(o.space):]), record); len(o.asks) > 0 {
-			o.stir()
+		if o.applyLocked(string(key[len(o.space):]), record); len(o.requests) > 0 {
+			o.notify()
 		}
 		return nil
 	})
 }
 
-// wrote tells of a key that was written, nil for a deleted one.
-func (o *owners) wrote(key, record []byte) {
-	if o.space == nil || !bytes.HasPrefix(key, o.space) { // space only changes where this is called
+// observe updates the table for a sequenced write. A nil record is a deletion.
+func (o *ownershipTable) observe(key, record []byte) {
+	if o.space == nil || !bytes.HasPrefix(key, o.space) { // only the calling goroutine changes space
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.saw(string(key[len(o.space):]), record)
+	o.applyLocked(string(key[len(o.space):]), record)
 	select {
 	case o.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (o *owners) saw(key string, record []byte) {
+func (o *ownershipTable) applyLocked(key string, record []byte) {
 	kind, rest, _ := strings.Cut(key, ":")
 	var doc value.Value
 	if record != nil && !codec.RecordHidden(record) {
@@ -193,54 +193,54 @@ func (o *owners) saw(key string, record []byte) {
 	}
 	switch kind {
 	case "t":
-		if at := strings.LastIndexByte(rest, ':') + 1; at < len(rest) && rest[at] == thingValue {
+		if at := strings.LastIndexByte(rest, ':') + 1; at < len(rest) && rest[at] == uniqueValueRight {
 			if o.reserved[rest] = !doc.IsNull(); doc.IsNull() {
 				delete(o.reserved, rest)
 			}
 		}
 	case "a":
 		if doc.IsNull() {
-			delete(o.asks, key)
+			delete(o.requests, key)
 			delete(o.live, key)
 			return
 		}
-		o.asks[key] = askOf(key, doc)
+		o.requests[key] = decodeOwnershipRequest(key, doc)
 	case "h":
 		var from clock.Origin
 		if _, err := fmt.Sscanf(rest, "%d", &from); err == nil && !doc.IsNull() {
-			o.heirs[from] = originIn(doc, "to")
+			o.successors[from] = originIn(doc, "to")
 		}
 	}
 }
 
-func askOf(key string, doc value.Value) ask {
+func decodeOwnershipRequest(key string, doc value.Value) ownershipRequest {
 	number := func(name string) uint64 {
 		v, _ := doc.Get(name)
 		n, _ := v.Int64()
 		return uint64(n)
 	}
-	a := ask{key: key, at: clock.Origin(number("at")), age: number("age"), until: int64(number("until"))}
-	things, _ := doc.Get("things")
-	for _, name := range things.Items() {
-		a.things = append(a.things, name.Str())
+	a := ownershipRequest{key: key, at: clock.Origin(number("at")), age: number("age"), until: int64(number("until"))}
+	resources, _ := doc.Get("things")
+	for _, name := range resources.Items() {
+		a.resources = append(a.resources, name.Str())
 	}
-	a.wishes = wishesIn(doc)
+	a.escrow = decodeEscrowRequests(doc)
 	return a
 }
 
-func (a ask) document() value.Value {
-	things := make([]value.Value, len(a.things))
-	for i, name := range a.things {
-		things[i] = value.String(name)
+func (a ownershipRequest) document() value.Value {
+	resources := make([]value.Value, len(a.resources))
+	for i, name := range a.resources {
+		resources[i] = value.String(name)
 	}
 	doc := value.Object(value.Member{Name: "at", Value: value.Int(int64(a.at))}, value.Member{Name: "age", Value: value.Int(int64(a.age))},
-		value.Member{Name: "until", Value: value.Int(a.until)}, value.Member{Name: "things", Value: value.Array(things...)})
-	if len(a.wishes) == 0 {
+		value.Member{Name: "until", Value: value.Int(a.until)}, value.Member{Name: "things", Value: value.Array(resources...)})
+	if len(a.escrow) == 0 {
 		return doc
 	}
-	rights := make([]value.Value, len(a.wishes))
-	for i := range a.wishes {
-		rights[i] = a.wishes[i].value()
+	rights := make([]value.Value, len(a.escrow))
+	for i := range a.escrow {
+		rights[i] = a.escrow[i].value()
 	}
 	return doc.With("rights", value.Array(rights...))
 }
@@ -251,80 +251,81 @@ func originIn(doc value.Value, name string) clock.Origin {
 	return clock.Origin(n)
 }
 
-// values lists the unique values that some location may use.
-func (o *owners) values() []string {
+// reservedValues lists the unique values that have been granted to some location.
+func (o *ownershipTable) reservedValues() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return sortedKeys(o.reserved)
 }
 
-// open lists what is asked for, oldest first.
-func (o *owners) open() []ask {
+// openRequests lists the open requests, oldest first.
+func (o *ownershipTable) openRequests() []ownershipRequest {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := make([]ask, 0, len(o.asks))
-	for _, a := range o.asks {
+	out := make([]ownershipRequest, 0, len(o.requests))
+	for _, a := range o.requests {
 		out = append(out, a)
 	}
-	slices.SortFunc(out, ask.before)
+	slices.SortFunc(out, ownershipRequest.compare)
 	return out
 }
 
-// heir is who decides for an origin: itself, or once it is closed the one that inherited, which may be closed too.
-func (o *owners) heir(of clock.Origin) clock.Origin {
+// successor returns the origin that decides in place of another: the origin itself, or the last of its chain of successors.
+func (o *ownershipTable) successor(origin clock.Origin) clock.Origin {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for range len(o.heirs) + 1 {
-		next, closed := o.heirs[of]
+	for range len(o.successors) + 1 {
+		next, closed := o.successors[origin]
 		if !closed {
 			break
 		}
-		of = next
+		origin = next
 	}
-	return of
+	return origin
 }
 
-// ownerKey is where _owners says who was given a thing.
+// ownerKey returns the store key of a resource's ownership document, or nil if _owners does not exist.
 func ownerKey(c *Core, s *schema.Schema, name string) []byte {
-	in, ok := s.Collection(OwnersCollection)
+	coll, ok := s.Collection(OwnersCollection)
 	if !ok {
 		return nil
 	}
-	return c.keys.Document(nil, in.Number, "t:"+name)
+	return c.keys.Document(nil, coll.Number, "t:"+name)
 }
 
-// owner says who owns a thing as of a record of _owners.
-func (o *owners) owner(t thing, record []byte) (at clock.Origin, given bool) {
+// owner returns the owner of a resource according to its record in _owners, and whether it got there by a transfer.
+func (o *ownershipTable) owner(t resource, record []byte) (at clock.Origin, transferred bool) {
 	if at = t.collection.Promises.Owner; record != nil && !codec.RecordHidden(record) {
 		doc, _ := value.Parse(codec.RecordText(record), storedLimits)
 		if to := originIn(doc, "to"); to != 0 {
-			at, given = to, true
+			at, transferred = to, true
 		}
 	}
-	return o.heir(at), given
+	return o.successor(at), transferred
 }
 
-// HomeOf tells which location alone writes a document now, as far as is known here; 0 when every location does.
-func HomeOf(c *Core, collection, key string) (clock.Origin, error) {
+// Home returns the only location that may write a document, as far as this location knows, or 0 if every location may.
+func (ps *Promises) Home(collection, key string) (clock.Origin, error) {
+	c := ps.core
 	state := c.state.Load()
-	in, ok := state.schema.Collection(collection)
-	if !ok || !in.Promises.Strong() {
+	coll, ok := state.schema.Collection(collection)
+	if !ok || !coll.Promises.Strong() {
 		return 0, nil
 	}
-	home := homeOf(in, key)
+	home := homeResource(coll, key)
 	okey := ownerKey(c, state.schema, home.name())
 	if okey == nil {
-		return c.owners.heir(in.Promises.Owner), nil
+		return ps.owners.successor(coll.Promises.Owner), nil
 	}
 	record, _, err := c.db.Get(okey)
 	if err != nil {
 		return 0, err
 	}
-	o, _ := c.owners.owner(home, record)
+	o, _ := ps.owners.owner(home, record)
 	return o, nil
 }
 
-// joined says whether an origin takes part and may still write.
+// joined reports whether an origin is a member that may still write.
 func joined(members member.Table, o clock.Origin) bool {
 	return members.StateOf(o) == member.Joined
 }
@@ -334,7 +335,7 @@ func ownersFor(s *schema.Schema, w *Write) []Write {
 	extra, _ := w.Document.Get("extra")
 	promises, _ := extra.Get(schema.ExtraPromises)
 	_, exists := s.Collection(OwnersCollection)
-	if promises.Str() == "" && !schema.HasRights(extra) || exists {
+	if promises.Str() == "" && !schema.HasEscrow(extra) || exists {
 		return nil
 	}
 	spec := CollectionSpec{Name: OwnersCollection, Type: DocumentCollection, Model: "DOC", System: true}

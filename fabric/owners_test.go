@@ -200,7 +200,7 @@ func TestHomeFollowsDemand(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, p := range all {
-			if home, err := fabric.HomeOf(p.Core(), "c", "a"); home != syd.self || err != nil {
+			if home, err := p.Promises().Home("c", "a"); home != syd.self || err != nil {
 				t.Errorf("%s says that the home is %v, %v", p.name, home, err)
 			}
 			if got := text(t, p.Fabric, "c", "a"); got != `{"n":2}` {
@@ -381,7 +381,7 @@ func TestHeirsGoOn(t *testing.T) {
 			t.Errorf("a document was written %v after its home was closed, without asking the heir", d)
 		}
 		time.Sleep(time.Second)
-		if home, err := fabric.HomeOf(fra.Core(), "c", "a"); home != tok.self || err != nil || text(t, fra.Fabric, "c", "a") != `{"n":2}` {
+		if home, err := fra.Promises().Home("c", "a"); home != tok.self || err != nil || text(t, fra.Fabric, "c", "a") != `{"n":2}` {
 			t.Errorf("the home is %v, %v, the document %s", home, err, text(t, fra.Fabric, "c", "a"))
 		}
 	})
@@ -395,12 +395,12 @@ func TestHomesAreMovedAndEmptied(t *testing.T) {
 		fra, syd, tok := all[0], all[1], all[2]
 		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
 		took(t, syd, fabric.NewWrite(fabric.Insert, "c", "b", parse(t, `{"n":0}`)))
-		if err := fabric.MoveHome(t.Context(), tok.Fabric, "c", "a", "syd"); err != nil {
+		if err := tok.Fabric.Promises().MoveHome(t.Context(), "c", "a", "syd"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		in, _ := fra.Collection("c")
-		if h, err := fabric.HomesOf(fra.Fabric, in); err != nil || h.Owner != fra.self || h.Given[syd.self] != 2 || len(h.Waiting) > 0 {
+		if h, err := fra.Fabric.Promises().CountHomes(in); err != nil || h.Owner != fra.self || h.Given[syd.self] != 2 || len(h.Waiting) > 0 {
 			t.Errorf("homes: %+v, %v", h, err)
 		}
 		if err := tok.Truncate(t.Context(), "c"); err != nil {

@@ -11,42 +11,42 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// The positions of readers lie among the state records, under the identity of their stream: a snapshot that is taken in gives the
-// collections and the batches of messages other numbers, and leaves positions where they are. A record has the run of numbers in which
-// it was written (StateLine), the first batch that is still needed, and the data.
+// Reader positions are state records, keyed by the identity of their stream. Installing a snapshot renumbers collections and
+// batches but leaves positions alone. So a record holds the numbering under which it was written (StateLine), the first batch
+// that is still needed, and the data.
 
-// positionsOf is the beginning of the keys of all positions of a stream, or of what they have skipped.
-func positionsOf(keys layout.Keys, letter byte, of schema.Identity) []byte {
-	return append(append(keys.State(letter), of.Text()...), 0)
+// positionsOf returns the key prefix of a stream's positions, or of their counts of skipped messages.
+func positionsOf(keys layout.Keys, letter byte, stream schema.Identity) []byte {
+	return append(append(keys.State(letter), stream.Text()...), 0)
 }
 
 // position stores one position with the transaction.
 func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
-	in, err := streamOf(p.schema, w.Stream)
+	coll, err := streamOf(p.schema, w.Stream)
 	switch {
 	case err != nil:
 		return err
 	case w.Name == "" || len(w.Name) > c.limits.KeyBytes:
-		return failure(BadArgument, "the name of a position has 1 to %d bytes, this one has %d", c.limits.KeyBytes, len(w.Name)).in(in.Name, "")
-	case len(w.Data) > mostPositionBytes:
-		return failure(TooLarge, "a position has %d bytes, at most %d are allowed", len(w.Data), mostPositionBytes).in(in.Name, "")
+		return failure(BadArgument, "the name of a position has 1 to %d bytes, this one has %d", c.limits.KeyBytes, len(w.Name)).in(coll.Name, "")
+	case len(w.Data) > maxPositionBytes:
+		return failure(TooLarge, "a position has %d bytes, at most %d are allowed", len(w.Data), maxPositionBytes).in(coll.Name, "")
 	}
-	space := positionsOf(c.keys, layout.StatePositions, in.Identity())
+	space := positionsOf(c.keys, layout.StatePositions, coll.Identity())
 	key := append(space[:len(space):len(space)], w.Name...)
 	if w.Data == nil {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: key},
-			sequencer.Put{Key: append(positionsOf(c.keys, layout.StateSkipped, in.Identity()), w.Name...)})
+			sequencer.Put{Key: append(positionsOf(c.keys, layout.StateSkipped, coll.Identity()), w.Name...)})
 		return nil
 	}
-	if _, there, failed := c.db.Get(key); failed != nil {
-		return failure(Failed, "reading a position of %s failed", in.Name).from(failed)
-	} else if !there {
-		all, failed := c.take(space, layout.End(space), mostPositions)
+	if _, exists, failed := c.db.Get(key); failed != nil {
+		return failure(Failed, "reading a position of %s failed", coll.Name).from(failed)
+	} else if !exists {
+		all, failed := c.take(space, layout.End(space), maxPositions)
 		switch {
 		case failed != nil:
-			return failure(Failed, "reading the positions of %s failed", in.Name).from(failed)
-		case len(all) == mostPositions:
-			return failure(TooLarge, "the stream %s has %d positions already, and cannot have more", in.Name, mostPositions).in(in.Name, "")
+			return failure(Failed, "reading the positions of %s failed", coll.Name).from(failed)
+		case len(all) == maxPositions:
+			return failure(TooLarge, "the stream %s has %d positions already, and cannot have more", coll.Name, maxPositions).in(coll.Name, "")
 		}
 	}
 	p.Puts = append(p.Puts, sequencer.Put{Key: key, Value: append(layout.Long(layout.Number(nil, c.line), max(w.Passed, 1)), w.Data...)})
@@ -54,9 +54,9 @@ func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
 }
 
 // eachPosition visits the positions of a stream.
-func eachPosition(r kv.Reader, c *Core, in *schema.Collection, visit func(Position) bool) error {
-	space := positionsOf(c.keys, layout.StatePositions, in.Identity())
-	skipped := positionsOf(c.keys, layout.StateSkipped, in.Identity())
+func eachPosition(r kv.Reader, c *Core, coll *schema.Collection, visit func(Position) bool) error {
+	space := positionsOf(c.keys, layout.StatePositions, coll.Identity())
+	skipped := positionsOf(c.keys, layout.StateSkipped, coll.Identity())
 	it, err := r.Scan(space, layout.End(space))
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func eachPosition(r kv.Reader, c *Core, in *schema.Collection, visit func(Positi
 			return fmt.Errorf("position %x has %d bytes: %w", it.Key(), len(record), kv.ErrCorrupt)
 		}
 		p := Position{Name: string(it.Key()[len(space):]), Data: append([]byte{}, record[12:]...)}
-		if in.Local || binary.BigEndian.Uint32(record) == c.line {
+		if coll.Local || binary.BigEndian.Uint32(record) == c.line {
 			p.Passed = binary.BigEndian.Uint64(record[4:])
 		}
 		data, found, err := r.Get(append(skipped[:len(skipped):len(skipped)], p.Name...))
@@ -76,8 +76,8 @@ func eachPosition(r kv.Reader, c *Core, in *schema.Collection, visit func(Positi
 			return err
 		}
 		if found {
-			in := codec.NewReader("skipped messages", data)
-			p.Skipped = in.Uvarint()
+			dec := codec.NewReader("skipped messages", data)
+			p.Skipped = dec.Uvarint()
 		}
 		if !visit(p) {
 			break

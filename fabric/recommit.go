@@ -14,56 +14,64 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Recommit commits the transactions of an ended incarnation again that no other location has, from the records of EachUnsent
-// and in their order. Each becomes one new transaction, with every promise checked, or is listed whole among the conflicts.
+// Recommit commits again the transactions of an ended incarnation that no other location has, in the order of EachUnsent. Each
+// becomes one new transaction with all declared constraints checked, or is stored whole among the conflicts.
 //
-// It becomes one when each place that it wrote still holds what the transaction had seen there. Where that is unknown, nobody
-// may have written to the document since. Operations that only add to what is there (counters, sets, extremes), points of
-// time series and messages need no more than the document or the collection. The strong documents that it read must be unchanged.
+// A transaction is committed if every path that it wrote still holds the value that it saw. Where that value is unknown, the
+// document must be unchanged. Commutative operations (counters, sets, extremes), points and messages need only their document
+// or collection. The strong documents that it read must be unchanged.
 //
-// New collections and indexes are made again (redeclare). What is never committed again: other changes to the schema, those to
-// members, writes to collections of the system's own, and what came of messages of a global subscription: those are delivered again.
+// New collections and indexes are created again (redeclare). Other schema changes, membership changes and writes to system
+// collections are never recommitted. Neither are the effects of messages of a global subscription, which are delivered again.
 //
-// It belongs to one goroutine. Doing a transaction twice does no harm within IdempotencyWindowMs.
+// It is not safe for concurrent use. Repeating a transaction within IdempotencyWindowMs is harmless.
 type Recommit struct {
 	Fabric *Fabric
-	// Own says which collections are the system's own.
+	// Own reports whether a collection belongs to the system.
 	Own func(collection string) bool
-	// redone has the documents that only transactions of this run have written since the old incarnation saw them, with the
-	// newest stamp of these.
+	// redone holds the documents that only this run has written since the old incarnation saw them. The value is the stamp of the
+	// newest such write.
 	redone map[documentID]clock.Stamp
-	// refused has the documents that refused transactions wrote, which later ones may have seen. It is true for those that they
-	// made or removed: a document with this key is another one.
+	// refused holds the documents that refused transactions wrote, and that later ones may have seen. The value is true if the
+	// transaction created or removed the document, so that the key now names a different one.
 	refused map[documentID]bool
 }
 
-// Recommitted is what became of an old transaction.
-type Recommitted uint8
+// RecommitOutcome is the outcome for one unsent transaction.
+type RecommitOutcome uint8
 
 const (
-	// Needless transactions are with the other locations, were done again by the client, or hold nothing to commit.
-	Needless Recommitted = iota
-	// Again committed ones are in the fabric as a new transaction.
-	Again
-	// Listed ones were refused, and are among the conflicts.
-	Listed
+	// RecommitSkipped means that other locations have the transaction, the client repeated it, or it holds nothing to commit.
+	RecommitSkipped RecommitOutcome = iota
+	// RecommitDone means that the transaction was committed as a new one.
+	RecommitDone
+	// RecommitRefused means that the transaction was refused and is stored among the conflicts.
+	RecommitRefused
 )
 
-// recommitAttempts is how often a transaction is planned anew when others write the same documents meanwhile.
+// recommitAttempts limits how often a transaction is planned again after conflicts with concurrent writers.
 const recommitAttempts = 16
 
 // reasonSalvaged begins the reason of a conflict that holds a write of a refused transaction. The refusal follows.
 const reasonSalvaged = "salvaged"
 
-// Entry does one transaction. After an error it is to be tried again later.
-func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) (Recommitted, error) {
+// Entry recommits one transaction. After an error the caller retries it later.
+func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
 	old, err := r.read(stamp, record)
 	if err != nil || old == nil {
-		return Needless, err
+		return RecommitSkipped, err
 	}
 	if len(old.schema) > 0 {
-		return r.redeclared(ctx, old)
+		return r.redeclareAll(ctx, old)
 	}
+	if old.shared {
+		return r.eachDocument(ctx, old)
+	}
+	return r.transaction(ctx, old)
+}
+
+// transaction commits an old transaction again, or stores it among the conflicts.
+func (r *Recommit) transaction(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
 	refusal := ""
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.plan(old)
@@ -76,85 +84,88 @@ func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) 
 		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.name})
 		switch code := CodeOf(err); {
 		case err == nil:
-			r.committed(p, receipt.Stamp)
-			return Again, nil
+			r.recordCommit(p, receipt.Stamp)
+			return RecommitDone, nil
 		case code == RevConflict || code == KeyExists || code == NotFound || code == Conflict:
 			if attempt == recommitAttempts {
 				refusal = err.Error()
 			}
-		case code == "" || passing(code):
-			return Needless, err
+		case code == "" || isTransient(code):
+			return RecommitSkipped, err
 		default:
 			refusal = err.Error()
 		}
 	}
-	return Listed, r.list(ctx, old, refusal)
+	return RecommitRefused, r.storeAsConflicts(ctx, old, refusal)
 }
 
-// passing says whether a refusal is about the state of this location or of others, not about the transaction.
-func passing(code Code) bool {
+// isTransient reports whether an error is caused by the state of a location and not by the transaction.
+func isTransient(code Code) bool {
 	return slices.Contains([]Code{Overloaded, ReadOnly, Closed, Failed, Timeout, UpgradeNeeded, HomeUnreachable, RightsUnreachable}, code)
 }
 
-// unsent is an old transaction.
-type unsent struct {
+// unsentTransaction is a transaction of an ended incarnation that no other location received.
+type unsentTransaction struct {
 	stamp  clock.Stamp
 	name   string       // its idempotency key
-	seen   clock.Vector // what it had seen and is in the fabric
+	seen   clock.Vector // the part of its dependencies that the fabric still has
 	docs   []*unsentDocument
 	other  []codec.Change // Points, Messages and Truncate
-	client [][]byte       // hashes of the idempotency keys of clients
+	client [][]byte       // idempotency records of clients, which begin with the hash of the key
 	schema []*unsentDocument
 	reads  []strongRead
+	shared bool // its documents were independent writes
 }
 
-// unsentDocument is what it did to one document.
+// unsentDocument is the change that an unsentTransaction made to one document.
 type unsentDocument struct {
 	documentID
 	ops    []crdt.Op
-	before []crdt.Op // what it wrote over, where that is known: the operations that would write it
+	before []crdt.Op // operations that would restore the overwritten values, where they are known
 }
 
-// read gives nil when there is nothing to commit.
-func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsent, error) {
+// read decodes a record. It returns nil if there is nothing to commit.
+func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, error) {
 	e, err := codec.DecodeLogRecord(stamp.Origin, stamp.Time, record, codec.Past{})
 	if err != nil {
 		return nil, err
 	}
 	members := r.Fabric.Core().state.Load().members
-	was, _ := members.ByOrigin(stamp.Origin)
-	if was.State != member.Closed {
+	writer, _ := members.ByOrigin(stamp.Origin)
+	if writer.State != member.Closed {
 		return nil, failure(Failed, "incarnation %s has not ended yet", stamp.Origin)
 	}
-	if stamp.Time <= was.End {
+	if stamp.Time <= writer.End {
 		return nil, nil
 	}
 	changes, err := codec.DecodeChanges(e.Body)
 	if err != nil {
 		return nil, err
 	}
-	if advancesSlice(changes) {
+	if advancesPartition(changes) {
 		return nil, nil
 	}
 	before, err := codec.DecodeChanges(e.Local)
 	if err != nil {
 		return nil, err
 	}
-	old := &unsent{stamp: stamp, name: "salvaged " + stamp.String(), seen: withClosed(e.Deps, members, false)}
+	old := &unsentTransaction{stamp: stamp, name: "salvaged " + stamp.String(), seen: withClosed(e.Deps, members, false)}
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchema(ch):
 			if name, _ := collectionNamed(ch.Key); !r.Own(name) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
-		case ch.Kind == codec.Messages && publishes(ch.Collection): // the writes publish their changes again
-		case !r.Own(SchemaOf(r.Fabric).NameOf(ch.Collection, ch.Generation)):
+		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // the writes publish their changes again
+		case !r.Own(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):
 			old.add(ch)
 		}
 	}
 	for i := range before {
 		if listsReads(&before[i]) {
 			old.reads = decodeReads(&before[i])
+		} else if marksShared(&before[i]) {
+			old.shared = true
 		} else if d := old.document(&before[i]); d != nil {
 			d.before = append(d.before, before[i].Ops...)
 		}
@@ -165,16 +176,16 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsent, error) {
 	return old, nil
 }
 
-func (t *unsent) add(ch *codec.Change) {
+func (t *unsentTransaction) add(ch *codec.Change) {
 	switch ch.Kind {
 	case codec.Idempotency:
 		if len(ch.Data) >= 16 {
-			t.client = append(t.client, ch.Data[:16])
+			t.client = append(t.client, ch.Data)
 		}
 	case codec.Points, codec.Messages, codec.Truncate:
 		t.other = append(t.other, *ch)
 	case codec.Document:
-		// Rights that were given away ended with the incarnation. What had expired expires again.
+		// Escrow transfers ended with the incarnation, and expired documents will expire again, so both are dropped.
 		ops := slices.DeleteFunc(slices.Clone(ch.Ops), func(op crdt.Op) bool { return op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire })
 		if len(ops) == 0 {
 			return
@@ -188,7 +199,7 @@ func (t *unsent) add(ch *codec.Change) {
 	}
 }
 
-func (t *unsent) document(ch *codec.Change) *unsentDocument {
+func (t *unsentTransaction) document(ch *codec.Change) *unsentDocument {
 	id := documentID{ch.Collection, ch.Generation, ch.Key}
 	if i := slices.IndexFunc(t.docs, func(d *unsentDocument) bool { return d.documentID == id }); i >= 0 {
 		return t.docs[i]
@@ -196,43 +207,43 @@ func (t *unsent) document(ch *codec.Change) *unsentDocument {
 	return nil
 }
 
-// replan is what an old transaction comes to now.
-type replan struct {
-	done    bool // nothing is to be committed: outcome says why
-	outcome Recommitted
-	refusal string
-	writes  []Write
-	batches []MessagesWrite
-	alone   []documentID // documents that nobody else has written since
+// recommitPlan is the new transaction that replaces an unsent one.
+type recommitPlan struct {
+	done      bool // nothing is to be committed: outcome says why
+	outcome   RecommitOutcome
+	refusal   string
+	writes    []Write
+	batches   []MessagesWrite
+	untouched []documentID // documents that no other writer has changed since
 }
 
-func (r *Recommit) plan(old *unsent) (p replan, err error) {
+func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 	v := r.Fabric.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
-	if p.outcome, p.done, err = old.committed(v); p.done || err != nil {
+	if p.outcome, p.done, err = old.alreadyCommitted(v); p.done || err != nil {
 		return p, err
 	}
 	if p.writes, p.refusal, err = old.checkReads(v); p.refusal != "" || err != nil {
 		return p, err
 	}
 	for _, d := range old.docs {
-		now, err := present(v, d)
+		replay, err := replayDocument(v, d)
 		if err != nil {
 			return p, err
 		}
-		other, refused := r.refused[d.documentID]
-		if other && len(d.ops[0].Path) > 0 {
+		replacedDocument, refused := r.refused[d.documentID]
+		if replacedDocument && len(d.ops[0].Path) > 0 {
 			p.refusal = "the document " + d.collection + "/" + d.key + " is not the one that it changed, which was refused as well"
 			return p, nil
 		}
-		alone := now.touched == r.redone[d.documentID] || old.seen.Covers(now.touched)
-		if p.refusal = now.refuses(alone && !refused); p.refusal != "" {
+		untouched := replay.touched == r.redone[d.documentID] || old.seen.Covers(replay.touched)
+		if p.refusal = replay.refusal(untouched && !refused); p.refusal != "" {
 			return p, nil
 		}
-		if alone {
-			p.alone = append(p.alone, d.documentID)
+		if untouched {
+			p.untouched = append(p.untouched, d.documentID)
 		}
-		w, err := now.write()
+		w, err := replay.write()
 		if err != nil {
 			p.refusal = err.Error()
 			return p, nil
@@ -246,14 +257,14 @@ func (r *Recommit) plan(old *unsent) (p replan, err error) {
 			return p, nil
 		}
 		if ch.Kind == codec.Messages {
-			if in, ok := v.Collection(ch.Collection); !ok || in.Generation != ch.Generation {
+			if coll, ok := v.Collection(ch.Collection); !ok || coll.Generation != ch.Generation {
 				p.refusal = fmt.Sprintf("the stream %s that it published to does not exist", ch.Collection)
 				return p, nil
 			}
 			p.batches = append(p.batches, MessagesWrite{Stream: ch.Collection, Batch: ch.Data, Stored: true})
 			continue
 		}
-		w, err := pointsAgain(r.Fabric, ch)
+		w, err := pointWrites(r.Fabric, ch)
 		if err != nil {
 			p.refusal = err.Error()
 			return p, nil
@@ -263,45 +274,45 @@ func (r *Recommit) plan(old *unsent) (p replan, err error) {
 	return p, nil
 }
 
-// committed looks whether the transaction, or the client's request that it was, has been committed since.
-func (t *unsent) committed(v *View) (outcome Recommitted, done bool, err error) {
+// alreadyCommitted reports whether the transaction, or the client request behind it, has been committed since.
+func (t *unsentTransaction) alreadyCommitted(v *View) (outcome RecommitOutcome, done bool, err error) {
 	_, done, err = v.reader.Get(v.core.keys.Idempotency(idempotencyHash(t.name)))
 	if done || err != nil {
-		return Again, done, err
+		return RecommitDone, done, err
 	}
-	for _, hash := range t.client {
-		if _, done, err = v.reader.Get(v.core.keys.Idempotency(hash)); done || err != nil {
-			return Needless, done, err
+	for _, record := range t.client {
+		if _, done, err = v.reader.Get(v.core.keys.Idempotency(record[:16])); done || err != nil {
+			return RecommitSkipped, done, err
 		}
 	}
-	return Needless, false, nil
+	return RecommitSkipped, false, nil
 }
 
-// committed notes which documents still are as the old incarnation had them.
-func (r *Recommit) committed(p replan, stamp clock.Stamp) {
+// recordCommit records which documents only this run has changed since the old incarnation saw them.
+func (r *Recommit) recordCommit(p recommitPlan, stamp clock.Stamp) {
 	if r.redone == nil {
 		r.redone = map[documentID]clock.Stamp{}
 	}
-	for _, id := range p.alone {
+	for _, id := range p.untouched {
 		if !stamp.IsZero() {
 			r.redone[id] = stamp
 		}
 	}
 }
 
-// pointsAgain gives the points of a change as writes. Points are a union, so that nothing needs to be compared.
-func pointsAgain(f *Fabric, ch *codec.Change) ([]Write, error) {
+// pointWrites returns the points of a change as writes. Points merge by union, so they need no conflict check.
+func pointWrites(f *Fabric, ch *codec.Change) ([]Write, error) {
 	list, err := value.Parse(f.AppendPoints(nil, *ch), storedLimits)
 	if err != nil {
 		return nil, err
 	}
-	in, ok := f.Core().state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
-	if !ok || in.Series == nil {
+	coll, ok := f.Core().state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+	if !ok || coll.Series == nil {
 		return nil, failure(CollectionNotFound, "the collection %s that it wrote to does not exist", ch.Collection)
 	}
 	writes := make([]Write, 0, len(list.Items()))
 	for _, point := range list.Items() {
-		writes = append(writes, NewWrite(Insert, in.Name, "", point))
+		writes = append(writes, NewWrite(Insert, coll.Name, "", point))
 	}
 	return writes, nil
 }

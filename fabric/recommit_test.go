@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -75,9 +76,9 @@ func (w *ended) writes(text string) (out []fabric.Write) {
 }
 
 // redo commits again what the old location wrote after a time, and tells what became of each transaction.
-func (w *ended) redo(after clock.Time) (fates []fabric.Recommitted) {
+func (w *ended) redo(after clock.Time) (fates []fabric.RecommitOutcome) {
 	w.t.Helper()
-	err := fabric.EachUnsent(w.old, after, func(stamp clock.Stamp, record []byte) error {
+	err := w.old.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
 		fate, err := w.again.Entry(context.Background(), stamp, record)
 		fates = append(fates, fate)
 		return err
@@ -106,32 +107,32 @@ func (w *ended) lost() string {
 
 func TestUnsentTransactionsAreCommittedWhereNothingElseHappened(t *testing.T) {
 	t.Parallel()
-	const done, listed = fabric.Again, fabric.Listed
+	const done, listed = fabric.RecommitDone, fabric.RecommitRefused
 	for _, c := range []struct {
 		name   string
 		before string   // at both
 		old    []string // transactions at the old location
 		since  string   // written by others
-		want   []fabric.Recommitted
+		want   []fabric.RecommitOutcome
 		texts  map[string]string
 		lost   []string
 	}{
-		{name: "new document", old: []string{`insert a {"x":1}`}, want: []fabric.Recommitted{done}, texts: map[string]string{"a": `{"x":1}`}},
+		{name: "new document", old: []string{`insert a {"x":1}`}, want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": `{"x":1}`}},
 		{name: "another field was written", before: `insert a {"x":1,"y":1}`, old: []string{`update a {"x":2}`, `update a {"x":3}`}, since: `update a {"y":2}`,
-			want: []fabric.Recommitted{done, done}, texts: map[string]string{"a": `{"x":3,"y":2}`}},
+			want: []fabric.RecommitOutcome{done, done}, texts: map[string]string{"a": `{"x":3,"y":2}`}},
 		{name: "the field was written", before: `insert a {"x":1,"y":1}`, old: []string{`update a {"x":2,"y":2}`}, since: `update a {"x":3}`,
-			want: []fabric.Recommitted{listed}, texts: map[string]string{"a": `{"x":3,"y":1}`}, lost: []string{`a x 2`, `a y 2`}},
+			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":3,"y":1}`}, lost: []string{`a x 2`, `a y 2`}},
 		{name: "the key was taken", old: []string{"insert a {\"x\":1}\ninsert b {\"x\":1}"}, since: `insert a {"x":2}`,
-			want: []fabric.Recommitted{listed}, texts: map[string]string{"a": `{"x":2}`, "b": ``}, lost: []string{`a  {"x":1}`, `b  {"x":1}`}},
+			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":2}`, "b": ``}, lost: []string{`a  {"x":1}`, `b  {"x":1}`}},
 		{name: "a counter", before: `insert a {"n":1}`, old: []string{`update a {"n":4}`}, since: `update a {"n":3}`,
-			want: []fabric.Recommitted{done}, texts: map[string]string{"a": `{"n":6}`}},
-		{name: "a removal", before: `insert a {"x":1}`, old: []string{`remove a`}, want: []fabric.Recommitted{done}, texts: map[string]string{"a": ``}},
+			want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": `{"n":6}`}},
+		{name: "a removal", before: `insert a {"x":1}`, old: []string{`remove a`}, want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": ``}},
 		{name: "a removal of what was written", before: `insert a {"x":1}`, old: []string{`remove a`}, since: `update a {"x":2}`,
-			want: []fabric.Recommitted{listed}, texts: map[string]string{"a": `{"x":2}`}, lost: []string{`a  null`}},
+			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":2}`}, lost: []string{`a  null`}},
 		{name: "what was removed", before: `insert a {"x":1}`, old: []string{`update a {"x":2}`}, since: `remove a`,
-			want: []fabric.Recommitted{listed}, texts: map[string]string{"a": ``}, lost: []string{`a x 2`}},
+			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": ``}, lost: []string{`a x 2`}},
 		{name: "what follows a refused one", before: `insert a {"x":1}`, old: []string{"update a {\"x\":2}\ninsert b {}", `update a {"x":3}`, `update b {"z":1}`, `insert c {}`},
-			since: `insert b {"w":1}`, want: []fabric.Recommitted{listed, listed, listed, done}, texts: map[string]string{"a": `{"x":1}`, "b": `{"w":1}`, "c": `{}`},
+			since: `insert b {"w":1}`, want: []fabric.RecommitOutcome{listed, listed, listed, done}, texts: map[string]string{"a": `{"x":1}`, "b": `{"w":1}`, "c": `{}`},
 			lost: []string{`a x 2`, `b  {}`, `a x 3`, `b z 1`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -183,7 +184,7 @@ func TestUnsentTransactionsAreCommittedOnce(t *testing.T) {
 		}
 	})
 	for range 2 {
-		if fates := w.redo(after); len(fates) != 2 || fates[0] != fabric.Again || fates[1] != fabric.Needless {
+		if fates := w.redo(after); len(fates) != 2 || fates[0] != fabric.RecommitDone || fates[1] != fabric.RecommitSkipped {
 			t.Errorf("the transactions became %d", fates)
 		}
 	}
@@ -212,7 +213,7 @@ func TestUnsentCollectionsAreCreatedAgain(t *testing.T) {
 	if err := w.old.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
 		t.Fatal(err)
 	}
-	if fates := w.redo(after); !slices.Equal(fates, []fabric.Recommitted{fabric.Again, fabric.Again, fabric.Again, fabric.Listed}) {
+	if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitRefused}) {
 		t.Errorf("the transactions became %d", fates)
 	}
 	if got := text(t, w.home, "new", "a"); got != `{"x":1}` {
@@ -231,23 +232,23 @@ func TestUnsentCollectionsAreCreatedAgain(t *testing.T) {
 func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 	t.Parallel()
 	w := newEnded(t)
-	key := fabric.SliceKey("one", "0")
+	key := fabric.PartitionKey("one", "0")
 	w.both(func(f *fabric.Fabric) {
 		if _, err := f.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := fabric.ShareSubscriptions(t.Context(), f); err != nil {
+		if err := reserved.Ensure(t.Context(), f, reserved.Slices); err != nil {
 			t.Fatal(err)
 		}
 	})
 	term := value.Object(value.Member{Name: "term", Value: value.String("old")})
-	begun, err := w.old.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.SlicesCollection, key, term)}})
+	begun, err := w.old.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, key, term)}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, tx := range []fabric.Transaction{
 		{Writes: w.writes(`insert result {"x":1}`), Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf("result")}},
-			Positions: []fabric.PositionWrite{{Stream: "s", Slice: &fabric.SliceWrite{Key: key, Term: "old", Reached: fabric.Reached{Done: clock.VectorOf(clock.Row{Origin: 2, Time: 1})}}}}},
+			Positions: []fabric.PositionWrite{{Stream: "s", Partition: &fabric.PartitionWrite{Key: key, Term: "old", Checkpoint: fabric.Checkpoint{Done: clock.VectorOf(clock.Row{Origin: 2, Time: 1})}}}}},
 		{Writes: w.writes(`insert other {"x":1}`)},
 	} {
 		if _, err := w.old.Commit(t.Context(), tx); err != nil {
@@ -255,7 +256,7 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 		}
 	}
 	fates := w.redo(begun.Stamp.Time)
-	if !slices.Contains(fates, fabric.Again) {
+	if !slices.Contains(fates, fabric.RecommitDone) {
 		t.Errorf("what did not handle messages came to %v", fates)
 	}
 	v := w.home.View()

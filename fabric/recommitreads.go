@@ -30,12 +30,12 @@ func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1)
 // logReads adds the list to a transaction. A write that changes a document without a precondition depends on nothing, unless the
 // transaction is interactive.
 func logReads(p *Prepared, t *Transaction) {
-	if len(p.Body) == 0 || len(p.needs.things) == 0 || p.Lacks() {
+	if len(p.Body) == 0 || len(p.needs.resources) == 0 || p.Lacks() {
 		return
 	}
 	var list []value.Value
-	add := func(in *schema.Collection, key string, digest int64) {
-		id := in.Identity()
+	add := func(coll *schema.Collection, key string, digest int64) {
+		id := coll.Identity()
 		list = append(list, value.Array(value.String(id.Name), value.Int(int64(id.Generation)), value.String(key), value.Int(digest)))
 	}
 	conditional := t.interactive || slices.ContainsFunc(t.Writes, func(w Write) bool { return w.IfRev != "" })
@@ -48,8 +48,8 @@ func logReads(p *Prepared, t *Transaction) {
 			add(d.collection, d.key, 0)
 		}
 	}
-	for _, in := range p.needs.scanned {
-		add(in, "", 0)
+	for _, coll := range p.needs.scanned {
+		add(coll, "", 0)
 	}
 	if len(list) > 0 {
 		p.Local = codec.AppendChange(p.Local, codec.Change{Kind: codec.Document, Collection: OwnersCollection, Key: readsKey,
@@ -61,10 +61,10 @@ func listsReads(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
 }
 
-// loggedReads keeps only the list of the local part of a log record.
+// loggedReads extracts two changes from the local part of a log record: the list of reads and the mark of a shared commit.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)
-	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !listsReads(&ch) }), err
+	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !listsReads(&ch) && !marksShared(&ch) }), err
 }
 
 func decodeReads(ch *codec.Change) (out []strongRead) {
@@ -78,26 +78,27 @@ func decodeReads(ch *codec.Change) (out []strongRead) {
 	return out
 }
 
-// checkReads returns why an old transaction must be refused, or else the writes that make its new commit check the same at the homes.
-func (t *unsent) checkReads(v *View) (guards []Write, refusal string, err error) {
+// checkReads returns why an old transaction must be refused. Otherwise it returns precondition writes, so that the new commit
+// repeats the check once this location holds the documents' homes (the right to write them).
+func (t *unsentTransaction) checkReads(v *View) (guards []Write, refusal string, err error) {
 	for _, r := range t.reads {
-		in, ok := v.state.schema.Identified(schema.Identity{Name: r.collection, Generation: r.generation})
+		coll, ok := v.state.schema.Identified(schema.Identity{Name: r.collection, Generation: r.generation})
 		if !ok {
 			return nil, "the collection " + r.collection + " that it read does not exist", nil
 		}
 		if r.key == "" {
-			return nil, "it scanned the strong collection " + in.Name + ", where others may have written since", nil
+			return nil, "it scanned the strong collection " + coll.Name + ", where others may have written since", nil
 		}
-		d, found, err := v.Get(in.Name, r.key)
+		d, found, err := v.Get(coll.Name, r.key)
 		if err != nil {
 			return nil, "", err
 		}
-		guard, digest := Write{Op: expect, Collection: in.Name, Key: r.key}, int64(0)
+		guard, digest := Write{Op: expect, Collection: coll.Name, Key: r.key}, int64(0)
 		if found {
 			guard.IfRev, digest = d.Rev(), contentDigest(d.Text)
 		}
 		if digest != r.digest {
-			return nil, "the document " + in.Name + "/" + r.key + " that it read has been written since", nil
+			return nil, "the document " + coll.Name + "/" + r.key + " that it read has been written since", nil
 		}
 		guards = append(guards, guard)
 	}

@@ -11,7 +11,7 @@ import (
 // TestUnsentStrongTransactionsHaveTheirReadsChecked commits a transaction again after the others have changed, or not changed, what it read.
 func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 	t.Parallel()
-	const done, listed = fabric.Again, fabric.Listed
+	const done, listed = fabric.RecommitDone, fabric.RecommitRefused
 	get := func(key string) func(*fabric.Tx) error {
 		return func(tx *fabric.Tx) error { _, _, err := tx.View().Get("s", key); return err }
 	}
@@ -20,7 +20,7 @@ func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 		name, home string
 		read       func(*fabric.Tx) error
 		others     string
-		want       fabric.Recommitted
+		want       fabric.RecommitOutcome
 	}{
 		{"unchanged", schema.HomeDocument, get("b"), `insert c {}`, done},
 		{"changed", schema.HomeDocument, get("b"), `update b {"on":false}`, listed},
@@ -51,7 +51,7 @@ func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 			}
 			w.commitStrong(w.home, c.others)
 			fates := w.redo(sent)
-			if written := text(t, w.home, "s", "a") == `{"on":false}`; !slices.Equal(fates, []fabric.Recommitted{c.want}) || written != (c.want == done) {
+			if written := text(t, w.home, "s", "a") == `{"on":false}`; !slices.Equal(fates, []fabric.RecommitOutcome{c.want}) || written != (c.want == done) {
 				t.Errorf("the outcome is %v and a is %s, want %v", fates, text(t, w.home, "s", "a"), c.want)
 			}
 		})
@@ -66,7 +66,7 @@ func TestUnsentBatchNeedsTheDocumentsThatItLeftUnchanged(t *testing.T) {
 	sent := w.old.Seen().At(2)
 	w.commitStrong(w.old, "update a {\"on\":false}\nupdate b {\"on\":true}")
 	w.commitStrong(w.home, `update b {"on":false}`)
-	if fates := w.redo(sent); !slices.Equal(fates, []fabric.Recommitted{fabric.Listed}) || text(t, w.home, "s", "a") != `{"on":true}` {
+	if fates := w.redo(sent); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitRefused}) || text(t, w.home, "s", "a") != `{"on":true}` {
 		t.Errorf("the outcome is %v and a is %s: half of the batch was committed", fates, text(t, w.home, "s", "a"))
 	}
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// References that collections declare are checked where a transaction is committed: a location refuses what would break one in
-// its own state. What locations break together, package visibility's rules repair wherever their entries meet.
+// A location checks references at each commit and refuses what would violate one in its own state. Violations by concurrent
+// commits at different locations are repaired during the merge (visibility.go).
 
-// groupLinks are references that the open group holds and the indexes in the store do not show yet.
+// groupLinks holds the references of the open group commit, which the stored indexes do not show yet.
 type groupLinks struct {
-	referring map[string][]string // store keys of documents, by that of the one that they referred to when they were written
+	referring map[string][]string // maps the store key of a parent to those of its referrers
 	filled    map[uint32]bool     // indexes that were filled in this group
 }
 
-// note remembers what a written document refers to. Later changes of it are found when it is read.
-func (l *groupLinks) note(c *Core, d *writing) {
+// add records the references of a written document. A reader rechecks them against the document's current state.
+func (l *groupLinks) add(c *Core, d *writing) {
 	for _, f := range d.collection.References {
 		if key, ok := f.Target(d.value); ok {
 			if l.referring == nil {
@@ -35,12 +35,12 @@ func (l *groupLinks) note(c *Core, d *writing) {
 	}
 }
 
-// mostCounted is up to where references are counted for the text of an error.
-const mostCounted = 100
+// maxCountedReferences limits how many references an error message counts.
+const maxCountedReferences = 100
 
-// keepReferences checks the references of the documents that a transaction changes, and adds to it what follows for others: a
-// removed document that was retained goes with the last reference to it, and orphans come back with what they refer to.
-func (p *Prepared) keepReferences(c *Core) error {
+// enforceReferences checks the references of the changed documents and adds the consequences: a removed document that was retained disappears
+// with the last reference to it, and orphans (documents hidden because their parent is gone) reappear with their parent.
+func (p *Prepared) enforceReferences(c *Core) error {
 	if !p.linked {
 		return nil
 	}
@@ -73,14 +73,14 @@ func (p *Prepared) keepReferences(c *Core) error {
 		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil {
 			return err
 		}
-		p.Changes = append(p.Changes, n.told(p.judgedMs))
+		p.Changes = append(p.Changes, n.changelogEntry(p.judgedMs))
 		p.derived = append(p.derived, n.writing)
 	}
 	return nil
 }
 
 // checkParents refuses a new reference to a document that does not exist here.
-func (v *visibility) checkParents(n *node) error {
+func (v *visibility) checkParents(n *visibilityNode) error {
 	for _, f := range n.collection.References {
 		field := f.Value(n.value)
 		if field.IsNull() || n.existed && value.Identical(field, f.Value(n.oldValue)) {
@@ -103,10 +103,10 @@ func (v *visibility) checkParents(n *node) error {
 }
 
 // checkUnreferenced refuses the removal of a document that others refer to.
-func (v *visibility) checkUnreferenced(p *Prepared, n *node) error {
+func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 	for _, f := range n.collection.ReferencedBy {
 		first, count := "", 0
-		if err := v.referrers(f, n.key, layout.Indexes, func(child *node) bool {
+		if err := v.referrers(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			if child.written && !child.exists {
 				return true
 			}
@@ -119,7 +119,7 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *node) error {
 			if count++; first == "" {
 				first = child.key
 			}
-			return count < mostCounted
+			return count < maxCountedReferences
 		}); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *node) error {
 func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
 	others := ""
 	switch {
-	case count == mostCounted:
+	case count == maxCountedReferences:
 		others = " and at least 99 others"
 	case count > 1:
 		others = " and others, " + value.Int(int64(count)).Digits() + " in all"
@@ -141,8 +141,8 @@ func stillReferenced(f *schema.ForeignKey, first string, count int) *Error {
 	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction", f.From.Name, first, others, f.Name())
 }
 
-// overrule makes the other record of a document whose registers stay as they are.
-func (n *node) overrule() {
+// overrule flips the visibility of the record and leaves its registers unchanged.
+func (n *visibilityNode) overrule() {
 	n.record = append([]byte(nil), n.old...)
 	codec.Overrule(n.record)
 	n.exists, n.changed = n.shown, true
@@ -150,21 +150,21 @@ func (n *node) overrule() {
 	_, n.hash = codec.RecordRev(n.record)
 }
 
-// told is the change as the changelog has it.
-func (n *writing) told(nowMs int64) changelog.Change {
+// changelogEntry returns the change as the changelog stores it.
+func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 	change := n.change(nowMs)
 	change.Stamp, _ = codec.RecordRev(n.record)
 	return change
 }
 
-// linkEffects adds what a document's change does to the records about references: those that orphans make have a space of their
-// own, and what was here when a document was hidden counts no more once it shows again.
+// linkEffects maintains the records about references. The index entries of orphans have their own key space, and a document
+// that reappears loses the vector that was stored when it was hidden.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	if d.collection.Retains() && d.old != nil && !d.stored && d.exists {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
 	}
-	was, is := codec.RecordOrphaned(d.old), codec.RecordOrphaned(d.record)
-	if was == is && bytes.Equal(codec.RecordText(d.old), codec.RecordText(d.record)) {
+	wasOrphan, isOrphan := codec.RecordOrphaned(d.old), codec.RecordOrphaned(d.record)
+	if wasOrphan == isOrphan && bytes.Equal(codec.RecordText(d.old), codec.RecordText(d.record)) {
 		return nil
 	}
 	entries := func(record []byte, visit func(sequencer.Put)) error {
@@ -180,19 +180,19 @@ func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 		}
 		return nil
 	}
-	if was {
+	if wasOrphan {
 		if err := entries(d.old, func(put sequencer.Put) { p.Deletes = append(p.Deletes, put) }); err != nil {
 			return err
 		}
 	}
-	if is {
+	if isOrphan {
 		return entries(d.record, func(put sequencer.Put) { p.Puts = append(p.Puts, put) })
 	}
 	return nil
 }
 
-// entryGuard is the guard of an index entry. All references to one document have the same one, so that a location cannot remove it
-// while another transaction adds the first.
+// entryGuard returns the guard of an index entry. All references to one document share a guard, so that its removal conflicts
+// with a transaction that adds the first reference.
 func entryGuard(x *schema.Index, key []byte) uint64 {
 	switch {
 	case x.Unique:
@@ -205,8 +205,8 @@ func entryGuard(x *schema.Index, key []byte) uint64 {
 	return 0
 }
 
-// settleReferences stores the documents of collections with references that an entry changed, and what changes with them.
-func (m *merging) settleReferences() error {
+// resolveReferences decides visibility and stores the linked documents that an entry changed, directly or through references.
+func (m *merging) resolveReferences() error {
 	v := m.visibility
 	if v == nil {
 		return nil
@@ -231,7 +231,7 @@ func (m *merging) settleReferences() error {
 	return nil
 }
 
-// merged gives the state of a document that the entry at hand has changed already, nil when it has not.
+// merged returns the state of a document that the current entry has already changed, or nil.
 func (m *merging) merged(dkey []byte) *crdt.Document {
 	if m.visibility == nil || m.visibility.nodes[string(dkey)] == nil {
 		return nil
@@ -239,10 +239,10 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 	return m.visibility.nodes[string(dkey)].doc
 }
 
-// unreferable says whether a removed document of a collection that others refer to may be folded. By the rule parent, besides its
-// own stamps, everything must be stable that this location had applied when the document was hidden: only then can no reference
-// arrive that retains it. By the rule child its orphans must be gone, for it says who removes them.
-func unreferable(c *Core, d *writing, doc *crdt.Document) (bool, error) {
+// canFoldRemoved reports whether a removed document of a referenced collection may be folded. Under the parent rule, everything
+// that this location had applied when the document was hidden must be stable, or a reference that retains it could still
+// arrive. Under the child rule its orphans must be gone, because the document names the location that removes them.
+func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	stable := c.pub.foldable(d.collection)
 	if !doc.Stable(stable) {
 		return false, nil
@@ -262,7 +262,7 @@ func unreferable(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 		}
 		return stable.Dominates(applied), nil
 	}
-	// This is later than when it was hidden, and so it waits a little longer than it must.
+	// The current vector is later than the one at the time of hiding, so the fold waits slightly longer than necessary.
 	applied := c.seq.Vector()
 	if stable.Dominates(applied) {
 		return true, nil
@@ -282,11 +282,11 @@ func withoutOrphans(c *Core, d *writing) (bool, error) {
 	return true, nil
 }
 
-// inspectReferences adds what finds the documents that refer to missing ones.
-func inspectReferences(c *Core, in *schema.Collection, promises map[string]uint64, out map[string]inspection) {
-	for _, f := range in.References {
+// inspectReferences adds the inspections that find documents with a missing parent.
+func (ps *Promises) inspectReferences(coll *schema.Collection, promises map[string]uint64, out map[string]inspection) {
+	for _, f := range coll.References {
 		name := schema.NameOf(schema.Referring, f.Field)
-		if _, asked := promises[name]; !asked {
+		if _, wanted := promises[name]; !wanted {
 			continue
 		}
 		out[name] = func(_ string, doc value.Value) (bool, error) {
@@ -297,7 +297,7 @@ func inspectReferences(c *Core, in *schema.Collection, promises map[string]uint6
 			if !ok {
 				return true, nil
 			}
-			parent, found, err := c.db.Get(c.keys.Document(nil, f.To.Number, key))
+			parent, found, err := ps.core.db.Get(ps.core.keys.Document(nil, f.To.Number, key))
 			return !found || codec.RecordHidden(parent), err
 		}
 	}
@@ -311,7 +311,7 @@ func (p *Prepared) noteLinks(c *Core) {
 	for _, list := range [...][]*writing{p.docs, p.derived} {
 		for _, d := range list {
 			if d.changed {
-				c.links.note(c, d)
+				c.links.add(c, d)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ func declaring(references ...string) map[string]string {
 		if !goes {
 			field, to, _ = strings.Cut(text, "->")
 		}
-		p.Reference = append(p.Reference, schema.Reference{Field: field, Collection: to, ChildGoes: goes})
+		p.Reference = append(p.Reference, schema.Reference{Field: field, Collection: to, HideChild: goes})
 	}
 	return map[string]string{schema.ExtraPromises: p.Text()}
 }
@@ -147,7 +147,7 @@ func TestContradictoryReferencesAreRefused(t *testing.T) {
 	r.refused(fabric.StillReferenced, "visits.shop", remove("shops", "s"))
 }
 
-// A reference that documents of before break is obeyed at once, and holds when they are mended.
+// A reference that documents of before break is obeyed at once, and holds when they are corrected.
 func TestBrokenReferencesAreListed(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "r", 1)

@@ -11,40 +11,43 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// A location may have been evicted while it was stopped. Its disk then says that it is the home of documents which an heir has
-// written since. So after a start it acts as no home until another member has answered it, which members refuse to an evicted one.
+// A location may have been evicted while it was stopped. Its store then names it as the home (the only writer) of strong documents
+// that a successor has written since. So after a start it does not act as a home until another member has answered it. Members do
+// not answer an evicted location.
 
-// RejectedGate is the name under which writes are refused once other members have rejected this incarnation. Strong reads fail then too.
+// RejectedGate names the write refusal that applies once other members have rejected this incarnation. Strong reads fail as
+// well.
 const RejectedGate = "rejected"
 
 const (
-	// membershipRound is how long all members get to answer before one is enough: two that were evicted together would confirm each other.
+	// membershipRound is how long all members get to answer before a single answer is enough. Two locations that were evicted
+	// together would otherwise confirm each other.
 	membershipRound = time.Second
 	membershipRetry = 20 * time.Millisecond // while replication is not running
 )
 
-// mayBeEvicted says whether a fabric that has just been opened must have its membership confirmed.
-func mayBeEvicted(core *Core) bool {
-	state := core.state.Load()
-	return len(state.members.Counted()) > 1 && slices.ContainsFunc(state.schema.WithUpkeep(), func(in *schema.Collection) bool { return in.Promises.Strong() })
+// mayBeEvicted reports whether a fabric that has just been opened must have its membership confirmed.
+func (ps *Promises) mayBeEvicted() bool {
+	state := ps.core.state.Load()
+	return len(state.members.Counted()) > 1 && slices.ContainsFunc(state.schema.WithUpkeep(), func(coll *schema.Collection) bool { return coll.Promises.Strong() })
 }
 
 // confirmMembership asks the other members until one has answered, or none is left.
 func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	defer f.pipeline.changed.fire()
-	for span := membershipRound; f.Core() == core; {
-		round, cancel := context.WithTimeout(ctx, span)
+	for timeout := membershipRound; f.Core() == core; {
+		round, cancel := context.WithTimeout(ctx, timeout)
 		silent, err := f.cfg.Fresh(round)
 		cancel()
 		others := len(core.state.Load().members.Counted()) - 1
 		if err == nil || others < 1 || errors.Is(err, context.DeadlineExceeded) && len(silent) < others {
-			core.owners.unconfirmed.Store(false)
+			core.promises.owners.unconfirmed.Store(false)
 			return
 		}
 		if errors.Is(err, context.DeadlineExceeded) && len(f.pipeline.outage().Silent) < others {
-			span = min(2*span, patienceForHomes) // a member is connected, and a late answer counts for no later round
+			timeout = min(2*timeout, ownershipTimeout) // a member is connected, and may need longer: a late answer is discarded
 		} else {
-			span = membershipRound
+			timeout = membershipRound
 		}
 		if env.Sleep(ctx, f.cfg.Env.Clock, membershipRetry) != nil {
 			return
@@ -53,35 +56,36 @@ func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 }
 
 // AwaitMembership returns when this location may answer strong reads as the home of documents.
-func AwaitMembership(ctx context.Context, f *Fabric, turn rows.Turn) error {
-	if f.Core().owners.unconfirmed.Load() {
-		return rest(ctx, turn, f.pipeline.awaitMembership)
+func (ps *Promises) AwaitMembership(ctx context.Context, turn rows.Turn) error {
+	f := ps.fabric
+	if f.Core().promises.owners.unconfirmed.Load() {
+		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership)
 	}
 	return f.pipeline.rejection()
 }
 
-// membership is missing while a transaction needs a home that this location may have lost in an eviction.
-func (p *pipeline) membership(t *Prepared, _ *committing) acquisition {
+// requireMembership is the prerequisite that this location is not evicted, for a transaction that needs a home.
+func (p *commitPipeline) requireMembership(t *Prepared, _ *commitOptions) acquireFunc {
 	if !t.needs.unconfirmed {
 		return nil
 	}
 	return p.awaitMembership
 }
 
-func (p *pipeline) awaitMembership(ctx context.Context) error {
-	patient, cancel := context.WithTimeout(ctx, patienceForHomes)
+func (p *commitPipeline) awaitMembership(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, ownershipTimeout)
 	defer cancel()
-	ctx, stop := p.until(patient, func() error {
+	ctx, stop := p.cancelWhen(limited, func() error {
 		if err := p.rejection(); err != nil {
 			return err
 		}
 		others := len(p.core.Load().state.Load().members.Counted()) - 1
-		return p.refusal(patient, func(o Outage) bool { return len(o.Silent) >= others })
+		return p.outageError(limited, func(o Outage) bool { return len(o.Silent) >= others })
 	})
 	defer stop()
 	for {
 		wake := p.changed.wait()
-		if err := p.rejection(); err != nil || !p.core.Load().owners.unconfirmed.Load() {
+		if err := p.rejection(); err != nil || !p.core.Load().promises.owners.unconfirmed.Load() {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -95,8 +99,8 @@ func (p *pipeline) awaitMembership(ctx context.Context) error {
 	}
 }
 
-// rejection is an error once other members have rejected this incarnation.
-func (p *pipeline) rejection() error {
+// rejection returns an error once other members have rejected this incarnation.
+func (p *commitPipeline) rejection() error {
 	if p.gate.shown.Load() == nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ func TestMembershipIsConfirmedOverASlowLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		if err := errors.Join(fabric.AwaitMembership(t.Context(), f, nil), f.Close()); err != nil || time.Since(began) < 1500*time.Millisecond {
+		if err := errors.Join(f.Promises().AwaitMembership(t.Context(), nil), f.Close()); err != nil || time.Since(began) < 1500*time.Millisecond {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})

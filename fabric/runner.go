@@ -40,7 +40,7 @@ type Config struct {
 // the pipeline.
 type Fabric struct {
 	cfg      Config
-	pipeline *pipeline
+	pipeline *commitPipeline
 	stop     context.CancelFunc // ends upkeep
 	upkeep   sync.WaitGroup     // the goroutine of upkeep
 	// unmarked counts commits before which the system fabric took no mark; unsaid is why the newest one had none, nil when
@@ -69,13 +69,14 @@ func Open(cfg Config) (*Fabric, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	f := &Fabric{cfg: cfg, stop: stop}
+	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
-	if cfg.Fresh != nil && mayBeEvicted(core) {
-		core.owners.unconfirmed.Store(true)
+	if cfg.Fresh != nil && core.promises.mayBeEvicted() {
+		core.promises.owners.unconfirmed.Store(true)
 		f.upkeep.Go(func() { confirmMembership(ctx, f, core) })
 	}
-	f.upkeep.Go(func() { f.keepUp(ctx) })
-	f.upkeep.Go(func() { answerAsks(ctx, f) })
+	f.upkeep.Go(func() { f.upkeepLoop(ctx) })
+	f.upkeep.Go(func() { grantLoop(ctx, f) })
 	return f, nil
 }
 
@@ -128,7 +129,7 @@ func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 			return nil, closed
 		}
 		for i := before; err == nil && i < len(refused); i++ {
-			if latched := f.pipeline.latched(refused[i].Err); f.Failure() != nil {
+			if latched := f.pipeline.latch(refused[i].Err); f.Failure() != nil {
 				err = latched
 			}
 		}
@@ -136,7 +137,7 @@ func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 			err = f.Failure()
 		}
 	}
-	return refused, f.pipeline.latched(err)
+	return refused, f.pipeline.latch(err)
 }
 
 // Create makes the fabric with this location as its first member and anchor.

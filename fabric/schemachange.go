@@ -13,25 +13,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The schema in memory is made from all schema documents when a fabric is opened. From then on a group that writes some of them
-// changes the collections that they describe, and those that references connect with them. What that takes must not depend on
-// how many other collections there are.
+// A fabric builds its in-memory schema from all schema documents when it opens. After that, a group commit that writes some of them
+// rebuilds only their collections and those that references connect with them. The cost must not depend on the number of other
+// collections.
 
 // readSchema makes the schema from all schema documents.
 func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 	b := schema.NewBuilder()
 	for _, reserved := range []string{schema.Replicated, schema.Private} {
-		home, _ := b.Reserved(reserved)
-		space := c.keys.DocumentSpace(home.Number)
+		holder, _ := b.Reserved(reserved)
+		space := c.keys.DocumentSpace(holder.Number)
 		err := each(r, space, layout.End(space), func(_, record []byte) error {
-			in, dropped, err := c.readCollection(record)
+			coll, dropped, err := c.readCollection(record)
 			switch {
-			case err != nil || in == nil:
+			case err != nil || coll == nil:
 				return err
 			case dropped:
-				b.Seen(in.Name, in.Generation)
+				b.Seen(coll.Name, coll.Generation)
 			default:
-				b.Add(in)
+				b.Add(coll)
 			}
 			return nil
 		})
@@ -43,9 +43,9 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 	return s, nil
 }
 
-// readCollection reads the record of a schema document, nil when it shows none. Of a dropped collection it gives the name and the
-// generation only.
-func (c *Core) readCollection(record []byte) (in *schema.Collection, dropped bool, err error) {
+// readCollection decodes the record of a schema document. It returns nil if the record is absent or hidden. For a dropped
+// collection it returns only the name and the generation.
+func (c *Core) readCollection(record []byte) (coll *schema.Collection, dropped bool, err error) {
 	if record == nil || codec.RecordHidden(record) {
 		return nil, false, nil
 	}
@@ -58,11 +58,11 @@ func (c *Core) readCollection(record []byte) (in *schema.Collection, dropped boo
 
 // schemaDocument names a schema document.
 type schemaDocument struct {
-	of  schema.Identity
-	key []byte // in the store
+	identity schema.Identity
+	key      []byte // in the store
 }
 
-// describes notes which schema document a document is. ok is false for documents of users.
+// describes identifies d as a schema document. ok is false for documents of users.
 func (d *writing) describes() (s schemaDocument, ok bool) {
 	if d.collection.Number >= schema.FirstNumber {
 		return s, false
@@ -81,12 +81,12 @@ func (p *Prepared) schemaWrites() (out []schemaDocument) {
 	return out
 }
 
-// redefinition is what a group makes of one collection.
+// redefinition is one collection before and after a group.
 type redefinition struct{ was, now *schema.Collection } // nil: did not exist, or was dropped
 
-// changeSchema follows the schema documents that were written in the open group: it deletes what was dropped, gives numbers to
-// what is new, and brings what documents show and when they expire in line with it. dropped is told of a collection before it is
-// deleted; nil when this location drops it, which has seen all writes to it.
+// changeSchema applies the schema documents that the open group wrote: it deletes what was dropped, numbers what is new, and
+// updates visibility and expiry. It calls dropped before it deletes a collection. dropped is nil for a local drop, which has
+// seen all writes to the collection.
 func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Collection) error) error {
 	old := c.schema
 	edit := old.Edit()
@@ -94,19 +94,19 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 	if err != nil {
 		return err
 	}
-	fresh, touched := edit.Schema()
-	if err := fillReferences(c, touched); err != nil {
+	next, touched := edit.Schema()
+	if err := c.promises.fillReferences(touched); err != nil {
 		return err
 	}
 	for _, ch := range changes {
 		if ch.now == nil {
 			continue
 		}
-		was := ch.was
-		if was == nil {
-			was = &schema.Collection{}
+		before := ch.was
+		if before == nil {
+			before = &schema.Collection{}
 		}
-		if err := c.expireAnew(was, ch.now); err != nil {
+		if err := c.expireAnew(before, ch.now); err != nil {
 			return err
 		}
 	}
@@ -118,89 +118,95 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 			return err
 		}
 	}
-	c.schema = fresh
+	c.schema = next
 	c.upkeep.pointsTurn++
-	if err := reviewReferences(c, old, touched); err != nil {
+	if err := c.promises.reviewReferences(old, touched); err != nil {
 		return err
 	}
-	return c.owners.follow(c)
+	for _, ch := range changes {
+		if err := ch.reportUncovered(c); err != nil {
+			return err
+		}
+	}
+	return c.promises.owners.load(c)
 }
 
-// redefine reads the written schema documents, ends what they end, and puts the collections that they describe into the schema.
+// redefine reads the written schema documents, deletes the collections and indexes that they drop, and adds the rest to the
+// schema.
 func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped func(*schema.Collection) error) (changes []redefinition, err error) {
 	slices.SortFunc(written, func(a, b schemaDocument) int { return bytes.Compare(a.key, b.key) })
-	written = slices.CompactFunc(written, func(a, b schemaDocument) bool { return a.of == b.of })
+	written = slices.CompactFunc(written, func(a, b schemaDocument) bool { return a.identity == b.identity })
 	ended := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	for _, document := range written {
-		was, _ := c.schema.Identified(document.of)
-		now, err := describedNow(c, document, edit)
+		before, _ := c.schema.Identified(document.identity)
+		after, err := readSchemaDocument(c, document, edit)
 		if err != nil {
 			return nil, err
 		}
-		changes = append(changes, redefinition{was, now})
-		if was == nil {
+		changes = append(changes, redefinition{before, after})
+		if before == nil {
 			continue
 		}
-		endEvents(c, was, now, &ended)
-		if now != nil {
-			c.endIndexes(was, now, &ended)
+		c.streams.endEvents(before, after, &ended)
+		if after != nil {
+			c.endIndexes(before, after, &ended)
 			continue
 		}
 		if dropped != nil {
-			if err := dropped(was); err != nil {
+			if err := dropped(before); err != nil {
 				return nil, err
 			}
 		}
-		c.endCollection(was, &ended)
+		c.endCollection(before, &ended)
 	}
 	if err := c.quietly(&ended); err != nil {
 		return nil, err
 	}
 	for i, document := range written {
-		now := changes[i].now
-		if now == nil {
+		after := changes[i].now
+		if after == nil {
 			continue
 		}
-		if c.numbersChanged(now) {
-			if now, err = describedNow(c, document, edit); err != nil {
+		if c.numbersChanged(after) {
+			if after, err = readSchemaDocument(c, document, edit); err != nil {
 				return nil, err
 			}
 		}
-		c.markEmptyIndexesReady(now)
-		edit.Add(now)
-		changes[i].now = now
+		c.markEmptyIndexesReady(after)
+		edit.Add(after)
+		changes[i].now = after
 	}
 	return changes, nil
 }
 
-// describedNow reads a schema document, the open group included. It returns nil, and takes the collection out of the schema, when
-// that has ended.
-func describedNow(c *Core, document schemaDocument, edit *schema.Builder) (*schema.Collection, error) {
+// readSchemaDocument reads a schema document, including the writes of the open group. If the collection is gone, it removes it from the
+// schema and returns nil.
+func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) (*schema.Collection, error) {
 	record, err := c.current(document.key)
 	if err != nil {
 		return nil, err
 	}
-	now, dropped, err := c.readCollection(record)
-	if err != nil || now != nil && !dropped {
-		return now, err
+	current, dropped, err := c.readCollection(record)
+	if err != nil || current != nil && !dropped {
+		return current, err
 	}
-	edit.Remove(document.of)
+	edit.Remove(document.identity)
 	if dropped {
-		edit.Seen(now.Name, now.Generation)
+		edit.Seen(current.Name, current.Generation)
 	}
 	return nil, nil
 }
 
-// readAnew reads the schema document of one collection again, after the state of an index has changed.
-func readAnew(c *Core, in *schema.Collection) error {
-	reserved, _ := c.schema.Collection(home(in.Local))
+// reloadCollection reads the schema document of one collection again, after the state of an index has changed.
+func reloadCollection(c *Core, coll *schema.Collection) error {
+	reserved, _ := c.schema.Collection(home(coll.Local)) // home names the collection of schema documents
 	edit := c.schema.Edit()
-	now, err := describedNow(c, schemaDocument{in.Identity(), c.keys.Document(nil, reserved.Number, in.Key())}, edit)
+	current, err := readSchemaDocument(c, schemaDocument{coll.Identity(), c.keys.Document(nil, reserved.Number, coll.Key())}, edit)
 	if err != nil {
 		return err
 	}
-	if now != nil {
-		edit.Add(now)
+	if current != nil {
+		edit.Add(current)
 	}
 	c.schema, _ = edit.Schema()
 	return nil

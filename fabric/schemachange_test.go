@@ -105,7 +105,7 @@ func randomChange(random *rand.Rand) SchemaChange {
 	}
 	var invariants schema.Promises
 	if random.IntN(4) > 0 {
-		invariants.Reference = []schema.Reference{{Field: "r" + name(), Collection: name(), ChildGoes: random.IntN(2) == 0}}
+		invariants.Reference = []schema.Reference{{Field: "r" + name(), Collection: name(), HideChild: random.IntN(2) == 0}}
 	}
 	return SetProperties(in, Properties{Declaration: &Declaration{Invariants: &invariants, By: 1, Number: random.Uint64()>>12 | 1, Kinds: []string{schema.Referring}}})
 }
@@ -114,7 +114,7 @@ func randomChange(random *rand.Rand) SchemaChange {
 func shape(s *schema.Schema) (out []string) {
 	keys := func(list []*schema.ForeignKey) (out []string) {
 		for _, f := range list {
-			out = append(out, fmt.Sprintf("%s %d>%d %v %d %v", f.Field, f.From.Number, f.To.Number, f.ChildGoes, f.Since, *f.Index))
+			out = append(out, fmt.Sprintf("%s %d>%d %v %d %v", f.Field, f.From.Number, f.To.Number, f.HideChild, f.Since, *f.Index))
 			if from, _ := s.Numbered(f.From.Number); from != f.From {
 				out = append(out, "from an earlier schema")
 			}

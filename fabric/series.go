@@ -389,10 +389,10 @@ func (f *Fabric) pointsRound() (more bool) {
 	var list []*pointsWork
 	var state kv.Snapshot
 	var err error
-	f.pipeline.between(func(core *Core) {
+	f.pipeline.betweenGroups(func(core *Core) {
 		if core.usable() == nil {
 			planned = core
-			list, err = core.planPoints(f.pipeline.trusted(core))
+			list, err = core.planPoints(f.pipeline.checkClock(core))
 			state = core.db.Snapshot()
 		}
 	})

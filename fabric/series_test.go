@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/value"
@@ -396,7 +397,7 @@ func (w *seriesWorld) finish() {
 
 func TestPointsConverge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range testsize.Of[uint64](12, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			retention := int64(0)

@@ -28,40 +28,40 @@ func (seriesKind) declare(spec *CollectionSpec) error {
 	return nil
 }
 
-func (seriesKind) lacks(in *CollectionSpec, f feature) error {
+func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 	switch f {
 	case ofSchema:
-		return failure(SchemaInvalid, "%s is a time series: its declaration says what points are like, and it has no schema besides", in.Name).in(in.Name, "")
+		return failure(SchemaInvalid, "%s is a time series: its declaration says what points are like, and it has no schema besides", coll.Name).in(coll.Name, "")
 	case ofDeclarations:
-		return failure(BadArgument, "the fields of a time series cannot be declared: of two points with one series and time the later one holds").in(in.Name, "")
+		return failure(BadArgument, "the fields of a time series cannot be declared: of two points with one series and time the later one holds").in(coll.Name, "")
 	case ofIndexes:
-		return failure(BadArgument, "%s is a time series: its points are found by series and time, and have no other indexes", in.Name).in(in.Name, "")
+		return failure(BadArgument, "%s is a time series: its points are found by series and time, and have no other indexes", coll.Name).in(coll.Name, "")
 	case ofPromises:
-		return failure(BadArgument, "a time series has no strong documents and no invariants: its points never conflict").in(in.Name, "")
+		return failure(BadArgument, "a time series has no strong documents and no invariants: its points never conflict").in(coll.Name, "")
 	case ofTruncation:
-		return failure(BadArgument, "%s is a time series, which cannot be truncated within a transaction", in.Name).in(in.Name, "")
+		return failure(BadArgument, "%s is a time series, which cannot be truncated within a transaction", coll.Name).in(coll.Name, "")
 	case ofEvents:
-		return failure(BadArgument, "%s is a time series, which does not publish its points: publish them to a stream in the transaction that writes them", in.Name).in(in.Name, "")
+		return failure(BadArgument, "%s is a time series, which does not publish its points: publish them to a stream in the transaction that writes them", coll.Name).in(coll.Name, "")
 	}
-	return failure(BadArgument, "%s is a time series, whose points cannot be referred to", in.Name).in(in.Name, "")
+	return failure(BadArgument, "%s is a time series, whose points cannot be referred to", coll.Name).in(coll.Name, "")
 }
 
-func (seriesKind) keepUp(c *Core, wallMs int64) (bool, error) { return c.keepPoints(wallMs) }
+func (seriesKind) upkeep(c *Core, wallMs int64) (bool, error) { return c.keepPoints(wallMs) }
 
-// prepare takes a document as a point.
-func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, place int) *Error {
+// prepare adds a document to the transaction as a point.
+func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	if err := pointWrite(collection, &w); err != nil {
 		return err
 	}
 	g := c.gathering(p, collection)
-	if bad := g.AddDocument(place, w.Document); bad != nil {
+	if bad := g.AddDocument(position, w.Document); bad != nil {
 		return invalidPoint(collection, bad)
 	}
 	p.results = append(p.results, pendingResult{doc: g.doc, op: w.Op, created: true})
 	return nil
 }
 
-// writeTx takes a point into an interactive transaction, which reads it from then on.
+// writeTx adds a point to an interactive transaction. Later reads of the transaction see it.
 func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWritten, error) {
 	if err := pointWrite(collection, &w); err != nil {
 		return TxWritten{}, err
@@ -84,14 +84,14 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 	return TxWritten{New: &Document{Collection: collection.Name, Text: value.AppendJSON(nil, w.Document)}}, nil
 }
 
-func (seriesKind) keyed(in *schema.Collection, key string) error { return noKeys(in, key) }
+func (seriesKind) checkKeyed(coll *schema.Collection, key string) error { return noKeys(coll, key) }
 
-func (seriesKind) estimate(v *View, in *schema.Collection) (int64, error) {
-	return v.core.table(in).Kept(v.reader) // those that arrived just now are not in it
+func (seriesKind) estimate(v *View, coll *schema.Collection) (int64, error) {
+	return v.core.table(coll).Kept(v.reader) // the count omits the most recent points
 }
 
-// truncate removes the points of a collection, but for those with later stamps. What it deletes is deleted just
-// before out is sequenced (clear).
+// truncate removes the points of a collection, except those with later stamps. The deletions happen just before out is
+// sequenced (merging.clear).
 func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, _ clock.Vector, out *sequencer.Prepared) error {
 	c := m.core
 	if c.upkeep.pointsMoved {
@@ -120,7 +120,7 @@ func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp cloc
 	return nil
 }
 
-// count is the exact number of points that show.
+// count returns the exact number of visible points.
 func (seriesKind) count(v *View, c *schema.Collection) (int64, error) {
 	p, err := v.Points(c)
 	if err != nil {
@@ -129,7 +129,7 @@ func (seriesKind) count(v *View, c *schema.Collection) (int64, error) {
 	return p.Count()
 }
 
-// each visits points as documents without a key, series by series, in order of time, from the last on when reverse.
+// each visits points as documents without a key, series by series, in order of time. It ignores the start key and the direction.
 func (seriesKind) each(v *View, c *schema.Collection, _ string, _ bool, visit func(Document) bool) error {
 	p, err := v.Points(c)
 	if err != nil {
@@ -138,7 +138,7 @@ func (seriesKind) each(v *View, c *schema.Collection, _ string, _ bool, visit fu
 	return p.EachText(func(text []byte) bool { return visit(Document{Collection: c.Name, Text: text}) })
 }
 
-// digest adds up the points of a collection, as they show at the time. Stamps do not count: points lose them.
+// digest sums the points that a collection shows at the time of the view. It ignores stamps, because points lose them.
 func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (uint64, error) {
 	if c.Series == nil {
 		return 0, nil
@@ -151,18 +151,18 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, fmt.Errorf("digest of the points of %s: %w", c.Name, err)
 	}
-	kept, err := k.count(v, c)
-	if err == nil && kept != counted {
-		// As with documents: a wrong count must show.
-		sum += xxhash.Sum64String(fmt.Sprintf("count of the points of %s is %d", c.StoredName(), kept))
+	stored, err := k.count(v, c)
+	if err == nil && stored != counted {
+		// As with documents, a wrong count must change the digest.
+		sum += xxhash.Sum64String(fmt.Sprintf("count of the points of %s is %d", c.StoredName(), stored))
 	}
 	return sum, err
 }
 
-func (seriesKind) drop(c *Core, was *schema.Collection, _ *sequencer.Prepared) {
-	c.deleteSpace(c.keys.PointSpace(was.Number))
+func (seriesKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepared) {
+	c.deleteSpace(c.keys.PointSpace(dropped.Number))
 }
 
-func (seriesKind) spaces(keys layout.Keys, in *schema.Collection) [][]byte {
-	return [][]byte{keys.PointSpace(in.Number)}
+func (seriesKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
+	return [][]byte{keys.PointSpace(coll.Number)}
 }

@@ -119,11 +119,11 @@ func (s *Snapshot) leaveLog(stable clock.Row) error {
 	return it.Err()
 }
 
-// localSpaces are the beginnings of all keys of local collections, but for their notes of what is to fold, and of the positions of
-// readers.
+// localSpaces are the beginnings of all keys of local collections, but for their notes of what is to fold, and of the positions and
+// records of readers.
 func localSpaces(keys layout.Keys, s *schema.Schema) [][]byte {
 	private, _ := s.Collection(schema.Private)
-	spaces := [][]byte{keys.DocumentSpace(private.Number), keys.State(layout.StatePositions), keys.State(layout.StateSkipped)}
+	spaces := [][]byte{keys.DocumentSpace(private.Number), keys.State(layout.StatePositions), keys.State(layout.StateSkipped), keys.State(layout.StateRecords)}
 	for _, collection := range s.All() {
 		if !collection.Local {
 			continue
@@ -221,7 +221,7 @@ func (s *Snapshot) appendPair(dst, key, data []byte) ([]byte, error) {
 		return codec.AppendBytes(dst, sequencer.AppendStoredHead(nil, head)), nil
 	}
 	if key[layout.PrefixLen] == layout.State && key[layout.PrefixLen+1] == layout.StateIndex {
-		return codec.AppendBytes(dst, withVersion(data, index.Sent)), nil
+		return codec.AppendBytes(dst, withVersion(data, index.ToSnapshot)), nil
 	}
 	if key[layout.PrefixLen] != layout.Log {
 		return codec.AppendBytes(dst, data), nil
@@ -413,7 +413,7 @@ func (t *taking) adapt(key, value []byte) ([]byte, error) {
 		return sequencer.AppendStoredHead(nil, head), nil
 	}
 	if len(key) > 1 && key[0] == layout.State && key[1] == layout.StateIndex && len(value) > 0 {
-		value = withVersion(value, index.Received)
+		value = withVersion(value, index.FromSnapshot)
 	}
 	number, ok := numberIn(key)
 	if key[0] == layout.State && len(key) > 1 && (key[1] == layout.StateCollection || key[1] == layout.StateIndex) && len(value) >= 4 {

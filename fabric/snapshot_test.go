@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -71,7 +72,7 @@ func TestSnapshotsForTheReleasedVersion(t *testing.T) {
 	a.seal()
 	a.sync()
 	s := a.snapshot("s")
-	if err := s.ForLevel(fabric.FormsLevel - 1); err != nil {
+	if err := s.ForLevel(feature.Forms - 1); err != nil {
 		t.Fatal(err)
 	}
 	data, _, err := s.Chunk(0)

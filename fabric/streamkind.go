@@ -15,16 +15,18 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamKind is the kind of streams of messages. They are no documents: nothing is written by key, and they are read in order.
+// streamKind is the kind of streams of messages. Messages are not documents: nothing is written by key, and they are read in
+// order.
 type streamKind struct{}
 
 const (
-	leastRetention = time.Second
-	mostRetention  = 10 * 366 * 24 * time.Hour
+	minRetention = time.Second
+	maxRetention = 10 * 366 * 24 * time.Hour
 )
 
 func (streamKind) declare(spec *CollectionSpec) error {
@@ -35,22 +37,22 @@ func (streamKind) declare(spec *CollectionSpec) error {
 }
 
 func checkRetention(name string, d time.Duration) error {
-	if d != 0 && (d < leastRetention || d > mostRetention) {
-		return failure(BadArgument, "the retention of a stream is from %s to %d days, or 0 for %s", leastRetention, mostRetention/24/time.Hour, schema.DefaultRetention).in(name, "")
+	if d != 0 && (d < minRetention || d > maxRetention) {
+		return failure(BadArgument, "the retention of a stream is from %s to %d days, or 0 for %s", minRetention, maxRetention/24/time.Hour, schema.DefaultRetention).in(name, "")
 	}
 	return nil
 }
 
-// mostAheadMs is more than the clocks of two locations differ: beyond their limit they write nothing.
-const mostAheadMs = 60_000
+// maxClockOffsetMs exceeds the offset between any two clocks, because a location stops writing beyond its limit.
+const maxClockOffsetMs = 60_000
 
-// StreamChange is what can change of the declaration of a stream. What is nil stays.
+// StreamChange changes the declaration of a stream. A nil field leaves its setting unchanged.
 type StreamChange struct {
 	Retention *time.Duration
 	Compact   *bool // keep the last message of each key beyond the retention
 }
 
-// SetStream makes the change of a stream's declaration. wallMs is the present time. Messages that are gone already do not come back.
+// SetStream returns the schema change for a StreamChange at the time wallMs. Deleted messages do not come back.
 func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 	publisher, ofEvents := rows.PublisherOf(name)
 	if !ofEvents {
@@ -62,7 +64,7 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 			c = c.EventStream
 		}
 		if c.Stream == nil {
-			return value.Null(), failure(BadArgument, "%s is no stream", name).in(name, "")
+			return value.Null(), failure(BadArgument, "%s is not a stream", name).in(name, "")
 		}
 		retention, compact := c.Stream.Retention, c.Stream.Compact != 0
 		if change.Retention != nil {
@@ -74,7 +76,7 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 		if ofEvents && compact {
 			return value.Null(), failure(BadArgument, "the changes of %s are not compacted: read the collection for the latest state", publisher).in(name, "")
 		}
-		option, text := schema.ExtraStream, c.Stream.Changed(retention, compact, wallMs, mostAheadMs)
+		option, text := schema.ExtraStream, c.Stream.Changed(retention, compact, wallMs, maxClockOffsetMs)
 		if ofEvents {
 			option, text = schema.ExtraEventsKept, writer.KeepingEvents(text)
 		}
@@ -82,53 +84,56 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 	})
 }
 
-// ChangeStream changes the declaration of a stream.
-func ChangeStream(ctx context.Context, f *Fabric, name string, change StreamChange) error {
-	if in, ok := f.Collection(name); ok && !in.Local && change.Compact != nil && *change.Compact {
-		if err := allowCompaction(ctx, f); err != nil {
+// Alter changes the declaration of a stream.
+func (ss *Streams) Alter(ctx context.Context, name string, change StreamChange) error {
+	f := ss.fabric
+	if coll, ok := f.Collection(name); ok && !coll.Local && change.Compact != nil && *change.Compact {
+		if err := f.Require(ctx, feature.Compaction); err != nil {
 			return err
 		}
 	}
 	return f.SchemaUpdate(ctx, SetStream(name, change, f.pipeline.wall()))
 }
 
-func (streamKind) lacks(in *CollectionSpec, f feature) error {
-	what := map[feature]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", ofPromises: "strong documents or invariants",
+func (streamKind) checkSupports(coll *CollectionSpec, f capability) error {
+	what := map[capability]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", ofPromises: "strong documents or invariants",
 		ofReferrers: "references to its messages", ofTruncation: "a truncation within a transaction", ofEvents: "events: it has them itself"}[f]
-	return failure(BadArgument, "%s is a stream: it holds messages, not documents, and cannot have %s", in.Name, what).in(in.Name, "")
+	return failure(BadArgument, "%s is a stream: it holds messages, not documents, and cannot have %s", coll.Name, what).in(coll.Name, "")
 }
 
-func noDocuments(in *schema.Collection, key string) *Error {
-	return failure(BadArgument, "%s is a stream: it holds messages, which are published and read in order, and no documents", in.Name).in(in.Name, key)
+func noDocuments(coll *schema.Collection, key string) *Error {
+	return failure(BadArgument, "%s is a stream: it holds messages, which are published and read in order, and no documents", coll.Name).in(coll.Name, key)
 }
 
-func (streamKind) prepare(_ *Core, _ *Prepared, in *schema.Collection, w Write, _ int) *Error {
-	return noDocuments(in, w.Key)
+func (streamKind) prepare(_ *Core, _ *Prepared, coll *schema.Collection, w Write, _ int) *Error {
+	return noDocuments(coll, w.Key)
 }
 
-func (streamKind) keyed(in *schema.Collection, key string) error { return noDocuments(in, key) }
+func (streamKind) checkKeyed(coll *schema.Collection, key string) error {
+	return noDocuments(coll, key)
+}
 
 // each visits messages as documents without a key, in order of arrival.
-func (streamKind) each(v *View, in *schema.Collection, _ string, reverse bool, visit func(Document) bool) error {
+func (streamKind) each(v *View, coll *schema.Collection, _ string, reverse bool, visit func(Document) bool) error {
 	if reverse {
-		return failure(BadArgument, "%s is a stream, which is read in the order in which its messages arrived", in.Name).in(in.Name, "")
+		return failure(BadArgument, "%s is a stream, which is read in the order in which its messages arrived", coll.Name).in(coll.Name, "")
 	}
-	r, err := v.stream(in)
+	r, err := v.stream(coll)
 	if err != nil {
 		return err
 	}
 	return r.each(0, func(b *Batch) bool {
-		messages, m, on := codec.ReadMessages(b.Data), codec.Message{}, true
-		for on && messages.Next(&m) {
-			on = visit(Document{Collection: in.Name, Text: value.AppendJSON(nil, messageValue(&m))})
+		messages, m, more := codec.ReadMessages(b.Data), codec.Message{}, true
+		for more && messages.Next(&m) {
+			more = visit(Document{Collection: coll.Name, Text: value.AppendJSON(nil, messageValue(&m))})
 		}
-		return on
+		return more
 	})
 }
 
-// count is the number of messages. Only until upkeep has deleted what a truncation removed, they have to be counted.
-func (k streamKind) count(v *View, in *schema.Collection) (n int64, err error) {
-	r, err := v.stream(in)
+// count returns the number of messages. It has to scan them only until upkeep has finished a truncation.
+func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error) {
+	r, err := v.stream(coll)
 	if err != nil {
 		return 0, err
 	}
@@ -136,9 +141,10 @@ func (k streamKind) count(v *View, in *schema.Collection) (n int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		return k.estimate(v, in)
+		return k.estimate(v, coll)
 	}
-	return n, r.each(0, func(b *Batch) bool { n += messagesIn(b.Data); return true })
+	err = r.each(0, func(b *Batch) bool { n += messagesIn(b.Data); return true })
+	return n, err
 }
 
 func messagesIn(batch []byte) int64 {
@@ -146,55 +152,57 @@ func messagesIn(batch []byte) int64 {
 	return int64(b.Messages)
 }
 
-func (streamKind) estimate(v *View, in *schema.Collection) (int64, error) { return v.stored(in.Number) }
+func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
+	return v.stored(coll.Number)
+}
 
-// truncate leaves the messages where they are: they no longer show, and upkeep deletes them in parts.
+// truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
 func (streamKind) truncate(m *merging, _ *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
 	m.core.streams.pass.began = 0
 	return nil
 }
 
-func (streamKind) drop(c *Core, was *schema.Collection, _ *sequencer.Prepared) {
-	delete(c.streams.tails, was.Number)
-	space := c.keys.MessageSpace(was.Number)
-	if some, err := c.take(space, layout.End(space), 1); was.Stream == nil && err == nil && len(some) == 0 {
+func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepared) {
+	delete(c.streams.tails, dropped.Number)
+	space := c.keys.MessageSpace(dropped.Number)
+	if found, err := c.take(space, layout.End(space), 1); dropped.Stream == nil && err == nil && len(found) == 0 {
 		return // each range that is deleted makes reads slower until the store is flushed
 	}
 	c.deleteSpace(space)
 	for _, letter := range []byte{layout.StatePositions, layout.StateSkipped} {
-		c.deleteSpace(positionsOf(c.keys, letter, was.Identity()))
+		c.deleteSpace(positionsOf(c.keys, letter, dropped.Identity()))
 	}
-	c.streams.arrived = append(c.streams.arrived, was.Number)
+	c.streams.arrived = append(c.streams.arrived, dropped.Number)
 }
 
-// digest adds up the messages whose retention is not over, those included that are gone already at this location.
-func (streamKind) digest(ctx context.Context, v *View, in *schema.Collection) (sum uint64, err error) {
-	if in.Stream == nil {
+// digest sums the messages within their retention, including those that this location has already deleted.
+func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) (sum uint64, err error) {
+	if coll.Stream == nil {
 		return 0, nil
 	}
-	r, err := v.stream(in)
+	r, err := v.stream(coll)
 	if err != nil {
 		return 0, err
 	}
-	kept := in.Stream.Kept().Milliseconds()
+	retentionMs := coll.Stream.Kept().Milliseconds()
 	var buffer []byte
-	counts := func(stamp clock.Stamp) bool {
+	inRetention := func(stamp clock.Stamp) bool {
 		at := stamp.Time.Millis()
-		return at+kept > v.wallMs && at >= in.Stream.Whole && !stamp.Less(r.truncated)
+		return at+retentionMs > v.wallMs && at >= coll.Stream.Whole && !stamp.Less(r.truncated)
 	}
-	add := func(g messages.Gone) {
-		buffer = codec.AppendStamp(append(append(buffer[:0], in.Name...), 0), g.Stamp)
+	add := func(g messages.Tombstone) {
+		buffer = codec.AppendStamp(append(append(buffer[:0], coll.Name...), 0), g.Stamp)
 		sum += xxhash.Sum64(layout.Long(buffer, g.Hash))
 	}
 	err = r.each(0, func(b *Batch) bool {
-		if counts(b.Stamp) {
-			add(messages.Gone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)})
+		if inRetention(b.Stamp) {
+			add(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)})
 		}
 		return ctx.Err() == nil
 	})
 	if err == nil {
-		err = r.EachGone(r.Reader, func(g messages.Gone) bool {
-			if counts(g.Stamp) {
+		err = r.EachTombstone(r.Reader, func(g messages.Tombstone) bool {
+			if inRetention(g.Stamp) {
 				add(g)
 			}
 			return ctx.Err() == nil
@@ -206,130 +214,130 @@ func (streamKind) digest(ctx context.Context, v *View, in *schema.Collection) (s
 	return sum, err
 }
 
-func (streamKind) spaces(keys layout.Keys, in *schema.Collection) [][]byte {
-	return [][]byte{keys.MessageSpace(in.Number)}
+func (streamKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
+	return [][]byte{keys.MessageSpace(coll.Number)}
 }
 
 const (
-	streamPassEveryMs = 30_000  // how often upkeep looks at all streams
-	streamsPerRound   = 64      // that it looks at in one round
-	streamRoundBytes  = 8 << 20 // that it reads of one stream in a round, about
+	streamPassIntervalMs = 30_000  // between two passes of upkeep over all streams
+	streamsPerRound      = 64      // streams that one round visits
+	streamRoundBytes     = 8 << 20 // approximate limit on what one round reads of a stream
 )
 
-// streamPass is how far a look at all streams has come. There is one for all, so that a stream needs nothing of its own.
+// streamPass is the progress of one upkeep pass over all streams. They share it, so that an idle stream needs no state.
 type streamPass struct {
-	began int64             // wall ms
-	next  uint32            // number of the stream that it goes on with, 0 between two passes
-	swept map[uint32]uint64 // how far a truncation is done, by number of the stream
-	waits bool              // something is old enough by the wall clock, and not yet by the watermark
+	began           int64             // wall ms
+	next            uint32            // number of the next stream; 0 between passes
+	swept           map[uint32]uint64 // the progress of a truncation, by stream number
+	awaitsWatermark bool              // a batch is expired by the wall clock, but not yet by the watermark
 }
 
-// awayMs is how far the watermark may be behind before messages go without it: some location is away.
-const awayMs = 10_000
+// maxWatermarkLagMs is how long retention waits for the watermark while a location is unreachable.
+const maxWatermarkLagMs = 10_000
 
-// keepUp deletes messages whose time is over, and those that a truncation removed.
-func (streamKind) keepUp(c *Core, wallMs int64) (more bool, err error) {
+// upkeep deletes expired messages and those that a truncation removed.
+func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	pass := &c.streams.pass
-	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.began != 0 && wallMs-pass.began < streamPassEveryMs {
+	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.began != 0 && wallMs-pass.began < streamPassIntervalMs {
 		return false, nil
 	}
 	if c.cut {
-		return true, nil // an entry that was deleted in this group must not be written again
+		return true, nil // an entry that was deleted in this group commit must not be written again
 	}
 	if pass.next == 0 {
 		pass.began, pass.next = max(wallMs, 1), schema.FirstNumber
 	}
 	list := c.schema.Streams(pass.next, streamsPerRound)
-	for _, in := range list {
-		pass.next = in.Number
-		k := cleaning{core: c, in: in, log: logOf(c, in), wallMs: wallMs}
-		more, err := k.round()
+	for _, coll := range list {
+		pass.next = coll.Number
+		k := retentionRound{core: c, coll: coll, log: logOf(c, coll), wallMs: wallMs}
+		more, err := k.run()
 		if !more && err == nil {
-			more, err = k.forgetGone()
+			more, err = k.pruneTombstones()
 		}
 		if more || err != nil {
 			return more, err
 		}
-		pass.next = in.Number + 1
+		pass.next = coll.Number + 1
 	}
 	if len(list) < streamsPerRound {
-		c.ageing.Store(pass.waits)
-		pass.next, pass.waits = 0, false
+		c.streams.awaitsWatermark.Store(pass.awaitsWatermark)
+		pass.next, pass.awaitsWatermark = 0, false
 	}
 	return pass.next != 0, nil
 }
 
-// cleaning is one round of upkeep of one stream.
-type cleaning struct {
-	core      *Core
-	in        *schema.Collection
-	log       messages.Log
-	wallMs    int64
-	truncated clock.Stamp
-	agedMs    int64 // what has a stamp up to this one is as old as the retention
-	sharedMs  int64 // likewise for all locations, 0 when not computed yet
-	kept      int64 // the retention
-	readers   []reader
-	needed    uint64 // all readers have passed what is before
-	shared    []sharing
-	ended     bool // something goes because of its age
-	failed    error
-	work      sequencer.Prepared
+// retentionRound is one round of upkeep of one stream.
+type retentionRound struct {
+	core           *Core
+	coll           *schema.Collection
+	log            messages.Log
+	wallMs         int64
+	truncated      clock.Stamp
+	cutoffMs       int64 // stamps up to this time are older than the retention
+	globalCutoffMs int64 // the cutoff that holds at every location; 0 until it is computed
+	retentionMs    int64 // of the stream
+	readers        []storedReader
+	needed         uint64 // every reader has passed the batches before this one
+	subscriptions  []globalSubscription
+	deleted        bool // the round deletes a message because of its age
+	failed         error
+	work           sequencer.Prepared
 }
 
-// reader is a stored position.
-type reader struct {
+// storedReader is a stored position.
+type storedReader struct {
 	Position
-	missed bool // something goes that it has not passed
+	missed bool // the round deletes a message that the reader has not passed
 }
 
-// round deletes a stretch, and says whether it did not come to the end of what may go.
-func (k *cleaning) round() (more bool, err error) {
+// run deletes a bounded range of batches, and reports whether more can be deleted.
+func (k *retentionRound) run() (more bool, err error) {
 	c := k.core
 	head, err := k.log.Head(c.db)
 	if err != nil {
 		return false, err
 	}
-	k.truncated, k.kept = c.truncated[k.in.Number], k.in.Stream.Kept().Milliseconds()
+	k.truncated, k.retentionMs = c.truncated[k.coll.Number], k.coll.Stream.Kept().Milliseconds()
 	k.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	sweeping, from := head.Swept.Less(k.truncated), head.First
 	switch {
-	case head.Since != k.in.Stream.Compact:
-		return true, k.recompact(head)
+	case head.Since != k.coll.Stream.Compact:
+		return true, k.resetCompaction(head)
 	case sweeping:
-		from = max(from, c.streams.pass.swept[k.in.Number])
+		from = max(from, c.streams.pass.swept[k.coll.Number])
 	case head.Since != 0:
 		return k.compact(head)
 	}
-	if err := k.ages(from); err != nil {
+	if err := k.computeCutoff(from); err != nil {
 		return false, err
 	}
 	before, size, next := head, 0, from
-	keeps := false // something before the present batch stays
+	keptEarlier := false // an earlier batch is kept
 	err = k.log.Each(c.db, from, func(b *Batch) bool {
 		if more = b.Number >= next && (size > streamRoundBytes || len(k.work.Deletes) >= 2*upkeepChunk); more {
-			return false // a batch goes as a whole
+			return false // a batch is deleted whole
 		}
 		if k.failed != nil {
 			return false
 		}
-		goes := b.Stamp.Less(k.truncated) || !keeps && head.Since == 0 && k.over(b)
-		if keeps = keeps || !goes; keeps && !sweeping {
+		deletes := b.Stamp.Less(k.truncated) || !keptEarlier && head.Since == 0 && k.deletable(b)
+		if keptEarlier = keptEarlier || !deletes; keptEarlier && !sweeping {
 			return false
 		}
 		size += len(b.Data)
 		next = b.Number + 1
-		if !goes {
+		if !deletes {
 			return true
 		}
 		if !b.Stamp.Less(k.truncated) {
-			k.skip(b.Number, messagesIn(b.Data))
-			k.failed = k.leave(b)
-			k.skipShared(b)
+			k.countSkipped(b.Number, messagesIn(b.Data))
+			k.failed = k.stripFromLog(b)
+			k.countSkippedGlobal(b)
 		}
 		k.work.Deletes = append(k.work.Deletes, k.log.Deletes(b)...)
-		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.in.Number, Delta: -messagesIn(b.Data)})
-		if head.Next = max(head.Next, next); !keeps {
+		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -messagesIn(b.Data)})
+		if head.Next = max(head.Next, next); !keptEarlier {
 			head.First = next
 		}
 		return true
@@ -341,7 +349,7 @@ func (k *cleaning) round() (more bool, err error) {
 		k.sweep(&head, next, more)
 	}
 	if sweeping && !more && head.Since != 0 {
-		return true, k.recompact(head) // it remembers messages that are gone
+		return true, k.resetCompaction(head) // compaction state refers to deleted messages
 	}
 	if head != before {
 		k.work.Puts = append(k.work.Puts, k.log.SetHead(head))
@@ -349,94 +357,99 @@ func (k *cleaning) round() (more bool, err error) {
 	return more, k.finish()
 }
 
-// sweep notes how far a truncation is done.
-func (k *cleaning) sweep(head *messages.Head, next uint64, more bool) {
+// sweep records the progress of a truncation.
+func (k *retentionRound) sweep(head *messages.Head, next uint64, more bool) {
 	pass := &k.core.streams.pass
 	if !more {
 		head.Swept = k.truncated
-		delete(pass.swept, k.in.Number)
+		delete(pass.swept, k.coll.Number)
 		return
 	}
 	if pass.swept == nil {
 		pass.swept = map[uint32]uint64{}
 	}
-	pass.swept[k.in.Number] = next
+	pass.swept[k.coll.Number] = next
 }
 
-// ages finds out what is old enough to go. It does not wait for a location that is away, but with compaction: that location must get the
-// last message of each key.
-func (k *cleaning) ages(from uint64) error {
+// computeCutoff determines which batches are old enough to delete. It waits for an unreachable location only in a compacted
+// stream, where that location must receive the last message of each key.
+func (k *retentionRound) computeCutoff(from uint64) error {
 	c, now := k.core, k.core.watermark.Millis()
-	if k.in.Local {
+	if k.coll.Local {
 		now = k.wallMs
-	} else if k.in.Stream.Compact == 0 && !c.distrusted {
-		now = max(now, k.wallMs-awayMs)
+	} else if k.coll.Stream.Compact == 0 && !c.distrusted {
+		now = max(now, k.wallMs-maxWatermarkLagMs)
 	}
-	k.agedMs, k.needed = now-k.kept, math.MaxUint64
+	k.cutoffMs, k.needed = now-k.retentionMs, math.MaxUint64
 	old := false
 	err := k.log.Each(c.db, from, func(b *Batch) bool {
-		old = k.aged(b, 1)
-		c.streams.pass.waits = c.streams.pass.waits || !old && max(b.At, b.Stamp.Time.Millis())+k.kept <= k.wallMs
+		old = k.olderThan(b, 1)
+		c.streams.pass.awaitsWatermark = c.streams.pass.awaitsWatermark || !old && max(b.At, b.Stamp.Time.Millis())+k.retentionMs <= k.wallMs
 		return false
 	})
 	if err != nil || !old {
-		k.agedMs = math.MinInt64 // spares the rest
+		k.cutoffMs = math.MinInt64 // nothing has expired, so the readers need not be loaded
 		return err
 	}
-	if k.in.Stream.Compact != 0 {
-		if known, err := c.ruleStable(k.in); !known || err != nil {
-			k.agedMs = math.MinInt64
+	if k.coll.Stream.Compact != 0 {
+		if known, err := c.ruleStable(k.coll); !known || err != nil {
+			k.cutoffMs = math.MinInt64
 			return err
 		}
 	}
-	return k.read()
+	return k.loadReaders()
 }
 
-// read finds out what readers have passed.
-func (k *cleaning) read() error {
-	k.readers, k.needed = nil, math.MaxUint64
+// loadReaders loads the holds on the stream, and the positions of its readers and global subscriptions.
+func (k *retentionRound) loadReaders() error {
 	var err error
-	if k.shared, err = sharedBy(k.core, k.in); err != nil {
+	k.readers = nil
+	if k.needed, err = k.core.streams.firstHeld(k.coll); err != nil {
 		return err
 	}
-	return eachPosition(k.core.db, k.core, k.in, func(p Position) bool {
-		k.readers, k.needed = append(k.readers, reader{Position: p}), min(k.needed, p.Passed)
+	if k.subscriptions, err = k.core.streams.globalSubscriptions(k.coll); err != nil {
+		return err
+	}
+	return eachPosition(k.core.db, k.core, k.coll, func(p Position) bool {
+		k.readers, k.needed = append(k.readers, storedReader{Position: p}), min(k.needed, p.Passed)
 		return true
 	})
 }
 
-// aged says whether a batch is older than some times its retention. It counts from the arrival, too, so that what comes late can be
-// read.
-func (k *cleaning) aged(b *Batch, times int64) bool {
-	return k.agedMs != math.MinInt64 && b.Stamp.Time.Millis()+(times-1)*k.kept <= k.agedMs && b.At+times*k.kept <= k.wallMs
+// olderThan reports whether a batch is older than a multiple of the retention. Its arrival counts too, so that a late batch can
+// still be read.
+func (k *retentionRound) olderThan(b *Batch, times int64) bool {
+	return k.cutoffMs != math.MinInt64 && b.Stamp.Time.Millis()+(times-1)*k.retentionMs <= k.cutoffMs && b.At+times*k.retentionMs <= k.wallMs
 }
 
-// over says whether the time of a batch is over.
-func (k *cleaning) over(b *Batch) bool {
-	shared := func() bool { return slices.ContainsFunc(k.shared, func(s sharing) bool { return s.needs(b.Stamp) }) }
-	return k.aged(b, 1) && (k.aged(b, 2) || b.Number < k.needed && !shared())
+// deletable reports whether a batch has expired and has either been read by all readers or is twice as old as the retention.
+func (k *retentionRound) deletable(b *Batch) bool {
+	neededGlobally := func() bool {
+		return slices.ContainsFunc(k.subscriptions, func(s globalSubscription) bool { return s.needs(b.Stamp) })
+	}
+	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.needed && !neededGlobally())
 }
 
-// skip counts messages that go because of their age as skipped for those who had not passed them. After a copy over this location nobody
-// knows who had, until they store their positions again: a false alarm would be worse than none.
-func (k *cleaning) skip(number uint64, messages int64) {
+// countSkipped counts expired messages as skipped for each reader that has not passed them. After a snapshot a reader's
+// progress is unknown until it stores its position again, and nothing is counted, to avoid false alarms.
+func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	for i := range k.readers {
 		if r := &k.readers[i]; r.Passed != 0 && r.Passed <= number {
 			r.Skipped, r.missed = r.Skipped+uint64(messages), true
 		}
 	}
-	k.ended = true
+	k.deleted = true
 }
 
-func (k *cleaning) finish() error {
+func (k *retentionRound) finish() error {
 	c := k.core
 	for i := range k.readers {
 		if r := &k.readers[i]; r.missed {
-			key := append(positionsOf(c.keys, layout.StateSkipped, k.in.Identity()), r.Name...)
+			key := append(positionsOf(c.keys, layout.StateSkipped, k.coll.Identity()), r.Name...)
 			k.work.Puts = append(k.work.Puts, skippedPut(key, r.Skipped))
 		}
 	}
-	if k.ended && !k.in.Local {
+	if k.deleted && !k.coll.Local {
 		k.work.Puts = append(k.work.Puts, sequencer.Put{Key: c.keys.State(layout.StateWatermark), Value: layout.Long(nil, uint64(c.watermark))})
 	}
 	if len(k.work.Puts)+len(k.work.Deletes) == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // held is how many bytes a replica has in a key space of the fabric.
@@ -166,32 +167,32 @@ func TestStrippableForGood(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var level atomic.Uint32
-		level.Store(fabric.StreamsLevel)
+		level.Store(feature.Streams)
 		f := streaming(t, level.Load)
 		defer func() { _ = f.Close() }()
 		if _, err := f.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
 		needed := func() (out []uint32) {
-			for _, n := range []uint32{0, fabric.StreamsLevel} {
+			for _, n := range []uint32{0, feature.Streams} {
 				level.Store(n)
-				out = append(out, fabric.NeededLevel(f))
+				out = append(out, f.JoinLevel())
 			}
 			return out
 		}
 		time.Sleep(time.Minute)
-		if got := needed(); !slices.Equal(got, []uint32{fabric.StrippableLevel, fabric.StreamsLevel}) {
+		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Streams}) {
 			t.Errorf("with an earlier version, the levels needed are %v", got)
 		}
-		level.Store(fabric.StrippableLevel)
+		level.Store(feature.Strippable)
 		time.Sleep(15 * time.Minute) // it rests
-		if got := needed(); !slices.Equal(got, []uint32{fabric.StrippableLevel, fabric.StrippableLevel}) {
+		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
 			t.Errorf("after all were upgraded, the levels needed are %v", got)
 		}
 		if err := f.SchemaUpdate(t.Context(), fabric.DropCollection("s")); err != nil {
 			t.Fatal(err)
 		}
-		if got := needed(); !slices.Equal(got, []uint32{fabric.StrippableLevel, fabric.StrippableLevel}) {
+		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
 			t.Errorf("without streams, the levels needed are %v: an earlier version could join, and not read those that are created later", got)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -18,200 +19,231 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the events of collections.
+// Messages are published with a Transaction and read through a View.
+//
+// It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. Alter, DurableEnd and PublishedUpto
+// need a running Fabric. The other methods also work on a Core that the caller drives itself.
+type Streams struct {
+	core     *Core
+	fabric   *Fabric // nil for a Core that the caller drives itself
+	watchers streamWatchers
+	// awaitsWatermark is set while expired messages wait for the watermark, which keeps the fabric from being idle.
+	awaitsWatermark atomic.Bool
+	// strippable is set once every member reads log entries whose messages can be stripped.
+	strippable atomic.Bool
+
+	// Only the sequencing side uses the fields below.
+
+	tails   map[uint32]messages.Tail // the ends of the streams that were published to since the start
+	arrived []uint32                 // streams that the open group commit has published to or dropped
+	cleaned bool                     // upkeep has deleted batches in the open group
+	pass    streamPass
+	expiry  expiryEvents
+}
+
+// Streams returns the streams of the core.
+func (c *Core) Streams() *Streams { return &c.streams }
+
+// Streams returns the streams of the current core.
+func (f *Fabric) Streams() *Streams { return &f.Core().streams }
+
+// load reads whether log entries are strippable. They always are unless mixed says that members may run earlier versions.
+func (ss *Streams) load(c *Core, mixed bool) error {
+	ss.core, ss.tails = c, map[uint32]messages.Tail{}
+	_, known, err := c.db.Get(c.keys.State(layout.StateStrippable))
+	ss.strippable.Store(known || !mixed)
+	return err
+}
+
 // StreamSpec declares a stream, as CollectionSpec.Stream.
 type StreamSpec = schema.StreamSpec
 
 // CompactAll is the StreamSpec.Compact of a new stream with compaction.
 const CompactAll = schema.CompactAll
 
-// Batch is what one transaction published to a stream. Its messages are identified by its Stamp and their index in it, at every
-// location; by its Number and their index at this one.
+// Batch holds the messages that one transaction published to a stream. Stamp and index identify a message at every location;
+// Number and index identify it at this one.
 type Batch = messages.Batch
 
 // MessagesWrite publishes messages to a stream, as part of a Transaction. A transaction has one batch for each stream.
 type MessagesWrite struct {
 	Stream string
 	Batch  []byte // codec.AppendMessagesHead, then codec.AppendMessage for each
-	Stored bool   // the messages come from the store: the limit for the size of one does not hold for what was added to them
+	Stored bool   // the messages were accepted before, so the size limit of a message does not apply
 }
 
-// PositionWrite stores how far a reader of a stream has come, as part of a Transaction. It stays at this location and is not logged:
-// no other location gets it, and backups keep it.
+// PositionWrite stores the position of a stream's reader as part of a Transaction. It is not logged, so other locations do not
+// receive it. Backups include it.
 type PositionWrite struct {
 	Stream, Name string
-	// Passed is the number of the first batch that the reader still needs: earlier ones may go when their retention is over. 0 is
-	// stored as 1, the first there is.
+	// Passed is the number of the first batch that the reader still needs; earlier ones may be deleted after the retention. 0
+	// is stored as 1, the first number.
 	Passed uint64
 	Data   []byte // nil removes the position
-	// Slice, unless nil, advances a global subscription in place of the rest: all locations share it.
-	Slice *SliceWrite
+	// Partition advances a partition of a global subscription instead, unless it is nil.
+	Partition *PartitionWrite
 }
 
-// Position is how far a reader has come.
+// Position is the stored position of a reader.
 type Position struct {
 	Name    string
 	Passed  uint64 // 0 when the numbers of batches have changed since it was stored: find the batch by its stamp (View.BatchOf)
-	Skipped uint64 // messages that went before the reader had passed them: see cleaning.over and merging.stripped
+	Skipped uint64 // messages deleted before the reader passed them: see retentionRound.deletable and merging.stripped
 	Data    []byte
 }
 
 const (
-	mostPositions     = 1024 // of one stream
-	mostPositionBytes = 1 << 20
+	maxPositions     = 1024 // per stream
+	maxPositionBytes = 1 << 20
 )
 
-// arriving is a batch of a transaction that is being prepared.
-type arriving struct {
-	messages.Arriving
+// pendingBatch is a batch of a transaction that is being prepared.
+type pendingBatch struct {
+	messages.PendingBatch
 	stream uint32 // number of the collection
-}
-
-// streams is what the sequencing side knows of streams.
-type streams struct {
-	tails   map[uint32]messages.Tail // of those that something was published to since the start
-	arrived []uint32                 // in the open group, and streams that were dropped in it
-	cleaned bool                     // upkeep deleted batches in the open group
-	pass    streamPass
 }
 
 // streamOf finds a stream that a request names.
 func streamOf(s *schema.Schema, name string) (*schema.Collection, *Error) {
-	in, ok := s.Collection(name)
-	if !ok || in.Number < schema.FirstNumber {
+	coll, ok := s.Collection(name)
+	if !ok || coll.Number < schema.FirstNumber {
 		return nil, failure(CollectionNotFound, "stream %q does not exist", name).in(name, "")
 	}
-	if in.Stream == nil {
-		return nil, failure(BadArgument, "%s is no stream, but another kind of collection", name).in(name, "")
+	if coll.Stream == nil {
+		return nil, failure(BadArgument, "%s is not a stream, but another kind of collection", name).in(name, "")
 	}
-	return in, nil
+	return coll, nil
 }
 
-// publishable finds a stream to which a request publishes.
-func publishable(s *schema.Schema, name string) (*schema.Collection, *Error) {
-	in, err := streamOf(s, name)
-	if err == nil && in.Publisher.Name != "" {
-		return nil, failure(BadArgument, "%s has the changes of %s: write to the collection, and they are published", name, in.Publisher.Name).in(name, "")
+// publishableStream finds a stream to which a request publishes.
+func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Error) {
+	coll, err := streamOf(s, name)
+	if err == nil && coll.Publisher.Name != "" {
+		return nil, failure(BadArgument, "%s has the changes of %s: write to the collection, and they are published", name, coll.Publisher.Name).in(name, "")
 	}
-	return in, err
+	return coll, err
 }
 
-// prepareMessages adds the messages and positions of a transaction.
+// prepareMessages adds the messages, positions and records of a transaction.
 func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	for i := range t.Messages {
-		in, err := publishable(p.schema, t.Messages[i].Stream)
+		coll, err := publishableStream(p.schema, t.Messages[i].Stream)
 		if err == nil {
-			err = p.publish(c, in, &t.Messages[i])
+			err = p.publish(c, coll, &t.Messages[i])
 		}
 		if err != nil {
 			err.Index = len(t.Writes) + i
 			return err
 		}
 	}
-	if len(t.Positions) > mostPositions {
-		return failure(TooLarge, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), mostPositions)
+	if len(t.Positions) > maxPositions {
+		return failure(TooLarge, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), maxPositions)
 	}
-	if p.certain = t.Certain || len(t.Positions) > 0; p.certain {
-		p.lasting = true // what is done is told to nobody before it is on disk
+	p.addRecords(c, t.Records)
+	unlogged := len(t.Positions)+len(t.Records) > 0
+	if p.certain = t.Certain || unlogged; p.certain {
+		p.lasting = true // a position is acknowledged only when it is durable
 	}
 	for i := range t.Positions {
-		if t.Positions[i].Slice != nil {
-			continue // prepareSlices
+		if t.Positions[i].Partition != nil {
+			continue // preparePartitions handles it
 		}
 		if err := p.position(c, &t.Positions[i]); err != nil {
 			err.Index = i
 			return err
 		}
 	}
-	if len(p.Body)+len(p.Local) == 0 && len(t.Positions) > 0 {
+	if len(p.Body)+len(p.Local) == 0 && unlogged {
 		p.Quiet, p.Unseen = true, true
 	}
 	return nil
 }
 
-func (p *Prepared) publish(c *Core, in *schema.Collection, m *MessagesWrite) *Error {
-	for _, other := range p.arriving {
-		if other.stream == in.Number {
-			return failure(BadArgument, "the transaction has two batches for the stream %s: put all messages into one", in.Name).in(in.Name, "")
+func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *Error {
+	for _, other := range p.batches {
+		if other.stream == coll.Number {
+			return failure(BadArgument, "the transaction has two batches for the stream %s: put all messages into one", coll.Name).in(coll.Name, "")
 		}
 	}
-	count, bad := checkBatch(c, in, m)
+	count, bad := checkBatch(c, coll, m)
 	if bad != nil {
 		return bad
 	}
-	p.deliver(c, in, m.Batch, count)
+	p.addBatch(c, coll, m.Batch, count)
 	return nil
 }
 
-// deliver adds a batch of messages to the transaction.
-func (p *Prepared) deliver(c *Core, in *schema.Collection, data []byte, count int) {
-	change := codec.Change{Kind: codec.Messages, Collection: in.Name, Generation: in.Generation, Data: data}
-	if in.Local {
+// addBatch adds a batch of messages to the transaction.
+func (p *Prepared) addBatch(c *Core, coll *schema.Collection, data []byte, count int) {
+	change := codec.Change{Kind: codec.Messages, Collection: coll.Name, Generation: coll.Generation, Data: data}
+	if coll.Local {
 		p.Local = codec.AppendChange(p.Local, change)
 	} else {
-		p.Body, p.Strippable = codec.AppendChange(p.Body, change), c.strippable.Load()
+		p.Body, p.Strippable = codec.AppendChange(p.Body, change), c.streams.strippable.Load()
 	}
-	a := arriving{logOf(c, in).Arrive(clock.Stamp{}, data), in.Number}
-	p.arriving = append(p.arriving, a)
-	p.lasting = p.lasting || !in.AllowAsync
+	a := pendingBatch{logOf(c, coll).NewBatch(clock.Stamp{}, data), coll.Number}
+	p.batches = append(p.batches, a)
+	p.lasting = p.lasting || !coll.AllowAsync
 	p.Puts = append(p.Puts, a.Puts()...)
-	p.Counts = append(p.Counts, sequencer.Count{Collection: in.Number, Delta: int64(count)})
+	p.Counts = append(p.Counts, sequencer.Count{Collection: coll.Number, Delta: int64(count)})
 }
 
 // checkBatch counts the messages of a batch, and refuses one that cannot be published.
-func checkBatch(c *Core, in *schema.Collection, m *MessagesWrite) (int, *Error) {
+func checkBatch(c *Core, coll *schema.Collection, m *MessagesWrite) (int, *Error) {
 	count, largest, err := codec.CheckMessages(m.Batch)
 	switch {
 	case err != nil:
-		return 0, failure(BadArgument, "%v", err).in(in.Name, "").from(err)
+		return 0, failure(BadArgument, "%v", err).in(coll.Name, "").from(err)
 	case count == 0:
-		return 0, failure(BadArgument, "there is no message to publish").in(in.Name, "")
+		return 0, failure(BadArgument, "there is no message to publish").in(coll.Name, "")
 	case count > c.limits.Writes:
-		return 0, failure(TooLarge, "the transaction publishes %d messages, at most %d are allowed", count, c.limits.Writes).in(in.Name, "")
+		return 0, failure(TooLarge, "the transaction publishes %d messages, at most %d are allowed", count, c.limits.Writes).in(coll.Name, "")
 	case largest > c.limits.DocumentBytes && !m.Stored:
-		return 0, failure(TooLarge, "a message has %d bytes, at most %d are allowed", largest, c.limits.DocumentBytes).in(in.Name, "")
+		return 0, failure(TooLarge, "a message has %d bytes, at most %d are allowed", largest, c.limits.DocumentBytes).in(coll.Name, "")
 	}
 	return count, nil
 }
 
-func logOf(c *Core, in *schema.Collection) messages.Log {
-	return messages.Log{Keys: c.keys, Collection: in.Number}
+func logOf(c *Core, coll *schema.Collection) messages.Log {
+	return messages.Log{Keys: c.keys, Collection: coll.Number}
 }
 
-// tailOf finds the end of a stream as sequenced.
-func tailOf(c *Core, stream uint32) (messages.Tail, error) {
-	if t, ok := c.streams.tails[stream]; ok {
+// tail returns the end of a stream, including the open group.
+func (ss *Streams) tail(stream uint32) (messages.Tail, error) {
+	if t, ok := ss.tails[stream]; ok {
 		return t, nil
 	}
-	return messages.Log{Keys: c.keys, Collection: stream}.Tail(c.db)
+	return messages.Log{Keys: ss.core.keys, Collection: stream}.Tail(ss.core.db)
 }
 
-// arrive gives a batch its number. Nothing has happened until what it returns is called, when the batch is sequenced.
-func arrive(c *Core, a arriving, wallMs int64) (done func(), err error) {
-	t, err := tailOf(c, a.stream)
+// numberBatch assigns a batch its number. The caller runs done once the batch is sequenced; until then nothing has changed.
+func (ss *Streams) numberBatch(a pendingBatch, wallMs int64) (done func(), err error) {
+	t, err := ss.tail(a.stream)
 	if err != nil {
 		return nil, err
 	}
 	at := max(wallMs, t.At)
 	a.Number(t.Next, at)
 	return func() {
-		c.streams.tails[a.stream] = messages.Tail{Next: t.Next + 1, At: at}
-		c.streams.arrived = append(c.streams.arrived, a.stream)
+		ss.tails[a.stream] = messages.Tail{Next: t.Next + 1, At: at}
+		ss.arrived = append(ss.arrived, a.stream)
 	}, nil
 }
 
-// arriveAll is arrive for what a transaction publishes.
-func arriveAll(c *Core, p *Prepared, wallMs int64) (done []func(), err error) {
-	for _, a := range p.arriving {
-		one, err := arrive(c, a, wallMs)
+// numberBatches is numberBatch for all batches of a transaction.
+func (ss *Streams) numberBatches(p *Prepared, wallMs int64) (done []func(), err error) {
+	for _, a := range p.batches {
+		apply, err := ss.numberBatch(a, wallMs)
 		if err != nil {
 			return nil, err
 		}
-		done = append(done, one)
+		done = append(done, apply)
 	}
 	return done, nil
 }
 
-// messagesHash says what messages a request brings, zero for none.
+// messagesHash hashes the messages of a request for its idempotency record. It is zero without messages.
 func messagesHash(t *Transaction) (hash uint64) {
 	for _, m := range t.Messages {
 		hash = xxhash.Sum64(codec.AppendBytes(codec.AppendBytes(codec.AppendUvarint(nil, hash), m.Stream), m.Batch))
@@ -219,37 +251,38 @@ func messagesHash(t *Transaction) (hash uint64) {
 	return hash
 }
 
-// messages takes in a batch of another location. It is read to its end first: what is in the store can be read.
+// messages applies a batch from another location. It validates the whole batch first, so that the store holds only readable
+// batches.
 func (m *merging) messages(ch *codec.Change) error {
 	c := m.core
 	count, _, err := codec.CheckMessages(ch.Data)
 	if err != nil {
 		return err
 	}
-	in, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {
-		if _, events := rows.PublisherOf(ch.Collection); !events { // the changes themselves are there
+		if _, events := rows.PublisherOf(ch.Collection); !events { // lost events are not a conflict, because the changes themselves are applied
 			m.droppedMessages(ch, m.entry.Stamp)
 		}
 		return nil
 	}
-	if m.entry.Stamp.Less(c.truncated[in.Number]) {
-		return nil // removed before it came
+	if m.entry.Stamp.Less(c.truncated[coll.Number]) {
+		return nil // a truncation that covers it arrived first
 	}
-	before, known := c.streams.tails[in.Number]
-	a := arriving{logOf(c, in).Arrive(m.entry.Stamp, ch.Data), in.Number}
-	done, err := arrive(c, a, m.wallMs)
+	before, known := c.streams.tails[coll.Number]
+	a := pendingBatch{logOf(c, coll).NewBatch(m.entry.Stamp, ch.Data), coll.Number}
+	done, err := c.streams.numberBatch(a, m.wallMs)
 	if err != nil {
 		return err
 	}
 	done()
 	m.undone = append(m.undone, func() {
-		if c.streams.tails[in.Number] = before; !known {
-			delete(c.streams.tails, in.Number)
+		if c.streams.tails[coll.Number] = before; !known {
+			delete(c.streams.tails, coll.Number)
 		}
 	})
 	m.out.Puts = append(m.out.Puts, a.Puts()...)
-	m.out.Counts = append(m.out.Counts, sequencer.Count{Collection: in.Number, Delta: int64(count)})
+	m.out.Counts = append(m.out.Counts, sequencer.Count{Collection: coll.Number, Delta: int64(count)})
 	c.counters.Merged++
 	return nil
 }
@@ -268,23 +301,23 @@ type streamReader struct {
 	truncated clock.Stamp
 }
 
-func (v *View) stream(in *Collection) (r streamReader, err error) {
-	if in.Stream == nil {
-		return r, failure(BadArgument, "%s is no stream, but another kind of collection", in.Name).in(in.Name, "")
+func (v *View) stream(coll *Collection) (r streamReader, err error) {
+	if coll.Stream == nil {
+		return r, failure(BadArgument, "%s is not a stream, but another kind of collection", coll.Name).in(coll.Name, "")
 	}
-	r = streamReader{Log: logOf(v.core, in), Reader: v.reader}
+	r = streamReader{Log: logOf(v.core, coll), Reader: v.reader}
 	if v.tx != nil {
-		// What is read of messages is not compared at the commit: they come all the time, and would never let one through.
+		// Reads of messages stay out of the read set: new ones arrive constantly and would fail every commit.
 		r.Reader = v.tx.reader.Unnoted()
 	}
-	data, found, err := r.Get(layout.Number(v.core.keys.State(layout.StateTruncate), in.Number))
+	data, found, err := r.Get(layout.Number(v.core.keys.State(layout.StateTruncate), coll.Number))
 	if err == nil && found {
 		r.truncated, err = codec.DecodeStamp(data)
 	}
 	return r, err
 }
 
-// each visits the batches that show.
+// each visits the batches that no truncation hides.
 func (r *streamReader) each(from uint64, visit func(*Batch) bool) error {
 	return r.Each(r.Reader, from, func(b *Batch) bool { return b.Stamp.Less(r.truncated) || visit(b) })
 }
@@ -298,7 +331,7 @@ func (v *View) Batches(stream *Collection, from uint64, visit func(Batch) bool) 
 	return r.each(from, func(b *Batch) bool { return visit(*b) })
 }
 
-// Bounds gives the number of the first batch that is kept and that of the one that will come next. They are equal when there is none.
+// Bounds returns the number of the first stored batch and that of the next one to arrive. They are equal in an empty stream.
 func (v *View) Bounds(stream *Collection) (first, next uint64, err error) {
 	r, err := v.stream(stream)
 	if err != nil {
@@ -312,7 +345,7 @@ func (v *View) Bounds(stream *Collection) (first, next uint64, err error) {
 	return first, t.Next, err
 }
 
-// ArrivedAt gives the number of the first batch that arrived here at a time (Unix milliseconds) or later, or the next number.
+// ArrivedAt returns the number of the first batch that arrived here at a time (Unix milliseconds) or later, or the next number.
 func (v *View) ArrivedAt(stream *Collection, wallMs int64) (uint64, error) {
 	r, err := v.stream(stream)
 	if err != nil {
@@ -321,22 +354,23 @@ func (v *View) ArrivedAt(stream *Collection, wallMs int64) (uint64, error) {
 	return r.ArrivedAt(r.Reader, wallMs)
 }
 
-// LastUpto finds the last message that is left up to a place: that of a batch with a number, and an index in it.
-func (v *View) LastUpto(stream *Collection, number uint64, index uint32) (stamp clock.Stamp, at uint32, found bool, err error) {
+// LastAtOrBefore finds the last remaining message at or before an index of the batch with a number.
+func (v *View) LastAtOrBefore(stream *Collection, number uint64, index uint32) (stamp clock.Stamp, at uint32, found bool, err error) {
 	r, err := v.stream(stream)
 	if err != nil {
 		return stamp, 0, false, err
 	}
-	stamp, at, found, err = r.Upto(r.Reader, messages.Place{Number: number, Index: index})
+	stamp, at, found, err = r.LastAtOrBefore(r.Reader, messages.Position{Number: number, Index: index})
 	return stamp, at, found && !stamp.Less(r.truncated), err
 }
 
-// Behind gives the number of a batch here that comes after a message which is gone, and after those before it as far as that is known.
-func (v *View) Behind(stream *Collection, gone clock.Stamp) (uint64, error) {
+// ResumeAfter returns the batch number from which a reader continues after a deleted message. In a compacted stream it is estimated
+// from the message's time, so some earlier messages may be read again.
+func (v *View) ResumeAfter(stream *Collection, deleted clock.Stamp) (uint64, error) {
 	if stream.Stream.Compact == 0 {
-		return 0, nil // all that are left came later
+		return 0, nil // all remaining messages arrived later
 	}
-	return v.ArrivedAt(stream, gone.Time.Millis()-mostAheadMs)
+	return v.ArrivedAt(stream, deleted.Time.Millis()-maxClockOffsetMs)
 }
 
 // BatchOf finds the number that the batch of a transaction has here.
@@ -345,60 +379,60 @@ func (v *View) BatchOf(stream *Collection, stamp clock.Stamp) (uint64, bool, err
 	if err != nil || stamp.Less(r.truncated) {
 		return 0, false, err
 	}
-	return r.Of(r.Reader, stamp)
+	return r.NumberOf(r.Reader, stamp)
 }
 
-// followers wakes those who wait for messages, and knows how far they may read.
-type followers struct {
+// streamWatchers wakes the readers that wait for messages, and tracks how far they may read.
+type streamWatchers struct {
 	mu      sync.Mutex
 	waiting map[uint32]chan struct{}
 	ends    map[uint32]uint64 // number after the last durable batch, of streams that something was published to since the start
-	over    bool
+	closed  bool
 }
 
-// streamEnd is what a group did to a stream.
+// streamEnd is the end of a stream after a group.
 type streamEnd struct {
 	stream uint32
 	next   uint64 // number after its last batch; 0 when the stream was dropped
 }
 
-// endsOf gives the ends of the streams that have more messages, or were dropped, in the open group.
-func endsOf(c *Core) []streamEnd {
+// groupEnds returns the ends of the streams that the open group has published to or dropped.
+func (ss *Streams) groupEnds() []streamEnd {
 	var out []streamEnd
-	for _, n := range c.streams.arrived {
+	for _, n := range ss.arrived {
 		if len(out) == 0 || out[len(out)-1].stream != n {
-			out = append(out, streamEnd{n, c.streams.tails[n].Next})
+			out = append(out, streamEnd{n, ss.tails[n].Next})
 		}
 	}
 	return out
 }
 
-// DurableMessages gives the number before which all batches are durable that a view shows of a stream. Others follow with the next
-// MoreMessages. So a reader need not wait for what was published after the messages that it was woken for.
-func DurableMessages(ctx context.Context, f *Fabric, v *View, stream *Collection) (uint64, error) {
+// DurableEnd returns the number below which all batches that a view shows of a stream are durable. Watch announces
+// the rest. So a reader does not wait for messages published after the ones that woke it.
+func (ss *Streams) DurableEnd(ctx context.Context, v *View, stream *Collection) (uint64, error) {
 	if v.number <= v.core.DurableNumber() {
 		return math.MaxUint64, nil
 	}
-	w := &v.core.followers
+	w := &v.core.streams.watchers
 	w.mu.Lock()
 	end, known := w.ends[stream.Number]
 	w.mu.Unlock()
 	if known {
 		return end, nil
 	}
-	return math.MaxUint64, f.Settle(ctx, v.number)
+	return math.MaxUint64, ss.fabric.Settle(ctx, v.number)
 }
 
-// MoreMessages gives a channel that is closed when more messages of a stream are durable, when the stream was dropped, and when the fabric
-// was closed or replaced by a snapshot. Ask for it before you look for messages, and you miss none.
-func MoreMessages(f *Fabric, stream *Collection) <-chan struct{} {
-	w := &f.Core().followers
+// Watch returns a channel that is closed when more messages of a stream are durable, the stream is dropped, or the
+// fabric is closed or replaced by a snapshot. A reader that calls it before reading misses no message.
+func (ss *Streams) Watch(stream *Collection) <-chan struct{} {
+	w := &ss.watchers
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ch := w.waiting[stream.Number]
 	if ch == nil {
 		ch = make(chan struct{})
-		if w.over {
+		if w.closed {
 			close(ch)
 			return ch
 		}
@@ -410,8 +444,8 @@ func MoreMessages(f *Fabric, stream *Collection) <-chan struct{} {
 	return ch
 }
 
-// wake tells that a group is durable.
-func (w *followers) wake(streams []streamEnd) {
+// wake wakes the readers of the streams that a durable group has changed.
+func (w *streamWatchers) wake(streams []streamEnd) {
 	if len(streams) == 0 {
 		return
 	}
@@ -431,12 +465,12 @@ func (w *followers) wake(streams []streamEnd) {
 	}
 }
 
-// shut wakes all, for good.
-func (w *followers) shut() {
+// close wakes all readers, including those that come later.
+func (w *streamWatchers) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, ch := range w.waiting {
 		close(ch)
 	}
-	w.waiting, w.over = nil, true
+	w.waiting, w.closed = nil, true
 }

@@ -68,7 +68,7 @@ func TestPublishingAndReading(t *testing.T) {
 	if events.Stream == nil || events.Stream.Retention != time.Hour {
 		t.Fatalf("declared as %+v", events.Stream)
 	}
-	more := fabric.MoreMessages(f, events)
+	more := f.Streams().Watch(events)
 	publish := func(transaction fabric.Transaction) fabric.Receipt {
 		t.Helper()
 		r, err := f.Commit(t.Context(), transaction)

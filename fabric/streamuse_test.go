@@ -10,13 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // streaming opens a fabric of one member in memory.
-func streaming(t *testing.T, feature func() uint32) *fabric.Fabric {
+func streaming(t *testing.T, lowest func() uint32) *fabric.Fabric {
 	t.Helper()
-	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: feature})
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,7 @@ func stream(name string, local bool) fabric.CollectionSpec {
 // TestStreamsWaitForOldVersions creates streams while a member runs a program that does not know them.
 func TestStreamsWaitForOldVersions(t *testing.T) {
 	t.Parallel()
-	level := uint32(fabric.StreamsLevel - 1)
+	level := uint32(feature.Streams - 1)
 	f := streaming(t, func() uint32 { return level })
 	defer func() { _ = f.Close() }()
 	if _, err := f.CreateCollection(t.Context(), stream("all", false), nil); fabric.CodeOf(err) != fabric.UpgradeNeeded {
@@ -42,14 +43,14 @@ func TestStreamsWaitForOldVersions(t *testing.T) {
 	if _, err := f.CreateCollection(t.Context(), stream("own", true), nil); err != nil {
 		t.Errorf("a local stream: %v", err)
 	}
-	if needed := fabric.NeededLevel(f); needed != 0 {
+	if needed := f.JoinLevel(); needed != 0 {
 		t.Errorf("with a local stream, level %d is needed to join", needed)
 	}
 	level++
 	if _, err := f.CreateCollection(t.Context(), stream("all", false), nil); err != nil {
 		t.Errorf("when all know streams: %v", err)
 	}
-	if needed := fabric.NeededLevel(f); needed != fabric.StreamsLevel {
+	if needed := f.JoinLevel(); needed != feature.Streams {
 		t.Errorf("with a stream, level %d is needed to join", needed)
 	}
 }
@@ -65,7 +66,7 @@ func TestFollowersWake(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			waits = append(waits, fabric.MoreMessages(f, in))
+			waits = append(waits, f.Streams().Watch(in))
 		}
 		woken := func() (out []bool) {
 			synctest.Wait()
@@ -123,7 +124,7 @@ func TestReadersGetWhatIsDurable(t *testing.T) {
 		durable := func() (shown, durable int) {
 			v := f.View()
 			defer func() { _ = v.Close() }()
-			end, err := fabric.DurableMessages(t.Context(), f, v, in)
+			end, err := f.Streams().DurableEnd(t.Context(), v, in)
 			if err == nil {
 				err = v.Batches(in, 0, func(b fabric.Batch) bool {
 					if shown++; b.Number < end {
@@ -154,7 +155,7 @@ func TestReadersGetWhatIsDurable(t *testing.T) {
 			if shown, n := durable(); shown != 3 || n != i+1 {
 				t.Errorf("%d of %d messages are durable, want %d of 3", n, shown, i+1)
 			}
-			more := fabric.MoreMessages(f, in)
+			more := f.Streams().Watch(in)
 			close(hold)
 			<-more
 		}
@@ -180,11 +181,11 @@ func TestOldMessagesEndARest(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(50 * time.Minute)
-		if !fabric.RestsAlone(f) {
+		if !f.IdleAlone() {
 			t.Error("the fabric does not rest while its message is young")
 		}
 		time.Sleep(15 * time.Minute)
-		if fabric.RestsAlone(f) {
+		if f.IdleAlone() {
 			t.Error("the fabric rests while a message is to go")
 		}
 		f.SetStable(f.Seen())
@@ -195,7 +196,7 @@ func TestOldMessagesEndARest(t *testing.T) {
 		if first, next, err := v.Bounds(in); first != 2 || next != 2 || err != nil {
 			t.Errorf("the stream has %d to %d, %v", first, next, err)
 		}
-		if !fabric.RestsAlone(f) {
+		if !f.IdleAlone() {
 			t.Error("the fabric does not rest when all is done")
 		}
 	})
@@ -219,7 +220,7 @@ func TestMessagesGoDuringARest(t *testing.T) {
 			first uint64
 		}{{50 * time.Minute, 1}, {25 * time.Minute, 2}} {
 			time.Sleep(step.after)
-			if !fabric.RestsAlone(f) {
+			if !f.IdleAlone() {
 				t.Error("the fabric does not rest")
 			}
 			v := f.View()
@@ -245,7 +246,7 @@ func TestUnsentMessagesArePublishedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if fates := w.redo(after); !slices.Equal(fates, []fabric.Recommitted{fabric.Again}) {
+		if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone}) {
 			t.Errorf("the transaction became %v", fates)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // published is what one transaction did to the stream.
@@ -293,7 +294,7 @@ func TestLongerRetention(t *testing.T) {
 // TestMessagesConverge has each published message once at every location, in the order of its producer, until its time is over.
 func TestMessagesConverge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testsize.Of[uint64](12, 30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := newStreamWorld(t, seed, 2+int(seed%3), time.Duration(40+seed%2*100)*time.Second)

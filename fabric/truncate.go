@@ -25,7 +25,7 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	if err := c.truncatable(collection); err != nil {
 		return clock.Stamp{}, err
 	}
-	if err := unreferenced(c, collection); err != nil {
+	if err := checkTruncatable(c, collection); err != nil {
 		return clock.Stamp{}, err
 	}
 	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.StoredName(), Generation: collection.Generation})
@@ -45,7 +45,7 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	if err := c.truncateDocuments(collection, stamp, seen, &m.out, &m); err != nil {
 		return clock.Stamp{}, c.breaks(err)
 	}
-	if err := m.settleReferences(); err != nil {
+	if err := m.resolveReferences(); err != nil {
 		return clock.Stamp{}, c.breaks(err)
 	}
 	m.clear()

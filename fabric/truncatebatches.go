@@ -9,31 +9,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// truncatedAtOnce keeps the transactions of a truncation small, so that other writers get their turns.
-const truncatedAtOnce = 500
+// truncateBatch keeps the transactions of a truncation small, so that other writers get their turns.
+const truncateBatch = 500
 
-// truncation removes the documents of a collection in many transactions, in key order. It serves collections whose promises or events
-// apply to each document, and those that are too large for one step.
+// truncation removes the documents of a collection in many transactions, in key order. It serves collections whose constraints or
+// events apply to each document, and those that are too large for one step.
 type truncation struct {
-	pipeline *pipeline
+	pipeline *commitPipeline
 	name     string
 	last     string // the highest key at the start: writers that append keys must not keep the truncation running
 	removed  int
 }
 
 // truncateInBatches empties a collection. An error says how many documents are gone.
-func (p *pipeline) truncateInBatches(ctx context.Context, in *Collection) (err error) {
-	if p.between(func(core *Core) { err = unreferenced(core, in) }); err != nil {
-		return p.coded(err)
+func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection) (err error) {
+	if p.betweenGroups(func(core *Core) { err = checkTruncatable(core, coll) }); err != nil {
+		return p.withCode(err)
 	}
-	t := truncation{pipeline: p, name: in.Name}
+	t := truncation{pipeline: p, name: coll.Name}
 	v := p.core.Load().NewView(p.wall())
 	err = v.Each(t.name, "", true, func(d Document) bool { t.last = d.Key; return false })
 	if err = errors.Join(err, v.Close()); err != nil {
-		return p.coded(err)
+		return p.withCode(err)
 	}
 	err = t.removeAll(ctx)
-	if patch := withoutSelfReferences(in); CodeOf(err) == StillReferenced && patch.Len() > 0 {
+	if patch := withoutSelfReferences(coll); CodeOf(err) == StillReferenced && patch.Len() > 0 {
 		// Documents of a later batch refer to those of this one, perhaps in a cycle.
 		if _, err = t.writeAll(ctx, Update, patch); err == nil {
 			err = t.removeAll(ctx)
@@ -72,12 +72,12 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 			w := NewWrite(op, t.name, d.Key, doc)
 			w.IgnoreAbsent = true
 			writes, size = append(writes, w), size+len(d.Text)
-			return len(writes) < truncatedAtOnce && size < core.limits.BatchBytes/removedShare
+			return len(writes) < truncateBatch && size < core.limits.BatchBytes/removalBatchDivisor
 		})
 		if err = errors.Join(err, v.Close()); err != nil || len(writes) == 0 {
-			return written, t.pipeline.coded(err)
+			return written, t.pipeline.withCode(err)
 		}
-		_, err = t.pipeline.commit(ctx, committing{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		_, err = t.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 			return core.prepare(Transaction{Writes: writes}, wall, inOrder)
 		})
 		if op == Update && CodeOf(err) == NotFound {
@@ -90,11 +90,11 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 	}
 }
 
-// withoutSelfReferences is the patch that clears the fields by which the documents of a collection refer to each other.
-func withoutSelfReferences(in *Collection) value.Value {
+// withoutSelfReferences returns the patch that clears the fields by which the documents of a collection refer to each other.
+func withoutSelfReferences(coll *Collection) value.Value {
 	patch := value.Object()
-	for _, r := range in.Promises.Reference {
-		if path, _, err := schema.FieldPath(r.Field); err == nil && r.Collection == in.Name {
+	for _, r := range coll.Promises.Reference {
+		if path, _, err := schema.FieldPath(r.Field); err == nil && r.Collection == coll.Name {
 			patch = withNullAt(patch, path)
 		}
 	}

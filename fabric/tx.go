@@ -9,9 +9,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/fabric/claims"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/overlay"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
@@ -69,8 +69,8 @@ type Tx struct {
 
 // txPlace is where a transaction runs.
 type txPlace struct {
-	fabric *Fabric       // nil for who drives a Core himself
-	claim  *claims.Claim // of one that runs again, see Again
+	fabric *Fabric         // nil for who drives a Core himself
+	lock   *lockqueue.Lock // of one that runs again, see Again
 }
 
 // docBytes is about what a document that is written takes besides its contents.
@@ -159,11 +159,11 @@ func (t *Tx) noted(err error) error {
 	if t.fabric == nil || err == nil {
 		return err
 	}
-	return t.fabric.pipeline.coded(err)
+	return t.fabric.pipeline.withCode(err)
 }
 
 // CausedBy says how many functions and pipelines led to the next writes of a transaction, as in Write.Depth.
-func CausedBy(t *Tx, depth int) { t.depth = depth }
+func (t *Tx) CausedBy(depth int) { t.depth = depth }
 
 // View is what the transaction reads. It ends with the transaction and is not to be closed.
 func (t *Tx) View() *View { return t.view }
@@ -463,7 +463,7 @@ func (t *Tx) recount(c sequencer.Count) error {
 // Truncate removes every document of a collection.
 func (t *Tx) Truncate(collection string) error {
 	if c, ok := t.view.state.schema.Collection(collection); ok {
-		if err := kindOf(c).lacks(&c.CollectionSpec, ofTruncation); err != nil {
+		if err := kindOf(c).checkSupports(&c.CollectionSpec, ofTruncation); err != nil {
 			return err
 		}
 	}
@@ -481,16 +481,16 @@ func (t *Tx) Truncate(collection string) error {
 	return err
 }
 
-// Rollback ends the transaction without a trace. After the end it does nothing but give up the claim of Again.
+// Rollback ends the transaction without a trace. After the end it does nothing but release the lock of Again.
 func (t *Tx) Rollback() error {
 	t.release()
 	return t.end()
 }
 
 func (t *Tx) release() {
-	if t.claim != nil {
-		t.fabric.pipeline.claims.End(t.claim)
-		t.claim = nil
+	if t.lock != nil {
+		t.fabric.pipeline.locks.End(t.lock)
+		t.lock = nil
 	}
 }
 

@@ -16,54 +16,55 @@ type txChecks struct {
 	immediate bool
 	only      *Refusals // selects the writes that fail at once; nil for all
 	// outOfBounds is the first change of a replicated counter that was refused by the local copy alone.
-	outOfBounds *shortage
+	outOfBounds *escrowShortage
 }
 
-// CheckEachWrite makes the following writes of a transaction fail at once when they break a promise, as if each were committed alone. Without it
-// promises are checked at the commit only. The checks count as reads, so the commit fails with Conflict when their result may have changed.
-// A caller that continues after a refusal calls ConfirmRefusals before the commit.
-func CheckEachWrite(t *Tx) { t.checks.immediate = true }
+// CheckEachWrite makes the following writes of a transaction fail at once when they break a promise (a declared constraint), as if
+// each were committed alone. Without it promises are checked at the commit only. The checks count as reads, so the commit fails
+// with Conflict when their result may have changed. A caller that continues after a refusal calls ConfirmRefusals before the
+// commit.
+func (t *Tx) CheckEachWrite() { t.checks.immediate = true }
 
 // ConfirmRefusals waits until the commits of other locations are applied here, if a bounded counter has refused a write: one of them may have made
 // room. The commit then detects that as a conflict. The error is RightsUnreachable when a location does not answer.
-func ConfirmRefusals(ctx context.Context, t *Tx) error {
+func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	s := t.checks.outOfBounds
 	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil {
 		return nil
 	}
-	refused := &Prepared{needs: needs{short: []shortage{*s}}}
-	return t.fabric.pipeline.rights(refused, &committing{})(ctx)
+	refused := &Prepared{needs: ownershipNeeds{shortages: []escrowShortage{*s}}}
+	return t.fabric.pipeline.requireEscrow(refused, &commitOptions{})(ctx)
 }
 
 // Constrained reports whether a collection can refuse a write because of other documents, earlier values or other locations.
 func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() }
 
-// checkWrite refuses a write that breaks a promise. d is the document after the write, was the document before it.
-func checkWrite(t *Tx, d *writing, was *inTx) error {
-	short := t.state.needs.short
-	t.state.needs.short = nil // the commit computes them again
-	if !t.checks.immediate || d.exists && was.visible && value.Identical(was.value, d.value) {
+// checkWrite refuses a write that violates a promise. d is the document after the write; before is its earlier state.
+func checkWrite(t *Tx, d *writing, before *inTx) error {
+	shortages := t.state.needs.shortages
+	t.state.needs.shortages = nil // the commit computes them again
+	if !t.checks.immediate || d.exists && before.visible && value.Identical(before.value, d.value) {
 		return nil
 	}
-	for i := range short {
-		if s := &short[i]; s.beyond() {
+	for i := range shortages {
+		if s := &shortages[i]; s.outOfBounds() {
 			if t.checks.outOfBounds == nil && !d.collection.Local {
 				t.checks.outOfBounds = s
 			}
-			return s.refusal()
+			return s.boundsError()
 		}
 	}
 	if !d.exists {
 		return checkUnreferenced(t, d)
 	}
 	change := *d
-	change.oldValue, change.existed = was.value, was.visible
-	if was.visible && len(d.collection.Promises.Increasing) > 0 {
-		if _, err := crdt.Difference(was.value, true, d.value, true, d.collection.CRDT); err != nil {
+	change.oldValue, change.existed = before.value, before.visible
+	if before.visible && len(d.collection.Promises.Increasing) > 0 {
+		if _, err := crdt.Difference(before.value, true, d.value, true, d.collection.CRDT); err != nil {
 			return change.inexpressible(err)
 		}
 	}
-	if err := t.core.checks.keep(d); err != nil {
+	if err := t.core.promises.checks.enforce(d); err != nil {
 		return err
 	}
 	if err := checkUnique(t, &change); err != nil || len(d.collection.References) == 0 {
@@ -77,8 +78,8 @@ func checkWrite(t *Tx, d *writing, was *inTx) error {
 // checkUnique refuses a new value of a unique key that another document has.
 func checkUnique(t *Tx, d *writing) error {
 	for _, fields := range d.collection.Promises.Unique {
-		now, whole := uniqueValue(fields, d.value)
-		if before, had := uniqueValue(fields, d.oldValue); !whole || had && d.existed && slices.Equal(before, now) {
+		encoded, complete := uniqueValue(fields, d.value)
+		if before, wasComplete := uniqueValue(fields, d.oldValue); !complete || wasComplete && d.existed && slices.Equal(before, encoded) {
 			continue
 		}
 		x, ok := d.collection.IndexNamed(schema.UniqueName(fields))
@@ -86,7 +87,7 @@ func checkUnique(t *Tx, d *writing) error {
 			continue // the commit reports it
 		}
 		holder := ""
-		err := eachIndexed(t, &x, now, func(key string) (bool, error) {
+		err := eachIndexed(t, &x, encoded, func(key string) (bool, error) {
 			if key != d.key {
 				holder = key
 			}
@@ -112,12 +113,12 @@ func checkUnreferenced(t *Tx, d *writing) error {
 					return true, nil
 				}
 				_, found, err := t.view.Get(f.From.Name, key) // an expired document keeps its index entry
-				if found && count < mostCounted {
+				if found && count < maxCountedReferences {
 					if count++; first == "" {
 						first = key
 					}
 				}
-				return count < mostCounted, err
+				return count < maxCountedReferences, err
 			})
 			if err != nil {
 				return err
@@ -144,8 +145,8 @@ func eachIndexed(t *Tx, x *schema.Index, prefix []byte, visit func(key string) (
 			more, err = visit(key)
 		}
 	}
-	if closed := it.Close(); err == nil {
-		err = closed
+	if closeErr := it.Close(); err == nil {
+		err = closeErr
 	}
 	return err
 }

@@ -39,9 +39,9 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		return Receipt{Vector: t.core.durable.Load().vector}, nil
 	}
 	again := false
-	how := committing{async: o.Async, turn: o.Turn, claim: t.claim}
-	if t.claim != nil {
-		how.age = t.claim.Age()
+	how := commitOptions{async: o.Async, turn: o.Turn, lock: t.lock}
+	if t.lock != nil {
+		how.age = t.lock.Age()
 	}
 	receipt, err := t.fabric.pipeline.commit(ctx, how, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		defer func() { again = true }()
@@ -53,30 +53,30 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 	return receipt, err
 }
 
-// Again starts the transaction over after a conflict, on the state of then. What it has read so far is claimed from now on
-// (package claims): it first waits for those that lost before it, and others that write the same wait for it. The caller
+// Again starts the transaction over after a conflict, on the state of then. What it has read so far is locked from now on
+// (package lockqueue): it first waits for those that lost before it, and others that write the same wait for it. The caller
 // ends both transactions, by Rollback when Commit fails.
 func (t *Tx) Again(ctx context.Context) (*Tx, error) {
 	if t.ending == nil {
 		t.conclude(TxCommit{})
 	}
-	queue := &t.fabric.pipeline.claims
-	if t.claim == nil {
-		t.claim = queue.Enter()
+	queue := &t.fabric.pipeline.locks
+	if t.lock == nil {
+		t.lock = queue.Enter()
 	}
-	if err := queue.Await(ctx, t.claim, t.ending.claimed()); err != nil {
+	if err := queue.Await(ctx, t.lock, t.ending.readRanges()); err != nil {
 		return nil, timedOut(ctx, "nothing was written; other transactions work on the same documents, and are served in order")
 	}
 	next, err := t.fabric.Begin(t.options)
 	if err != nil {
 		return nil, err
 	}
-	next.claim, t.claim = t.claim, nil
+	next.lock, t.lock = t.lock, nil
 	return next, nil
 }
 
-// claimed is what the transaction has read. A number of documents stands for the documents.
-func (e *txEnding) claimed() []sequencer.Scanned {
+// readRanges is what the transaction has read. A number of documents stands for the documents.
+func (e *txEnding) readRanges() []sequencer.Scanned {
 	out := []sequencer.Scanned{{Ranges: e.scanned.Ranges}}
 	for n := range e.tx.counted {
 		space := e.tx.core.keys.DocumentSpace(n)
@@ -170,8 +170,8 @@ func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepar
 			return nil, err
 		}
 	}
-	err := e.prepareRequest(promising{core, p})
-	if CodeOf(err) != "" || len(p.needs.short) > 0 {
+	err := e.prepareRequest(constraintCheck{core, p})
+	if CodeOf(err) != "" || len(p.needs.shortages) > 0 {
 		// The writes were computed from the snapshot. A promise that they break proves nothing if the snapshot is out of date.
 		if conflict := e.compare(core, inOrder); conflict != nil {
 			return nil, conflict
@@ -208,16 +208,16 @@ func replacedCore() error {
 }
 
 // prepareRequest prepares the writes. The homes of the other strong documents come first, so that nothing is judged before all are here.
-func (e *txEnding) prepareRequest(c promising) error {
-	if err := c.ownTargets(e.unchanged); err != nil {
+func (e *txEnding) prepareRequest(c constraintCheck) error {
+	if err := c.requireTargets(e.unchanged); err != nil {
 		return err
 	}
-	if err := e.ownRead(c); err != nil {
+	if err := e.requireReadHomes(c); err != nil {
 		return err
 	}
 	err := c.prepareInto(c.p, e.request)
 	if c.p.replay != nil {
-		c.p.needs = needs{} // a repeat is answered from its record
+		c.p.needs = ownershipNeeds{} // a repeat is answered from its record
 	}
 	logReads(c.p, &e.request)
 	return err
@@ -260,7 +260,7 @@ func (e *txEnding) compare(core *Core, inOrder bool) error {
 	if inOrder || e.tx.fabric == nil { // the caller is the sequencing side
 		take(core)
 	} else {
-		e.tx.fabric.pipeline.between(take)
+		e.tx.fabric.pipeline.betweenGroups(take)
 	}
 	return overtaken(seen.Compare(&e.scanned), s)
 }

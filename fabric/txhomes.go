@@ -11,27 +11,27 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// ownRead notes that a transaction at the level strong needs the homes of the strong documents that it has read, and not only of
-// those that it writes. Otherwise two locations could each write what the other one has read, and neither would notice. When a
-// home comes here, all that was written there is applied, so that what was read is compared with it.
-func (e *txEnding) ownRead(c promising) error {
+// requireReadHomes makes a transaction at the level strong require the homes of the strong documents that it has read. A home is
+// the exclusive right to write such a document. Otherwise two locations could each write what the other has read (write skew). A
+// home arrives with all writes made there, so the reads are validated against them.
+func (e *txEnding) requireReadHomes(c constraintCheck) error {
 	if !e.tx.options.Strong {
 		return nil
 	}
-	for _, in := range c.p.schema.WithUpkeep() {
-		if !in.Promises.Strong() || !e.touched(in) {
+	for _, coll := range c.p.schema.WithUpkeep() {
+		if !coll.Promises.Strong() || !e.touched(coll) {
 			continue
 		}
-		keys, byKey := e.keysRead(in)
-		if !byKey && in.Promises.Home != schema.HomeCollection {
+		keys, byKey := e.keysRead(coll)
+		if !byKey && coll.Promises.Home != schema.HomeCollection {
 			return failure(BadArgument, `the transaction is at the level strong and has read more of %s than single documents, each of which has a home of its own: `+
-				`read them by key, or declare "strong": {"home": "collection"}`, in.Name).in(in.Name, "")
+				`read them by key, or declare "strong": {"home": "collection"}`, coll.Name).in(coll.Name, "")
 		}
 		if !byKey {
 			keys = []string{""}
 		}
 		for _, key := range keys {
-			if err := c.ownDocument(in, key); err != nil {
+			if err := c.requireDocument(coll, key); err != nil {
 				return err
 			}
 		}
@@ -39,18 +39,17 @@ func (e *txEnding) ownRead(c promising) error {
 	return nil
 }
 
-// keysRead lists the documents of a collection that were read. It is not whole when stretches of them were read, index entries or
-// their number.
-func (e *txEnding) keysRead(in *schema.Collection) (keys []string, whole bool) {
-	for i := range in.Indexes {
-		if e.reads(e.tx.core.keys.IndexSpace(nil, in.Indexes[i].Number)) {
+// keysRead lists the documents of a collection that were read. byKey is false after a range scan, an index lookup or a count.
+func (e *txEnding) keysRead(coll *schema.Collection) (keys []string, byKey bool) {
+	for i := range coll.Indexes {
+		if e.reads(e.tx.core.keys.IndexSpace(nil, coll.Indexes[i].Number)) {
 			return nil, false
 		}
 	}
-	space := e.tx.core.keys.DocumentSpace(in.Number)
-	one := sequencer.Scanned{Ranges: make([]sequencer.Range, 1)}
+	space := e.tx.core.keys.DocumentSpace(coll.Number)
+	single := sequencer.Scanned{Ranges: make([]sequencer.Range, 1)}
 	for _, r := range e.scanned.Ranges {
-		if one.Ranges[0] = r; !one.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)}) {
+		if single.Ranges[0] = r; !single.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)}) {
 			continue
 		}
 		if !bytes.HasPrefix(r.Lower, space) || !bytes.Equal(r.Upper, sequencer.Point(r.Lower).Upper) {
@@ -58,18 +57,19 @@ func (e *txEnding) keysRead(in *schema.Collection) (keys []string, whole bool) {
 		}
 		keys = append(keys, string(r.Lower[len(space):]))
 	}
-	return keys, !e.tx.counted[in.Number]
+	return keys, !e.tx.counted[coll.Number]
 }
 
-// HomeMoved says whether the one home of all documents of a collection has come to where it is by something that a vector does not
-// have. It may have been there before: then another location has written in between.
-func HomeMoved(c *Core, collection string, known clock.Vector) (bool, error) {
+// HomeMoved reports whether the single home of a collection reached its current location by an entry that known does not cover.
+// The home may have been there before, but then another location has written in between.
+func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, error) {
+	c := ps.core
 	state := c.state.Load()
-	in, ok := state.schema.Collection(collection)
-	if !ok || in.Promises.Home != schema.HomeCollection {
+	coll, ok := state.schema.Collection(collection)
+	if !ok || coll.Promises.Home != schema.HomeCollection {
 		return false, nil
 	}
-	key := ownerKey(c, state.schema, homeOf(in, "").name())
+	key := ownerKey(c, state.schema, homeResource(coll, "").name())
 	if key == nil {
 		return false, nil
 	}
@@ -77,9 +77,9 @@ func HomeMoved(c *Core, collection string, known clock.Vector) (bool, error) {
 	if err != nil || !found {
 		return false, err
 	}
-	since, _ := codec.RecordRev(record)
-	return known.At(since.Origin) < since.Time && state.members.StateOf(since.Origin) != member.Closed, nil // vectors do not have closed ones
+	transfer, _ := codec.RecordRev(record)
+	return known.At(transfer.Origin) < transfer.Time && state.members.StateOf(transfer.Origin) != member.Closed, nil // vectors omit closed incarnations
 }
 
-// Shown is what is in the state that a reader would see now, durable or not.
-func Shown(c *Core) clock.Vector { return c.state.Load().vector }
+// VisibleVector returns the vector of the state that a reader would see now, durable or not.
+func (c *Core) VisibleVector() clock.Vector { return c.state.Load().vector }

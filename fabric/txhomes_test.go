@@ -138,7 +138,7 @@ func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 			}
 		}
 		for key, want := range map[string]*place{"k": syd, "new": syd, "other": fra} {
-			if home, err := fabric.HomeOf(syd.Core(), "c", key); home != want.self || err != nil {
+			if home, err := syd.Promises().Home("c", key); home != want.self || err != nil {
 				t.Errorf("the home of %s is %v, %v, want %s", key, home, err, want.name)
 			}
 		}

@@ -2,17 +2,23 @@ package fabric
 
 import "errors"
 
-// Refusals are the errors with which promises have refused earlier runs of a transaction. In the next run the writes that caused them fail at once, and
-// the other writes are checked at the commit as usual, so that those which are valid only at the end still succeed.
+// Refusals are the constraint violations that failed the commits of earlier runs of a transaction.
 //
-// The first refusal of a kind in a collection selects its document and those with generated keys. The second selects the collection, and the
-// third of a kind all collections. So the number of runs does not grow with the number of writes.
+// Constraints (schema.Promises) are normally deferred to the commit, where a function can no longer catch the error. So the function is
+// run again, and the write that caused the violation is checked immediately. Other writes stay deferred, so that those which are valid
+// only at the end still succeed.
+//
+// Each refusal of the same kind of constraint widens the immediate checks, so the number of runs does not grow with the number of writes:
+//   - after one in a collection, they cover the refused document and that collection's documents with generated keys;
+//   - after two in a collection, the whole collection;
+//   - after three anywhere, all collections.
 type Refusals []*Error
 
-// maxRefusals bounds the runs for one kind of promise. Those beyond the third have lost a race with another transaction.
+// maxRefusals bounds the reruns for one kind of constraint. After three refusals every write is checked immediately, so a further one
+// means that the transaction has lost a race with another.
 const maxRefusals = 5
 
-// promiseKind gives the same code for the errors of one kind of promise, and "" for errors that no deferred check causes.
+// promiseKind maps an error code to one code for each kind of constraint. It returns "" for errors that no deferred check causes.
 func promiseKind(code Code) Code {
 	switch code {
 	case StillReferenced:
@@ -23,7 +29,7 @@ func promiseKind(code Code) Code {
 	return ""
 }
 
-// Add notes the error of a commit, and reports whether another run can find the write that caused it.
+// Add records the error of a commit, and reports whether another run can find the write that caused it.
 func (r *Refusals) Add(err error) bool {
 	var e *Error
 	if !errors.As(err, &e) || promiseKind(e.Code) == "" {
@@ -34,7 +40,7 @@ func (r *Refusals) Add(err error) bool {
 	return ofKind <= maxRefusals
 }
 
-// count counts the refusals of a kind, those of them in a collection, and those of a document.
+// count returns how many refusals have the same kind as code, how many of those are in the collection, and how many of those have the key.
 func (r *Refusals) count(code Code, collection, key string) (ofKind, ofCollection, ofDocument int) {
 	for _, e := range *r {
 		if promiseKind(e.Code) != promiseKind(code) {
@@ -49,14 +55,14 @@ func (r *Refusals) count(code Code, collection, key string) (ofKind, ofCollectio
 	return ofKind, ofCollection, ofDocument
 }
 
-// CheckIn makes the selected writes of a new transaction fail at once when they break their promise.
+// CheckIn turns on immediate checks in a new transaction, for the writes that the refusals cover.
 func (r *Refusals) CheckIn(t *Tx) {
 	if len(*r) > 0 {
 		t.checks.immediate, t.checks.only = true, r
 	}
 }
 
-// defers reports whether the error of an immediate check is left to the commit. Without refusals no error is.
+// defers reports whether the error of an immediate check is left to the commit. A nil receiver defers nothing.
 func (r *Refusals) defers(err error, d *writing, generated bool) bool {
 	if r == nil || promiseKind(CodeOf(err)) == "" {
 		return false
@@ -65,8 +71,8 @@ func (r *Refusals) defers(err error, d *writing, generated bool) bool {
 	return ofKind < 3 && ofCollection < 2 && ofDocument == 0 && (ofCollection == 0 || !generated)
 }
 
-// CheckWrites gives the error with which a promise would refuse the commit, judged by what this location knows. It commits nothing.
-func CheckWrites(t *Tx) error {
+// CheckWrites returns the error with which a promise would refuse the commit, judged by what this location knows. It commits nothing.
+func (t *Tx) CheckWrites() error {
 	defer func(before txChecks) { t.checks = before }(t.checks)
 	t.checks.immediate = true
 	for _, d := range t.state.docs {

@@ -11,7 +11,7 @@ import (
 type Savepoint struct {
 	tx        *Tx
 	changes   overlay.Version
-	documents map[*writing]savedDocument // those that were written since
+	documents map[*writing]savedDocument // the earlier state of the documents written since the savepoint
 	added     map[uint32]int64
 	streams   txStreams
 	points    int
@@ -23,8 +23,8 @@ type savedDocument struct {
 	written *inTx
 }
 
-// NewSavepoint notes the state of a transaction. The caller ends it with Release.
-func NewSavepoint(t *Tx) *Savepoint {
+// Savepoint records the state of a transaction. The caller ends it with Release.
+func (t *Tx) Savepoint() *Savepoint {
 	t.savepoint = &Savepoint{tx: t, changes: t.reader.Version(), added: maps.Clone(t.added), streams: t.streams, points: len(t.points), kept: t.kept}
 	t.savepoint.streams.published = slices.Clone(t.streams.published)
 	return t.savepoint

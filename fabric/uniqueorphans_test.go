@@ -23,7 +23,7 @@ func TestUniqueKeysRefuseOrphans(t *testing.T) {
 			t.Errorf("unique keys and onConflict child: %v", err)
 		}
 	}
-	both := schema.Promises{Owner: r.self, Unique: [][]string{{"email"}}, Reference: []schema.Reference{{Field: "team", Collection: "teams", ChildGoes: true}}}
+	both := schema.Promises{Owner: r.self, Unique: [][]string{{"email"}}, Reference: []schema.Reference{{Field: "team", Collection: "teams", HideChild: true}}}
 	refused(r.schema(fabric.CreateCollection(fabric.CollectionSpec{Name: "both", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPromises: both.Text()}}, nil)))
 	for _, c := range []struct{ name, first, second string }{{"keys", unique, child}, {"orphans", child, unique}} {
 		r.mustSchema(collectionOf(c.name))

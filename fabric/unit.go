@@ -7,35 +7,35 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// united completes the operations on a document, so that of each unit of fields all are written or none (schema.Unit). Fields
-// that are not there are written as absent: else a concurrent write that has them would show through.
-func (d *writing) united(ops []crdt.Op) []crdt.Op {
+// completeUnits completes the operations on a document so that each schema.Unit is written whole or not at all. Absent fields
+// are unset explicitly, or a concurrent write of them would show through.
+func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 	if !d.exists || len(ops) == 0 {
 		return ops
 	}
 	inserted := slices.ContainsFunc(ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
 	for _, u := range d.collection.Units {
-		// Locations can declare a merge rule and a promise for one field before they know of each other. The rule stands then.
+		// Locations can declare a merge rule and a constraint for one field concurrently. The merge rule then wins.
 		tops := slices.DeleteFunc(slices.Clone(u.Tops), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
-		within := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(tops, op.Path[0]) }
-		if !inserted && !slices.ContainsFunc(ops, within) {
+		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(tops, op.Path[0]) }
+		if !inserted && !slices.ContainsFunc(ops, inUnit) {
 			continue
 		}
 		if !inserted {
-			ops = slices.DeleteFunc(ops, within)
+			ops = slices.DeleteFunc(ops, inUnit)
 			for _, top := range tops {
-				if v, there := d.value.Get(top); there {
-					ops = append(ops, set(top, v))
+				if v, exists := d.value.Get(top); exists {
+					ops = append(ops, assignOp(top, v))
 				}
 			}
 		}
-		ops = append(ops, missing(d.value, tops, u.Paths)...)
+		ops = append(ops, unsetOps(d.value, tops, u.Paths)...)
 	}
 	return ops
 }
 
-// set writes a member of the document whole.
-func set(top string, v value.Value) crdt.Op {
+// assignOp returns the operation that writes a whole member of the document.
+func assignOp(top string, v value.Value) crdt.Op {
 	kind := crdt.OpAssign
 	if v.Kind() == value.KindObject {
 		kind = crdt.OpInsert
@@ -43,9 +43,9 @@ func set(top string, v value.Value) crdt.Op {
 	return crdt.Op{Kind: kind, Path: value.Path{top}, Value: v}
 }
 
-// missing writes the absence of the fields that a document lacks. Of a path it takes no more names than need be: a longer one
-// would make the objects on its way.
-func missing(doc value.Value, tops []string, paths []value.Path) []crdt.Op {
+// unsetOps returns the operations that unset the absent fields. It uses the shortest absent prefix of a path, because a longer
+// one would create the objects along it.
+func unsetOps(doc value.Value, tops []string, paths []value.Path) []crdt.Op {
 	var out []crdt.Op
 	for _, path := range paths {
 		if !slices.Contains(tops, path[0]) {
@@ -53,11 +53,11 @@ func missing(doc value.Value, tops []string, paths []value.Path) []crdt.Op {
 		}
 		at := doc
 		for i, name := range path {
-			v, there := at.Get(name)
-			if !there && at.Kind() == value.KindObject {
-				gone := path[:i+1]
-				if !slices.ContainsFunc(out, func(op crdt.Op) bool { return slices.Equal(op.Path, gone) }) {
-					out = append(out, crdt.Op{Kind: crdt.OpUnset, Path: slices.Clone(gone)})
+			v, exists := at.Get(name)
+			if !exists && at.Kind() == value.KindObject {
+				absent := path[:i+1]
+				if !slices.ContainsFunc(out, func(op crdt.Op) bool { return slices.Equal(op.Path, absent) }) {
+					out = append(out, crdt.Op{Kind: crdt.OpUnset, Path: slices.Clone(absent)})
 				}
 				break
 			}

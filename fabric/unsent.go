@@ -11,13 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// EachUnsent visits the transactions of this location's own log after a time, each as a record that Recommit reads once this
-// incarnation is over and its data is gone. Writes must have ended, and be flushed.
+// EachUnsent visits the transactions of this location's own log after a time, as records that Recommit can read after the
+// incarnation has ended and its data is gone. The caller has stopped and flushed all writes.
 //
-// A record is the log record of the transaction, which can be read alone. In the place of changes to local collections it has
-// the values that the transaction wrote over, as far as the history holds them, and its strong reads (recommitreads.go).
-// Its dependencies include the own log up to the time: what others know of it after that may be of a fork, if the disk was an old copy.
-func EachUnsent(f *Fabric, after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
+// A record is a self-contained log record. Its local part holds the values that the transaction overwrote, as far as the
+// history has them, and its strong reads (recommitreads.go). Its dependencies include this location's log only up to the given
+// time. If the disk was an old copy, the later entries that other locations have may belong to a fork.
+func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	c, self := v.core, v.state.self
@@ -54,40 +54,40 @@ func EachUnsent(f *Fabric, after clock.Time, visit func(stamp clock.Stamp, recor
 	})
 }
 
-// traceLook bounds how much of the history is read to find out what was written over, in bytes. What is not found is unknown.
-const traceLook = 128 << 20
+// maxTraceBytes limits how much history is read to find overwritten values. Values that are not found stay unknown.
+const maxTraceBytes = 128 << 20
 
-// documentID names a document beyond the life of a schema's numbers.
+// documentID identifies a document independently of local collection numbers.
 type documentID struct {
 	collection string
 	generation uint32
 	key        string
 }
 
-// overwriting is a place of a document that an entry wrote, whose value before that is yet to be found.
-type overwriting struct {
+// overwrite is a path that an entry wrote and whose earlier value is not found yet.
+type overwrite struct {
 	entry clock.Time
 	path  value.Path
 }
 
-// tracing goes back through the history and finds the values that entries wrote over.
-type tracing struct {
-	open  map[documentID][]overwriting
+// overwriteTracer walks the history backwards to find the values that entries overwrote.
+type overwriteTracer struct {
+	open  map[documentID][]overwrite
 	names map[[2]string]bool            // collection and key of documents that are or were open
-	found map[clock.Time][]codec.Change // by the entry that wrote over them
+	found map[clock.Time][]codec.Change // the overwritten values, by the entry that overwrote them
 }
 
-// traceOverwritten finds what the own entries after a time wrote over.
+// traceOverwritten finds the values that this location's entries after a time overwrote.
 func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change, error) {
-	t := tracing{map[documentID][]overwriting{}, map[[2]string]bool{}, map[clock.Time][]codec.Change{}}
+	t := overwriteTracer{map[documentID][]overwrite{}, map[[2]string]bool{}, map[clock.Time][]codec.Change{}}
 	it, err := v.reader.Scan(v.core.keys.OrderRecord(0), v.core.keys.OrderRecord(1<<63))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = it.Close() }()
-	looked := 0
-	for ok := it.Last(); ok && looked < traceLook; ok = it.Prev() {
-		looked += len(it.Value()) + historyStep
+	scanned := 0
+	for ok := it.Last(); ok && scanned < maxTraceBytes; ok = it.Prev() {
+		scanned += len(it.Value()) + historyStep
 		record, err := changelog.DecodeRecord(orderOf(it.Key()), it.Value())
 		if err != nil {
 			return nil, corrupt(it.Key(), err)
@@ -102,13 +102,13 @@ func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change,
 			if err != nil {
 				return nil, err
 			}
-			looked += size
+			scanned += size
 		}
 	}
 	return t.found, it.Err()
 }
 
-func (t *tracing) concerned(changes []changelog.Change) bool {
+func (t *overwriteTracer) concerned(changes []changelog.Change) bool {
 	for i := range changes {
 		if t.names[[2]string{changes[i].Name, changes[i].Key}] {
 			return true
@@ -117,8 +117,9 @@ func (t *tracing) concerned(changes []changelog.Change) bool {
 	return false
 }
 
-// entry reads an entry: what it wrote is what later ones wrote over. An own one has written over something itself.
-func (t *tracing) entry(v *View, stamp clock.Stamp, own bool) (size int, err error) {
+// entry reads one log entry for the values that later entries overwrote. If own is true, the paths that this entry overwrote are
+// traced too.
+func (t *overwriteTracer) entry(v *View, stamp clock.Stamp, own bool) (size int, err error) {
 	lkey := v.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	data, found, err := v.reader.Get(lkey)
 	if err != nil || !found {
@@ -138,10 +139,10 @@ func (t *tracing) entry(v *View, stamp clock.Stamp, own bool) (size int, err err
 			continue
 		}
 		id := documentID{ch.Collection, ch.Generation, ch.Key}
-		t.answer(id, ch.Ops)
+		t.resolve(id, ch.Ops)
 		for j := range ch.Ops {
 			if own && replaces(ch.Ops[j].Kind) {
-				t.open[id] = append(t.open[id], overwriting{stamp.Time, ch.Ops[j].Path})
+				t.open[id] = append(t.open[id], overwrite{stamp.Time, ch.Ops[j].Path})
 				t.names[[2]string{ch.Collection, ch.Key}] = true
 			}
 		}
@@ -149,29 +150,29 @@ func (t *tracing) entry(v *View, stamp clock.Stamp, own bool) (size int, err err
 	return len(data), nil
 }
 
-// answer notes what the places that are open in a document held after some operations.
-func (t *tracing) answer(id documentID, ops []crdt.Op) {
-	var left []overwriting
+// resolve records the values that operations left at the open paths of a document.
+func (t *overwriteTracer) resolve(id documentID, ops []crdt.Op) {
+	var unresolved []overwrite
 	for _, w := range t.open[id] {
-		said := false
-		for i := len(ops) - 1; i >= 0 && !said; i-- {
+		affected := false
+		for i := len(ops) - 1; i >= 0 && !affected; i-- {
 			var before crdt.Op
 			var known bool
-			if before, known, said = leaves(&ops[i], w.path); known {
+			if before, known, affected = valueAfter(&ops[i], w.path); known {
 				t.found[w.entry] = append(t.found[w.entry], codec.Change{Kind: codec.Document, Collection: id.collection, Generation: id.generation,
 					Key: id.key, Ops: []crdt.Op{before}})
 			}
 		}
-		if !said {
-			left = append(left, w)
+		if !affected {
+			unresolved = append(unresolved, w)
 		}
 	}
-	if t.open[id] = left; left == nil {
+	if t.open[id] = unresolved; unresolved == nil {
 		delete(t.open, id)
 	}
 }
 
-// replaces says whether an operation takes the place of what was there. The others add to it, whatever it was.
+// replaces reports whether an operation overwrites the previous value. The other operations modify it.
 func replaces(kind crdt.OpKind) bool {
 	switch kind {
 	case crdt.OpInsert, crdt.OpAssign, crdt.OpUnset, crdt.OpMulti, crdt.OpSeal:
@@ -180,26 +181,26 @@ func replaces(kind crdt.OpKind) bool {
 	return false
 }
 
-// leaves says what a place holds after an operation, as the operation that would write just that. said is false when the
-// operation is about something else; known is false when it changed only a part of the place.
-func leaves(op *crdt.Op, path value.Path) (after crdt.Op, known, said bool) {
+// valueAfter returns the value at a path after an operation, as the operation that would write it. affected is false if the
+// operation is about another path; known is false if it changed only a part.
+func valueAfter(op *crdt.Op, path value.Path) (after crdt.Op, known, affected bool) {
 	if !path.HasPrefix(op.Path) {
 		return after, false, op.Path.HasPrefix(path)
 	}
 	switch op.Kind {
 	case crdt.OpInsert, crdt.OpAssign:
-		v, there := memberAt(op.Value, path[len(op.Path):])
-		return placed(path, v, there), true, true
+		v, exists := memberAt(op.Value, path[len(op.Path):])
+		return writeOp(path, v, exists), true, true
 	case crdt.OpUnset, crdt.OpExpire:
-		return placed(path, value.Null(), false), true, true
+		return writeOp(path, value.Null(), false), true, true
 	}
 	return after, false, true
 }
 
-// placed is the operation that makes a place hold a value, or nothing.
-func placed(path value.Path, v value.Value, there bool) crdt.Op {
+// writeOp returns the operation that sets a path to a value, or unsets it.
+func writeOp(path value.Path, v value.Value, exists bool) crdt.Op {
 	switch {
-	case !there:
+	case !exists:
 		return crdt.Op{Kind: crdt.OpUnset, Path: path}
 	case v.Kind() == value.KindObject:
 		return crdt.Op{Kind: crdt.OpInsert, Path: path, Value: v}
@@ -207,14 +208,14 @@ func placed(path value.Path, v value.Value, there bool) crdt.Op {
 	return crdt.Op{Kind: crdt.OpAssign, Path: path, Value: v}
 }
 
-// memberAt is what an object holds at a path.
+// memberAt returns the value at a path of an object.
 func memberAt(v value.Value, path value.Path) (value.Value, bool) {
 	for _, name := range path {
-		below, ok := v.Get(name)
+		child, ok := v.Get(name)
 		if !ok {
 			return value.Null(), false
 		}
-		v = below
+		v = child
 	}
 	return v, true
 }

@@ -18,8 +18,6 @@ type upkeepState struct {
 	stableFresh  bool              // the stable vector moved since the last full scan
 	purgeCursor  map[uint32][]byte // collection -> where the look for what can be purged goes on
 	reporting    bool              // expiries were reported, and not yet that these were all
-	orphans      []byte            // where the look for orphans goes on
-	lapsing      lapsing
 	stableStored clock.Vector
 	trimmedAt    int64  // wall ms
 	pointsMoved  bool   // points were merged, or the like, in the open group
@@ -27,10 +25,7 @@ type upkeepState struct {
 	pointsTurn   uint64 // counts what else than commits and upkeep changes points
 	draining     map[uint32]bool
 	purgePoints  map[uint32]purgingAt
-	activations  map[uint32]*activation // of promises that this location has to activate, by number of the collection
-	// pendingRights has, for each register that this location settles, what must be stable before.
-	pendingRights map[schema.PendingRights]clock.Vector
-	conflicts     struct {
+	conflicts    struct {
 		cursor []byte                 // where the look for old conflict records goes on, nil between two rounds
 		began  int64                  // wall ms of the last round
 		wholes map[uint64]clock.Stamp // lost objects -> the write whose record has their latest state
@@ -82,7 +77,7 @@ func (c *Core) Upkeep(wallMs int64) (more bool, err error) {
 	}
 	steps := []func(int64) (bool, error){c.fill, c.trim, c.trimConflicts, c.forget}
 	for _, k := range allKinds {
-		steps = append(steps, func(wallMs int64) (bool, error) { return k.keepUp(c, wallMs) })
+		steps = append(steps, func(wallMs int64) (bool, error) { return k.upkeep(c, wallMs) })
 	}
 	for _, step := range steps {
 		again, err := step(wallMs)
@@ -161,7 +156,7 @@ func (c *Core) foldOne(qkey []byte) error {
 		return corrupt(d.dkey, err)
 	}
 	if len(collection.ReferencedBy) > 0 && !doc.Exists() {
-		if ready, err := unreferable(c, d, doc); !ready || err != nil {
+		if ready, err := canFoldRemoved(c, d, doc); !ready || err != nil {
 			return err
 		}
 		work.Deletes = append(work.Deletes, sequencer.Put{Key: c.keys.Hidden(collection.Number, d.key)})
@@ -201,7 +196,7 @@ func (c *Core) expire(wallMs int64) (more bool, err error) {
 			return false, err
 		}
 		purged := false
-		if collection.EventStream == nil { // else a transaction removes what has expired, see lapseRound
+		if collection.EventStream == nil { // else a transaction removes what has expired, see expiryEventsRound
 			if purged, err = c.purge(collection); err != nil {
 				return false, err
 			}

@@ -144,7 +144,7 @@ func (v *View) Get(collection, key string) (Document, bool, error) {
 	if err != nil {
 		return Document{}, false, err
 	}
-	if err := kindOf(c).keyed(c, key); err != nil {
+	if err := kindOf(c).checkKeyed(c, key); err != nil {
 		return Document{}, false, err
 	}
 	return v.read(c, key)
@@ -191,7 +191,7 @@ func (c *Core) Get(collection, key string, wallMs int64) (d Document, found bool
 	if !ok || in.Number < schema.FirstNumber {
 		return d, false, 0, failure(CollectionNotFound, "collection %q does not exist", collection).in(collection, key)
 	}
-	if err := kindOf(in).keyed(in, key); err != nil {
+	if err := kindOf(in).checkKeyed(in, key); err != nil {
 		return d, false, 0, err
 	}
 	d, found, err = read(c.db, c.keys, in, key, wallMs)

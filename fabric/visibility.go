@@ -12,48 +12,48 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// visibility decides which documents are shown in collections with declared references. The result is a function of the merged
+// visibility decides which documents are visible in collections with references. The result depends only on the merged
 // documents, so it is the same at every location.
 //
-//   - Rule parent: a document that is removed stays shown ("retained") while a shown document refers to it. Removed documents
-//     that refer to each other in a circle do not retain each other.
-//   - Rule child: a document whose parent is not shown is hidden ("orphaned"). Documents that refer to each other in a circle
-//     stay.
+// Parent rule: a removed document stays visible ("retained") while a visible document refers to it. Removed documents in a
+// cycle do not retain each other.
 //
-// Documents that were written are added, then decide looks at them and at all others that may change with them: it follows
-// references from documents whose visibility changes, and no others.
+// Child rule: a document whose parent is hidden is hidden too ("orphaned"). Documents in a cycle stay visible.
+//
+// The caller adds the written documents and calls decide, which follows references only from documents whose visibility
+// changes.
 type visibility struct {
-	core  *Core
-	get   func(dkey []byte) ([]byte, error) // the present record of a document
-	note  func(hash uint64)                 // notes what was read; nil where nothing can come between
-	ahead bool                              // what the open group holds is looked at as well
-	nodes map[string]*node
-	// open are the nodes whose visibility may change, and referring the same ones by the store key of what they refer to.
-	open      []*node
-	referring map[string][]*node
+	core     *Core
+	get      func(dkey []byte) ([]byte, error) // the present record of a document
+	noteRead func(hash uint64)                 // records a read; nil where no commit can intervene
+	inOrder  bool                              // reads include the open group commit
+	nodes    map[string]*visibilityNode
+	// open lists the nodes whose visibility may change. referring indexes the same nodes by the store key of their parents.
+	open      []*visibilityNode
+	referring map[string][]*visibilityNode
 }
 
-// node is a document that visibility looks at. Its value is what it holds, shown or not.
-type node struct {
+// visibilityNode is a document under evaluation. Its value is its content, visible or not.
+type visibilityNode struct {
 	*writing
-	doc     *crdt.Document // as merged, nil when that is the record
-	written bool           // it was added, and did not come in by a reference
-	alive   bool           // it exists by its own registers
-	shown   bool
-	opened  bool
-	spread  bool // the rule child was applied to those that refer to it
-	doubted bool // the rule parent was applied to it
+	doc            *crdt.Document // the merged state; nil if the record is up to date
+	written        bool           // it was added, not reached through a reference
+	alive          bool           // it exists by its own registers, before the rules apply
+	shown          bool
+	opened         bool
+	childRuleDone  bool // the child rule was applied to its referrers
+	parentRuleDone bool // the parent rule was applied to it
 }
 
-func newVisibility(c *Core, get func([]byte) ([]byte, error), note func(uint64), ahead bool) *visibility {
-	return &visibility{core: c, get: get, note: note, ahead: ahead, nodes: map[string]*node{}, referring: map[string][]*node{}}
+func newVisibility(c *Core, get func([]byte) ([]byte, error), note func(uint64), inOrder bool) *visibility {
+	return &visibility{core: c, get: get, noteRead: note, inOrder: inOrder, nodes: map[string]*visibilityNode{}, referring: map[string][]*visibilityNode{}}
 }
 
-// add adds a document that was written. doc may be nil when d says what it is now.
+// add adds a document that was written. doc may be nil if d already holds the new state.
 func (v *visibility) add(d *writing, doc *crdt.Document) {
 	n := v.nodes[string(d.dkey)]
 	if n == nil {
-		n = &node{writing: d, written: true}
+		n = &visibilityNode{writing: d, written: true}
 		v.nodes[string(d.dkey)] = n
 		v.open = append(v.open, n)
 	}
@@ -63,16 +63,16 @@ func (v *visibility) add(d *writing, doc *crdt.Document) {
 	v.refer(n)
 }
 
-// consider makes a node one whose visibility may change.
-func (v *visibility) consider(n *node) {
+// consider opens a node, so that its visibility is decided again.
+func (v *visibility) consider(n *visibilityNode) {
 	if !n.opened {
 		v.open = append(v.open, n)
 		v.refer(n)
 	}
 }
 
-// refer notes what an open node refers to, and takes it for shown if it exists.
-func (v *visibility) refer(n *node) {
+// refer records the references of an open node, and assumes that it is visible if it exists.
+func (v *visibility) refer(n *visibilityNode) {
 	n.opened, n.shown = true, n.alive
 	for _, f := range n.collection.References {
 		if key, ok := f.Target(n.value); ok {
@@ -82,9 +82,9 @@ func (v *visibility) refer(n *node) {
 	}
 }
 
-// node returns a document, read when it is not known yet.
-func (v *visibility) node(in *schema.Collection, key string) (*node, error) {
-	dkey := v.core.keys.Document(nil, in.Number, key)
+// node returns the node of a document, and reads the document on first use.
+func (v *visibility) node(coll *schema.Collection, key string) (*visibilityNode, error) {
+	dkey := v.core.keys.Document(nil, coll.Number, key)
 	if n := v.nodes[string(dkey)]; n != nil {
 		return n, nil
 	}
@@ -92,10 +92,10 @@ func (v *visibility) node(in *schema.Collection, key string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.note != nil {
-		v.note(guard(dkey))
+	if v.noteRead != nil {
+		v.noteRead(guard(dkey))
 	}
-	n := &node{writing: &writing{collection: in, key: key, dkey: dkey}}
+	n := &visibilityNode{writing: &writing{collection: coll, key: key, dkey: dkey}}
 	if err := n.before(record); err != nil {
 		return nil, err
 	}
@@ -110,17 +110,16 @@ func (v *visibility) node(in *schema.Collection, key string) (*node, error) {
 	return n, nil
 }
 
-// decide applies the rules. Afterwards shown holds for every open node.
+// decide applies the rules. Afterwards the field shown is valid in every open node.
 func (v *visibility) decide() error {
-	if err := v.orphan(); err != nil {
+	if err := v.applyChildRule(); err != nil {
 		return err
 	}
-	return v.retain()
+	return v.applyParentRule()
 }
 
-// orphan applies the rule child: it takes every document that may show for shown, and then hides those without a parent until
-// nothing changes.
-func (v *visibility) orphan() error {
+// applyChildRule first assumes that every candidate is visible, then hides those without a parent until nothing changes.
+func (v *visibility) applyChildRule() error {
 	for i := 0; i < len(v.open); i++ {
 		if n := v.open[i]; n.alive && !n.stored {
 			if err := v.children(n, layout.Orphans, v.consider); err != nil {
@@ -128,8 +127,8 @@ func (v *visibility) orphan() error {
 			}
 		}
 	}
-	queue := append([]*node(nil), v.open...)
-	again := func(n *node) {
+	queue := append([]*visibilityNode(nil), v.open...)
+	requeue := func(n *visibilityNode) {
 		v.consider(n)
 		queue = append(queue, n)
 	}
@@ -137,18 +136,18 @@ func (v *visibility) orphan() error {
 		n := queue[len(queue)-1]
 		queue = queue[:len(queue)-1]
 		if n.shown {
-			whole, err := v.parentsShown(n)
+			allShown, err := v.parentsShown(n)
 			if err != nil {
 				return err
 			}
-			if whole {
+			if allShown {
 				continue
 			}
 			n.shown = false
 		}
-		if !n.spread {
-			n.spread = true
-			if err := v.children(n, layout.Indexes, again); err != nil {
+		if !n.childRuleDone {
+			n.childRuleDone = true
+			if err := v.children(n, layout.Indexes, requeue); err != nil {
 				return err
 			}
 		}
@@ -156,13 +155,13 @@ func (v *visibility) orphan() error {
 	return nil
 }
 
-// children visits the documents that refer to one under the rule child, as far as they exist.
-func (v *visibility) children(n *node, space byte, visit func(*node)) error {
+// children visits the existing documents that refer to n under the child rule.
+func (v *visibility) children(n *visibilityNode, space byte, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.ReferencedBy {
-		if !f.ChildGoes {
+		if !f.HideChild {
 			continue
 		}
-		if err := v.referrers(f, n.key, space, func(child *node) bool {
+		if err := v.referrers(f, n.key, space, func(child *visibilityNode) bool {
 			if child.alive {
 				visit(child)
 			}
@@ -174,15 +173,15 @@ func (v *visibility) children(n *node, space byte, visit func(*node)) error {
 	return nil
 }
 
-// parentsShown says whether everything is shown that a document needs by the rule child.
-func (v *visibility) parentsShown(n *node) (bool, error) {
+// parentsShown reports whether all parents that a document needs under the child rule are visible.
+func (v *visibility) parentsShown(n *visibilityNode) (bool, error) {
 	for _, f := range n.collection.References {
 		key, ok := f.Target(n.value)
-		if !f.ChildGoes || !ok {
+		if !f.HideChild || !ok {
 			continue
 		}
 		if n.stored && v.nodes[string(v.core.keys.Document(nil, f.To.Number, key))] == nil && value.Identical(f.Value(n.oldValue), f.Value(n.value)) {
-			continue // it was shown with this parent, of which nothing is known to have changed
+			continue // it was visible with this parent, which has not changed
 		}
 		parent, err := v.node(f.To, key)
 		if err != nil || !parent.shown {
@@ -192,17 +191,17 @@ func (v *visibility) parentsShown(n *node) (bool, error) {
 	return true, nil
 }
 
-// retain applies the rule parent: it takes every removed document that may change for hidden, and then shows those that shown
-// documents refer to until nothing changes.
-func (v *visibility) retain() error {
-	var queue []*node
-	for i := 0; i < len(v.open); i++ { // what is found on the way is looked at as well
+// applyParentRule first assumes that every removed candidate is hidden, then shows those with a visible referrer until nothing
+// changes.
+func (v *visibility) applyParentRule() error {
+	var queue []*visibilityNode
+	for i := 0; i < len(v.open); i++ { // the loop also covers nodes that it opens
 		n := v.open[i]
-		if !n.alive && !n.doubted && n.collection.Retains() {
-			n.doubted, n.shown = true, false
+		if !n.alive && !n.parentRuleDone && n.collection.Retains() {
+			n.parentRuleDone, n.shown = true, false
 			queue = append(queue, n)
 		}
-		if err := v.parents(n, func(parent *node) {
+		if err := v.parents(n, func(parent *visibilityNode) {
 			if !parent.alive && parent.old != nil {
 				v.consider(parent)
 			}
@@ -223,8 +222,8 @@ func (v *visibility) retain() error {
 		if !n.shown {
 			continue
 		}
-		if err := v.parents(n, func(parent *node) {
-			if parent.doubted && !parent.shown {
+		if err := v.parents(n, func(parent *visibilityNode) {
+			if parent.parentRuleDone && !parent.shown {
 				queue = append(queue, parent)
 			}
 		}); err != nil {
@@ -234,22 +233,22 @@ func (v *visibility) retain() error {
 	return nil
 }
 
-// parents visits the documents that one refers to under the rule parent, or referred to before.
-func (v *visibility) parents(n *node, visit func(*node)) error {
+// parents visits the documents that n refers to, or referred to before, under the parent rule.
+func (v *visibility) parents(n *visibilityNode, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.References {
-		if f.ChildGoes {
+		if f.HideChild {
 			continue
 		}
-		now, refers := f.Target(n.value)
-		was, referred := f.Target(n.oldValue)
+		newParent, refers := f.Target(n.value)
+		oldParent, referred := f.Target(n.oldValue)
 		referred = referred && n.stored
-		if n.alive && n.shown && referred && refers && now == was {
+		if n.alive && n.shown && referred && refers && newParent == oldParent {
 			continue // nothing changes for its parent
 		}
 		for _, side := range [...]struct {
 			key string
 			ok  bool
-		}{{now, refers}, {was, referred && (!refers || was != now)}} {
+		}{{newParent, refers}, {oldParent, referred && (!refers || oldParent != newParent)}} {
 			if !side.ok {
 				continue
 			}
@@ -263,17 +262,17 @@ func (v *visibility) parents(n *node, visit func(*node)) error {
 	return nil
 }
 
-// retained says whether a shown document refers to a removed one, which was removed after the reference was declared.
-func (v *visibility) retained(n *node) (held bool, err error) {
+// retained reports whether a shown document refers to a removed one, which was removed after the reference was declared.
+func (v *visibility) retained(n *visibilityNode) (held bool, err error) {
 	removed, err := n.removedAt()
 	for _, f := range n.collection.ReferencedBy {
 		if err != nil || held {
 			return held, err
 		}
-		if f.ChildGoes || removed <= f.Since {
+		if f.HideChild || removed <= f.Since {
 			continue
 		}
-		err = v.referrers(f, n.key, layout.Indexes, func(child *node) bool {
+		err = v.referrers(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			held = child.shown
 			return !held
 		})
@@ -281,8 +280,8 @@ func (v *visibility) retained(n *node) (held bool, err error) {
 	return held, err
 }
 
-// removedAt is when a removed document was removed, 0 when that is not known any more.
-func (n *node) removedAt() (clock.Time, error) {
+// removedAt returns when the document was removed, or 0 if that time has been discarded.
+func (n *visibilityNode) removedAt() (clock.Time, error) {
 	doc := n.doc
 	if doc == nil {
 		if n.old == nil {
@@ -296,11 +295,11 @@ func (n *node) removedAt() (clock.Time, error) {
 	return doc.Root().Stamp.Time, nil
 }
 
-// referrers visits the documents that refer to a key through a foreign key, until visit returns false: those of the open nodes
-// that do so now, and those of the store in one space, Indexes or Orphans.
-func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, visit func(*node) bool) error {
+// referrers visits the documents that refer to a key through a foreign key, until visit returns false. It covers the open nodes
+// and the stored entries of one key space, Indexes or Orphans.
+func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, visit func(*visibilityNode) bool) error {
 	parent := v.core.keys.Document(nil, f.To.Number, key)
-	refers := func(n *node) bool {
+	refers := func(n *visibilityNode) bool {
 		to, ok := f.Target(n.value)
 		return ok && to == key && n.collection.Number == f.From.Number
 	}
@@ -310,17 +309,17 @@ func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, vis
 		}
 	}
 	more := true
-	look := func(child string) error {
+	visitChild := func(child string) error {
 		n, err := v.node(f.From, child)
 		if err == nil && !n.opened && refers(n) && n.stored == (space == layout.Indexes) {
 			more = visit(n)
 		}
 		return err
 	}
-	if v.ahead {
+	if v.inOrder {
 		for _, dkey := range v.core.links.referring[string(parent)] {
 			if child := []byte(dkey); more && bytes.HasPrefix(child, v.core.keys.DocumentSpace(f.From.Number)) {
-				if err := look(string(child[layout.PrefixLen+5:])); err != nil {
+				if err := visitChild(string(child[layout.PrefixLen+5:])); err != nil {
 					return err
 				}
 			}
@@ -330,20 +329,20 @@ func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, vis
 				if !more {
 					return nil
 				}
-				return look(string(dkey[layout.PrefixLen+5:]))
+				return visitChild(string(dkey[layout.PrefixLen+5:]))
 			})
 		}
 	}
 	for _, form := range f.Forms(key) {
 		prefix := value.AppendKey(layout.Number(v.core.keys.Space(nil, space), f.Index.Number), form)
-		if v.note != nil {
-			v.note(guard(prefix))
+		if v.noteRead != nil {
+			v.noteRead(guard(prefix))
 		}
 		if !more {
 			return nil
 		}
 		if err := v.scan(f, prefix, func(child string) (bool, error) {
-			err := look(child)
+			err := visitChild(child)
 			return more, err
 		}); err != nil {
 			return err
@@ -352,7 +351,7 @@ func (v *visibility) referrers(f *schema.ForeignKey, key string, space byte, vis
 	return nil
 }
 
-// scan visits the keys of documents behind the entries with a prefix.
+// scan visits the document keys of the index entries that begin with a prefix.
 func (v *visibility) scan(f *schema.ForeignKey, prefix []byte, visit func(key string) (more bool, err error)) error {
 	it, err := v.core.db.Scan(prefix, layout.End(prefix))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -145,7 +146,7 @@ func (r *replica) disown() (removed int) {
 	for more := true; more; {
 		var writes []fabric.Write
 		var err error
-		if writes, more, err = fabric.Orphans(r.core); err != nil {
+		if writes, more, err = r.core.Promises().OrphanRemovals(); err != nil {
 			r.t.Fatal(err)
 		}
 		if len(writes) > 0 {
@@ -302,7 +303,7 @@ func (w *web) check(r *replica) {
 func TestReferencesNeverDangle(t *testing.T) {
 	t.Parallel()
 	for _, arrow := range []string{"->", "=>"} {
-		for seed := range uint64(40) {
+		for seed := range testsize.Of[uint64](15, 40) {
 			t.Run(fmt.Sprint(arrow, seed), func(t *testing.T) {
 				t.Parallel()
 				w := newWeb(t, seed, arrow)
@@ -336,7 +337,7 @@ func (w *web) declare(r *replica) {
 // What is declared at several locations at once, over documents that break it, is shown alike at all of them.
 func TestLateDeclarationsConverge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range testsize.Of[uint64](20, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := newWeb(t, seed, "->")

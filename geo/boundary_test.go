@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // tiled is a shape made of the faces, sides and corners of a small chequered map, each at the doubled place of its middle:
@@ -124,7 +126,8 @@ func TestBoundaries(t *testing.T) {
 	t.Parallel()
 	places := append([]Point{{8, 50}, {179.9995, -33}, {-180, 10}, {0, -0.0005}}, patches...)
 	contained, touched := 0, 0
-	for seed := range int64(6000) {
+	seeds := testsize.Of(1500, 6000)
+	for seed := range int64(seeds) {
 		r := rand.New(rand.NewSource(seed))
 		at := places[r.Intn(len(places))]
 		f, o := randomTiled(r), randomTiled(r)
@@ -150,7 +153,7 @@ func TestBoundaries(t *testing.T) {
 			touched++
 		}
 	}
-	if contained < 200 || touched < 1000 {
+	if contained < seeds/30 || touched < seeds/6 {
 		t.Fatalf("only %d contained and %d touched", contained, touched)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/golang/geo/s2"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 func anywhere(r *rand.Rand) s2.Point {
@@ -141,7 +143,8 @@ func TestCostlyShapes(t *testing.T) {
 func TestManyParts(t *testing.T) {
 	t.Parallel()
 	met := 0
-	for seed := range int64(24) {
+	seeds := testsize.Of(8, 24)
+	for seed := range int64(seeds) {
 		r := rand.New(rand.NewSource(seed))
 		at := patches[r.Intn(len(patches))]
 		pole := float64(r.Intn(8) - 3) // 1 and -1: around the poles
@@ -190,7 +193,7 @@ func TestManyParts(t *testing.T) {
 			}
 		}
 	}
-	if met < 30 {
+	if met < seeds*5/4 {
 		t.Fatalf("only %d met", met)
 	}
 }

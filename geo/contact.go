@@ -8,7 +8,7 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// touch is the square of the chord within which points and edges count as touching: a centimetre.
+// touch is the distance, as a squared chord, within which points and edges count as touching: one centimetre.
 const (
 	touchAngle = 0.01 / EarthRadius
 	touch      = s1.ChordAngle(touchAngle * touchAngle)
@@ -23,15 +23,15 @@ func onEdge(p s2.Point, e s2.Edge) bool {
 
 func cross(e, f s2.Edge) bool { return s2.CrossingSign(e.V0, e.V1, f.V0, f.V1) == s2.Cross }
 
-// touching says whether two edges touch. Where they do not cross, they are nearest at an end.
+// touching reports whether two edges touch. Edges that do not cross are closest at an endpoint.
 func touching(e, f s2.Edge) bool {
 	return cross(e, f) || onEdge(e.V0, f) || onEdge(e.V1, f) || onEdge(f.V0, e) || onEdge(f.V1, e)
 }
 
-// facing visits the edges that may touch another edge, whose box is given, until visit gives false.
-func (t *strip) facing(e s2.Edge, around box, visit func(f s2.Edge) bool) bool {
-	const beside = 2 * touchAngle
-	reach, normal := around.grown(), e.V0.PointCross(e.V1).Normalize()
+// eachCandidate visits the edges of a strip (a list of edges with bounding boxes) that may touch e, whose bounding box is bounds, until visit returns false.
+func (t *strip) eachCandidate(e s2.Edge, bounds box, visit func(f s2.Edge) bool) bool {
+	const margin = 2 * touchAngle
+	reach, normal := bounds.expanded(), e.V0.PointCross(e.V1).Normalize()
 	for g := range t.groups {
 		if !t.groups[g].meets(&reach) {
 			continue
@@ -41,9 +41,10 @@ func (t *strip) facing(e s2.Edge, around box, visit func(f s2.Edge) bool) bool {
 				continue
 			}
 			f := t.edges[i]
-			// Boxes of long edges say little. An edge whose ends are both on one side of a great circle is there as a whole.
+			// The box of a long edge is a weak filter. An edge with both ends on one side of a great circle lies
+			// entirely on that side.
 			from, to := normal.Dot(f.V0.Vector), normal.Dot(f.V1.Vector)
-			if min(from, to) <= beside && max(from, to) >= -beside && !visit(f) {
+			if min(from, to) <= margin && max(from, to) >= -margin && !visit(f) {
 				return false
 			}
 		}
@@ -51,26 +52,27 @@ func (t *strip) facing(e s2.Edge, around box, visit func(f s2.Edge) bool) bool {
 	return true
 }
 
-// meets says whether edges of two strips touch.
+// meets reports whether edges of two strips touch.
 func (t *strip) meets(o *strip) bool {
 	if len(t.edges) > len(o.edges) {
 		t, o = o, t
 	}
 	for i, e := range t.edges {
-		if !o.facing(e, t.boxes[i], func(f s2.Edge) bool { return !touching(e, f) }) {
+		if !o.eachCandidate(e, t.boxes[i], func(f s2.Edge) bool { return !touching(e, f) }) {
 			return true
 		}
 	}
 	return false
 }
 
-// around gives the edges that lie where another strip does, or any one when none do. They are for pieces alone.
-func (t *strip) around(o *strip) *strip {
+// edgesNear returns the edges within the bounding box of o, or an arbitrary edge if there are none. The result is valid
+// only for allPieces.
+func (t *strip) edgesNear(o *strip) *strip {
 	all := o.groups[0]
 	for i := range o.groups {
 		all.add(&o.groups[i])
 	}
-	all = all.grown()
+	all = all.expanded()
 	out := &strip{}
 	for g := range t.groups {
 		if !t.groups[g].meets(&all) {
@@ -88,49 +90,48 @@ func (t *strip) around(o *strip) *strip {
 	return out
 }
 
-// grown is a box around all that counts as touching what is in it.
-func (b box) grown() box {
+// expanded returns the box with a margin for the touching distance.
+func (b box) expanded() box {
 	for k := range 3 {
 		b.low[k], b.high[k] = b.low[k]-2*touchAngle, b.high[k]+2*touchAngle
 	}
 	return b
 }
 
-// cuts gives the ends of an edge and the places at which it touches the edges of a strip.
-func (t *strip) cuts(e s2.Edge, around box) []s2.Point {
-	places := []s2.Point{e.V0, e.V1}
-	t.facing(e, around, func(f s2.Edge) bool {
+// cutPoints returns the ends of e and the points at which it touches the edges of the strip.
+func (t *strip) cutPoints(e s2.Edge, bounds box) []s2.Point {
+	cuts := []s2.Point{e.V0, e.V1}
+	t.eachCandidate(e, bounds, func(f s2.Edge) bool {
 		if cross(e, f) {
-			places = append(places, s2.Intersection(e.V0, e.V1, f.V0, f.V1))
+			cuts = append(cuts, s2.Intersection(e.V0, e.V1, f.V0, f.V1))
 		}
 		for _, p := range [...]s2.Point{f.V0, f.V1} {
 			if onEdge(p, e) {
-				places = append(places, s2.Project(p, e.V0, e.V1))
+				cuts = append(cuts, s2.Project(p, e.V0, e.V1))
 			}
 		}
 		return true
 	})
-	return places
+	return cuts
 }
 
-// pieces tells whether a test holds for all pieces into which another strip cuts the edges of this one. It is given the middle
-// of each, and places to the left and to the right of it, beyond what counts as touching. A piece lies on one side of the other
-// strip as a whole, so that one place stands for it. Edges are cut one by one: two strips can cut each other at as many places
-// as there are pairs of edges.
-func (t *strip) pieces(o *strip, test func(middle, left, right s2.Point) bool) bool {
+// allPieces reports whether test holds for every piece into which o cuts the edges of t. test gets the midpoint of a piece and
+// a point on each side of it, beyond the touching distance. A piece lies entirely on one side of o, so one point represents it.
+// Edges are cut one at a time, because two strips can intersect once per pair of edges.
+func (t *strip) allPieces(o *strip, test func(middle, left, right s2.Point) bool) bool {
 	for i, e := range t.edges {
-		places := o.cuts(e, t.boxes[i])
-		slices.SortFunc(places, func(p, q s2.Point) int {
+		cuts := o.cutPoints(e, t.boxes[i])
+		slices.SortFunc(cuts, func(p, q s2.Point) int {
 			return cmp.Compare(s2.ChordAngleBetweenPoints(e.V0, p), s2.ChordAngleBetweenPoints(e.V0, q))
 		})
-		aside := e.V0.PointCross(e.V1).Normalize().Mul(2 * touchAngle)
-		for k, p := range places[1:] {
-			if near(places[k], p) {
+		offset := e.V0.PointCross(e.V1).Normalize().Mul(2 * touchAngle)
+		for k, p := range cuts[1:] {
+			if near(cuts[k], p) {
 				continue
 			}
-			middle := s2.Interpolate(0.5, places[k], p)
-			left := s2.Point{Vector: middle.Add(aside).Normalize()}
-			right := s2.Point{Vector: middle.Sub(aside).Normalize()}
+			middle := s2.Interpolate(0.5, cuts[k], p)
+			left := s2.Point{Vector: middle.Add(offset).Normalize()}
+			right := s2.Point{Vector: middle.Sub(offset).Normalize()}
 			if !test(middle, left, right) {
 				return false
 			}

@@ -7,8 +7,8 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// wide says whether a ring is at least half as wide as the map, as it is written.
-func wide(ring []Point) bool {
+// spansHalfMap reports whether the longitudes of a ring, as written, span at least 180 degrees.
+func spansHalfMap(ring []Point) bool {
 	west, east := ring[0].Longitude, ring[0].Longitude
 	for _, p := range ring {
 		west, east = min(west, p.Longitude), max(east, p.Longitude)
@@ -16,18 +16,18 @@ func wide(ring []Point) bool {
 	return east-west >= 180
 }
 
-// undecided says whether a loop has no smaller side: it encloses nothing, or half of the globe.
-func undecided(loop *s2.Loop) bool {
-	const half = 1e-9 // by how much it may differ: a quarter of a square kilometre of the Earth is 1e-14 of it
+// isAmbiguous reports whether a loop has no smaller side: it encloses nothing, or half of the globe.
+func isAmbiguous(loop *s2.Loop) bool {
+	const tolerance = 1e-9 // 1e-14 is about a quarter of a square kilometre of the Earth
 	area := loop.Area()
-	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < half
+	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < tolerance
 }
 
-// flat reads a ring as it looks on a flat map from longitude -180 to 180: edges are straight there, and the inside is what
-// they go around. That is what is meant by rings that go around the globe, around a half of it, or along the edge of the map
-// to a pole, whose edges enclose nothing or two halves when they are the shortest ways. The inside is to the left of the
-// loops. There are none when the ring encloses nothing on the map either.
-func (r *reader) flat(ring []Point, where string) ([]*s2.Loop, error) {
+// planarLoops interprets a ring on a flat map from longitude -180 to 180, where edges are straight lines. This is the
+// intended meaning of a ring that goes around the globe, around half of it, or along the edge of the map to a pole: as
+// geodesics, its edges would enclose nothing or two equal halves. The interior is to the left of the loops. The result is
+// empty if the ring has no area on the map either.
+func (r *reader) planarLoops(ring []Point, where string) ([]*s2.Loop, error) {
 	area := 0.0
 	for i, p := range ring[1:] {
 		area += ring[i].Longitude*p.Latitude - p.Longitude*ring[i].Latitude
@@ -39,11 +39,11 @@ func (r *reader) flat(ring []Point, where string) ([]*s2.Loop, error) {
 		ring = slices.Clone(ring)
 		slices.Reverse(ring)
 	}
-	points, err := r.straight(ring, where)
+	points, err := r.densify(ring, where)
 	if err != nil {
 		return nil, err
 	}
-	// The edges of the map are one line on the globe: what runs along both of them, up and down, is no boundary.
+	// The two edges of the map are one line on the globe, so a segment that runs up one and down the other cancels out.
 	edges := map[s2.Edge]bool{}
 	for i, p := range points[1:] {
 		if e := (s2.Edge{V0: points[i], V1: p}); edges[e.Reversed()] {
@@ -55,8 +55,8 @@ func (r *reader) flat(ring []Point, where string) ([]*s2.Loop, error) {
 	return loopsOf(points, edges), nil
 }
 
-// loopsOf follows edges around, in the order of their points. It gives the whole globe when there are none, and nothing when
-// they do not make loops that are apart.
+// loopsOf joins edges into loops, in the order of their points. It returns the whole globe if there are no edges, and nil if
+// they do not form disjoint loops.
 func loopsOf(points []s2.Point, edges map[s2.Edge]bool) (out []*s2.Loop) {
 	if len(edges) == 0 {
 		return []*s2.Loop{s2.FullLoop()}
@@ -85,37 +85,37 @@ func loopsOf(points []s2.Point, edges map[s2.Edge]bool) (out []*s2.Loop) {
 	return out
 }
 
-// straight gives the points of a ring with as many between them as make edges straight on the map: one to each degree of
-// longitude, and those at which it turns on the other edge of the map, so that both edges have the same.
-func (r *reader) straight(ring []Point, where string) ([]s2.Point, error) {
-	turns := []float64{0}
+// densify adds points to a ring so that its edges are straight on the map: one per degree of longitude, and on each edge
+// of the map the vertices of the opposite edge, so that the two match.
+func (r *reader) densify(ring []Point, where string) ([]s2.Point, error) {
+	edgeLatitudes := []float64{0}
 	for _, p := range ring {
 		if math.Abs(p.Longitude) == 180 {
-			turns = append(turns, p.Latitude)
+			edgeLatitudes = append(edgeLatitudes, p.Latitude)
 		}
 	}
-	slices.Sort(turns)
-	turns = slices.Compact(turns)
+	slices.Sort(edgeLatitudes)
+	edgeLatitudes = slices.Compact(edgeLatitudes)
 	out := []s2.Point{ring[0].sphere()}
 	for i, to := range ring[1:] {
 		from := ring[i]
 		if from.Longitude == to.Longitude {
-			along := turns
+			latitudes := edgeLatitudes
 			if math.Abs(to.Longitude) != 180 {
-				along = []float64{0} // between the poles there are many shortest ways
+				latitudes = []float64{0} // the shortest path between the poles is ambiguous
 			}
 			if from.Latitude > to.Latitude {
-				along = slices.Clone(along)
-				slices.Reverse(along)
+				latitudes = slices.Clone(latitudes)
+				slices.Reverse(latitudes)
 			}
-			for _, latitude := range along {
+			for _, latitude := range latitudes {
 				if low, high := min(from.Latitude, to.Latitude), max(from.Latitude, to.Latitude); latitude > low && latitude < high {
 					out = append(out, Point{to.Longitude, latitude}.sphere())
 				}
 			}
 		}
 		steps := math.Ceil(math.Abs(to.Longitude - from.Longitude))
-		if r.left -= int(steps) + len(turns); r.left < 0 {
+		if r.left -= int(steps) + len(edgeLatitudes); r.left < 0 {
 			return nil, wrong(where, "the shape has more than %d positions, with one to each degree of longitude", maxVertices)
 		}
 		for k := 1.0; k < steps; k++ {
@@ -127,13 +127,13 @@ func (r *reader) straight(ring []Point, where string) ([]s2.Point, error) {
 	return out, nil
 }
 
-// leftOf makes polygons of rings of which some were read as on a flat map.
-func leftOf(rings []ring) []*s2.Polygon {
+// orientedPolygons builds polygons from rings of which some come from planarLoops.
+func orientedPolygons(rings []ring) []*s2.Polygon {
 	var loops []*s2.Loop
 	for i, ring := range rings {
 		for _, loop := range ring.loops {
 			if loop.IsFull() {
-				continue // which bounds nothing
+				continue // a full loop has no boundary
 			}
 			if i > 0 {
 				loop.Invert()
@@ -143,15 +143,16 @@ func leftOf(rings []ring) []*s2.Polygon {
 	}
 	switch len(loops) {
 	case 0:
-		return halves()
+		return hemispheres()
 	case 1:
 		return []*s2.Polygon{s2.PolygonFromLoops(loops)}
 	}
 	return []*s2.Polygon{s2.PolygonFromOrientedLoops(loops)}
 }
 
-// halves are the whole globe, north and south of the equator: a polygon without edges cannot be asked about cells.
-func halves() []*s2.Polygon {
+// hemispheres returns the whole globe as two polygons, because a polygon without edges does not support queries about
+// cells.
+func hemispheres() []*s2.Polygon {
 	equator := spheres([]Point{{0, 0}, {90, 0}, {180, 0}, {-90, 0}})
 	north := s2.LoopFromPoints(slices.Clone(equator))
 	slices.Reverse(equator)

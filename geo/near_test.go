@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -171,7 +172,8 @@ func (w *world) sorted(s Search) (keys []string) {
 func TestNear(t *testing.T) {
 	t.Parallel()
 	results := 0
-	for seed := range int64(600) {
+	seeds := testsize.Of(180, 600)
+	for seed := range int64(seeds) {
 		r := rand.New(rand.NewSource(seed))
 		w := randomWorld(t, r, r.Intn(200))
 		for range 5 {
@@ -191,7 +193,7 @@ func TestNear(t *testing.T) {
 			results += len(want)
 		}
 	}
-	if results < 10_000 {
+	if results < seeds*50/3 {
 		t.Fatalf("only %d results", results)
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// Rectangle is the area between two parallels and two meridians, with its boundary. Other than the edges of a polygon its
-// parallels are straight lines on a flat map.
+// Rectangle is the area between two parallels and two meridians, including its boundary. Unlike the edges of a polygon,
+// its parallels are straight lines on a flat map.
 type Rectangle struct {
 	south, north float64
-	west, width  float64 // east of west
+	west, width  float64 // degrees; width extends eastwards
 }
 
-// NewRectangle gives the rectangle with a south-western and a north-eastern corner. Corners that are given the other way round
-// are exchanged, unless the rectangle is narrower across the 180th meridian.
+// NewRectangle returns the rectangle with south-western corner a and north-eastern corner b. Reversed corners are swapped,
+// unless the rectangle is narrower across the 180th meridian.
 func NewRectangle(a, b Point) (Rectangle, error) {
 	for _, p := range []Point{a, b} {
 		if !p.Valid() {
@@ -37,18 +37,18 @@ func NewRectangle(a, b Point) (Rectangle, error) {
 // rectangleSlack is a centimetre in degrees.
 const rectangleSlack = touchAngle * 180 / math.Pi
 
-// Holds says whether all positions of a shape lie in the rectangle.
-func (r Rectangle) Holds(s *Shape) bool {
+// Contains reports whether all positions of a shape lie in the rectangle.
+func (r Rectangle) Contains(s *Shape) bool {
 	switch {
 	case s.kind == KindPoint:
-		return r.has(s.centroid)
+		return r.containsPoint(s.centroid)
 	case len(s.points) > 0:
-		return !slices.ContainsFunc(s.points, func(p s2.Point) bool { return !r.has(pointOf(p)) })
+		return !slices.ContainsFunc(s.points, func(p s2.Point) bool { return !r.containsPoint(pointOf(p)) })
 	}
-	return !slices.ContainsFunc(s.near.edges, func(e s2.Edge) bool { return !r.has(pointOf(e.V0)) || !r.has(pointOf(e.V1)) })
+	return !slices.ContainsFunc(s.near.edges, func(e s2.Edge) bool { return !r.containsPoint(pointOf(e.V0)) || !r.containsPoint(pointOf(e.V1)) })
 }
 
-func (r Rectangle) has(p Point) bool {
+func (r Rectangle) containsPoint(p Point) bool {
 	if p.Latitude < r.south-rectangleSlack || p.Latitude > r.north+rectangleSlack {
 		return false
 	}
@@ -56,7 +56,8 @@ func (r Rectangle) has(p Point) bool {
 	return east <= r.width+rectangleSlack || east >= 360-rectangleSlack || math.Abs(p.Latitude) >= 90-rectangleSlack // a pole has all longitudes
 }
 
-// Intervals gives those in which every shape that the rectangle holds has an entry. An index may hold points alone.
+// Intervals returns the index ranges in which every shape inside the rectangle has an entry. points is true for an
+// index that holds only points.
 func (r Rectangle) Intervals(points bool) []Interval {
 	const radians = math.Pi / 180
 	lat := r1.Interval{Lo: r.south * radians, Hi: r.north * radians}.Expanded(2 * touchAngle).Intersection(r1.Interval{Lo: -math.Pi / 2, Hi: math.Pi / 2})
@@ -66,7 +67,7 @@ func (r Rectangle) Intervals(points bool) []Interval {
 	}
 	cells := coverer(2 * MaxCells).Covering(s2.Rect{Lat: lat, Lng: lng})
 	for _, pole := range []Point{{0, -90}, {0, 90}} {
-		if r.has(pole) {
+		if r.containsPoint(pole) {
 			cells = append(cells, surroundings([]s2.Point{pole.sphere()})...)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 func TestRectangle(t *testing.T) {
@@ -28,7 +30,7 @@ func TestRectangle(t *testing.T) {
 		}
 		for i, list := range [][]string{c.in, c.out} {
 			for _, text := range list {
-				if got := r.Holds(shape(t, text)); got != (i == 0) {
+				if got := r.Contains(shape(t, text)); got != (i == 0) {
 					t.Errorf("%v to %v holds %s: %v", c.a, c.b, text, got)
 				}
 				checkRectangle(t, r, shape(t, text))
@@ -42,7 +44,7 @@ func TestRectangle(t *testing.T) {
 
 func checkRectangle(t *testing.T, r Rectangle, s *Shape) {
 	t.Helper()
-	if r.Holds(s) && (!met(Entries(s), r.Intervals(false)) || s.Kind() == KindPoint && !met(Entries(s), r.Intervals(true))) {
+	if r.Contains(s) && (!met(Entries(s), r.Intervals(false)) || s.Kind() == KindPoint && !met(Entries(s), r.Intervals(true))) {
 		t.Errorf("%+v holds a %s at %v and does not find it", r, s.Kind(), s.Centroid())
 	}
 }
@@ -51,7 +53,7 @@ func checkRectangle(t *testing.T, r Rectangle, s *Shape) {
 func TestRectangleFinds(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewSource(1))
-	for range 500 {
+	for range testsize.Of(125, 500) {
 		corner := func() Point { return Point{float64(r.Intn(13)*30 - 180), float64(r.Intn(7)*30 - 90)} }
 		a, b := corner(), corner()
 		if r.Intn(2) == 0 {
@@ -63,7 +65,7 @@ func TestRectangleFinds(t *testing.T) {
 		}
 		for _, p := range []Point{a, b, {a.Longitude, b.Latitude}, {b.Longitude, a.Latitude}} {
 			s := shape(t, fmt.Sprintf("[%v,%v]", p.Longitude, p.Latitude))
-			if !in.Holds(s) {
+			if !in.Contains(s) {
 				t.Fatalf("%v to %v does not hold %v", a, b, p)
 			}
 			checkRectangle(t, in, s)

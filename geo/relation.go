@@ -19,11 +19,11 @@ func (s *Shape) Contains(o *Shape) bool {
 		return false
 	}
 	area := len(o.polygons) > 0
-	if !o.near.pieces(s.near, func(middle, left, _ s2.Point) bool { return s.holds(middle) && (!area || s.holds(left)) }) {
+	if !o.near.allPieces(s.near, func(middle, left, _ s2.Point) bool { return s.holds(middle) && (!area || s.holds(left)) }) {
 		return false
 	}
 	// Where a side of this one runs through the inside of the other, it must lie on both sides of it.
-	return !area || s.near.pieces(o.near, func(middle, _, right s2.Point) bool {
+	return !area || s.near.allPieces(o.near, func(middle, _, right s2.Point) bool {
 		return !o.inside(middle) || o.near.touches(middle) || s.holds(right)
 	})
 }
@@ -65,8 +65,8 @@ func (s *Shape) surrounds(o *Shape) bool {
 // overlap says whether two polygons have more in common than their boundaries, which are given as strips. A boundary that
 // comes into the other polygon does so where that one's boundary is, or lies in it as a whole.
 func overlap(p, q *s2.Polygon, ofP, ofQ *strip) bool {
-	return !ofP.around(ofQ).pieces(ofQ, func(_, left, _ s2.Point) bool { return !q.ContainsPoint(left) }) ||
-		!ofQ.around(ofP).pieces(ofP, func(_, left, _ s2.Point) bool { return !p.ContainsPoint(left) })
+	return !ofP.edgesNear(ofQ).allPieces(ofQ, func(_, left, _ s2.Point) bool { return !q.ContainsPoint(left) }) ||
+		!ofQ.edgesNear(ofP).allPieces(ofP, func(_, left, _ s2.Point) bool { return !p.ContainsPoint(left) })
 }
 
 // Equal says whether two shapes are of one kind and have the same points, lines and rings, in any order; a ring may

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // flat is a shape on a small flat map of hundredths of a degree, where the plain geometry of the plane must agree.
@@ -149,7 +151,8 @@ func (f flat) intersects(o flat) bool {
 func TestRelations(t *testing.T) {
 	t.Parallel()
 	contained, met := 0, 0
-	for seed := range int64(4000) {
+	seeds := testsize.Of(1200, 4000)
+	for seed := range int64(seeds) {
 		r := rand.New(rand.NewSource(seed))
 		at := patches[r.Intn(len(patches))]
 		f, o := randomFlat(r), randomFlat(r)
@@ -170,7 +173,7 @@ func TestRelations(t *testing.T) {
 		}
 		found(t, seed, a, b)
 	}
-	if contained < 60 || met < 1000 {
+	if contained < seeds*3/200 || met < seeds/4 {
 		t.Fatalf("only %d contained and %d met", contained, met)
 	}
 }

@@ -56,7 +56,7 @@ func (r *reader) polygon(s *Shape, v value.Value, where string) error {
 		return err
 	}
 	if flat {
-		s.polygons = append(s.polygons, leftOf(rings)...)
+		s.polygons = append(s.polygons, orientedPolygons(rings)...)
 		return nil
 	}
 	loops := make([]*s2.Loop, len(rings))
@@ -139,8 +139,8 @@ func (r *reader) ring(v value.Value, where string) (ring, error) {
 		return ring{}, err
 	}
 	loop, err := shortest(places, where)
-	if wide(places) && (err != nil || undecided(loop)) {
-		loops, flatErr := r.flat(places, where)
+	if spansHalfMap(places) && (err != nil || isAmbiguous(loop)) {
+		loops, flatErr := r.planarLoops(places, where)
 		if flatErr != nil || loops != nil {
 			return ring{loops, true}, flatErr
 		}

@@ -8,12 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Exchange carries the streams between the transports of one process in memory. Hundreds of locations have thousands of streams, and the
-// process would pay for TCP, TLS, gRPC and four goroutines at both ends of each. Delays, cuts, pings and counts are those of other streams;
-// frames are neither compressed nor ordered by class. Calls go over the network. Safe for concurrent use.
+// Exchange carries the streams between the transports of one process in memory. Hundreds of
+// locations have thousands of streams, and each would otherwise cost TCP, TLS, gRPC and four
+// goroutines at both ends. Delays, cuts, pings and counters work as on other streams, but
+// frames are neither compressed nor ordered by class. Calls still use the network. An
+// Exchange is safe for concurrent use.
 type Exchange struct {
 	clock env.Clock
-	wake  chan struct{} // has room for one: something is due earlier, or the exchange is closed
+	wake  chan struct{} // buffered; signals an earlier deadline or Close
 	done  chan struct{}
 
 	mu      sync.Mutex
@@ -22,14 +24,14 @@ type Exchange struct {
 	closed  bool
 }
 
-// NewExchange starts the goroutine that hands frames over. Close ends it.
+// NewExchange starts the goroutine that delivers frames. Close stops it.
 func NewExchange(clock env.Clock) *Exchange {
 	e := &Exchange{clock: clock, wake: make(chan struct{}, 1), done: make(chan struct{}), members: map[string]*Transport{}}
 	go e.run()
 	return e
 }
 
-// Close ends the exchange, after its transports.
+// Close stops the exchange. The caller closes its transports first.
 func (e *Exchange) Close() {
 	e.mu.Lock()
 	e.closed = true
@@ -38,7 +40,7 @@ func (e *Exchange) Close() {
 	<-e.done
 }
 
-// add makes a transport that listens known, if there is an exchange.
+// add registers a listening transport. It does nothing on a nil exchange.
 func (e *Exchange) add(t *Transport) {
 	if e == nil {
 		return
@@ -59,7 +61,7 @@ func (e *Exchange) remove(t *Transport) {
 	}
 }
 
-// find gives the newest transport of a name, nil without one or without an exchange.
+// find returns the newest transport with a name, or nil. The exchange may be nil.
 func (e *Exchange) find(name string) *Transport {
 	if e == nil {
 		return nil
@@ -69,7 +71,7 @@ func (e *Exchange) find(name string) *Transport {
 	return e.members[name]
 }
 
-func (e *Exchange) plan(at time.Duration, p *pipe) {
+func (e *Exchange) schedule(at time.Duration, p *pipe) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.due) == 0 || at < e.due[0].at {
@@ -86,7 +88,7 @@ func (e *Exchange) signal() {
 	}
 }
 
-// next takes a pipe that is due, or tells how long to wait for one.
+// next pops a pipe that is due, or returns how long to wait for one.
 func (e *Exchange) next(now time.Duration) (p *pipe, wait time.Duration, open bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -110,10 +112,10 @@ func (e *Exchange) run() {
 			return
 		}
 		if p != nil {
-			p.hand(now)
+			p.deliver(now)
 			continue
 		}
-		timer.Reset(max(wait, time.Millisecond)) // what is due within a millisecond goes together
+		timer.Reset(max(wait, time.Millisecond)) // frames due within a millisecond are delivered together
 		select {
 		case <-e.wake:
 		case <-timer.C():
@@ -126,7 +128,7 @@ type duePipe struct {
 	pipe *pipe
 }
 
-// duePipes is a heap, the earliest first.
+// duePipes is a min-heap ordered by due time.
 type duePipes []duePipe
 
 func (d duePipes) Len() int           { return len(d) }

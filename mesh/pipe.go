@@ -12,50 +12,50 @@ import (
 
 // pipe is one direction of a stream between two transports of an Exchange.
 type pipe struct {
-	from, to *session
-	open     chan struct{} // closed when the handler at the receiving end was told OnUp
-	handing  sync.Mutex    // held while that handler is given frames
+	from, to  *session
+	open      chan struct{} // closed after the receiver's handler got OnUp
+	deliverMu sync.Mutex    // held while that handler receives frames
 
-	mu          sync.Mutex
-	link        *Emulator[piped]
-	there, back LinkSettings
-	bytes       int  // on the link
-	planned     bool // the exchange will look at it
+	mu            sync.Mutex
+	link          *Emulator[pipeItem]
+	forward, back LinkSettings
+	bytes         int  // bytes in flight
+	scheduled     bool // the exchange has scheduled a delivery
 }
 
-// piped is a frame, or with raw a ping or a pong.
-type piped struct {
+// pipeItem is a frame or, if raw is set, a ping or a pong.
+type pipeItem struct {
 	frame Frame
 	raw   []byte
 }
 
-// dialPipe makes a stream to another transport of the exchange and stays with it until it ends.
+// dialPipe opens a stream to another transport of the exchange and blocks until the stream ends.
 func dialPipe(ctx context.Context, t, other *Transport) error {
 	if err := env.Sleep(ctx, t.cfg.Env.Clock, t.links.latency(t.cfg.Name, other.cfg.Name)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	here, there := t.newSession(infoOf(other), nil, cancel), other.newSession(infoOf(t), nil, cancel)
-	here.info.Dialled = true
-	here.pipe, there.pipe = newPipe(here, there), newPipe(there, here)
+	local, remote := t.newSession(infoOf(other), nil, cancel), other.newSession(infoOf(t), nil, cancel)
+	local.info.Dialled = true
+	local.pipe, remote.pipe = newPipe(local, remote), newPipe(remote, local)
 	context.AfterFunc(ctx, func() {
-		here.fail(errPipeClosed)
-		there.fail(errPipeClosed)
+		local.fail(errPipeClosed)
+		remote.fail(errPipeClosed)
 	})
-	if err := acceptPipe(other, there); err != nil {
+	if err := acceptPipe(other, remote); err != nil {
 		return fmt.Errorf("mesh: connecting to %s: %w", other.cfg.Name, err)
 	}
-	return here.hold()
+	return local.hold()
 }
 
 var errPipeClosed = fmt.Errorf("mesh: the other end closed the stream: %w", io.EOF)
 
 func newPipe(from, to *session) *pipe {
-	return &pipe{from: from, to: to, open: make(chan struct{}), link: NewEmulator[piped](from.t.cfg.Env.Rand.Uint64())}
+	return &pipe{from: from, to: to, open: make(chan struct{}), link: NewEmulator[pipeItem](from.t.cfg.Env.Rand.Uint64())}
 }
 
-// infoOf is what the other end of a pipe knows of this one.
+// infoOf describes a transport to the other end of a pipe.
 func infoOf(t *Transport) PeerInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,79 +89,80 @@ func acceptPipe(t *Transport, s *session) error {
 	return <-admitted
 }
 
-// carryPiped lets frames come until the session fails, and returns when the handler has the last one.
+// carryPiped allows deliveries until the session fails, and returns after the handler has
+// received the last frame.
 func (s *session) carryPiped() {
 	in := s.pipe.to.pipe
 	s.tick(s.t.now())
 	close(in.open)
 	<-s.failed
-	in.handing.Lock()
-	defer in.handing.Unlock()
+	in.deliverMu.Lock()
+	defer in.deliverMu.Unlock()
 }
 
-// put sends an item on its way, behind at most so many bytes.
-func (p *pipe) put(item piped, behind int) error {
+// put queues an item. It fails with ErrOverflow if the bytes in flight exceed maxBacklog.
+func (p *pipe) put(item pipeItem, maxBacklog int) error {
 	t, size := p.from.t, cost(item.frame)
 	if p.from.isFailed() {
 		return ErrNotConnected
 	}
-	there, back := p.from.linkSettings()
+	forward, back := p.from.linkSettings()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes > behind || p.bytes > 0 && p.bytes+size > maxInFlight {
+	if p.bytes > maxBacklog || p.bytes > 0 && p.bytes+size > maxInFlight {
 		return ErrOverflow
 	}
-	if there.Cut {
+	if forward.Cut {
 		return ErrNotConnected
 	}
-	if there != p.there || back != p.back {
-		p.there, p.back = there, back
-		p.link.Configure(there, there.OneWay+back.OneWay)
+	if forward != p.forward || back != p.back {
+		p.forward, p.back = forward, back
+		p.link.Configure(forward, forward.OneWay+back.OneWay)
 	}
 	p.link.Push(t.cfg.Exchange.clock.Monotonic(), item)
 	if p.bytes += size; item.raw == nil {
 		t.links.count(t.cfg.Name, p.from.info.Name, 1, len(item.frame.Payload))
 	}
-	if !p.planned {
-		p.plan()
+	if !p.scheduled {
+		p.schedule()
 	}
 	return nil
 }
 
-// plan has the exchange look at the pipe when its first item is due. It needs the lock.
-func (p *pipe) plan() {
-	due, some := p.link.Next()
-	if p.planned = some; some {
-		p.from.t.cfg.Exchange.plan(due, p)
+// schedule asks the exchange to deliver when the first item is due. The caller holds p.mu.
+func (p *pipe) schedule() {
+	due, pending := p.link.Next()
+	if p.scheduled = pending; pending {
+		p.from.t.cfg.Exchange.schedule(due, p)
 	}
 }
 
-// take gives the next item that is due.
-func (p *pipe) take(now time.Duration) (piped, bool) {
+// take pops the next item that is due.
+func (p *pipe) take(now time.Duration) (pipeItem, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	item, ok := p.link.Pop(now)
 	if ok {
 		p.bytes -= cost(item.frame)
 	} else {
-		p.plan()
+		p.schedule()
 	}
 	return item, ok
 }
 
-// hand gives the receiving end what is due.
-func (p *pipe) hand(now time.Duration) {
+// deliver passes the items that are due to the receiving end.
+func (p *pipe) deliver(now time.Duration) {
 	s := p.to
 	select {
 	case <-p.open:
-	default: // nothing waits for one stream
+	default: // one stream that is not open yet must not block the others
 		if !s.isFailed() {
-			s.t.cfg.Exchange.plan(now+time.Millisecond, p)
+			s.t.cfg.Exchange.schedule(now+time.Millisecond, p)
 		}
 		return
 	}
-	p.handing.Lock()
-	defer p.handing.Unlock()
+	p.deliverMu.Lock()
+	defer p.deliverMu.Unlock()
 	s.heard.Store(int64(s.t.now()))
 	for item, ok := p.take(now); ok && !s.isFailed(); item, ok = p.take(now) {
 		if item.raw == nil {

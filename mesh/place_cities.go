@@ -9,14 +9,14 @@ import (
 //go:embed cities.txt
 var citiesTable string
 
-// cities are the places of cities.txt.
+// cities parses cities.txt.
 func cities() (out []Place) {
 	for line := range strings.Lines(citiesTable) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(f) != 5 {
 			continue // a comment
 		}
-		latitude, _ := strconv.ParseFloat(f[3], 64) // a test reads them all
+		latitude, _ := strconv.ParseFloat(f[3], 64) // a test checks every row
 		longitude, _ := strconv.ParseFloat(f[4], 64)
 		out = append(out, Place{f[0], f[1], f[2], latitude, longitude})
 	}

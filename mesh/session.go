@@ -135,7 +135,7 @@ func (s *session) carry() {
 // put queues a frame behind at most so many bytes of its class. In a pipe all that is under way counts.
 func (s *session) put(f Frame, waiting int) error {
 	if s.pipe != nil {
-		return s.pipe.put(piped{frame: f}, waiting)
+		return s.pipe.put(pipeItem{frame: f}, waiting)
 	}
 	return s.out.putBehind(f, waiting)
 }
@@ -143,7 +143,7 @@ func (s *session) put(f Frame, waiting int) error {
 // putRaw queues a ping or a pong, which may be lost.
 func (s *session) putRaw(b []byte) {
 	if s.pipe != nil {
-		_ = s.pipe.put(piped{raw: b}, maxInFlight)
+		_ = s.pipe.put(pipeItem{raw: b}, maxInFlight)
 	} else {
 		s.out.putRaw(b)
 	}

@@ -25,7 +25,7 @@ type Transport struct {
 	cancel  context.CancelFunc
 	unwatch func()
 	wg      sync.WaitGroup // every goroutine of the transport outside gRPC
-	kept    kept           // has a lock of its own, taken before mu
+	kept    connPool       // has a lock of its own, taken before mu
 
 	mu       sync.Mutex
 	closed   bool

@@ -16,29 +16,31 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// A location that asks to join a fabric may be a member without knowing it: the answer was lost, or it gave up waiting as it
-// was taken off the fabric's list. The registration that it wrote down before it asked stays until it has joined, or has
-// told the anchor that it does not.
+// A location that asks to join a fabric may become a member without knowing it: the reply
+// was lost, or it stopped waiting because it was removed from the fabric's list. The
+// registration that it stored before asking therefore stays until it has joined or
+// withdrawn.
 
-// adopt joins a fabric that the directory gives this location.
+// adopt joins a fabric that the directory assigns to this location. A comparison is one run of reconciliation.
 func (c comparison) adopt(ctx context.Context, l listing.Listing) {
 	c.decide(ctx, l.ID, true, func(ctx context.Context) error { return c.node.adoptNow(ctx, l) })
 }
 
-// decide runs what lets this location into a fabric or keeps it out of it, one at a time for each fabric.
-func (c comparison) decide(ctx context.Context, id string, adopts bool, work func(context.Context) error) {
+// decide runs a join or a withdrawal in the background, at most one per fabric.
+func (c comparison) decide(ctx context.Context, id string, isJoin bool, work func(context.Context) error) {
 	n := c.node
 	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// An earlier adoption may have ended since the caller looked: a fabric that is opened twice has two writers.
-	if n.adopting[id] != nil || adopts && n.hosted[id] != nil {
+	// An earlier adoption may have finished since the caller checked. A fabric that is opened
+	// twice would have two writers.
+	if n.adopting[id] != nil || isJoin && n.hosted[id] != nil {
 		cancel()
 		return
 	}
 	n.adopting[id] = cancel
-	if !adopts {
-		n.adopting[id] = func() {} // stopAdopting does not mean this
+	if !isJoin {
+		n.adopting[id] = func() {} // stopAdopting must not cancel a withdrawal
 	}
 	n.go_(func(context.Context) {
 		err := work(ctx)
@@ -52,7 +54,7 @@ func (c comparison) decide(ctx context.Context, id string, adopts bool, work fun
 	})
 }
 
-// stopAdopting gives up joining fabrics that were dropped or do not list this location any more.
+// stopAdopting cancels the joins of fabrics that were dropped or no longer list this location.
 func (c comparison) stopAdopting() {
 	n := c.node
 	n.mu.Lock()
@@ -64,9 +66,9 @@ func (c comparison) stopAdopting() {
 	}
 }
 
-// renounce tells the anchors of fabrics that this location has asked to join, and is not to join any more, that it is no
-// member. It is true when there are none.
-func (c comparison) renounce(ctx context.Context) (done bool) {
+// withdrawJoins cancels abandoned joins: it tells each fabric's anchor, the member that decides on membership, that this location
+// is not a member. It returns true if no such join is left.
+func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	n := c.node
 	regs, err := n.registry.fabrics()
 	if err != nil {
@@ -75,17 +77,17 @@ func (c comparison) renounce(ctx context.Context) (done bool) {
 	}
 	done = true
 	for _, reg := range regs {
-		l, lives := c.listings[reg.ID]
+		l, exists := c.listings[reg.ID]
 		if reg.ID == systemID || reg.Self != 0 || l.Locations[n.cfg.Location.Name] || n.fabricByID(reg.ID) != nil {
 			continue
 		}
 		done = false
 		c.decide(ctx, reg.ID, false, func(ctx context.Context) error {
 			if n.fabricByID(reg.ID) != nil {
-				return nil // the answer came after all
+				return nil // the join reply arrived after all
 			}
-			if lives {
-				if err := c.askOut(ctx, reg); err != nil {
+			if exists {
+				if err := c.requestEviction(ctx, reg); err != nil {
 					return err
 				}
 			}
@@ -95,7 +97,8 @@ func (c comparison) renounce(ctx context.Context) (done bool) {
 	return done
 }
 
-// identityIn is who this location is in a fabric, or may have become there without knowing it.
+// identityIn returns this location's origin (incarnation number) in a fabric, or the one that it may have been
+// granted without knowing it.
 func (n *Node) identityIn(reg registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self
@@ -103,14 +106,14 @@ func (n *Node) identityIn(reg registration) clock.Origin {
 	return cmp.Or(listing.Identity(n.fabricByID(systemID).fabric.Status().Self, reg.Replaces), reg.Replaces)
 }
 
-// askOut ends the membership that this location may have been given without knowing it.
-func (c comparison) askOut(ctx context.Context, reg registration) error {
+// requestEviction ends a membership that this location may have been granted without knowing it.
+func (c comparison) requestEviction(ctx context.Context, reg registration) error {
 	n := c.node
 	body, err := json.Marshal(cluster.EvictRequest{Fabric: reg.ID, Location: n.cfg.Location.Name})
 	if err != nil {
 		return err
 	}
-	err = cluster.ErrNobody
+	err = cluster.ErrNoAddress
 	for _, p := range n.directoryOf(reg.ID) {
 		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
@@ -121,7 +124,7 @@ func (c comparison) askOut(ctx context.Context, reg registration) error {
 	return err
 }
 
-// awaitAdopted waits until this location is not joining a fabric any more.
+// awaitAdopted waits until no join or withdrawal of a fabric is running.
 func (n *Node) awaitAdopted(ctx context.Context, id string) error {
 	for {
 		n.mu.Lock()
@@ -153,7 +156,7 @@ func (n *Node) adoptNow(ctx context.Context, l listing.Listing) error {
 			reg = r
 		}
 	}
-	reg.Founders = l.Standing()
+	reg.Founders = l.LiveFounders()
 	if reg.Number == 0 {
 		if regs, err = n.register(nil, reg); err != nil {
 			return err

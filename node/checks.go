@@ -5,7 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/query/predicate"
 )
 
-// compileCheck gives fabrics the language of their checks.
+// compileCheck compiles the check expression of a collection, so that package fabric need
+// not import the query language.
 func compileCheck(text string) (*fabric.Predicate, error) {
 	p, err := predicate.Compile(text)
 	if err != nil {

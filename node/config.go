@@ -37,6 +37,8 @@ type Config struct {
 	// FunctionCommand calls ServeFunctions, for a process in which functions run. Without it they run in this one, which a function can then
 	// hold up. It is not a key of the file either.
 	FunctionCommand []string
+	// Fixture is nil outside of tests.
+	Fixture *Fixture
 }
 
 // LocationConfig says who and where the location is.
@@ -52,13 +54,16 @@ type LocationConfig struct {
 type HTTPConfig struct {
 	Listen string
 	URL    string
-	Hosts  []string
-	TLS    TLSFiles
+	// FallbackURL is announced while URL is empty. It is a guess of a package, so sign-in and sign-up do not accept it.
+	FallbackURL string
+	Hosts       []string
+	TLS         TLSFiles
 }
 
-// MQTTConfig is another address for clients, on the port that devices expect.
+// MQTTConfig is for devices: another address for clients, and the authorities of client certificates.
 type MQTTConfig struct {
-	Listen string
+	Listen      string
+	Authorities authorityConfigs
 }
 
 // MeshConfig is the address for other locations, and how they know each other.
@@ -83,6 +88,7 @@ func (t TLSFiles) Empty() bool { return t == TLSFiles{} }
 type LimitsConfig struct {
 	Document    int64
 	Body        int64
+	Import      int64
 	Batch       int64
 	Truncate    int64
 	Connections int64
@@ -176,11 +182,14 @@ func (c Config) Validate() []string {
 	}
 	c.validateLocation(say)
 	c.validateAddresses(say)
+	c.validateAuthorities(say)
 	c.validateSignIn(say)
 	c.validateSignUp(say)
 	c.validateLimits(say)
 	_, err := c.Functions.networks()
 	say(err != nil, "functions.networks: %v", err)
+	_, err = c.Functions.proxy()
+	say(err != nil, "functions.proxy: %v", err)
 	say(!oneOf(c.Log.Level, "debug", "info", "warn", "error"), "log.level: %q: want debug, info, warn or error", c.Log.Level)
 	say(!oneOf(c.Log.Format, "text", "json"), "log.format: %q: want text or json", c.Log.Format)
 	return wrong
@@ -227,7 +236,7 @@ func (c Config) validateLimits(say sayer) {
 		key   string
 		value int64
 	}{
-		{"truncate", l.Truncate}, {"connections", l.Connections}, {"queue", l.Queue}, {"history-age", int64(l.HistoryAge)},
+		{"import", l.Import}, {"truncate", l.Truncate}, {"connections", l.Connections}, {"queue", l.Queue}, {"history-age", int64(l.HistoryAge)},
 		{"history-size", l.HistorySize}, {"audit-age", int64(l.AuditAge)}, {"cache", l.Cache}, {"memtable", l.Memtable},
 		{"disk-reserve", l.DiskReserve}, {"clock-offset", int64(l.ClockOffset)},
 		{"query.memory", l.Query.Memory}, {"query.time", int64(l.Query.Time)}, {"query.time-most", int64(l.Query.TimeMost)},

@@ -40,6 +40,10 @@ type DevConfig struct {
 	FunctionCommand []string
 	// OwnsProcess lets a planet of very many locations change the memory limit and the threads of the whole process.
 	OwnsProcess bool
+	// ClockOffsets sets the clocks of locations wrong, by name. It is for tests.
+	ClockOffsets map[string]time.Duration
+	// Fixture is as in Config.
+	Fixture *Fixture
 }
 
 // WAN is the delay between the locations of a dev planet.

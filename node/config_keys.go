@@ -57,9 +57,11 @@ func httpKeys() []ConfigKey {
 	return []ConfigKey{
 		{"http.listen", "text", "127.0.0.1:8400", "Address for clients: plain HTTP, or, when certificates are given, HTTPS alone.",
 			func(c *Config) any { return &c.HTTP.Listen }},
-		{"http.url", "text", "", "Address that other people's clients are told, for example https://fra.example.org. Without it the listen address.",
+		{"http.url", "text", "", "Address that other people's clients are told, for example https://fra.example.org. Without it `http.fallback-url`, or else the listen address.",
 			func(c *Config) any { return &c.HTTP.URL }},
-		{"http.hosts", "list", "", "Host names that clients may use besides localhost, IP addresses and `api-` in front of these. All others are refused with 421.",
+		{"http.fallback-url", "text", "", "Address that clients are told without `http.url`, with https if there is a certificate. Sign-in and sign-up do not use it.",
+			func(c *Config) any { return &c.HTTP.FallbackURL }},
+		{"http.hosts", "list", "", "Host names that clients may use besides that of `http.url`, localhost, IP addresses and `api-` in front of these. All others are refused with 421.",
 			func(c *Config) any { return &c.HTTP.Hosts }},
 		{"http.tls.cert", "text", "", "PEM file with the certificate chain for clients. It is read again when it changes, as are all files of certificates.",
 			func(c *Config) any { return &c.HTTP.TLS.Cert }},
@@ -67,6 +69,8 @@ func httpKeys() []ConfigKey {
 			func(c *Config) any { return &c.HTTP.TLS.Key }},
 		{"mqtt.listen", "text", "", "Another address for clients, for example 0.0.0.0:1883. Devices can speak [MQTT](../guides/mqtt.md) at `http.listen` as well; this is for those that want a port of their own.",
 			func(c *Config) any { return &c.MQTT.Listen }},
+		{"mqtt.authorities", "map", "", "Authorities of the [client certificates](../guides/devices.md#client-certificates) that devices sign in with, as `{NAME: {ca, crl, tenant, fabric, roles, attributes, from-certificate}}`.",
+			func(c *Config) any { return &c.MQTT.Authorities }},
 	}
 }
 
@@ -131,6 +135,7 @@ func limitKeys() []ConfigKey {
 	return []ConfigKey{
 		sizeKey("document", "4MiB", "Largest document, at most 16MiB.", func(l *LimitsConfig) *int64 { return &l.Document }),
 		sizeKey("body", "64MiB", "Largest request body, at least 64MiB.", func(l *LimitsConfig) *int64 { return &l.Body }),
+		sizeKey("import", "16GiB", "Most bytes of the files that one tenant uploads to POST /import at a time, and that one of them expands to.", func(l *LimitsConfig) *int64 { return &l.Import }),
 		countKey("batch", "100000", "Most documents in one request, at least 10000.", func(l *LimitsConfig) *int64 { return &l.Batch }),
 		sizeKey("truncate", "256MiB", "Largest collection that is truncated in one step, at most 1GiB; larger ones take many transactions.", func(l *LimitsConfig) *int64 { return &l.Truncate }),
 		countKey("connections", "10000", "Most connections of clients at once.", func(l *LimitsConfig) *int64 { return &l.Connections }),

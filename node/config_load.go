@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/knadh/koanf/parsers/yaml"
 	"github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/v2"
 )
@@ -44,8 +43,13 @@ func defaultOf(k ConfigKey) any {
 // variables are not, since other programs read some too. All that is wrong
 // comes in one error.
 func LoadConfig(text []byte, environment []string) (Config, error) {
+	return LoadConfigWithin(0, text, environment)
+}
+
+// LoadConfigWithin is LoadConfig with defaults that fit into a container of the given bytes of memory, or 0 for no limit.
+func LoadConfigWithin(container int64, text []byte, environment []string) (Config, error) {
 	k := koanf.New(".")
-	if err := k.Load(textProvider(text), yaml.Parser()); err != nil {
+	if err := k.Load(yamlFile(text), nil); err != nil {
 		return Config{}, fmt.Errorf("configuration is not YAML: %w", err)
 	}
 	known := map[string]string{} // variable to key
@@ -61,6 +65,7 @@ func LoadConfig(text []byte, environment []string) (Config, error) {
 		return Config{}, fmt.Errorf("configuration from the environment: %w", err)
 	}
 	c := DefaultConfig()
+	c.Limits.fitInto(container)
 	wrong := unknownKeys(k)
 	for _, key := range ConfigKeys() {
 		if !k.Exists(key.Path) || k.Get(key.Path) == nil {
@@ -78,12 +83,6 @@ func LoadConfig(text []byte, environment []string) (Config, error) {
 	}
 	return c, nil
 }
-
-// textProvider gives koanf a text that is in memory already.
-type textProvider []byte
-
-func (t textProvider) ReadBytes() ([]byte, error)    { return t, nil }
-func (t textProvider) Read() (map[string]any, error) { return nil, errors.New("needs a parser") }
 
 func unknownKeys(k *koanf.Koanf) []string {
 	var wrong []string
@@ -124,12 +123,14 @@ func (k ConfigKey) assign(c *Config, v any) error {
 		list, err := listOf(v)
 		*place = list
 		return err
+	case *authorityConfigs:
+		return place.parse(v)
 	case *groupRoles:
 		roles, err := parseGroupRoles(v)
 		*place = roles
 		return err
 	}
-	text := strings.TrimSpace(fmt.Sprint(v))
+	text := plainNumber(strings.TrimSpace(fmt.Sprint(v)))
 	var err error
 	switch place := k.place(c).(type) {
 	case *bool:

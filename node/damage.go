@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// scrubEvery is the time between two checks of all tables. The first one follows the start.
-	scrubEvery = 24 * time.Hour
+	// scrubInterval is the time between two checks of all tables. The first check runs at startup.
+	scrubInterval = 24 * time.Hour
 
 	replaceDamaged = "restore a backup, or replace the location with one that copies the data from the others"
 	damageReason   = "a file of the store is damaged, and requests that need it fail: " + replaceDamaged
@@ -53,7 +53,7 @@ func (w damageWatch) scrub(ctx context.Context) {
 		if err := n.db.Scrub(ctx); err != nil && ctx.Err() == nil {
 			n.log.Warn("the check of the store's tables ended early", "error", err)
 		}
-		if env.Sleep(ctx, n.env.Clock, scrubEvery) != nil {
+		if env.Sleep(ctx, n.env.Clock, scrubInterval) != nil {
 			return
 		}
 	}
@@ -70,18 +70,18 @@ func adviseOnDamage(err error, data string) error {
 	return err
 }
 
-// Verification is what Verify found, and Tail the end of a file that is discarded.
+// Verification is the result of Verify. Tail is the unreadable end of a file, which opening the store discards.
 type (
 	Verification = pebble.Report
 	Tail         = pebble.Tail
 )
 
-// Verify checks every file of a backup, or of the data folder of a location that does not run. It changes nothing. progress, unless nil, is
-// called with the bytes that are done.
+// Verify checks every file of a backup, or of the data folder of a stopped location. It
+// changes nothing. progress, if set, receives the bytes checked so far.
 func Verify(ctx context.Context, folder string, e EncryptionConfig, progress func(done, total int64)) (Verification, error) {
-	there, err := disk.Exists(disk.Real(), filepath.Join(folder, pebble.FormatFile))
-	if err == nil && !there {
-		err = fmt.Errorf("%s is no backup and no data folder of a location: it holds no %s", folder, pebble.FormatFile)
+	exists, err := disk.Exists(disk.Real(), filepath.Join(folder, pebble.FormatFile))
+	if err == nil && !exists {
+		err = fmt.Errorf("%s is neither a backup nor a data folder of a location: it holds no %s", folder, pebble.FormatFile)
 	}
 	if err != nil {
 		return Verification{}, err
@@ -94,5 +94,5 @@ func Verify(ctx context.Context, folder string, e EncryptionConfig, progress fun
 	if errors.Is(err, kv.ErrLocked) {
 		return report, fmt.Errorf("a location runs on %s, and checks its tables by itself: stop it, or make a backup, which is verified: %w", folder, kv.ErrLocked)
 	}
-	return report, wantKey(err)
+	return report, adviseOnKey(err)
 }

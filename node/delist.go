@@ -20,23 +20,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location leaves a fabric in order: it refuses writes, the others get all that it has acknowledged, and only then does
-// it ask the anchor to end its membership. It does so whenever the list of the fabric's locations no longer names it, so
-// that lists that are changed at two places at once lose nothing. Only Evict, and a change of the list that is forced, end
-// the membership of a location that has not asked for it.
+// A location leaves a fabric gracefully: it refuses writes, waits until the other members
+// have all that it acknowledged, and then asks the anchor (the member that decides on membership) to end its membership. It does so
+// whenever the fabric's list no longer names it, so concurrent changes of the list lose no
+// data. Only Evict and a forced change of the list end a membership without that handover.
 
 const (
 	methodLeave       = "leave"
-	methodLeaveForced = "leave-forced" // though local collections go with the fabric
-	departTime        = 10 * time.Second
-	forcedWait        = 3 * time.Second // for a location to hand over that is taken off in any case
-	replyTime         = time.Second     // is kept of a caller's deadline for the answer to travel
+	methodLeaveForced = "leave-forced" // leave even if that deletes local collections
+	departTimeout     = 10 * time.Second
+	forcedWait        = 3 * time.Second // for the handover of a location that is removed by force
+	replyTime         = time.Second     // reserved from a caller's deadline for the reply
 )
 
-// departure is how far this location is on its way out of a fabric.
+// departure tracks this location's progress in leaving a fabric.
 type departure struct {
 	busy atomic.Bool
-	sent atomic.Bool // the others have all that was committed here
+	sent atomic.Bool // the other members have all local commits
 }
 
 // gate opens or closes a fabric for writes while this location leaves it.
@@ -52,19 +52,19 @@ func (d *departure) gate(f *fabric.Fabric, e cluster.Gate) {
 	}
 }
 
-// keepToList takes this location out of a fabric whose list does not name it. It is true when the location is in the fabric and
-// stays.
-func (h *hosted) keepToList(l listing.Listing) (stays bool) {
+// leaveIfUnlisted starts leaving a fabric whose list does not name this location. It returns
+// true if the location is a member and stays.
+func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	n := h.node
 	if h.departure.busy.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
-		return false // it is out already, or not in yet
+		return false // it is leaving, has left, or has not finished joining
 	}
 	if l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() {
 		h.fabric.AllowWrites(delistedGate)
 		return true
 	}
 	n.go_(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, departTime)
+		ctx, cancel := context.WithTimeout(ctx, departTimeout)
 		defer cancel()
 		if err := h.depart(ctx); err != nil {
 			n.log.Info("not out of a fabric yet", "fabric", h.reg.ID, "error", err)
@@ -73,11 +73,12 @@ func (h *hosted) keepToList(l listing.Listing) (stays bool) {
 	return false
 }
 
-// unlistedGate is closed at a location that joined again by a directory that was out of date.
+// unlistedGate refuses writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
 // refuseUntilListed refuses writes until the directory here is as new as the anchor's and lists this location. Otherwise the location
-// would commit its old transactions again just before it leaves, and the conflicts of the refused ones would be deleted with the fabric.
+// would commit its old transactions again just before it leaves, and the conflict records of those that are refused would be
+// deleted with the fabric.
 func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
@@ -105,8 +106,9 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	})
 }
 
-// depart hands everything over and lets the anchor end this location's membership. Once that is asked for there is no way
-// back: the location takes no writes until it is out, and joins again if it is on the list again.
+// depart hands over all data and asks the anchor to end this location's membership. That
+// request cannot be undone: the location refuses writes until it is out, and rejoins if it
+// is listed again.
 func (h *hosted) depart(ctx context.Context) error {
 	n := h.node
 	if !h.departure.busy.CompareAndSwap(false, true) {
@@ -116,16 +118,17 @@ func (h *hosted) depart(ctx context.Context) error {
 		h.departure.busy.Store(false)
 		n.changed.Add(1) // the gate may be closed though the location stays
 	}()
-	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Stays: func() bool {
-		l, lives := n.listings()[h.reg.ID]
-		return lives && l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() // it was put back on the list since
+	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
+		l, exists := n.listings()[h.reg.ID]
+		return exists && l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() // it was listed again during the drain
 	}}
 	_, err := h.run(ctx, l.Next)
 	return err
 }
 
-// SetFabricLocations changes where a fabric lives. Locations that are left out hand over first. When one cannot, it stays
-// and the error says what would be lost; force takes it off all the same.
+// SetFabricLocations changes where a fabric lives. Removed locations hand over their data
+// first. One that cannot do so stays, and the error says what would be lost. force removes
+// it anyway.
 func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
 	h, err := n.find(tenant, name)
 	if err != nil {
@@ -154,16 +157,17 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 			return err
 		}
 	}
-	for _, location := range n.toTakeOff(before, l.Locations, members) {
-		if err := h.takeOff(ctx, location, force); err != nil {
+	for _, location := range n.locationsToRemove(before, l.Locations, members) {
+		if err := h.removeLocation(ctx, location, force); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// toTakeOff lists the locations that a fabric is to lose, this one last. One that is off the list may still be a member.
-func (n *Node) toTakeOff(listed, wanted map[string]bool, members member.Table) []string {
+// locationsToRemove returns the locations that a fabric loses, with this one last. It
+// includes members that are already off the list.
+func (n *Node) locationsToRemove(listed, wanted map[string]bool, members member.Table) []string {
 	var out []string
 	for name := range listed {
 		out = append(out, name)
@@ -173,14 +177,15 @@ func (n *Node) toTakeOff(listed, wanted map[string]bool, members member.Table) [
 	}
 	slices.Sort(out)
 	out = slices.DeleteFunc(slices.Compact(out), func(name string) bool { return wanted[name] || name == n.cfg.Location.Name })
-	if here := n.cfg.Location.Name; !wanted[here] {
-		out = append(out, here)
+	if self := n.cfg.Location.Name; !wanted[self] {
+		out = append(out, self)
 	}
 	return out
 }
 
-// handsOver lets a location that is up leave in order, though local collections go with it, unless that takes long.
-func (h *hosted) handsOver(ctx context.Context, location string) bool {
+// tryHandover gives a reachable location a short time to leave gracefully, even if it has
+// local collections.
+func (h *hosted) tryHandover(ctx context.Context, location string) bool {
 	n := h.node
 	if location != n.cfg.Location.Name && !h.heard()[location] {
 		return false
@@ -194,12 +199,13 @@ func (h *hosted) handsOver(ctx context.Context, location string) bool {
 	return err == nil && !n.listings()[h.reg.ID].Locations[location]
 }
 
-// takeOff takes a location off a fabric's list, after it has handed over. With force it need not be able to.
-func (h *hosted) takeOff(ctx context.Context, location string, force bool) error {
+// removeLocation takes a location off a fabric's list after its handover. With force, it
+// evicts a location whose handover fails.
+func (h *hosted) removeLocation(ctx context.Context, location string, force bool) error {
 	n := h.node
 	_, joined := h.fabric.Status().Members.ByName(location)
 	if force && joined {
-		if h.handsOver(ctx, location) {
+		if h.tryHandover(ctx, location) {
 			return nil
 		}
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
@@ -212,7 +218,7 @@ func (h *hosted) takeOff(ctx context.Context, location string, force bool) error
 		}
 		if err != nil {
 			return api.Fail(api.Refused, "location %q stays in fabric %q, as it cannot hand over: %v. %s would be missing at the others; to take it off all the same, say so with force",
-				location, h.reg.Name, err, h.unheard(location))
+				location, h.reg.Name, err, h.describeUnsent(location))
 		}
 	}
 	if l := n.listings()[h.reg.ID]; l.Locations[location] {
@@ -221,8 +227,9 @@ func (h *hosted) takeOff(ctx context.Context, location string, force bool) error
 	return nil
 }
 
-// unheard says what a location may have acknowledged that is not known here.
-func (h *hosted) unheard(location string) string {
+// describeUnsent describes, for an error message, the acknowledged writes that may exist
+// only at a location.
+func (h *hosted) describeUnsent(location string) string {
 	for _, p := range h.runner().Status().Peers {
 		if p.Name == location && p.Silent >= 0 {
 			return fmt.Sprintf("What it has acknowledged since it was last heard, %s ago,", time.Duration(p.Silent)*time.Millisecond)
@@ -236,7 +243,7 @@ func (h *hosted) unheard(location string) string {
 	return "What it has acknowledged and not sent"
 }
 
-// askToLeave returns when a location has handed over all that it has of a fabric, and is off its list.
+// askToLeave returns when a location has handed over its data and is off the fabric's list.
 func (h *hosted) askToLeave(ctx context.Context, location, method string) error {
 	n := h.node
 	if location == n.cfg.Location.Name {
@@ -250,35 +257,36 @@ func (h *hosted) askToLeave(ctx context.Context, location, method string) error 
 	if err != nil {
 		return err
 	}
-	var done cluster.Stamp
-	if err := json.Unmarshal(data, &done); err != nil {
+	var stamp cluster.Stamp
+	if err := json.Unmarshal(data, &stamp); err != nil {
 		return fmt.Errorf("answer of %s: %w", location, err)
 	}
-	// Else its write to the list could win over one that is made here later.
-	return n.fabricByID(systemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: done.Origin, Time: done.Time}))
+	// Without this wait, its write to the list could win over a later one made here.
+	return n.fabricByID(systemID).fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: stamp.Origin, Time: stamp.Time}))
 }
 
-// leave takes this location out of the fabric in order; when it has local collections, only with force.
+// leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
-	if err := mayGo([]*hosted{h}); err != nil && !force {
+	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
 	return h.node.Leave(ctx, h.reg.Tenant, h.reg.Name, true)
 }
 
-const wholeEvery = 20 * time.Millisecond
+const copyPollInterval = 20 * time.Millisecond
 
-// awaitWhole waits until the fabric's data is here.
-func (h *hosted) awaitWhole(ctx context.Context) error {
+// awaitCopied waits until this location has all of the fabric's data.
+func (h *hosted) awaitCopied(ctx context.Context) error {
 	for !h.holdsAll() {
-		if err := env.Sleep(ctx, h.node.env.Clock, wholeEvery); err != nil {
+		if err := env.Sleep(ctx, h.node.env.Clock, copyPollInterval); err != nil {
 			return fmt.Errorf("fabric %s is still being copied to this location: %w", h.reg.ID, err)
 		}
 	}
 	return nil
 }
 
-// answerLeave takes this location out of a fabric in order, and says up to where its log of the system fabric tells so.
+// answerLeave takes this location out of a fabric gracefully, and replies with the position
+// in the system fabric that includes the change.
 func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -288,17 +296,17 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 	if err := n.awaitAdopted(ctx, id); err != nil {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
-	// Without the fabric there is nothing to hand over; if it comes in the meantime, reconciling departs from it.
+	// Without the fabric there is nothing to hand over. If it arrives later, reconciliation makes this location leave it.
 	if h := n.fabricByID(id); h != nil {
-		err := h.awaitWhole(ctx)
+		err := h.awaitCopied(ctx)
 		if err == nil {
 			err = h.leave(ctx, force)
 		}
-		var local *mesh.CallError
-		if errors.As(err, &local) {
-			return nil, local
+		var callErr *mesh.CallError
+		if errors.As(err, &callErr) {
+			return nil, callErr
 		}
-		if gone := api.AsError(err); err != nil && gone.Code != api.FabricNotFound {
+		if failure := api.AsError(err); err != nil && failure.Code != api.FabricNotFound {
 			return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -78,7 +79,7 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 // takePorts takes the address of each location for clients, so that a port in use fails the start before a folder is made.
 func (d *Dev) takePorts(ctx context.Context) error {
 	d.taken = map[string]net.Listener{}
-	network := machine("").Net
+	network := env.Real().Net
 	for i, p := range d.cfg.Places {
 		l, err := network.Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(d.cfg.Port+i)))
 		if err != nil {
@@ -102,16 +103,16 @@ func (d *Dev) share() error {
 	if err := fs.MkdirAll(d.cfg.Data, 0o700); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
-	authority, err := mesh.NewKeyAuthority(devMeshKey)
+	authority, err := d.cfg.Fixture.authority(devMeshKey)
 	if err != nil {
 		return err
 	}
-	e := machine("")
+	e := env.Real()
 	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, links: mesh.NewLinks(), authority: authority,
 		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages),
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
-		d.crowd()
+		d.tuneForLargePlanet()
 	}
 	// A store takes the room of its memtables out of the cache: those that it fills and flushes, and one to be used again.
 	memtables := int64(cmp.Or(d.shared.memtables, pebble.DefaultMemtables) + 1)
@@ -161,7 +162,7 @@ func (d *Dev) config(i int) Config {
 	c.Data = filepath.Join(d.cfg.Data, p.ID)
 	c.HTTP.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(d.cfg.Port+i))
 	c.Mesh = MeshConfig{Listen: "127.0.0.1:0", Create: i == 0}
-	c.Logger, c.Encryption = d.cfg.Logger, d.cfg.Encryption
+	c.Logger, c.Encryption, c.Fixture = d.cfg.Logger, d.cfg.Encryption, d.cfg.Fixture
 	c.Functions.Networks = []string{"127.0.0.0/8", "::1/128"} // where the programs run that one tries things with
 	if i > 0 {
 		c.Mesh.Join = []string{d.address(d.cfg.Places[0].ID)}
@@ -181,7 +182,10 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 	if special != nil {
 		special(&s)
 	}
-	s.env, s.listener = machine(cfg.Location.Name), d.taken[cfg.Location.Name]
+	s.env, s.listener = env.Real(), d.taken[cfg.Location.Name]
+	if offset := d.cfg.ClockOffsets[cfg.Location.Name]; offset != 0 {
+		s.env.Clock = env.Offset(s.env.Clock, offset.Milliseconds())
+	}
 	s.starting = func(n *Node) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -280,7 +284,7 @@ func (d *Dev) startOthers(ctx context.Context) error {
 		}
 		others--
 	}
-	all, places := newMuster(others), make(chan struct{}, startsAtOnce)
+	all, places := newStartBarrier(others), make(chan struct{}, startsAtOnce)
 	err := d.startEach(func(i int) error {
 		if i == anchor {
 			return nil

@@ -55,7 +55,7 @@ func startGiven(t *testing.T, given, dir string) (*node.Dev, string) {
 		t.Fatal(err)
 	}
 	var log watched
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir,
+	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, Fixture: fixture,
 		Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	if err != nil {
 		t.Fatal(err)

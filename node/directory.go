@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -25,8 +25,8 @@ import (
 //
 // A location of a fabric is dropped by taking its name out of locations.
 const (
-	locationsCollection = api.LocationsCollection
-	fabricsCollection   = api.FabricsCollection
+	locationsCollection = reserved.Locations
+	fabricsCollection   = reserved.Fabrics
 )
 
 // place is an entry of the directory of locations.
@@ -63,8 +63,7 @@ func placeOf(doc value.Value) place {
 // makeDirectory creates the directory's collections.
 func (n *Node) makeDirectory(ctx context.Context, system *fabric.Fabric) error {
 	for _, name := range []string{locationsCollection, fabricsCollection} {
-		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, System: true}
-		if _, err := system.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+		if err := reserved.Ensure(ctx, system, name); err != nil {
 			return fmt.Errorf("making the directory: %w", err)
 		}
 	}
@@ -260,7 +259,7 @@ func (f *founding) founders() []clock.Origin {
 func (h *hosted) found(l listing.Listing, stable clock.Vector) bool {
 	n := h.node
 	reg := *h.registered.Load()
-	members, standing := h.fabric.Status().Members, l.Standing()
+	members, standing := h.fabric.Status().Members, l.LiveFounders()
 	if h.founding.creating.Load() || len(standing) == 0 { // an earlier version made it, and noted no founders
 		return true
 	}
@@ -322,7 +321,7 @@ func (h *hosted) wasDropped() bool {
 		for o := range l.Dropped {
 			dropped = dropped || members.StateOf(o) != 0
 		}
-		for _, o := range l.Standing() {
+		for _, o := range l.LiveFounders() {
 			dropped = dropped && members.StateOf(o) == 0
 		}
 	})

@@ -14,21 +14,22 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// EncryptionConfig says with which keys the data of the location is encrypted on disk: those of a file, or those in Key.
-// Without any it is in plain text.
+// EncryptionConfig supplies the keys that encrypt the location's data on disk, in a file or
+// in Key. Without keys the data is plain text.
 type EncryptionConfig struct {
 	KeyFile, Key string
 }
 
 const maxKeys = 64 << 10
 
-// keys reads the keys, nil when there are none.
+// keys reads the keys, and returns nil if none are configured.
 func (e EncryptionConfig) keys() (*encrypted.Keys, error) {
-	text, from := e.Key, "encryption.key"
+	text, source := e.Key, "encryption.key"
 	if e.KeyFile != "" {
 		data, err := disk.ReadFile(disk.Real(), e.KeyFile, maxKeys)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -37,38 +38,38 @@ func (e EncryptionConfig) keys() (*encrypted.Keys, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: encryption.key-file: %w", ErrConfiguration, err)
 		}
-		text, from = string(data), "encryption.key-file: "+e.KeyFile
+		text, source = string(textinput.UTF8(data)), "encryption.key-file: "+e.KeyFile
 	} else if text == "" {
 		return nil, nil
 	}
 	keys, err := encrypted.ParseKeys(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrConfiguration, from, err)
+		return nil, fmt.Errorf("%w: %s: %w", ErrConfiguration, source, err)
 	}
 	return keys, nil
 }
 
-// openKeyed opens a store with the keys of the location.
+// openKeyed opens a store with the location's keys.
 func (e EncryptionConfig) openKeyed(data string, o pebble.Options) (db *pebble.DB, err error) {
 	if o.Keys, err = e.keys(); err != nil {
 		return nil, err
 	}
 	o.Beside, o.Groups = isSalvage, fabricOf
 	db, err = pebble.Open(data, o)
-	return db, wantKey(err)
+	return db, adviseOnKey(err)
 }
 
-// opens tells whether the keys open a data folder or a backup.
-func (e EncryptionConfig) opens(data string) error {
+// checkKeys verifies that the keys open a data folder or a backup.
+func (e EncryptionConfig) checkKeys(data string) error {
 	keys, err := e.keys()
 	if err != nil {
 		return err
 	}
-	return wantKey(pebble.CheckKeys(data, pebble.Options{Keys: keys}))
+	return adviseOnKey(pebble.CheckKeys(data, pebble.Options{Keys: keys}))
 }
 
-// wantKey says what to do about a key that is missing.
-func wantKey(err error) error {
+// adviseOnKey adds the next action to an error about a missing key.
+func adviseOnKey(err error) error {
 	if errors.Is(err, kv.ErrKey) {
 		return fmt.Errorf("%w: %w; give the file that holds it as encryption.key-file or --encryption-key-file", ErrConfiguration, err)
 	}
@@ -90,7 +91,7 @@ func fabricOf(key []byte) (group string, end []byte) {
 	return "", nil
 }
 
-// forget destroys the data key of a fabric that was deleted here, after its tables.
+// forget deletes the tables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
 	n.go_(func(context.Context) { forgetNow(n, id, number) })
 }
@@ -102,17 +103,17 @@ func forgetNow(n *Node, id string, number uint32) {
 	}
 }
 
-// forgetDropped destroys the data keys of fabrics that are not registered any more: the location stopped, or the disk failed, after it
-// had deleted them.
+// forgetDropped destroys the data keys of unregistered fabrics, which a shutdown or a disk
+// failure after the drop can leave behind.
 func forgetDropped(n *Node) {
 	if n.db.ReadOnly() != nil {
 		return
 	}
-	keyed, err := n.db.Keyed() // first: a fabric is registered before it has data
+	groups, err := n.db.KeyedGroups() // read before the registry, because a fabric is registered before it has data
 	if err != nil {
 		n.log.Warn("data keys of dropped fabrics may be left until the next start", "error", err)
 	}
-	if len(keyed) == 0 {
+	if len(groups) == 0 {
 		return
 	}
 	regs, err := n.registry.fabrics()
@@ -120,43 +121,44 @@ func forgetDropped(n *Node) {
 		n.log.Error("what is registered here cannot be read", "error", err)
 		return
 	}
-	here := map[string]bool{}
+	registered := map[string]bool{}
 	for _, reg := range regs {
 		group, _ := fabricOf(layout.Prefix(reg.Number))
-		here[group] = true
+		registered[group] = true
 	}
-	for _, group := range keyed {
+	for _, group := range groups {
 		var number uint32
-		if _, err := fmt.Sscanf(group, fabricGroup, &number); err == nil && !here[group] {
+		if _, err := fmt.Sscanf(group, fabricGroup, &number); err == nil && !registered[group] {
 			forgetNow(n, group, number)
 		}
 	}
 }
 
-// salvagePrefix begins the names of files with what no other location may have.
+// salvagePrefix starts the names of salvage files, which hold data that no other location may have (salvage.go).
 const salvagePrefix = "salvage-"
 
 func isSalvage(name string) bool { return strings.HasPrefix(name, salvagePrefix) }
 
-// NewEncryptionKey makes up a key for EncryptionConfig.
+// NewEncryptionKey generates a key for EncryptionConfig.
 func NewEncryptionKey() string { return encrypted.NewKey() }
 
-// EncryptionSurvey is how far the data folder of a location is encrypted.
+// EncryptionSurvey reports how much of a data folder is encrypted.
 type EncryptionSurvey = encrypted.Survey
 
-// SurveyEncryption looks at the data folder of a location, which may run, or at a backup. It needs no key.
+// SurveyEncryption inspects a backup or a data folder, even of a running location. It needs no key.
 func SurveyEncryption(data string) (EncryptionSurvey, error) {
-	there, err := disk.Exists(disk.Real(), filepath.Join(data, pebble.FormatFile))
-	if err == nil && !there {
-		err = fmt.Errorf("%s is no data folder of a location: it holds no %s", data, pebble.FormatFile)
+	exists, err := disk.Exists(disk.Real(), filepath.Join(data, pebble.FormatFile))
+	if err == nil && !exists {
+		err = fmt.Errorf("%s is not a data folder of a location: it holds no %s", data, pebble.FormatFile)
 	}
 	if err != nil {
 		return EncryptionSurvey{}, err
 	}
-	return encrypted.Look(disk.Real(), data, func(name string) bool { return pebble.IsFile(name) || isSalvage(name) })
+	return encrypted.SurveyFolder(disk.Real(), data, func(name string) bool { return pebble.IsFile(name) || isSalvage(name) })
 }
 
-// ReadEncrypted writes the content of a file in a data folder, such as a salvage file, encrypted or not.
+// ReadEncrypted copies the plain text of a file in a data folder, such as a salvage file.
+// The file need not be encrypted.
 func ReadEncrypted(file string, e EncryptionConfig, to io.Writer) error {
 	f, dir := disk.Real(), filepath.Dir(file)
 	keys, err := e.keys()

@@ -24,7 +24,7 @@ func startKeyed(t *testing.T, dir string, e node.EncryptionConfig) (*node.Dev, e
 	if err != nil {
 		t.Fatal(err)
 	}
-	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir,
+	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, Fixture: fixture,
 		Limits: node.DefaultConfig().Limits, Encryption: e})
 }
 

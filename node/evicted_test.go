@@ -63,16 +63,18 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 	if err != nil || len(files) != 1 {
 		t.Errorf("salvaged: %v, %v; want one file", files, err)
 	}
-	var salvaged strings.Builder
+	salvaged := map[string]bool{} // every JSON string in the files
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		salvaged.Write(text)
+		for part := range strings.SplitSeq(string(text), `"`) {
+			salvaged[part] = true
+		}
 	}
 	for i, key := range acknowledged {
-		if !strings.Contains(salvaged.String(), `"`+key+`"`) && !has(t, home, "c", key) {
+		if !salvaged[key] && !has(t, home, "c", key) {
 			t.Fatalf("%s, number %d of %d that were acknowledged, is lost", key, i, len(acknowledged))
 		}
 	}

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
-	"github.com/selvedge-db/selvedge/compute/gathering"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
@@ -56,14 +57,14 @@ func (n *Node) LevelWhenAdmitted(tenant, name string, levels map[string]uint32) 
 // dials another one.
 func (n *Node) Replan(location string) bool {
 	for _, ago := range []time.Duration{0, time.Hour} {
-		n.laid.mu.Lock()
-		n.laid.members, n.laid.changed = n.fabricByID(systemID).fabric.Status().Members, n.env.Clock.Monotonic()-ago
-		n.laid.mu.Unlock()
+		n.linkGrace.mu.Lock()
+		n.linkGrace.members, n.linkGrace.changed = n.fabricByID(systemID).fabric.Status().Members, n.env.Clock.Monotonic()-ago
+		n.linkGrace.mu.Unlock()
 		n.introducePeers()
 	}
-	n.laid.mu.Lock()
-	defer n.laid.mu.Unlock()
-	return slices.ContainsFunc(n.laid.asked, func(p mesh.Peer) bool { return p.Name == location })
+	n.linkGrace.mu.Lock()
+	defer n.linkGrace.mu.Unlock()
+	return slices.ContainsFunc(n.linkGrace.asked, func(p mesh.Peer) bool { return p.Name == location })
 }
 
 // Reaches tells whether frames can be sent to another location.
@@ -72,7 +73,7 @@ func (n *Node) Reaches(location string) bool {
 }
 
 // Rooms are the rooms of a fabric.
-func (n *Node) Rooms(tenant, name string) *gathering.Rooms {
+func (n *Node) Rooms(tenant, name string) *presence.Rooms {
 	rooms, err := roomsOf(n)(tenant, name)
 	if err != nil {
 		panic(err)
@@ -142,14 +143,14 @@ func (n *Node) Changed() uint64 { return n.changed.Load() }
 
 // AwaitComparison waits as a location does between two comparisons.
 func AwaitComparison(ctx context.Context, c env.Clock, fabrics int, settled bool, random uint64, hint <-chan struct{}, changed func() bool) bool {
-	return awaitChange(ctx, c, looksBetween(fabrics, settled, random), hint, changed)
+	return awaitChange(ctx, c, pollsBetween(fabrics, settled, random), hint, changed)
 }
 
 // Measure keeps the figures of what happens while work runs.
 func (n *Node) Measure(work func()) {
 	before := n.meter.read()
 	work()
-	n.meter.keep(before)
+	n.meter.record(before)
 	n.usage.take()
 }
 
@@ -287,4 +288,15 @@ func (n *Node) Answer(ctx context.Context, from, method string, body []byte) ([]
 }
 
 // Renew looks at the files of certificates, as the location does every few seconds.
-func (n *Node) Renew() { n.renewal.Look() }
+func (n *Node) Renew() { n.renewal.Poll() }
+
+// Access returns the users, keys and roles of the location.
+func (n *Node) Access() *access.Access { return n.access }
+
+// Owner returns a fabric as something to be demoted and promoted.
+func (n *Node) Owner(tenant, name string) (interface {
+	Promote()
+	Demote()
+}, error) {
+	return n.find(tenant, name)
+}

@@ -4,7 +4,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// fabricCollector shows the metrics of fabrics to one caller. Fabrics of other tenants than the caller's have the label tenant.
+// fabricCollector exports the metrics of fabrics to one caller. Fabrics of other tenants get
+// the label tenant.
 type fabricCollector struct {
 	node       *Node
 	tenant     string
@@ -25,7 +26,8 @@ func newFabricMetrics(labels prometheus.Labels) fabricMetrics {
 // Describe sends nothing, because the labels depend on the tenants.
 func (fabricCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect reads the figures. Of a dropped fabric and its successor with the same name, only the one that serves counts.
+// Collect reads the metrics. If a dropped fabric and its successor share a name, it reports
+// only the one that serves.
 func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 	byTenant := map[string][]*hosted{}
 	c.node.mu.Lock()

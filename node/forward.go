@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// While a fabric is copied to this location, other locations answer the requests for it: see package forwarding. The system fabric is the
-// exception, because without it nobody can be authenticated.
+// While a fabric is being copied to this location, other locations answer its requests; see
+// package forwarding. The system fabric is the exception, because authentication needs it.
 
 // startForwarding is called when a copy of the fabric begins, before replication starts.
 func (h *hosted) startForwarding() {
@@ -40,7 +40,8 @@ func (h *hosted) startForwarding() {
 	n.copied.Store(fabricName{h.reg.Tenant, h.reg.Name}, h)
 }
 
-// forwardersOf finds the forwarder of a fabric, nil when the fabric needs none. It is called for every request.
+// forwardersOf returns the lookup of a fabric's forwarder, which is nil if the fabric needs
+// none. The lookup runs on every request.
 func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
 	return func(tenant, name string) *forwarding.Forwarder {
 		entry, _ := n.copied.Load(fabricName{tenant, name})
@@ -48,7 +49,7 @@ func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
 		if !copied || h.forwarder.Load().Idle() {
 			return nil
 		}
-		if found, _ := n.find(tenant, name); found != h { // an earlier fabric of that name is still here
+		if found, _ := n.find(tenant, name); found != h { // the name belongs to another fabric that is also here
 			return nil
 		}
 		return h.forwarder.Load()
@@ -58,10 +59,10 @@ func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
 // nearestHolders lists the fabric's other locations that are up and not known to be copying it, the nearest first.
 func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 	n := h.node
-	near, _ := holders(n, h.reg.Tenant, h.reg.Name) // none when the fabric was dropped
-	slices.SortStableFunc(near, func(a, b api.Near) int { return cmp.Compare(a.Milliseconds, b.Milliseconds) })
+	candidates, _ := holders(n, h.reg.Tenant, h.reg.Name) // none when the fabric was dropped
+	slices.SortStableFunc(candidates, func(a, b api.Near) int { return cmp.Compare(a.Milliseconds, b.Milliseconds) })
 	_, members := system.Known()
-	for _, l := range near {
+	for _, l := range candidates {
 		if m, ok := members.ByName(l.Name); ok && l.State == "up" && !l.Local && !l.Copying {
 			out = append(out, mesh.Peer{Name: l.Name, Address: n.addressOf(m)})
 		}
@@ -69,7 +70,7 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 	return out
 }
 
-// holderOf is this location as it answers requests that others forward.
+// holderOf returns the handler of requests that other locations forward here.
 func holderOf(n *Node) forwarding.Holder {
 	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (held, system *fabric.Fabric) {
 		h := n.fabricByID(id)
@@ -83,14 +84,14 @@ func holderOf(n *Node) forwarding.Holder {
 	}}
 }
 
-// copying says that this location cannot serve the fabric from its own copy yet.
+// copying reports whether this location cannot serve the fabric from its own copy yet.
 func (h *hosted) copying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
 
 // maxAnnounced bounds the fabrics that the directory lists as being copied to one location.
 const maxAnnounced = 64
 
-// copiesUnderWay is what the directory says of the fabrics that are being copied here: their ids, with spaces between them. Locations of
-// one process ask each other instead.
+// copiesUnderWay returns the space-separated ids of the fabrics being copied here, for the
+// directory. Locations in one process ask each other instead.
 func copiesUnderWay(n *Node) string {
 	var ids []string
 	for _, h := range n.all() {
@@ -102,12 +103,13 @@ func copiesUnderWay(n *Node) string {
 	return strings.Join(ids[:min(len(ids), maxAnnounced)], " ")
 }
 
-// markCopying notes which of a fabric's locations have no complete copy. The directory says so within seconds, and a link at once.
+// markCopying flags the locations of a fabric that have no complete copy. It prefers the
+// state of a link, because the directory lags by seconds.
 func markCopying(n *Node, id string, places map[string]place, list []api.Location) []api.Location {
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {
 		for _, p := range h.runner().Status().Peers {
-			if p.Connected && (id != systemID || places[p.Name].URL == "") { // a location has the system fabric when it announces itself
+			if p.Connected && (id != systemID || places[p.Name].URL == "") { // a location that has announced its URL already has the system fabric
 				linked[p.Name] = p.Joining
 			}
 		}
@@ -116,8 +118,8 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 		l := &list[i]
 		copying, known := linked[l.Name]
 		if local := n.inProcess(l.Name); local != nil {
-			there := local.fabricByID(id)
-			copying = there == nil || there.copying()
+			remote := local.fabricByID(id)
+			copying = remote == nil || remote.copying()
 		} else if !known {
 			copying = slices.Contains(strings.Fields(places[l.Name].Copying), id)
 		}
@@ -126,7 +128,8 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 	return list
 }
 
-// listedLocations are the locations of a fabric by the directory, for a fabric whose table of members is not here.
+// listedLocations returns a fabric's locations from the directory, for a fabric that has no
+// member table here.
 func listedLocations(n *Node, l listing.Listing) []api.Location {
 	return markCopying(n, l.ID, n.places(), slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] }))
 }

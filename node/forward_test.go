@@ -141,6 +141,8 @@ func TestForwardedRequestsHaveTheCallersRights(t *testing.T) {
 	fra.wants(201, "a", "POST", "document/seats?waitForSync=true", `{"_key":"a"}`)
 	fra.wants(200, "taken", "POST", "collection", `{"name":"taken","materialized":"FOR s IN seats RETURN {seat: s._key}"}`)
 	tok.wants(404, "taken", "POST", "cursor", `{"query":"FOR s IN taken RETURN s"}`)
+	fra.wants(200, "looked", "POST", "collection", `{"name":"looked","materialized":"RETURN {seat: DOCUMENT(CONCAT('se', 'ats/a'))}"}`)
+	tok.wants(404, "looked", "POST", "cursor", `{"query":"FOR s IN looked RETURN s"}`)
 	tok.wants(404, "collection", "GET", "document/seats/a", "")
 	tok.wants(404, "collection", "POST", "document/seats", `{}`)
 	tok.wants(404, "seats", "POST", "cursor", `{"query":"FOR s IN seats RETURN s"}`)

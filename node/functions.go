@@ -1,31 +1,39 @@
 package node
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	outgoing "github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// FunctionsConfig is what functions may do besides reading and writing data.
+// FunctionsConfig specifies which networks functions can reach, through which proxy, and where they run.
 type FunctionsConfig struct {
-	Networks []string
-	Trusted  []string
+	Networks    []string
+	Proxy       string
+	ProxyByName bool
+	Trusted     []string
 }
 
 func functionKeys() []ConfigKey {
 	return []ConfigKey{
 		{"functions.networks", "list", "", "Networks that are not public, to which [functions](../guides/functions.md) may send requests all the same, for example 10.0.0.0/8.",
 			func(c *Config) any { return &c.Functions.Networks }},
+		{"functions.proxy", "text", "", "The [HTTP proxy](outgoing-requests.md#proxy) for all requests of functions and pipelines, for example http://USER:PASSWORD@proxy.internal:3128.",
+			func(c *Config) any { return &c.Functions.Proxy }},
+		{"functions.proxy-by-name", "bool", "false", "The proxy gets the names of hosts in place of the addresses that the location has checked. It must then refuse private addresses itself.",
+			func(c *Config) any { return &c.Functions.ProxyByName }},
 		{"functions.trusted", "list", "", "Tenants whose JavaScript runs [in the process of the location](../guides/functions.md#limits): faster, but a function that hangs in one long operation can stop the location.",
 			func(c *Config) any { return &c.Functions.Trusted }},
 	}
@@ -33,31 +41,35 @@ func functionKeys() []ConfigKey {
 
 func (c FunctionsConfig) networks() (out []netip.Prefix, err error) {
 	for _, text := range c.Networks {
-		one, err := netip.ParsePrefix(text)
+		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
 			return nil, fmt.Errorf("%q: want an address and the length of the prefix, for example 10.0.0.0/8", text)
 		}
-		out = append(out, one)
+		out = append(out, prefix)
 	}
 	return out, nil
 }
 
-// functionMemory is the heap of the process of functions at which the garbage collector runs. It has to wait for functions that are in a
-// long operation, and all others wait with it, so it runs rarely. The memory of functions is not in the heap.
-const functionMemory = 64 << 20
+func (c FunctionsConfig) proxy() (*outgoing.Proxy, error) {
+	return outgoing.ParseProxy(c.Proxy, c.ProxyByName)
+}
 
-// engineFolder lies in the data folder, and has the engine of functions as it was compiled, so that their process starts at once.
+// sandboxHeapLimit is the heap size at which the garbage collector of the sandbox process runs. A collection waits for functions that are in
+// a long operation, and stops all others until then, so it should be rare. The memory of functions is outside the heap.
+const sandboxHeapLimit = 64 << 20
+
+// engineFolder is the folder within the data folder that caches the compiled JavaScript engine, so that the sandbox process starts quickly.
 const engineFolder = "SELVEDGE-ENGINE"
 
 // ServeFunctions runs functions for the process that started this one, until the input ends. See Config.FunctionCommand.
 func ServeFunctions(in io.Reader, out io.Writer, folder string) error {
 	env.Expendable()
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(functionMemory)
+	debug.SetMemoryLimit(sandboxHeapLimit)
 	return sandbox.Serve(in, out, env.RealClock(), quickjs.DefaultLimits(), folder)
 }
 
-// functionProcess prepares the process of functions, which starts with the first call. It is nil without a command.
+// functionProcess prepares the sandbox process, which starts with the first call. It returns nil without a command.
 func functionProcess(command []string, data string, clock env.Clock, log *slog.Logger) *sandbox.Process {
 	if len(command) == 0 {
 		return nil
@@ -65,7 +77,9 @@ func functionProcess(command []string, data string, clock env.Clock, log *slog.L
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return sandbox.NewProcess(append(slices.Clone(command), filepath.Join(data, engineFolder)), clock, log)
+	// Tests start many locations on new data folders. A hidden setting lets them share one cache, so that they compile the engine once.
+	cache := cmp.Or(os.Getenv("SELVEDGE_TEST_ENGINE"), filepath.Join(data, engineFolder))
+	return sandbox.NewProcess(append(slices.Clone(command), cache), clock, log)
 }
 
 func closeFunctions(p *sandbox.Process) {
@@ -74,7 +88,7 @@ func closeFunctions(p *sandbox.Process) {
 	}
 }
 
-// functionRunner is what runs functions for the service, which has its own way without a process.
+// functionRunner returns the runner of functions for the service. Without a sandbox process it returns nil, and functions run in this process.
 func functionRunner(n *Node) api.FunctionRunner {
 	p, trusted := n.shared.functions, n.cfg.Functions.Trusted
 	if p == nil {
@@ -84,28 +98,5 @@ func functionRunner(n *Node) api.FunctionRunner {
 		return p
 	}
 	n.trusted = sandbox.NewPool(n.env.Clock, quickjs.DefaultLimits())
-	return sandbox.Trusting{Process: p, Pool: n.trusted, Owners: trusted}
-}
-
-// handleStreams runs the pipelines and functions of this location.
-func handleStreams(n *Node) {
-	n.go_(func(ctx context.Context) {
-		api.PipelinesOf(n.web.service).Work(ctx, func() []api.PipelineFabric { return pipelineFabrics(n) })
-	})
-	n.go_(func(ctx context.Context) {
-		api.FunctionsOf(n.web.service).Work(ctx, func() []api.FunctionFabric { return functionFabrics(n) })
-	})
-}
-
-// functionFabrics lists the fabrics whose functions work here.
-func functionFabrics(n *Node) []api.FunctionFabric {
-	var out []api.FunctionFabric
-	for _, h := range n.all() {
-		select {
-		case <-h.ready:
-			out = append(out, api.FunctionFabric{Tenant: h.reg.Tenant, Name: h.reg.Name, Fabric: h.fabric})
-		default:
-		}
-	}
-	return out
+	return sandbox.HybridRunner{Process: p, Pool: n.trusted, Owners: trusted}
 }

@@ -5,7 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// holdersOf lists the locations that hold a fabric, which need not be here, with the round trips that this location measures.
+// holdersOf returns a function that lists the locations that hold a fabric, each with its round-trip time from here. The fabric
+// need not be at this location.
 func holdersOf(n *Node) func(tenant, name string) ([]api.Near, error) {
 	return func(tenant, name string) ([]api.Near, error) { return holders(n, tenant, name) }
 }

@@ -11,13 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/compute/gathering"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 // named is what never changes of a fabric's registration, for all to read.
@@ -57,8 +59,10 @@ type hosted struct {
 	end         context.CancelFunc
 	members     member.Table // durable ones, as reconciling was last told; of the goroutine that calls durable
 	deaf        atomic.Bool  // what peers say of this fabric is lost, in tests
-	rooms       *gathering.Rooms
-	views       *maintaining.Views // the materialized queries
+	rooms       atomic.Pointer[presence.Rooms]
+	delivery    atomic.Pointer[partition.Coordinator] // consumers, leases and partitions of the subscriptions
+	views       atomic.Pointer[matview.Views]         // the materialized queries
+	owner       runningServices
 }
 
 // host opens a registered fabric and starts to replicate it. joining says that its data is yet to come. first, when
@@ -73,8 +77,6 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	limits.DocumentBytes = int(n.cfg.Limits.Document)
 	limits.TruncateBytes = int(n.cfg.Limits.Truncate)
 	limits.History = fabric.HistoryLimits{AgeMs: n.cfg.Limits.HistoryAge.Milliseconds(), Bytes: n.cfg.Limits.HistorySize}
-	h.rooms = gathering.New(n.cfg.Location.Name, n.env, h.sendOfRooms)
-	h.rooms.Begun = n.nudge
 	var err error
 	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
@@ -101,12 +103,10 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
 	}
 	n.guard.apply(h.fabric)
-	h.views = maintaining.New(upkeepConfig(h))
-	h.lookAtViews()
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	h.refuseUntilListed(reg.Directory)
 	_, h.members = h.fabric.Known()
-	h.drive()
+	h.Promote()
 	n.mu.Lock()
 	n.hosted[reg.ID] = h
 	if name := (fabricName{reg.Tenant, reg.Name}); n.byName[name] == nil || !joining {
@@ -148,7 +148,7 @@ func (h *hosted) drive() {
 	h.wanted.Store(nil)
 	config := replication.RunnerConfig{
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.transport.Start(),
-			Join: clock.Stamp(reg.Join), Feature: featureLevel, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
+			Join: clock.Stamp(reg.Join), Feature: feature.Current, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.transport.Send,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
@@ -163,10 +163,6 @@ func (h *hosted) drive() {
 	}
 	h.driven.Store(replication.Start(config))
 }
-
-// featureLevel is the level of operations, forms and messages that this program knows.
-const featureLevel = max(fabric.FormsLevel, replication.EagerLevel, fabric.PromisesLevel, fabric.RolesLevel, fabric.StreamsLevel, fabric.CompactionLevel, fabric.StrippableLevel, fabric.GlobalLevel, fabric.MaterializedLevel, fabric.EventsLevel,
-	replication.TreesLevel, fabric.FunctionsLevel, replication.GeneratorsLevel, api.PackedSessionsLevel, fabric.HandoverLevel)
 
 // feature is what every member of the fabric knows, 0 while one was not heard.
 func (h *hosted) feature() uint32 {
@@ -196,7 +192,7 @@ func (h *hosted) serve() { h.once.Do(func() { close(h.ready) }) }
 func (h *hosted) durable() {
 	if r := h.runner(); r != nil {
 		r.Durable()
-		h.lookAtViews()
+		h.notifyViews()
 		if _, members := h.fabric.Known(); !members.Same(h.members) {
 			h.members = members
 			h.node.changed.Add(1)
@@ -209,7 +205,7 @@ func (h *hosted) durable() {
 		return
 	}
 	for _, other := range h.node.all() {
-		if other != h && !fabric.RestsAlone(other.fabric) {
+		if other != h && !other.fabric.IdleAlone() {
 			other.runner().Durable() // entries there may wait for this
 		}
 	}
@@ -277,7 +273,7 @@ func (h *hosted) rejected(r replication.Rejected) {
 	}
 }
 
-// close stops replicating and closes the fabric.
+// close stops the owner services and closes the fabric.
 func (h *hosted) close() error {
 	n := h.node
 	h.end()
@@ -296,9 +292,7 @@ func (h *hosted) close() error {
 		}
 	}
 	n.mu.Unlock()
-	h.views.Close()
-	h.runner().Close()
-	h.rooms.Close()
+	h.Demote()
 	return h.fabric.Close()
 }
 

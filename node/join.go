@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -44,7 +45,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := apart(n, fabrics); err != nil {
+	if err := separateSharedNumbers(n, fabrics); err != nil {
 		return err
 	}
 	// The system fabric first: the others look at it.
@@ -236,7 +237,7 @@ func (n *Node) joinAs(reg registration) *cluster.Join {
 		n.log.Warn("not joined yet, trying again", "fabric", reg.ID, "through", through, "error", err)
 	}}
 	j.Request = cluster.JoinRequest{Fabric: reg.ID, Name: n.cfg.Location.Name, Address: n.cfg.Mesh.Advertise, Nonce: reg.Nonce,
-		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: featureLevel}
+		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: feature.Current}
 	if reg.ID != systemID {
 		j.Request.Origin = listing.Identity(n.fabricByID(systemID).fabric.Status().Self, reg.Replaces)
 	}
@@ -275,7 +276,7 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if from != request.Name {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("location %s cannot ask for %s", from, request.Name)}
 	}
-	h, err := n.asked(request.Fabric)
+	h, err := n.requestedFabric(request.Fabric)
 	if err != nil {
 		return nil, err
 	}
@@ -287,8 +288,12 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	n := h.node
 	h.joins.Lock()
 	defer h.joins.Unlock()
+	needed, err := joinLevel(h.fabric, request.Feature)
+	if err != nil {
+		return nil, h.orGone(err)
+	}
 	l, lives := n.listings()[h.reg.ID]
-	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: fabric.NeededLevel(h.fabric),
+	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: needed,
 		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding}}
 	if !a.Listed {
@@ -311,7 +316,7 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 // levelOfAll is the least feature level of all members, 0 while one is not known. Those that have just been let in need not have been heard, and
 // those that are heard may run a later version than then.
 func (h *hosted) levelOfAll() uint32 {
-	level := uint32(featureLevel)
+	level := uint32(feature.Current)
 	for _, m := range h.fabric.Status().Members.Counted() {
 		if m.Name == h.node.cfg.Location.Name {
 			continue

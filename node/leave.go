@@ -35,7 +35,7 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 		leaving = n.all()
 	}
 	if !force {
-		if err := mayGo(leaving); err != nil {
+		if err := checkNoLocalData(leaving); err != nil {
 			return err
 		}
 	}

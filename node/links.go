@@ -50,7 +50,7 @@ func (n *Node) settled(ctx context.Context, from, to string) error {
 	defer cancel()
 	links := n.shared.links
 	cut := links.Get(from, to).Cut || links.Get(to, from).Cut
-	if !cut && !near(n.shared.node(from))[to] && !near(n.shared.node(to))[from] {
+	if !cut && !peerNames(n.shared.node(from))[to] && !peerNames(n.shared.node(to))[from] {
 		return nil // they have no stream
 	}
 	t := n.shared.node(from).transport

@@ -14,13 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// figureKeys is where the store keeps the figures of the location.
+// figureKeys is the store's key prefix for the location's figures.
 var figureKeys = []byte("nh")
 
-// reading is what a location has counted at one moment.
-type reading struct {
+// counterSample is a snapshot of a location's counters.
+type counterSample struct {
 	at                       time.Duration // monotonic
-	web                      *web_.Counted
+	web                      *web_.Counters
 	commits, applied         uint64
 	conflicts                uint64
 	bytesSent, bytesReceived uint64
@@ -30,59 +30,61 @@ type reading struct {
 	store                    kv.Metrics
 }
 
-// measured are the figures that are kept, each as it follows from two readings.
-var measured = []struct {
+// locationFigures defines each recorded figure as a function of two samples.
+var locationFigures = []struct {
 	figures.Figure
-	of func(now, before *reading) float64
+	compute func(now, before *counterSample) float64
 }{
 	{figures.Figure{Name: "succeeded"}, class(2)},
 	{figures.Figure{Name: "redirected"}, class(3)},
 	{figures.Figure{Name: "refused"}, class(4)},
 	{figures.Figure{Name: "failed"}, class(5)},
-	{figures.Figure{Name: "p50Ms", Most: true}, percentile(0.5)},
-	{figures.Figure{Name: "p95Ms", Most: true}, percentile(0.95)},
-	{figures.Figure{Name: "p99Ms", Most: true}, percentile(0.99)},
-	{figures.Figure{Name: "commits"}, rate(func(r *reading) uint64 { return r.commits })},
-	{figures.Figure{Name: "applied"}, rate(func(r *reading) uint64 { return r.applied })},
-	{figures.Figure{Name: "conflicts"}, rate(func(r *reading) uint64 { return r.conflicts })},
-	{figures.Figure{Name: "bytesSent"}, rate(func(r *reading) uint64 { return r.bytesSent })},
-	{figures.Figure{Name: "bytesReceived"}, rate(func(r *reading) uint64 { return r.bytesReceived })},
-	{figures.Figure{Name: "lagMs", Most: true}, func(now, _ *reading) float64 { return now.lagMs }},
-	{figures.Figure{Name: "queries"}, rate(func(r *reading) uint64 { return r.queries.Started })},
-	{figures.Figure{Name: "queriesFailed"}, rate(func(r *reading) uint64 { return r.queries.Failed })},
-	{figures.Figure{Name: "running", Most: true}, gauge(func(r *reading) int64 { return int64(r.queries.Running) })},
-	{figures.Figure{Name: "cursors", Most: true}, gauge(func(r *reading) int64 { return int64(r.queries.Cursors) })},
-	{figures.Figure{Name: "transactions", Most: true}, gauge(func(r *reading) int64 { return int64(r.queries.Transactions) })},
-	{figures.Figure{Name: "diskBytes"}, gauge(func(r *reading) int64 { return r.store.DiskBytes })},
-	{figures.Figure{Name: "logBytes"}, gauge(func(r *reading) int64 { return r.store.LogBytes })},
-	{figures.Figure{Name: "memtableBytes"}, gauge(func(r *reading) int64 { return r.store.MemtableBytes })},
-	{figures.Figure{Name: "cacheBytes"}, gauge(func(r *reading) int64 { return r.store.CacheBytes })},
-	{figures.Figure{Name: "memoryBytes"}, gauge(func(*reading) int64 { return memoryBytes() })},
-	{figures.Figure{Name: "cores"}, func(now, before *reading) float64 { return float64(now.cpu-before.cpu) / float64(now.at-before.at) }},
+	{figures.Figure{Name: "p50Ms", Max: true}, percentile(0.5)},
+	{figures.Figure{Name: "p95Ms", Max: true}, percentile(0.95)},
+	{figures.Figure{Name: "p99Ms", Max: true}, percentile(0.99)},
+	{figures.Figure{Name: "commits"}, rate(func(r *counterSample) uint64 { return r.commits })},
+	{figures.Figure{Name: "applied"}, rate(func(r *counterSample) uint64 { return r.applied })},
+	{figures.Figure{Name: "conflicts"}, rate(func(r *counterSample) uint64 { return r.conflicts })},
+	{figures.Figure{Name: "bytesSent"}, rate(func(r *counterSample) uint64 { return r.bytesSent })},
+	{figures.Figure{Name: "bytesReceived"}, rate(func(r *counterSample) uint64 { return r.bytesReceived })},
+	{figures.Figure{Name: "lagMs", Max: true}, func(now, _ *counterSample) float64 { return now.lagMs }},
+	{figures.Figure{Name: "queries"}, rate(func(r *counterSample) uint64 { return r.queries.Started })},
+	{figures.Figure{Name: "queriesFailed"}, rate(func(r *counterSample) uint64 { return r.queries.Failed })},
+	{figures.Figure{Name: "running", Max: true}, gauge(func(r *counterSample) int64 { return int64(r.queries.Running) })},
+	{figures.Figure{Name: "cursors", Max: true}, gauge(func(r *counterSample) int64 { return int64(r.queries.Cursors) })},
+	{figures.Figure{Name: "transactions", Max: true}, gauge(func(r *counterSample) int64 { return int64(r.queries.Transactions) })},
+	{figures.Figure{Name: "diskBytes"}, gauge(func(r *counterSample) int64 { return r.store.DiskBytes })},
+	{figures.Figure{Name: "logBytes"}, gauge(func(r *counterSample) int64 { return r.store.LogBytes })},
+	{figures.Figure{Name: "memtableBytes"}, gauge(func(r *counterSample) int64 { return r.store.MemtableBytes })},
+	{figures.Figure{Name: "cacheBytes"}, gauge(func(r *counterSample) int64 { return r.store.CacheBytes })},
+	{figures.Figure{Name: "memoryBytes"}, gauge(func(*counterSample) int64 { return memoryBytes() })},
+	{figures.Figure{Name: "cores"}, func(now, before *counterSample) float64 {
+		return float64(now.cpu-before.cpu) / float64(now.at-before.at)
+	}},
 }
 
-// gauge is what something is at the moment.
-func gauge(of func(*reading) int64) func(now, before *reading) float64 {
-	return func(now, _ *reading) float64 { return float64(of(now)) }
+// gauge reports the current value.
+func gauge(compute func(*counterSample) int64) func(now, before *counterSample) float64 {
+	return func(now, _ *counterSample) float64 { return float64(compute(now)) }
 }
 
-// rate is the growth of a counter per second; nothing is known when it is smaller than before.
-func rate(of func(*reading) uint64) func(now, before *reading) float64 {
-	return func(now, before *reading) float64 {
-		if of(now) < of(before) {
+// rate reports a counter's growth per second, or NaN if the counter was reset.
+func rate(compute func(*counterSample) uint64) func(now, before *counterSample) float64 {
+	return func(now, before *counterSample) float64 {
+		if compute(now) < compute(before) {
 			return math.NaN()
 		}
-		return float64(of(now)-of(before)) / (now.at - before.at).Seconds()
+		return float64(compute(now)-compute(before)) / (now.at - before.at).Seconds()
 	}
 }
 
-func class(c int) func(now, before *reading) float64 {
-	return rate(func(r *reading) uint64 { return r.web.Classes[c] })
+func class(c int) func(now, before *counterSample) float64 {
+	return rate(func(r *counterSample) uint64 { return r.web.Classes[c] })
 }
 
-func percentile(share float64) func(now, before *reading) float64 {
-	return func(now, before *reading) float64 {
-		took, known := now.web.Percentile(before.web, share)
+func percentile(quantile float64) func(now, before *counterSample) float64 {
+	return func(now, before *counterSample) float64 {
+		took, known := now.web.Percentile(before.web, quantile)
 		if !known {
 			return math.NaN()
 		}
@@ -90,47 +92,47 @@ func percentile(share float64) func(now, before *reading) float64 {
 	}
 }
 
-// meter takes the figures of a location and keeps them.
+// meter samples and records the figures of a location.
 type meter struct {
-	node *Node
-	kept *figures.Recorder
+	node     *Node
+	recorder *figures.Recorder
 }
 
-// newMeter reads what was kept.
+// newMeter loads the recorded history.
 func newMeter(n *Node) (*meter, error) {
 	var list []figures.Figure
-	for _, m := range measured {
+	for _, m := range locationFigures {
 		list = append(list, m.Figure)
 	}
-	kept, err := figures.Open(n.db, figureKeys, list)
+	recorder, err := figures.Open(n.db, figureKeys, list)
 	n.usage.node = n
-	return &meter{n, kept}, err
+	return &meter{n, recorder}, err
 }
 
-// run takes figures as long as the location runs.
+// run samples until the context ends.
 func (m *meter) run(ctx context.Context) {
-	for before := m.read(); env.Sleep(ctx, m.node.env.Clock, figures.Every) == nil; {
-		before = m.keep(before)
+	for before := m.read(); env.Sleep(ctx, m.node.env.Clock, figures.Interval) == nil; {
+		before = m.record(before)
 		m.node.web.service.MeasureTenants()
 		m.node.usage.take()
 	}
 }
 
-// keep keeps what was measured since an earlier reading, and gives the present one.
-func (m *meter) keep(before *reading) *reading {
-	now, values := m.read(), make([]float64, len(measured))
-	for i, f := range measured {
-		values[i] = f.of(now, before)
+// record stores the figures since an earlier sample, and returns the current sample.
+func (m *meter) record(before *counterSample) *counterSample {
+	now, values := m.read(), make([]float64, len(locationFigures))
+	for i, f := range locationFigures {
+		values[i] = f.compute(now, before)
 	}
-	if err := m.kept.Add(m.node.env.Clock.WallMs(), values); err != nil {
-		m.node.log.Debug("figures are not kept", "error", err) // a store that fails says so itself
+	if err := m.recorder.Add(m.node.env.Clock.WallMs(), values); err != nil {
+		m.node.log.Debug("figures are not kept", "error", err) // a failing store reports itself
 	}
 	return now
 }
 
-func (m *meter) read() *reading {
+func (m *meter) read() *counterSample {
 	n := m.node
-	r := &reading{at: n.env.Clock.Monotonic(), web: n.web.server.Counted(), queries: n.web.service.Figures(), store: n.db.Metrics(), cpu: env.ProcessorTime()}
+	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.service.Figures(), store: n.db.Metrics(), cpu: env.ProcessorTime()}
 	for _, h := range n.all() {
 		commits, applied := h.counted()
 		r.commits, r.applied = r.commits+commits, r.applied+applied
@@ -144,7 +146,7 @@ func (m *meter) read() *reading {
 	return r
 }
 
-// History gives how the figures of this location went, or what a tenant used here.
+// History returns the history of this location's figures, or of a tenant's usage here.
 func (n *Node) History(tenant, span string) (api.History, error) {
 	if tenant != "" {
 		return n.usage.read(tenant, span)
@@ -154,8 +156,8 @@ func (n *Node) History(tenant, span string) (api.History, error) {
 			continue
 		}
 		out := api.History{StepMs: s.Step().Milliseconds()}
-		out.At, out.Columns = n.meter.kept.Read(s, n.env.Clock.WallMs())
-		for _, m := range measured {
+		out.At, out.Columns = n.meter.recorder.Read(s, n.env.Clock.WallMs())
+		for _, m := range locationFigures {
 			out.Names = append(out.Names, m.Name)
 		}
 		return out, nil

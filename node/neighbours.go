@@ -11,17 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// On a planet with more locations than a full mesh holds each of them has links to a few others: see package replication/plan. It dials those
-// that replication of one of its fabrics asks for.
+// In an installation that is too large for a full mesh, each location links to only a few others; see
+// package replication/plan. It dials the locations that the replication of any of its
+// fabrics requests.
 
-// sources is from how many locations a newcomer may take the data of a fabric that lives at many.
-const sources = 8
+// maxCopySources bounds the locations from which a new member copies a large fabric.
+const maxCopySources = 8
 
-// unheardAfter is for how many milliseconds a location without a link counts as up after its last claim. In a fabric at rest claims come each
-// 5 s, and take up to 2 s at each location on their way.
+// unheardAfter is how long a location without a link counts as up after its last claim (the progress summary that each member
+// sends), in milliseconds. In a quiescent fabric, claims come every 5 s and take up to 2 s per hop.
 const unheardAfter = 20_000
 
-// dial is called when replication of the fabric wants other links than before, which goes on while the directory is read.
+// dial records the links that the fabric's replication wants. It updates the transport in
+// the background, so that replication does not wait for the directory.
 func (h *hosted) dial(locations []string) {
 	h.wanted.Store(&locations)
 	if h.node.ctx.Err() == nil {
@@ -29,10 +31,10 @@ func (h *hosted) dial(locations []string) {
 	}
 }
 
-// neighbours names the locations that the fabric needs a link to. What is said in rooms is not passed on, so a location with guests has links to
-// all others.
+// neighbours returns the locations that the fabric needs a link to. Room messages are not
+// relayed, so a location whose room guests are visible to other locations links to all others.
 func (h *hosted) neighbours() (names []string) {
-	if h.rooms.Shared() {
+	if h.rooms.Load().HasSharedGuests() {
 		for _, m := range h.fabric.Status().Members.Counted() {
 			names = append(names, m.Name)
 		}
@@ -52,56 +54,61 @@ func (h *hosted) neighbours() (names []string) {
 	return names
 }
 
-// linksStay is for how long after the last change of members links stay that no plan has any more, for each member. While many locations join one
-// after another, each plan is a little different, and a link costs much to make.
-const linksStay = time.Second / 4
+// linkGracePerMember is how long, per member, unplanned links stay after a membership
+// change. Each of many consecutive joins changes the plan slightly, and links are expensive
+// to set up.
+const linkGracePerMember = time.Second / 4
 
-// laid is when the members of the planet last changed.
-type laid struct {
+// linkGrace delays the closing of unplanned links after a membership change.
+type linkGrace struct {
 	mu      sync.Mutex
 	members member.Table
 	changed time.Duration // monotonic
-	surplus bool          // there are links that are to go
-	asked   []mesh.Peer   // whom the transport was last told to dial
+	surplus bool          // links are waiting to be closed
+	asked   []mesh.Peer   // the peers last given to the transport
 }
 
-// settle tells whether links that nobody asks for may go.
-func (l *laid) settle(members member.Table, now time.Duration) bool {
+// expired records the current members and reports whether unwanted links may be closed.
+func (l *linkGrace) expired(members member.Table, now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !members.Same(l.members) {
 		l.members, l.changed = members, now
 	}
-	l.surplus = now-l.changed < l.stay()
+	l.surplus = now-l.changed < l.period()
 	return !l.surplus
 }
 
-// asks notes whom the transport is told to dial.
-func (l *laid) asks(peers []mesh.Peer) {
+// setDialled records the peers given to the transport.
+func (l *linkGrace) setDialled(peers []mesh.Peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asked = peers
 }
 
-// stays tells whether a stream stays until the plans have settled. One that only the other end asked for needs nothing: it would end with the others,
-// though the other end still wants it.
-func (l *laid) stays(p mesh.PeerStatus) bool {
+// keeps reports whether a stream stays during the grace period. It excludes streams that
+// only the other end requested, which would otherwise be closed afterwards although that end
+// still wants them.
+func (l *linkGrace) keeps(p mesh.PeerStatus) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return p.State == "up" && slices.ContainsFunc(l.asked, func(a mesh.Peer) bool { return a.Name == p.Name })
 }
 
-// due tells whether there are links that may go by now.
-func (l *laid) due(now time.Duration) bool {
+// due reports whether the grace period of surplus links has ended.
+func (l *linkGrace) due(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.surplus && now-l.changed >= l.stay()
+	return l.surplus && now-l.changed >= l.period()
 }
 
-func (l *laid) stay() time.Duration { return linksStay * time.Duration(len(l.members.Members())) }
+func (l *linkGrace) period() time.Duration {
+	return linkGracePerMember * time.Duration(len(l.members.Members()))
+}
 
-// sourcesOf chooses from which members of a fabric a newcomer takes its data: from all of a few, else from the first, which is the anchor, and some
-// others, so that newcomers do not all ask the same.
+// sourcesOf picks the members from which a new member copies a fabric. In a full mesh it
+// picks all. Otherwise it picks the anchor (the member that decides on membership), which is first in the list, and some random
+// others to spread the load.
 func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	if n.shared.member != nil {
 		return members[:1] // the others have nothing yet
@@ -111,15 +118,16 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	}
 	out, at := slices.Clone(members[:1]), int(n.env.Rand.Uint64()%uint64(len(members)))
 	for _, p := range slices.Concat(members[at:], members[:at]) {
-		if len(out) < sources && p.Name != out[0].Name {
+		if len(out) < maxCopySources && p.Name != out[0].Name {
 			out = append(out, p)
 		}
 	}
 	return out
 }
 
-// linked names the locations to hold a stream with, nil for all that are known. A newcomer is dialled until it is in the directory.
-func linked(n *Node) map[string]bool {
+// wantedLinks returns the locations to keep a stream to, or nil for all known ones. A new
+// location is dialled until it appears in the directory.
+func wantedLinks(n *Node) map[string]bool {
 	system := n.fabricByID(systemID)
 	if system == nil || system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
 		return nil
@@ -130,9 +138,9 @@ func linked(n *Node) map[string]bool {
 			out[name] = true
 		}
 	}
-	if !n.laid.settle(system.fabric.Status().Members, n.env.Clock.Monotonic()) {
+	if !n.linkGrace.expired(system.fabric.Status().Members, n.env.Clock.Monotonic()) {
 		for _, p := range n.transport.Peers() {
-			out[p.Name] = out[p.Name] || n.laid.stays(p)
+			out[p.Name] = out[p.Name] || n.linkGrace.keeps(p)
 		}
 	}
 	n.mu.Lock()
@@ -141,7 +149,7 @@ func linked(n *Node) map[string]bool {
 	v := system.fabric.View()
 	defer func() { _ = v.Close() }()
 	for _, name := range extra {
-		// An error means that the directory has not come here yet.
+		// An error means that the directory has not arrived yet.
 		if _, listed, _ := v.Get(locationsCollection, name); !listed {
 			out[name] = true
 		}
@@ -149,33 +157,35 @@ func linked(n *Node) map[string]bool {
 	return out
 }
 
-// dialling has one goroutine at a time tell the transport whom to dial, for all that come meanwhile: what two have looked up
-// could else be told in the wrong order, and a link that is wanted be left out until the next change.
-type dialling struct {
-	mu          sync.Mutex
-	busy, again bool
+// peerUpdates lets one goroutine at a time update the transport's peers, and coalesces
+// concurrent requests. Otherwise an older set could overwrite a newer one, and a wanted link
+// would be missing until the next change.
+type peerUpdates struct {
+	mu              sync.Mutex
+	busy, requested bool
 }
 
-// begin is false when another goroutine will look again.
-func (d *dialling) begin() bool {
+// begin returns false if another goroutine will do the update.
+func (d *peerUpdates) begin() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.again = d.busy
+	d.requested = d.busy
 	d.busy = true
-	return !d.again
+	return !d.requested
 }
 
-// more tells whether to look again, which somebody has asked for since.
-func (d *dialling) more() bool {
+// more reports whether another update was requested since.
+func (d *peerUpdates) more() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.busy, d.again = d.again, false
+	d.busy, d.requested = d.requested, false
 	return d.busy
 }
 
-// introducePeers gives the transport all locations that this one wants a stream to now, or has another goroutine do it that is at it already.
+// introducePeers gives the transport the locations that this one wants streams to, or leaves
+// that to a goroutine that is already doing so.
 func (n *Node) introducePeers() {
-	for look := n.dialling.begin(); look; look = n.dialling.more() {
+	for pending := n.peerUpdates.begin(); pending; pending = n.peerUpdates.more() {
 		introduceWanted(n)
 	}
 }
@@ -184,7 +194,7 @@ func introduceWanted(n *Node) {
 	n.mu.Lock()
 	known := maps.Clone(n.extra)
 	n.mu.Unlock()
-	linked := linked(n)
+	linked := wantedLinks(n)
 	if system := n.fabricByID(systemID); system != nil {
 		for _, m := range system.fabric.Status().Members.Counted() {
 			if m.Name != n.cfg.Location.Name && (linked == nil || linked[m.Name]) {
@@ -198,14 +208,15 @@ func introduceWanted(n *Node) {
 			peers = append(peers, mesh.Peer{Name: name, Address: address})
 		}
 	}
-	n.laid.asks(peers)
+	n.linkGrace.setDialled(peers)
 	if err := n.transport.SetPeers(peers); err != nil {
 		n.log.Warn("peers", "error", err)
 	}
 }
 
-// near names the locations that one has, or wants, a stream to; none for one that does not run in this process.
-func near(n *Node) map[string]bool {
+// peerNames returns the locations that n has or wants a stream to. n is nil for a location
+// in another process.
+func peerNames(n *Node) map[string]bool {
 	if n == nil {
 		return nil
 	}
@@ -216,7 +227,8 @@ func near(n *Node) map[string]bool {
 	return out
 }
 
-// heard names the members that are up: those with a stream to this location, and those whose claims come by way of others.
+// heard returns the members that are up: those with a stream to this location, and those
+// whose claims are relayed.
 func (h *hosted) heard() map[string]bool {
 	out := map[string]bool{}
 	for _, p := range h.node.transport.Peers() {
@@ -228,7 +240,7 @@ func (h *hosted) heard() map[string]bool {
 	return out
 }
 
-// addressOf is where a member is called: what the process knows goes before what the directory says.
+// addressOf returns a member's address. An address known to this process overrides the directory.
 func (n *Node) addressOf(m member.Member) string {
 	if address := n.address(m.Name, ""); address != "" {
 		return address
@@ -236,7 +248,7 @@ func (n *Node) addressOf(m member.Member) string {
 	if system := n.fabricByID(systemID); system != nil {
 		v := system.fabric.View()
 		defer func() { _ = v.Close() }()
-		// An error means that the directory has not come here yet.
+		// An error means that the directory has not arrived yet.
 		if d, found, err := v.Get(locationsCollection, m.Name); err == nil && found {
 			if doc, err := d.Value(); err == nil && placeOf(doc).Address != "" {
 				return placeOf(doc).Address

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
-	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -22,7 +22,7 @@ func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, WAN: node.WAN{Measured: true},
+	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, Fixture: fixture, WAN: node.WAN{Measured: true},
 		Links: plan.Shape{Mesh: 3, Near: 1, Directions: 2, Children: 2}, Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -148,6 +148,6 @@ func TestUpgradedSinceItJoined(t *testing.T) {
 	defer closeDev(t, d)
 	fra := d.Node("fra")
 	eventually(t, "that syd was upgraded", func() bool {
-		return fra.LevelWhenAdmitted("demo", "_system", map[string]uint32{"syd": replication.TreesLevel - 1}) >= replication.TreesLevel
+		return fra.LevelWhenAdmitted("demo", "_system", map[string]uint32{"syd": feature.Trees - 1}) >= feature.Trees
 	})
 }

@@ -25,9 +25,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -52,12 +52,12 @@ type shared struct {
 	links      *mesh.Links    // emulated, nil in serve
 	exchange   *mesh.Exchange // of very many locations, else nil
 	plans      *replication.Plans
-	ping       time.Duration        // between two pings of a stream, 0 for the usual time
-	decoded    *replication.Decoded // nil unless very many locations share the process
-	tailBytes  int                  // of the changelog in memory, for each fabric; zero for the default
-	recentKeys int                  // that the sequencer of each fabric remembers; zero for the default
-	memtables  int                  // that a store holds at most; zero for the default
-	compares   time.Duration        // least mean time between comparisons with a directory that changes
+	ping       time.Duration            // between two pings of a stream, 0 for the usual time
+	decoded    *replication.DecodeCache // nil unless very many locations share the process
+	tailBytes  int                      // of the changelog in memory, for each fabric; zero for the default
+	recentKeys int                      // that the sequencer of each fabric remembers; zero for the default
+	memtables  int                      // that a store holds at most; zero for the default
+	compares   time.Duration            // least mean time between comparisons with a directory that changes
 	pages      func() (map[string]http.Handler, error)
 	authority  *mesh.KeyAuthority
 	addresses  func(location string) string // of the mesh, when the process knows them; nil in serve
@@ -81,34 +81,35 @@ type shared struct {
 
 // Node is one running location.
 type Node struct {
-	cfg       Config
-	shared    shared
-	env       env.Env
-	log       *slog.Logger
-	db        *pebble.DB
-	registry  registry
-	transport *mesh.Transport
-	guard     *guard
-	access    *access.Access
-	tenant    string
-	web       *web
-	renewal   *renewal.Keeper
-	upkeep    *query.Engine // of materialized queries: what users run neither delays it nor waits for it
-	whole     chan struct{} // has an element for each of them that runs as a whole
-	trusted   *sandbox.Pool // runs the functions of trusted tenants, nil without any
-	meter     *meter
-	usage     usage
-	hint      chan struct{} // something in the directory may have changed
-	changed   atomic.Uint64 // grows when a fabric here changes in what the directory is compared with: see rounds.go
-	mu        sync.Mutex
-	extra     map[string]string             // addresses of peers beside those that members tell
-	adopting  map[string]context.CancelFunc // fabrics being joined now
-	hosted    map[string]*hosted
-	byName    map[fabricName]*hosted
-	copied    sync.Map   // fabricName to *hosted: fabrics that were copied to this location since its start
-	making    sync.Mutex // held while a fabric is created or dropped here
-	laid      laid
-	dialling  dialling
+	cfg         Config
+	shared      shared
+	env         env.Env
+	log         *slog.Logger
+	db          *pebble.DB
+	registry    registry
+	transport   *mesh.Transport
+	guard       *guard
+	access      *access.Access
+	tenant      string
+	web         *web
+	renewal     *renewal.Keeper
+	upkeep      *query.Engine // of materialized queries: what users run neither delays it nor waits for it
+	whole       chan struct{} // has an element for each of them that runs as a whole
+	trusted     *sandbox.Pool // runs the functions of trusted tenants, nil without any
+	meter       *meter
+	usage       usage
+	hint        chan struct{} // something in the directory may have changed
+	serving     chan struct{} // closed when the start is complete
+	changed     atomic.Uint64 // grows when a fabric here changes in what the directory is compared with: see reconcilepoll.go
+	mu          sync.Mutex
+	extra       map[string]string             // addresses of peers beside those that members tell
+	adopting    map[string]context.CancelFunc // fabrics being joined now
+	hosted      map[string]*hosted
+	byName      map[fabricName]*hosted
+	copied      sync.Map   // fabricName to *hosted: fabrics that were copied to this location since its start
+	making      sync.Mutex // held while a fabric is created or dropped here
+	linkGrace   linkGrace
+	peerUpdates peerUpdates
 	// roomWanted is how many bytes must be free before a store that is read-only is opened for writes; 0 while it takes them.
 	roomWanted int64
 	lifetime
@@ -133,7 +134,7 @@ type lifetime struct {
 
 // Start starts a location of its own process and returns when it serves, writes included.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	return startOn(ctx, cfg, machine(cfg.Location.Name), testDisk())
+	return startOn(ctx, cfg, env.Real(), testDisk())
 }
 
 // startOn is Start on a given machine.
@@ -168,7 +169,7 @@ const streamPings = 4
 // start opens the store, the transport and the fabrics, and joins the planet when the location is new.
 func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
-		hint: make(chan struct{}, 1), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
+		hint: make(chan struct{}, 1), serving: make(chan struct{}), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -191,7 +192,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	}()
 	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
 		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
-	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, maintaining.WholeAtOnce)
+	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)
 	if err := n.listen(ctx); err != nil {
 		return nil, err
 	}
@@ -233,7 +234,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	}
 	n.go_(func(ctx context.Context) { n.guard.watch(ctx, checkDisk) })
 	n.serveWeb()
-	handleStreams(n)
+	close(n.serving)
 	return n, nil
 }
 
@@ -325,7 +326,7 @@ func (n *Node) meshIdentity() (*mesh.Identity, error) {
 		return n.shared.authority.Identity(name)
 	}
 	if n.cfg.Mesh.Key != "" {
-		return mesh.NewKeyIdentity(name, n.cfg.Mesh.Key)
+		return keyIdentity(&n.cfg)
 	}
 	files := n.cfg.Mesh.TLS
 	var identity *mesh.Identity
@@ -360,7 +361,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 		return err
 	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
-		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant, Operations: openapi.Denials()})
+		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant, Operations: operation.Denials(), CheapHashes: n.cfg.Fixture != nil})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {
 		return err
 	}
@@ -401,6 +402,11 @@ func (n *Node) end(ctx context.Context) error {
 		n.access.Close()
 	}
 	n.work.Wait()
+	var handovers sync.WaitGroup
+	for _, h := range n.all() {
+		handovers.Go(func() { h.owner.handOver(ctx, h.fabric, h.runner()) })
+	}
+	handovers.Wait()
 	if n.trusted != nil {
 		n.trusted.Close()
 	}
@@ -417,22 +423,6 @@ func (n *Node) end(ctx context.Context) error {
 		n.last()
 	}
 	return errors.Join(failed...)
-}
-
-// ClockOffset is a hidden setting for tests: how far the clocks of locations are off, as NAME=DURATION with commas
-// between.
-const ClockOffset = "SELVEDGE_TEST_CLOCK_OFFSET"
-
-// machine is the real environment of a location, bent as the hidden setting asks.
-func machine(location string) env.Env {
-	e := env.Real()
-	for _, one := range strings.Split(os.Getenv(ClockOffset), ",") {
-		name, text, _ := strings.Cut(one, "=")
-		if d, err := time.ParseDuration(text); err == nil && name == location {
-			e.Clock = env.Offset(e.Clock, d.Milliseconds())
-		}
-	}
-	return e
 }
 
 // testDisk is the machine's disk, or the one that a durability test asks for with a hidden setting.

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -71,7 +70,7 @@ func TestKnownOutageEndsTheWait(t *testing.T) {
 	s.links.HealAll()
 	outage(0, 0)
 	withoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/b", `{"on":true}`)
-	if home, err := fabric.HomeOf(s.at("fra").Core(), "lamps", "b"); err != nil || home != s.at("fra").Status().Self {
+	if home, err := s.at("fra").Promises().Home("lamps", "b"); err != nil || home != s.at("fra").Status().Self {
 		t.Errorf("the home is %v, %v", home, err)
 	}
 }

@@ -343,9 +343,9 @@ func (n *Node) linksOf(h *hosted) []api.Link {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	var out []api.Link
-	few := linked(n) != nil
+	few := wantedLinks(n) != nil
 	for _, from := range names {
-		dialled := near(n.inProcess(from))
+		dialled := peerNames(n.inProcess(from))
 		for _, to := range names {
 			if from == to || n.shared.nodes == nil && from != self || few && !dialled[to] {
 				continue

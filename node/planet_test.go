@@ -18,6 +18,9 @@ import (
 
 const key = "demo.root.secret"
 
+// fixture spares most planets of these tests the costly steps of a start.
+var fixture = node.NewFixture()
+
 // patience bounds how long a test waits for what must happen.
 const patience = 30 * time.Second
 
@@ -37,12 +40,19 @@ func startDev(t testing.TB, locations, dir string) *node.Dev {
 // startFar starts a planet whose locations are a round trip apart.
 func startFar(t testing.TB, locations, dir string, roundTrip time.Duration) *node.Dev {
 	t.Helper()
+	return startConfigured(t, locations, node.DevConfig{Data: dir, WAN: node.WAN{RoundTrip: roundTrip}})
+}
+
+// startConfigured adds places, ports, the key, the default limits and a logger to a configuration, and starts the planet.
+func startConfigured(t testing.TB, locations string, cfg node.DevConfig) *node.Dev {
+	t.Helper()
 	places, err := node.ParsePlaces(locations)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: key, Data: dir, WAN: node.WAN{RoundTrip: roundTrip},
-		Limits: node.DefaultConfig().Limits, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
+	cfg.Places, cfg.Port, cfg.APIKey, cfg.Fixture = places, testport.Take(t, len(places)), key, fixture
+	cfg.Limits, cfg.Logger = node.DefaultConfig().Limits, slog.New(slog.NewTextHandler(os.Stderr, nil))
+	d, err := node.StartDev(within(t), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,12 +81,13 @@ func at(t testing.TB, d *node.Dev, location, name string) *fabric.Fabric {
 // eventually waits until something holds.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	start := time.Now()
 	for !holds() {
-		if time.Now().After(deadline) {
+		if time.Since(start) > patience {
 			t.Fatalf("never came about: %s", what)
 		}
-		<-time.After(5 * time.Millisecond)
+		// A long wait polls less often, because many conditions send a request or commit a write.
+		<-time.After(min(max(time.Since(start)/20, 5*time.Millisecond), 50*time.Millisecond))
 	}
 }
 
@@ -363,21 +374,22 @@ func TestEvictedLocationIsRefusedAndComesBackAsNew(t *testing.T) {
 }
 
 func TestWrongClockIsRefusedAndHarmsNobody(t *testing.T) {
+	t.Parallel()
 	for _, planet := range []string{"fra,syd", "fra,syd,tok", "fra,syd,tok,sao"} {
-		for _, wrong := range []string{"1h", "-1h"} {
-			t.Run(planet+" "+wrong, func(t *testing.T) {
+		for _, wrong := range []time.Duration{time.Hour, -time.Hour} {
+			t.Run(planet+" "+wrong.String(), func(t *testing.T) {
+				t.Parallel()
 				dir := t.TempDir()
 				d := startDev(t, planet, dir)
 				fra, syd := at(t, d, "fra", "_system"), at(t, d, "syd", "_system")
 				makeCollection(t, fra, "c")
 				eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
 				closeDev(t, d)
-				t.Setenv(node.ClockOffset, "syd="+wrong)
-				d = startDev(t, planet, dir)
+				d = startConfigured(t, planet, node.DevConfig{Data: dir, ClockOffsets: map[string]time.Duration{"syd": wrong}})
 				defer closeDev(t, d)
 				// By the lower median two clocks that differ leave the later one in the wrong, whichever it is.
 				ahead := "syd"
-				if wrong == "-1h" {
+				if wrong < 0 {
 					ahead = ""
 					if planet == "fra,syd" {
 						ahead = "fra"

@@ -14,11 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// next takes a step of a protocol of package cluster.
-type next func(now int64, last cluster.Outcome) cluster.Effect
+// stepFunc is the Next method of a protocol of package cluster.
+type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
-// run does what a protocol wants done at this location, until it is done. do does what is done in a fabric.
-func (n *Node) run(ctx context.Context, next next, do func(context.Context, cluster.Effect) error) ([]byte, error) {
+// run drives a protocol to its end. do performs the effects that need a fabric.
+func (n *Node) run(ctx context.Context, next stepFunc, do func(context.Context, cluster.Effect) error) ([]byte, error) {
 	var last cluster.Outcome
 	for {
 		e := next(n.env.Clock.Monotonic().Milliseconds(), last)
@@ -27,8 +27,8 @@ func (n *Node) run(ctx context.Context, next next, do func(context.Context, clus
 		case cluster.Done:
 			return e.Body, e.Err
 		case cluster.Call:
-			within, cancel := context.WithTimeout(ctx, time.Duration(e.Timeout)*time.Millisecond)
-			last.Body, last.Err = n.transport.Call(within, e.Address, e.Method, e.Body)
+			callCtx, cancel := context.WithTimeout(ctx, time.Duration(e.Timeout)*time.Millisecond)
+			last.Body, last.Err = n.transport.Call(callCtx, e.Address, e.Method, e.Body)
 			cancel()
 		case cluster.Sleep:
 			last.Err = env.Sleep(ctx, n.env.Clock, time.Duration(e.Millis)*time.Millisecond)
@@ -39,11 +39,11 @@ func (n *Node) run(ctx context.Context, next next, do func(context.Context, clus
 }
 
 // run runs a protocol of the fabric.
-func (h *hosted) run(ctx context.Context, next next) ([]byte, error) {
+func (h *hosted) run(ctx context.Context, next stepFunc) ([]byte, error) {
 	return h.node.run(ctx, next, h.do)
 }
 
-// do does what a protocol wants done in the fabric.
+// do performs an effect in the fabric.
 func (h *hosted) do(ctx context.Context, e cluster.Effect) error {
 	switch e := e.(type) {
 	case cluster.Append:
@@ -62,8 +62,8 @@ func (h *hosted) do(ctx context.Context, e cluster.Effect) error {
 
 func (h *hosted) appendMember(ctx context.Context, e cluster.Append) error {
 	n := h.node
-	if e.Because != nil {
-		n.log.Warn("taking over as anchor on an operator's word", "fabric", h.reg.ID, "because", e.Because)
+	if e.Cause != nil {
+		n.log.Warn("taking over as anchor on an operator's word", "fabric", h.reg.ID, "because", e.Cause)
 	}
 	err := h.fabric.AppendMember(ctx, e.Change)
 	if err == nil && e.Change.Kind == member.Anchor {
@@ -74,7 +74,7 @@ func (h *hosted) appendMember(ctx context.Context, e cluster.Append) error {
 	return err
 }
 
-// answer is called for planet-level requests of other locations.
+// answer dispatches the calls of other locations.
 func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]byte, error) {
 	switch method {
 	case cluster.MethodJoin:
@@ -95,23 +95,24 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	return nil, &mesh.CallError{Code: "unknown-method", Message: fmt.Sprintf("method %q is not known", method)}
 }
 
-// answerWith reads a request, finds the fabric that it names, and runs the protocol that answers it.
-func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *string, at *cluster.Fabric, next next) ([]byte, error) {
+// answerWith decodes a request, finds its fabric and runs the protocol that answers it.
+func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	h, err := n.asked(*id)
+	h, err := n.requestedFabric(*id)
 	if err != nil {
 		return nil, err
 	}
-	*at = fabricView{h}
+	*view = fabricView{h}
 	reply, err := h.run(ctx, next)
 	return reply, h.orGone(err)
 }
 
-// orGone says of what failed because the fabric has left this location meanwhile that it is not here: no refusal is final then.
+// orGone replaces an error by "no fabric" if the fabric has left this location, so that the
+// caller does not take a refusal as final.
 func (h *hosted) orGone(err error) error {
-	if err == nil || h.lasts.Err() == nil {
+	if err == nil || h.lasts.Err() == nil { // the context lasts ends when the fabric is closed here
 		return err
 	}
 	return noFabric(h.reg.ID)
@@ -121,8 +122,8 @@ func noFabric(id string) error {
 	return &mesh.CallError{Code: cluster.CodeNoFabric, Message: fmt.Sprintf("fabric %s is not at this location", id)}
 }
 
-// asked finds a fabric that another location asks for.
-func (n *Node) asked(id string) (*hosted, error) {
+// requestedFabric finds the fabric that another location names in a call.
+func (n *Node) requestedFabric(id string) (*hosted, error) {
 	h := n.fabricByID(id)
 	if h == nil {
 		return nil, noFabric(id)
@@ -130,40 +131,40 @@ func (n *Node) asked(id string) (*hosted, error) {
 	return h, nil
 }
 
-// fabricView is a fabric as the protocols of package cluster see it.
+// fabricView adapts a hosted fabric to cluster.Fabric.
 type fabricView struct{ *hosted }
 
-// ID is the fabric's id.
+// ID implements cluster.Fabric.
 func (v fabricView) ID() string { return v.reg.ID }
 
-// Title is the fabric's name for people.
+// Title implements cluster.Fabric.
 func (v fabricView) Title() string { return v.reg.Name }
 
-// Members tells which member this location is, and who else there is.
+// Members implements cluster.Fabric.
 func (v fabricView) Members() (clock.Origin, member.Table) {
 	status := v.fabric.Status()
 	return status.Self, status.Members
 }
 
-// Address is where a member is called.
+// Address implements cluster.Fabric.
 func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m) }
 
-// Remembered is the last admission of a location that was remembered here.
+// Remembered implements cluster.Fabric.
 func (v fabricView) Remembered(name string) (cluster.Admission, error) {
 	return v.node.registry.admission(v.reg.ID, name)
 }
 
-// Up tells whether a location is heard.
+// Up implements cluster.Fabric.
 func (v fabricView) Up(name string) bool { return v.heard()[name] }
 
-// Lacking names a member that has not reported all that was committed here, empty when all have.
+// Lacking implements cluster.Fabric.
 func (v fabricView) Lacking() string {
 	status := v.fabric.Status()
 	return v.runner().Status().Lacking(status.Members, status.Vector.At(status.Self))
 }
 
-// End is the time of the last entry that was committed here.
+// End implements cluster.Fabric.
 func (v fabricView) End() clock.Time { return v.fabric.Seen().At(v.fabric.Status().Self) }
 
-// WritesRefused is why this location must not commit, nil when it may.
+// WritesRefused implements cluster.Fabric.
 func (v fabricView) WritesRefused() error { return v.fabric.WritesRefused() }

@@ -11,39 +11,41 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// What an ended incarnation had committed and no other location has is committed again once this location has the fabric as a
-// new incarnation. Until then each transaction lies in the store under
+// Transactions that an ended incarnation committed but never sent are committed again once
+// this location has the fabric as a new incarnation. Until then each is stored under
 //
 //	'n' 's' ID 0 ORIGIN (4 bytes) TIME (8 bytes)    INCARNATION (8 bytes) RECORD
 //
-// where the incarnation is the time at which the origin joined, and the record that of fabric.EachUnsent. It goes when the
-// transaction is in the fabric, or among the conflicts.
+// where INCARNATION is the time at which ORIGIN, the number of that incarnation, joined, and RECORD comes from
+// fabric.EachUnsent. The key is deleted when the transaction is committed or listed as a
+// conflict.
 
 const (
 	recommitRetry   = time.Second
-	recommitTimeout = 30 * time.Second // of one transaction
-	unsentBatch     = 4 << 20          // bytes that are written to the store at once
+	recommitTimeout = 30 * time.Second // per transaction
+	unsentBatch     = 4 << 20          // bytes per write to the store
 )
 
 func unsentOf(id string) []byte { return append(append(append([]byte(nil), unsentSpace...), id...), 0) }
 
-// keepUnsent keeps the transactions of this incarnation after a time. The salvage file has them as well, so a failure is logged
-// and does not stop the location from joining again.
+// keepUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
+// so a failure is only logged and does not stop the rejoin.
 func (h *hosted) keepUnsent(after clock.Time) {
 	if h.departure.sent.Load() {
 		return
 	}
 	status := h.fabric.Status()
-	was, _ := status.Members.ByOrigin(status.Self)
+	incarnation, _ := status.Members.ByOrigin(status.Self)
 	db := h.node.db
 	batch, size := db.NewBatch(), 0
-	err := fabric.EachUnsent(h.fabric, after, func(stamp clock.Stamp, record []byte) error {
+	err := h.fabric.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
 		key := binary.BigEndian.AppendUint32(unsentOf(h.reg.ID), uint32(stamp.Origin))
-		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(was.Incarnation))
+		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(incarnation.Incarnation))
 		batch.Set(binary.BigEndian.AppendUint64(key, uint64(stamp.Time)), append(value, record...))
 		if size += len(record); size < unsentBatch {
 			return nil
@@ -57,26 +59,27 @@ func (h *hosted) keepUnsent(after clock.Time) {
 	}
 }
 
-// commitAgain commits what earlier incarnations had kept, in their order. It waits while the fabric takes no writes.
+// commitAgain commits the stored transactions of earlier incarnations in order. It waits
+// while the fabric refuses writes.
 func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
 	n, ctx := h.node, h.lasts
-	again := fabric.Recommit{Fabric: h.fabric, Own: systemsOwn}
-	count := map[fabric.Recommitted]int{}
-	said := ""
+	recommit := fabric.Recommit{Fabric: h.fabric, Own: skipsRecommit}
+	count := map[fabric.RecommitOutcome]int{}
+	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
 		if err != nil || key == nil {
-			h.committedAgain(count, err)
+			h.reportRecommitted(count, err)
 			return
 		}
-		fate, ended, err := h.entryAgain(ctx, &again, key, value)
+		outcome, ended, err := h.recommitEntry(ctx, &recommit, key, value)
 		if err == nil && !ended {
-			return // this incarnation goes on, and sends its log itself
+			return // this incarnation continues and sends its own log
 		}
 		if err == nil {
-			count[fate]++
+			count[outcome]++
 			batch := n.db.NewBatch()
 			batch.Delete(key)
 			err = n.registry.apply(batch)
@@ -84,39 +87,39 @@ func (h *hosted) commitAgain() {
 		if err == nil {
 			continue
 		}
-		if text := err.Error(); text != said && ctx.Err() == nil {
+		if text := err.Error(); text != lastError && ctx.Err() == nil {
 			n.log.Info("waiting to commit again what this location had written before", "fabric", h.reg.ID, "for", text)
-			said = text
+			lastError = text
 		}
 		_ = env.Sleep(ctx, n.env.Clock, recommitRetry)
 	}
 }
 
-// entryAgain does one transaction. ended is false when its incarnation is still the present one.
-func (h *hosted) entryAgain(ctx context.Context, again *fabric.Recommit, key, value []byte) (fate fabric.Recommitted, ended bool, err error) {
+// recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
+func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
 	stamp, joined, record, err := unsentIn(key, value)
 	if err != nil {
-		return fate, true, err
+		return outcome, true, err
 	}
 	if err := h.awaitReady(ctx); err != nil {
-		return fate, true, err
+		return outcome, true, err
 	}
 	status := h.fabric.Status()
-	switch was, known := status.Members.ByOrigin(stamp.Origin); {
+	switch incarnation, known := status.Members.ByOrigin(stamp.Origin); {
 	case status.Self == 0 || h.rejoining.Load():
-		return fate, true, errors.New("the fabric is being copied to this location")
-	case stamp.Origin == status.Self && was.Incarnation == joined:
-		return fate, false, nil
-	case !known || was.Incarnation != joined:
-		return fabric.Needless, true, nil // the fabric was dropped, and this is another one of its name
+		return outcome, true, errors.New("the fabric is being copied to this location")
+	case stamp.Origin == status.Self && incarnation.Incarnation == joined:
+		return outcome, false, nil
+	case !known || incarnation.Incarnation != joined:
+		return fabric.RecommitSkipped, true, nil // the fabric was dropped and recreated under the same name
 	}
 	if err := h.fabric.WritesRefused(); err != nil {
-		return fate, true, err // also for one that would only be listed among the conflicts: the fabric may be about to leave
+		return outcome, true, err // even a conflict must wait, because the fabric may be about to leave
 	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
-	fate, err = again.Entry(ctx, stamp, record)
-	return fate, true, err
+	outcome, err = recommit.Entry(ctx, stamp, record)
+	return outcome, true, err
 }
 
 func unsentIn(key, value []byte) (stamp clock.Stamp, joined clock.Time, record []byte, err error) {
@@ -128,7 +131,7 @@ func unsentIn(key, value []byte) (stamp clock.Stamp, joined clock.Time, record [
 	return stamp, clock.Time(binary.BigEndian.Uint64(value)), value[8:], nil
 }
 
-// firstUnsent gives the oldest transaction that is kept of a fabric, nil when there is none.
+// firstUnsent returns the oldest stored transaction of a fabric, or nil.
 func firstUnsent(db kv.DB, id string) (key, value []byte, err error) {
 	space := unsentOf(id)
 	end := append([]byte(nil), space...)
@@ -143,31 +146,32 @@ func firstUnsent(db kv.DB, id string) (key, value []byte, err error) {
 	return key, value, it.Close()
 }
 
-// committedAgain tells the operator what came of it.
-func (h *hosted) committedAgain(count map[fabric.Recommitted]int, err error) {
+// reportRecommitted tells the operator the outcome.
+func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err error) {
 	n := h.node
 	if err != nil {
 		n.log.Error("what this location had written before cannot be read: write it again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
-	done, listed := count[fabric.Again], count[fabric.Listed]
-	if done+listed == 0 {
+	committed, refused := count[fabric.RecommitDone], count[fabric.RecommitRefused]
+	if committed+refused == 0 {
 		return
 	}
-	n.log.Info("transactions that only an ended incarnation of this location had", "fabric", h.reg.ID, "committed again", done, "among the conflicts", listed)
+	n.log.Info("transactions that only an ended incarnation of this location had", "fabric", h.reg.ID, "committed again", committed, "among the conflicts", refused)
 	title, tenant := h.titled()
 	level := api.EventInfo
-	if listed > 0 {
+	if refused > 0 {
 		level = api.EventWarn
 	}
 	n.note(level, "salvage", tenant, "of what only this location had of %s, %s committed again and %d refused: the conflicts at this location have those",
-		title, counted(int64(done), "transaction"), listed)
+		title, counted(int64(committed), "transaction"), refused)
 }
 
-// systemsOwn says which collections are the system's own: what an ended incarnation noted there holds no more, and rights of users
-// are not given by a location that was shut out.
-func systemsOwn(collection string) bool {
+// skipsRecommit reports whether writes to a collection are not committed again. The
+// bookkeeping of an ended incarnation is obsolete, and an evicted location must not grant
+// rights.
+func skipsRecommit(collection string) bool {
 	switch collection {
-	case locationsCollection, fabricsCollection, "_schema", "_schema_local", fabric.OwnersCollection:
+	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners:
 		return true
 	}
 	return access.Reserved(collection)

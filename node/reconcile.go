@@ -18,12 +18,12 @@ func (n *Node) reconcile(ctx context.Context) {
 	n.go_(n.watchStanding)
 	var last time.Duration // when the comparison before this one began
 	for {
-		before, began := judgedNow(n), n.env.Clock.Monotonic()
+		before, began := currentReconcileInputs(n), n.env.Clock.Monotonic()
 		settled := n.reconcileOnce(ctx)
-		looks := looksBetween(len(n.all()), settled, n.env.Rand.Uint64())
+		looks := pollsBetween(len(n.all()), settled, n.env.Rand.Uint64())
 		due := last + 2*n.shared.compares // so that two in a row are not held up
 		changed := func() bool {
-			now := judgedNow(n)
+			now := currentReconcileInputs(n)
 			return now.fabrics != before.fabrics || !now.same(before) && n.env.Clock.Monotonic() >= due
 		}
 		if last = began; !awaitChange(ctx, n.env.Clock, looks, n.hint, changed) {
@@ -111,7 +111,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 		case !h.found(l, c.stable):
 			h.discard(ctx)
 		default:
-			succeeded, governed, kept := h.succeed(ctx, l), h.governListed(ctx, l), h.keepToList(l)
+			succeeded, governed, kept := h.succeed(ctx, l), h.governListed(ctx, l), h.leaveIfUnlisted(l)
 			inPlace = succeeded && governed && kept && !h.registered.Load().Founding
 		}
 		settled = settled && inPlace
@@ -122,7 +122,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 			settled = false
 		}
 	}
-	return c.renounce(ctx) && settled
+	return c.withdrawJoins(ctx) && settled
 }
 
 // dropAgain drops a fabric of an earlier version that is back in the directory after it was dropped here, and tells
@@ -225,7 +225,7 @@ func (h *hosted) succeed(ctx context.Context, l listing.Listing) (done bool) {
 	if !l.Dropped[status.Members.Anchor()] {
 		return true
 	}
-	for _, o := range l.Standing() {
+	for _, o := range l.LiveFounders() {
 		if status.Members.StateOf(o) != member.Joined {
 			continue
 		}

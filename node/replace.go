@@ -112,7 +112,7 @@ func (x *replacing) retire() error {
 	n := x.node
 	x.reg.Self, x.reg.Replaces, x.reg.Joining = 0, x.reg.Self, true
 	x.reg.Nonce, x.reg.Peers = fmt.Sprintf("%016x", n.env.Rand.Uint64()), n.peers()
-	x.reg.Founders = n.listings()[x.reg.ID].Standing()
+	x.reg.Founders = n.listings()[x.reg.ID].LiveFounders()
 	asking := x.reg
 	x.registered.Store(&asking)
 	return n.registry.set(x.reg)

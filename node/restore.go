@@ -12,22 +12,27 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// Restorer puts a backup in place of a data folder, which must be empty or absent. The location that then starts with
-// it takes a new incarnation in every fabric: a disk that was set back must not commit under stamps that were used.
+// Restorer copies a backup into a data folder, which must be empty or absent. The restored
+// location takes a new incarnation in every fabric, because it must not reuse stamps from
+// after the backup.
 type Restorer struct {
 	Backup, Data string
-	// Alone says that the planet's other locations are gone for good: the location then goes on from the backup without
-	// them. Otherwise it joins the others again, takes their data, and keeps its local collections and subscriptions.
+	// Alone declares the planet's other locations permanently gone, so the location continues
+	// from the backup without them. Otherwise it rejoins them, copies their data, and keeps
+	// its local collections and subscriptions.
 	Alone bool
 	// DiscardDamagedLog accepts the loss of the writes from the first damaged record of the write-ahead log on.
 	DiscardDamagedLog bool
 	Encryption        EncryptionConfig
-	// Progress, unless nil, is called with the bytes that are done. Each byte counts twice: it is copied, then verified.
+	// Progress, if set, receives the bytes done so far. Each byte counts twice: it is copied,
+	// then verified.
 	Progress func(done, total int64)
 }
 
-// lostAndFound is a folder of the file system, which a data folder has when it is a mount point.
-const lostAndFound = "lost+found"
+// withoutLostAndFound removes the folder that the file system keeps in every mount point.
+func withoutLostAndFound(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
+}
 
 // Restore runs a Restorer that accepts no damage.
 func Restore(ctx context.Context, backup, data string, alone bool, e EncryptionConfig) error {
@@ -38,7 +43,7 @@ func Restore(ctx context.Context, backup, data string, alone bool, e EncryptionC
 // Run copies the backup and verifies the copy. It returns what it has discarded, and leaves the data folder empty when it fails.
 func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
-	if names, err := fs.List(r.Data); err == nil && len(names) > 0 {
+	if names, err := fs.List(r.Data); err == nil && len(withoutLostAndFound(names)) > 0 {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
 	}
 	names, err := fs.List(r.Backup)
@@ -48,7 +53,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if !slices.Contains(names, pebble.FormatFile) {
 		return nil, fmt.Errorf("%s is not a backup: it holds no %s", r.Backup, pebble.FormatFile)
 	}
-	if err := r.Encryption.opens(r.Backup); err != nil {
+	if err := r.Encryption.checkKeys(r.Backup); err != nil {
 		return nil, fmt.Errorf("backup %s: %w", r.Backup, err)
 	}
 	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
@@ -57,7 +62,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if r.Progress == nil {
 		r.Progress = func(int64, int64) {}
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return name == engineFolder || name == lostAndFound })
+	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool { return name == engineFolder })
 	size, err := r.copyFiles(ctx, fs, names)
 	if err == nil {
 		discarded, err = r.verifyCopy(ctx, size)
@@ -124,13 +129,13 @@ func (r Restorer) verifyCopy(ctx context.Context, size int64) (discarded []Tail,
 // emptyFolder keeps the folder itself, which may be a mount point.
 func emptyFolder(fs disk.FS, folder string) error {
 	names, err := fs.List(folder)
-	for _, name := range names {
+	for _, name := range withoutLostAndFound(names) {
 		err = errors.Join(err, fs.Remove(filepath.Join(folder, name)))
 	}
 	return err
 }
 
-// markRestored notes in a data folder that every fabric in it needs a new incarnation.
+// markRestored records that every fabric in a data folder needs a new incarnation.
 func markRestored(data string, alone bool, e EncryptionConfig) error {
 	db, err := e.openKeyed(data, pebble.Options{})
 	if err != nil {

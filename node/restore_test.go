@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -76,6 +75,10 @@ func (s *served) restoreFrom(backup, location string, alone bool) {
 	s.stop(location)
 	data := s.config(location).Data
 	if err := os.RemoveAll(data); err != nil {
+		s.t.Fatal(err)
+	}
+	// The new folder looks like an empty mount point.
+	if err := os.MkdirAll(filepath.Join(data, "lost+found"), 0o700); err != nil {
 		s.t.Fatal(err)
 	}
 	if err := node.Restore(within(s.t), backup, data, alone, node.EncryptionConfig{}); err != nil {
@@ -147,7 +150,7 @@ func TestRestoreMakesNoMessageLate(t *testing.T) {
 	s.sell("fra", 3)
 	shop := s.at("fra", "shop")
 	published := shop.Seen().Newest().Millis()
-	eventually(t, "the end of the third window", func() bool { return fabric.PublishedUpto(shop, 0).Millis() > published+100 })
+	eventually(t, "the end of the third window", func() bool { return shop.Streams().PublishedUpto(0).Millis() > published+100 })
 	s.shopRequest("fra", "PUT", "/pipelines/sums", `{`+program+`}`)
 	s.awaitMessages("fra", "sums", `{"sum":1}`, `{"sum":2}`, `{"sum":3}`)
 }

@@ -1,45 +1,49 @@
 package node
 
 import (
-	"github.com/selvedge-db/selvedge/compute/gathering"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Frames about the rooms of a fabric travel between the control frames of replication, under an id of their own: locations of
-// versions without rooms have no fabric of that id, and pass them over.
+// Frames about the rooms of a fabric share the queue of replication's control frames, but have their own fabric id. A version
+// without rooms has no fabric with that id and ignores them.
 const (
-	roomsPrefix  = "rooms/"
-	roomsWaiting = 1 << 20 // bytes of control that may wait before a frame about rooms, so that replication has the rest of the queue
+	roomsPrefix           = "rooms/"
+	maxQueuedControlBytes = 1 << 20 // room frames are refused above this backlog, which leaves the rest of the queue to replication
 )
 
 // roomsOf finds the rooms of a fabric.
-func roomsOf(n *Node) func(tenant, name string) (*gathering.Rooms, error) {
-	return func(tenant, name string) (*gathering.Rooms, error) {
+func roomsOf(n *Node) func(tenant, name string) (*presence.Rooms, error) {
+	return func(tenant, name string) (*presence.Rooms, error) {
 		h, err := n.find(tenant, name)
 		if err != nil {
 			return nil, err
 		}
-		return h.rooms, nil
+		return h.rooms.Load(), nil
 	}
 }
 
 func (h *hosted) sendOfRooms(to string, frame []byte) error {
-	return h.node.transport.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, roomsWaiting)
+	return h.node.transport.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
 }
 
 func (h *hosted) heardOfRooms(peer string, frame []byte) {
-	if err := h.rooms.Heard(peer, frame); err != nil {
+	if err := h.rooms.Load().Receive(peer, frame); err != nil {
 		h.node.log.Warn("a frame about rooms was not understood", "fabric", h.reg.ID, "peer", peer, "error", err)
 	}
 }
 
-// reachRooms tells the rooms which locations can be reached and take part in the fabric. It needs the lock.
+// reachRooms tells the rooms which locations can be reached and take part in the fabric. The caller holds h.mu.
 func (h *hosted) reachRooms() {
-	reached := make(map[string]bool, len(h.told))
+	rooms := h.rooms.Load()
+	if rooms == nil { // replication starts first
+		return
+	}
+	reachable := make(map[string]bool, len(h.told))
 	for peer := range h.told {
 		if h.takesPart(peer) {
-			reached[peer] = true
+			reachable[peer] = true
 		}
 	}
-	h.rooms.Reach(reached)
+	rooms.SetPeers(reachable)
 }

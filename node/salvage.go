@@ -17,12 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Before a fabric's data is deleted here, what no other location may have of it is written to a file beside the store: this
-// location's own entries, and the documents of local collections.
+// Before a fabric's data is deleted here, the parts that may exist nowhere else are written
+// to a salvage file beside the store: this location's own entries, and the documents of
+// local collections.
 
-// onlyHere says which local collections hold something; empty when none does.
-func (h *hosted) onlyHere() (string, error) {
-	var kept []string
+// describeLocalData describes the local collections that hold documents, or returns "".
+func (h *hosted) describeLocalData() (string, error) {
+	var descriptions []string
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
@@ -34,15 +35,15 @@ func (h *hosted) onlyHere() (string, error) {
 			return "", err
 		}
 		if count > 0 {
-			kept = append(kept, fmt.Sprintf("%s, %s", c.Name, counted(count, "document")))
+			descriptions = append(descriptions, fmt.Sprintf("%s, %s", c.Name, counted(count, "document")))
 		}
 	}
-	if len(kept) == 0 {
+	if len(descriptions) == 0 {
 		return "", nil
 	}
 	title, _ := h.titled()
-	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, counted(int64(len(kept)), "local collection"), title,
-		strings.Join(kept, "; ")), nil
+	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, counted(int64(len(descriptions)), "local collection"), title,
+		strings.Join(descriptions, "; ")), nil
 }
 
 func counted(n int64, what string) string {
@@ -54,10 +55,10 @@ func counted(n int64, what string) string {
 
 const howToForce = "export what is to stay or empty them; or say so with force, and they are written to a salvage file in the data folder there"
 
-// mayGo refuses to delete local collections that hold something.
-func mayGo(leaving []*hosted) error {
+// checkNoLocalData refuses to delete local collections that hold documents.
+func checkNoLocalData(leaving []*hosted) error {
 	for _, h := range leaving {
-		text, err := h.onlyHere()
+		text, err := h.describeLocalData()
 		if err != nil {
 			return err
 		}
@@ -68,8 +69,8 @@ func mayGo(leaving []*hosted) error {
 	return nil
 }
 
-// keepOwn ends the writes of this incarnation and salvages, once, what others may not have. A location that leaves in
-// order has waited until they have all that it committed to them.
+// keepOwn stops this incarnation's writes and salvages its data, once. After a graceful
+// departure the other members already have its log.
 func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	h.salvaging.Lock()
 	defer h.salvaging.Unlock()
@@ -110,7 +111,8 @@ type salvagedChange struct {
 	Number     int64           `json:"number,omitempty"`
 }
 
-// salvage is a file of what others may not have: JSON lines, with stamps. There is none when there is nothing.
+// salvage writes a salvage file: JSON lines with stamps. It creates no file if there is
+// nothing to save.
 type salvage struct {
 	fs    disk.FS
 	name  string

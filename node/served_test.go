@@ -43,7 +43,7 @@ func newServed(t *testing.T, n int, names ...string) *served {
 // config is the configuration of a location; it may join through any other.
 func (s *served) config(name string) node.Config {
 	c := node.DefaultConfig()
-	c.Limits = s.limit
+	c.Limits, c.Fixture = s.limit, fixture
 	c.Location.Name, c.Data = name, filepath.Join(s.dir, name)
 	c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	c.Mesh.Key = "a-key-for-all-of-them"

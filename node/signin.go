@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// SignInConfig is an OpenID Connect provider whose accounts people may sign in with. Without an issuer there is none.
+// SignInConfig names the OpenID Connect provider that users may sign in with. An empty
+// issuer disables it.
 type SignInConfig struct {
 	Issuer, ClientID, ClientSecret string
 	Name                           string
@@ -24,10 +25,10 @@ type SignInConfig struct {
 	Create                         bool
 }
 
-// groupRoles is the roles of groups: by group, then by fabric.
+// groupRoles holds roles by group and then by fabric.
 type groupRoles map[string]map[string][]string
 
-// parseGroupRoles reads what a file says, or JSON text as in the environment.
+// parseGroupRoles accepts a map from the configuration file, or JSON text from the environment.
 func parseGroupRoles(v any) (groupRoles, error) {
 	text, ok := v.(string)
 	if ok && strings.TrimSpace(text) == "" {
@@ -51,7 +52,7 @@ func signInKeys() []ConfigKey {
 	return []ConfigKey{
 		{"sign-in.issuer", "text", "", "Address of an OpenID Connect provider whose accounts people may [sign in](../operate/sign-in.md) with, as its discovery document names it. Without it there is none.",
 			func(c *Config) any { return &c.SignIn.Issuer }},
-		{"sign-in.client-id", "text", "", "What the provider calls this planet.",
+		{"sign-in.client-id", "text", "", "The client ID of this planet at the provider.",
 			func(c *Config) any { return &c.SignIn.ClientID }},
 		{"sign-in.client-secret", "text", "", "The secret that the provider gave with it. It may be empty where the provider asks for none.",
 			func(c *Config) any { return &c.SignIn.ClientSecret }},
@@ -59,15 +60,15 @@ func signInKeys() []ConfigKey {
 			func(c *Config) any { return &c.SignIn.Name }},
 		{"sign-in.tenant", "text", "", "Tenant of the users. Without it that of the planet.",
 			func(c *Config) any { return &c.SignIn.Tenant }},
-		{"sign-in.scopes", "list", "email,profile", "What is asked of the provider besides `openid`. Some want `groups` here.",
+		{"sign-in.scopes", "list", "email,profile", "The scopes to request besides `openid`. Some want `groups` here.",
 			func(c *Config) any { return &c.SignIn.Scopes }},
-		{"sign-in.claims.user", "text", "email", "The claim that says who it is: `email` finds users by their e-mail address, another one by their name.",
+		{"sign-in.claims.user", "text", "email", "The claim that identifies the user: `email` finds users by their e-mail address, another one, such as `sub`, by their name.",
 			func(c *Config) any { return &c.SignIn.UserClaim }},
-		{"sign-in.claims.roles", "text", "groups", "The claim that lists the person's groups.",
+		{"sign-in.claims.roles", "text", "groups", "The claim that lists the person's groups. Dots lead to a nested one, such as `realm_access.roles`.",
 			func(c *Config) any { return &c.SignIn.RolesClaim }},
 		{"sign-in.roles", "map", "", "Roles of groups, as `{GROUP: {FABRIC: [ROLE]}}`. With it, roles in these fabrics follow the groups at every sign-in.",
 			func(c *Config) any { return &c.SignIn.Roles }},
-		{"sign-in.create", "bool", "false", "Make a user for who has none and is in a group with a role.",
+		{"sign-in.create", "bool", "false", "Create a user at the first sign-in of a person who is in a group with a role.",
 			func(c *Config) any { return &c.SignIn.Create }},
 	}
 }
@@ -78,25 +79,25 @@ func (c Config) validateSignIn(say sayer) {
 		say(s.ClientID != "" || s.ClientSecret != "" || len(s.Roles) > 0 || s.Create, "sign-in.issuer: missing: the address of the provider")
 		return
 	}
-	say(!confidential(s.Issuer), "sign-in.issuer: %q: want https://..., or http:// on this machine", s.Issuer)
-	say(s.ClientID == "", "sign-in.client-id: missing: what the provider calls this planet")
-	say(s.UserClaim == "", "sign-in.claims.user: missing: the claim that says who it is")
+	say(!isSecureURL(s.Issuer), "sign-in.issuer: %q: want https://..., or http:// on this machine", s.Issuer)
+	say(s.ClientID == "", "sign-in.client-id: missing: the client ID of this planet at the provider")
+	say(s.UserClaim == "", "sign-in.claims.user: missing: the claim that identifies the user")
 	say(s.Tenant != "" && access.CheckTenant(s.Tenant) != nil, "sign-in.tenant: %v", access.CheckTenant(s.Tenant))
 	say(s.Create && len(s.Roles) == 0, "sign-in.create: needs sign-in.roles, which says what new users may do")
 	say(c.HTTP.URL == "", "http.url: missing: the provider sends people back to it (sign-in)")
 }
 
-// confidential tells whether nobody on the way can read what is sent to an address.
-func confidential(text string) bool {
+// isSecureURL reports whether a URL uses TLS or loopback.
+func isSecureURL(text string) bool {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
 		return false
 	}
-	at, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || err == nil && at.IsLoopback())
+	addr, err := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || err == nil && addr.IsLoopback())
 }
 
-// accounts makes what lets people sign in with the provider, nil when there is none.
+// accounts returns the service's sign-in settings, or nil if no provider is configured.
 func (n *Node) accounts() *api.Accounts {
 	s := n.cfg.SignIn
 	if s.Issuer == "" {
@@ -106,8 +107,8 @@ func (n *Node) accounts() *api.Accounts {
 	if len(s.Roles) == 0 {
 		groups = ""
 	}
-	at := fmt.Sprintf("%s/_open/oidc/", strings.TrimRight(n.web.url, "/"))
-	return &api.Accounts{Name: s.Name, Begin: at + "start", Tenant: s.Tenant, ByEmail: s.UserClaim == "email", Roles: s.Roles, Create: s.Create,
+	baseURL := fmt.Sprintf("%s/_open/oidc/", strings.TrimRight(n.web.url, "/"))
+	return &api.Accounts{Name: s.Name, Begin: baseURL + "start", Tenant: s.Tenant, ByEmail: s.UserClaim == "email", Roles: s.Roles, Create: s.Create,
 		Provider: provider.New(provider.Config{Issuer: s.Issuer, ClientID: s.ClientID, ClientSecret: s.ClientSecret, Scopes: s.Scopes,
-			User: s.UserClaim, Groups: groups, Redirect: at + "callback", Env: n.env})}
+			User: s.UserClaim, Groups: groups, Redirect: baseURL + "callback", Env: n.env})}
 }

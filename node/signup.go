@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/signup"
 )
 
-// SignUpConfig lets people make tenants of their own. Without a mail server nobody can.
+// SignUpConfig lets people create their own tenants. Sign-up is disabled without a mail server.
 type SignUpConfig struct {
 	SMTP, User, Password string
 	From                 string
@@ -48,7 +48,7 @@ func (c Config) validateSignUp(say sayer) {
 	say(c.HTTP.URL == "", "http.url: missing: the mails lead people to it (sign-up)")
 }
 
-// signUp makes what lets people sign up, nil when that is not offered.
+// signUp returns the service's sign-up settings, or nil if sign-up is disabled.
 func (c Config) signUp(n *Node) *api.SignUp {
 	s := c.SignUp
 	if s.SMTP == "" {
@@ -59,24 +59,24 @@ func (c Config) signUp(n *Node) *api.SignUp {
 		Domains: s.Domains, SignIn: console, Env: n.env, Log: n.log}}
 }
 
-// plansNamed is how many plans a warning names.
-const plansNamed = 20
+// maxPlansInWarning bounds the plans that a warning lists.
+const maxPlansInWarning = 20
 
-// checkSignUp warns of a plan that does not exist: sign-up would fail. That does not stop the start, as the plan can be made at any
-// time, and on a new planet only once it runs.
+// checkSignUp warns if the sign-up plan does not exist. It does not stop the start, because
+// a plan can only be created on a running planet.
 func checkSignUp(n *Node) {
 	s := n.cfg.SignUp
 	if s.SMTP == "" {
 		return
 	}
 	plans := access.PlansOf(n.access)
-	_, err := plans.Named(s.Plan)
+	_, err := plans.CanonicalName(s.Plan)
 	if err == nil {
 		return
 	}
 	var names []string
 	all, failed := plans.List()
-	for _, plan := range all[:min(len(all), plansNamed)] {
+	for _, plan := range all[:min(len(all), maxPlansInWarning)] {
 		names = append(names, plan.Name)
 	}
 	n.log.Warn("sign-up.plan cannot be used, so nobody can sign up: create the plan or name another one", "error", errors.Join(err, failed), "plans", strings.Join(names, ", "))

@@ -44,7 +44,7 @@ func TestSignUpPage(t *testing.T) {
 // Somebody makes a tenant with the link of a mail, once, and gets another mail when there is one already.
 func TestSignUp(t *testing.T) {
 	t.Parallel()
-	server, mails := signuptest.Post(t)
+	server, mails := signuptest.StartServer(t)
 	port := testport.Take(t, 2)
 	c := node.DefaultConfig()
 	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"

@@ -11,7 +11,6 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -150,7 +149,7 @@ func TestStrongWritesAreJudgedByTheCurrentDocument(t *testing.T) {
 	shop := at(t, d, "syd", "shop")
 	eventually(t, "each request is answered or waits for a home", func() bool {
 		lamp, _ := shop.Collection("lamp")
-		homes, err := fabric.HomesOf(shop, lamp)
+		homes, err := shop.Promises().CountHomes(lamp)
 		return err == nil && homes.Waiting[shop.Status().Self]+len(answered) >= len(writes)
 	})
 	d.Links().HealAll()

@@ -75,7 +75,7 @@ func (n *Node) watchStanding(ctx context.Context) {
 				n.rivalled(name)
 			}
 		}
-		if n.laid.due(n.env.Clock.Monotonic()) {
+		if n.linkGrace.due(n.env.Clock.Monotonic()) {
 			n.introducePeers()
 		}
 		if env.Sleep(ctx, n.env.Clock, standingEvery) != nil {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/node"
@@ -91,7 +90,7 @@ func TestTenantIsEverywhere(t *testing.T) {
 	}
 }
 
-// Locations that make one tenant at the same time have one in the end, with the password of one of them.
+// Two tenants of one name would share their data, so only one side of a cut can create it.
 func TestTenantMadeAtTwoLocationsAtOnce(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -103,44 +102,22 @@ func TestTenantMadeAtTwoLocationsAtOnce(t *testing.T) {
 			}
 		}
 	}
+	create := func(location, name string) int {
+		code, _ := said(t, d, location, "POST", "/_api/tenant", `{"name":"`+name+`","passwd":"`+location+`"}`, rootOf)
+		return code
+	}
+	// The first tenant needs the versions of all locations, and syd must know the collection of names before the cut.
+	eventually(t, "a first tenant", func() bool { return create("fra", "first") == 201 })
+	eventually(t, "the first tenant at syd", func() bool { return login(t, d, "syd", "first", "fra") != "" })
 	cut("cut")
-	plans := map[string]string{"fra": "free", "syd": "unlimited"}
-	var both sync.WaitGroup
-	for _, location := range []string{"fra", "syd"} {
-		both.Go(func() {
-			body := `{"name":"acme","passwd":"` + location + `","plan":"` + plans[location] + `","displayName":"` + location + `"}`
-			if code, got := said(t, d, location, "POST", "/_api/tenant", body, rootOf); code != 201 {
-				t.Errorf("%s: %d %v", location, code, got)
-			}
-			if code, got := said(t, d, location, "POST", "/_fabric/_system/_api/collection", `{"name":"of`+location+`"}`, "bearer "+login(t, d, location, "acme", location)); code != 200 {
-				t.Errorf("%s: %d %v", location, code, got)
-			}
-		})
+	if anchor, other := create("fra", "acme"), create("syd", "acme"); anchor != 201 || other != 503 {
+		t.Fatalf("during the cut the anchor answers %d, the other location %d", anchor, other)
 	}
-	both.Wait()
 	cut("up")
-	collection := func(location, token, name string) bool {
-		code, _ := said(t, d, location, "GET", "/_fabric/_system/_api/collection/"+name, "", "bearer "+token)
-		return code == 200
+	code := 0
+	eventually(t, "syd reaches the anchor", func() bool { code = create("syd", "acme"); return code != 503 })
+	if code != 409 || login(t, d, "syd", "acme", "fra") == "" {
+		t.Errorf("after the cut syd answers %d, or refuses the first password", code)
 	}
-	winner := ""
-	eventually(t, "one tenant with one password", func() bool {
-		if _, got := said(t, d, "fra", "GET", "/_api/tenant/acme", "", rootOf); got["displayName"] != nil {
-			winner = got["displayName"].(string)
-		}
-		for _, location := range []string{"fra", "syd"} {
-			_, got := said(t, d, location, "GET", "/_api/tenant/acme", "", rootOf)
-			token := login(t, d, location, "acme", winner)
-			if got["plan"] != plans[winner] || got["displayName"] != winner || token == "" || !collection(location, token, "offra") || !collection(location, token, "ofsyd") {
-				return false
-			}
-		}
-		return true
-	})
-	loser := map[string]string{"fra": "syd", "syd": "fra"}[winner]
-	for _, location := range []string{"fra", "syd"} {
-		if login(t, d, location, "acme", loser) != "" {
-			t.Errorf("%s takes the password of %s, too", location, loser)
-		}
-	}
+	eventually(t, "another tenant at syd", func() bool { return create("syd", "other") == 201 })
 }

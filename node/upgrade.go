@@ -8,10 +8,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The version that wrote stores of format 1 let users create collections with names that the system has taken since.
+// The version that wrote stores of format 1 let users create collections with names that later versions reserve for the system.
 
 // finishUpgrade moves those collections to other names when the store had format 1. It must run before the location serves, and
 // before anything reads definitions. A start that fails or crashes here repeats it.
@@ -24,9 +25,9 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	}
 	for _, h := range n.all() {
 		title, tenant := h.titled()
-		moves, err := fabric.MoveCollections(ctx, h.fabric, hasTakenName)
+		moves, err := h.fabric.MoveCollections(ctx, hasTakenName)
 		if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.trust() == "" {
-			// The copy here is being replaced or given up, so the other members decide.
+			// The copy here is being replaced or removed, so another member has to rename them.
 			n.log.Warn("collections with names of the system stay until another location of the fabric is upgraded", "fabric", h.reg.ID, "error", err)
 			continue
 		}
@@ -47,7 +48,7 @@ func hasTakenName(v *fabric.View, c *fabric.Collection) (bool, error) {
 	switch c.Name {
 	case "_owners", "_slices", "_pipelinestates": // the system makes them locally, or only after all members are upgraded
 		return true, nil
-	case "_audit", "_timers", "_functionreplies": // users could let only key-values expire
+	case "_audit", "_timers", "_functionreplies": // users could enable expiry only on key-value collections
 		return !c.Expires || c.Model != api.ModelDoc, nil
 	case "_roles":
 		return differsFromSystem(v, c, "tenant fabric role rules")
@@ -64,11 +65,11 @@ func hasTakenName(v *fabric.View, c *fabric.Collection) (bool, error) {
 	case "_schedules":
 		return differsFromSystem(v, c, "fired")
 	}
-	return strings.HasPrefix(c.Name, fabric.MaterializedCollection), nil
+	return strings.HasPrefix(c.Name, reserved.Materialized), nil
 }
 
-// differsFromSystem reports whether a collection has an option or a document that the system's own never has. Each shape lists
-// the members of one kind of the system's documents.
+// differsFromSystem reports whether a collection has an option or a document that the system collection of that name never has.
+// Each shape lists the members of one kind of the system's documents.
 func differsFromSystem(v *fabric.View, c *fabric.Collection, shapes ...string) (differs bool, err error) {
 	if c.Local || c.Model != api.ModelDoc || c.WaitForSync || c.AllowAsync || c.HasStream || !c.HoldsDocuments() ||
 		len(c.Indexes)+len(c.Extra) > 0 || !c.CRDT.Empty() {

@@ -7,71 +7,74 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/node/figures"
 )
 
-// usageKeys is where the store keeps what tenants used: behind it the name of one, and a zero.
+// usageKeys is the store's key prefix for tenants' usage. The tenant's name and a zero byte follow it.
 const usageKeys = "nu"
 
-// used are the figures of a tenant, each as it follows from its counters now and before.
-var used = []struct {
+// tenantFigures defines each figure of a tenant as a function of its current and previous counters.
+var tenantFigures = []struct {
 	figures.Figure
-	of func(now, before *api.Used) float64
+	compute func(now, before *api.UsageCounters) float64
 }{
-	{figures.Figure{Name: "calls", Sum: true}, requests(api.ClassCalls)},
-	{figures.Figure{Name: "reads", Sum: true}, requests(api.ClassReads)},
-	{figures.Figure{Name: "writes", Sum: true}, requests(api.ClassWrites)},
-	{figures.Figure{Name: "queries", Sum: true}, requests(api.ClassQueries)},
-	{figures.Figure{Name: "streams", Sum: true}, requests(api.ClassStreams)},
-	{figures.Figure{Name: "processorMs", Sum: true}, func(now, before *api.Used) float64 { return ms(now.Processor - before.Processor) }},
-	{figures.Figure{Name: "bytesIn", Sum: true}, func(now, before *api.Used) float64 { return float64(now.In - before.In) }},
-	{figures.Figure{Name: "bytesOut", Sum: true}, func(now, before *api.Used) float64 { return float64(now.Out - before.Out) }},
-	{figures.Figure{Name: "openStreams", Most: true}, func(now, _ *api.Used) float64 { return float64(now.Streams) }},
-	{figures.Figure{Name: "storedBytes", Most: true}, func(now, _ *api.Used) float64 { return float64(now.Stored) }},
+	{figures.Figure{Name: "calls", Sum: true}, requests(operation.Calls)},
+	{figures.Figure{Name: "reads", Sum: true}, requests(operation.Reads)},
+	{figures.Figure{Name: "writes", Sum: true}, requests(operation.Writes)},
+	{figures.Figure{Name: "queries", Sum: true}, requests(operation.Queries)},
+	{figures.Figure{Name: "streams", Sum: true}, requests(operation.Streams)},
+	{figures.Figure{Name: "processorMs", Sum: true}, func(now, before *api.UsageCounters) float64 { return ms(now.Processor - before.Processor) }},
+	{figures.Figure{Name: "bytesIn", Sum: true}, func(now, before *api.UsageCounters) float64 { return float64(now.In - before.In) }},
+	{figures.Figure{Name: "bytesOut", Sum: true}, func(now, before *api.UsageCounters) float64 { return float64(now.Out - before.Out) }},
+	{figures.Figure{Name: "openStreams", Max: true}, func(now, _ *api.UsageCounters) float64 { return float64(now.Streams) }},
+	{figures.Figure{Name: "storedBytes", Max: true}, func(now, _ *api.UsageCounters) float64 { return float64(now.Stored) }},
 }
 
-func requests(class api.Class) func(now, before *api.Used) float64 {
-	return func(now, before *api.Used) float64 { return float64(now.Requests[class] - before.Requests[class]) }
+func requests(class operation.Class) func(now, before *api.UsageCounters) float64 {
+	return func(now, before *api.UsageCounters) float64 {
+		return float64(now.Requests[class] - before.Requests[class])
+	}
 }
 
-// usage keeps what tenants use.
+// usage records the resource usage of tenants.
 type usage struct {
 	node   *Node
 	mu     sync.Mutex
-	before map[string]api.Used // guarded by mu
+	before map[string]api.UsageCounters // guarded by mu
 }
 
 func usageFigures() (list []figures.Figure) {
-	for i := range used {
-		list = append(list, used[i].Figure)
+	for i := range tenantFigures {
+		list = append(list, tenantFigures[i].Figure)
 	}
 	return list
 }
 
 func usageKey(tenant string) []byte { return []byte(usageKeys + tenant + "\x00") }
 
-// take keeps what was used since the last call.
+// take records the usage since the last call.
 func (u *usage) take() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now, old, list := u.node.env.Clock.WallMs(), u.before, usageFigures()
-	u.before = map[string]api.Used{}
+	u.before = map[string]api.UsageCounters{}
 	service := u.node.web.service
-	service.EachTenant(func(name string, counted api.Used) {
+	service.EachTenant(func(name string, counters api.UsageCounters) {
 		before, known := old[name]
-		if counted.Processor < before.Processor || counted.Out < before.Out {
-			before = api.Used{} // the tenant was forgotten and came again meanwhile
+		if counters.Processor < before.Processor || counters.Out < before.Out {
+			before = api.UsageCounters{} // the tenant's counters were reset
 		}
-		u.before[name] = counted
+		u.before[name] = counters
 		if !known {
 			service.SentBefore(name, u.sentToday(name, now))
 		}
-		if counted == before {
+		if counters == before {
 			return
 		}
-		values := make([]float64, len(used))
-		for i := range used {
-			values[i] = used[i].of(&counted, &before)
+		values := make([]float64, len(tenantFigures))
+		for i := range tenantFigures {
+			values[i] = tenantFigures[i].compute(&counters, &before)
 		}
 		if err := figures.Append(u.node.db, usageKey(name), list, now, values); err != nil {
 			u.node.log.Debug("the usage of a tenant is not kept", "tenant", name, "error", err)
@@ -79,7 +82,7 @@ func (u *usage) take() {
 	})
 }
 
-// forget drops what a tenant has used, which was removed: the next one of its name is another.
+// forget deletes the usage of a removed tenant, so that a new tenant of that name starts at zero.
 func (u *usage) forget(n *Node, tenant string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -90,7 +93,7 @@ func (u *usage) forget(n *Node, tenant string) {
 	}
 }
 
-// sentToday gives the bytes that went to a tenant since midnight, as they were kept.
+// sentToday returns the recorded bytes sent to a tenant since midnight UTC.
 func (u *usage) sentToday(tenant string, now int64) (sum int64) {
 	h, err := u.read(tenant, "day")
 	if err != nil {
@@ -106,7 +109,7 @@ func (u *usage) sentToday(tenant string, now int64) (sum int64) {
 	return sum
 }
 
-// read gives what a tenant used.
+// read returns the history of a tenant's usage.
 func (u *usage) read(tenant, span string) (api.History, error) {
 	for _, s := range figures.Spans[1:] {
 		if s.Name != span {
@@ -118,7 +121,7 @@ func (u *usage) read(tenant, span string) (api.History, error) {
 		}
 		out := api.History{StepMs: s.Step().Milliseconds()}
 		out.At, out.Columns = recorder.Read(s, u.node.env.Clock.WallMs())
-		for i, f := range used {
+		for i, f := range tenantFigures {
 			out.Names = append(out.Names, f.Name)
 			for k, v := range out.Columns[i] {
 				if f.Sum && math.IsNaN(v) {

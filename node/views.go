@@ -6,42 +6,43 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// upkeepEngine makes what computes the rows of materialized queries.
+// upkeepEngine creates the query engine that computes the rows of materialized queries.
 func upkeepEngine(n *Node) *query.Engine {
 	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, Limits: query.Limits{Memory: min(n.cfg.Limits.Query.Memory, upkeepMemory),
 		Workers: 1, SlowAfter: math.MaxInt64}})
 }
 
-func upkeepConfig(h *hosted) maintaining.Config {
+func upkeepConfig(h *hosted) matview.Config {
 	n := h.node
-	return maintaining.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: api.Hidden, Whole: n.whole, Clock: n.env.Clock, Log: n.log,
+	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 			return api.UpkeepTurn(ctx, n.web.service, h.reg.Tenant)
 		}}
 }
 
-// upkeepMemory is how many bytes one step of the upkeep may take.
+// upkeepMemory limits the memory of one step that updates a materialized query, in bytes.
 const upkeepMemory = 128 << 20
 
 // viewsOf finds the materialized queries of a fabric.
-func viewsOf(n *Node) func(tenant, name string) (*maintaining.Views, error) {
-	return func(tenant, name string) (*maintaining.Views, error) {
+func viewsOf(n *Node) func(tenant, name string) (*matview.Views, error) {
+	return func(tenant, name string) (*matview.Views, error) {
 		h, err := n.find(tenant, name)
 		if err != nil {
 			return nil, err
 		}
-		return h.views, nil
+		return h.views.Load(), nil
 	}
 }
 
-// lookAtViews follows changes of the definitions, where anything can be written.
-func (h *hosted) lookAtViews() {
-	if h.node.db.ReadOnly() == nil {
-		h.views.Look()
+// notifyViews makes the materialized queries reload their definitions, unless the store is read-only.
+func (h *hosted) notifyViews() {
+	if views := h.views.Load(); views != nil && h.node.db.ReadOnly() == nil {
+		views.Notify()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,6 +20,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/query"
 )
 
@@ -29,6 +31,7 @@ const Version = "0.1.0"
 type web struct {
 	server   *web_.Server
 	service  *api.Service
+	mqtt     *mqtt.Server
 	listener net.Listener
 	devices  net.Listener // a second address, or nil
 	url      string
@@ -44,7 +47,7 @@ func (n *Node) listen(ctx context.Context) error {
 			return fmt.Errorf("listening for clients: %w", err)
 		}
 	}
-	n.web = &web{listener: l, url: n.cfg.HTTP.URL}
+	n.web = &web{listener: l, url: n.cfg.HTTP.publicURL()}
 	if n.cfg.MQTT.Listen != "" {
 		var err error
 		if n.web.devices, err = n.env.Net.Listen(ctx, "tcp", n.cfg.MQTT.Listen); err != nil {
@@ -70,29 +73,44 @@ func (n *Node) openWeb() error {
 	if err != nil {
 		return err
 	}
+	authorities, err := n.cfg.MQTT.Authorities.open(n.renewal)
+	if err != nil {
+		return err
+	}
 	l := n.cfg.Limits
 	networks, err := n.cfg.Functions.networks()
 	if err != nil {
 		return fmt.Errorf("functions.networks: %w", err)
 	}
-	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
-		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functionRunner(n), Networks: networks})
+	proxy, err := n.cfg.Functions.proxy()
+	if err != nil {
+		return fmt.Errorf("functions.proxy: %w", err)
+	}
+	functions, loadPages := functionRunner(n), n.shared.pages
+	if f := n.cfg.Fixture; f != nil {
+		loadPages = f.pages
+		if functions == nil {
+			functions = f.newRunner()
+		}
+	}
+	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy})
 	n.web.service = service
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	shared, err := n.shared.pages()
+	shared, err := loadPages()
 	if err != nil {
 		return err
 	}
 	pages := maps.Clone(shared) // each location has devices of its own
-	devices, err := mqtt.New(mqtt.Config{Service: service, Log: n.log, Registry: registry})
+	devices, err := mqtt.New(mqtt.Config{Service: service, Log: n.log, Registry: registry, Authorities: authorities})
 	if err != nil {
 		return fmt.Errorf("serving MQTT: %w", err)
 	}
-	pages["mqtt"] = devices
-	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config,
+	pages["mqtt"], n.web.mqtt = devices, devices
+	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(tenant string, all bool) prometheus.Collector { return fabricCollector{n, tenant, all} },
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.Hosts, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve})
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve})
 	if err != nil {
 		return err
 	}
@@ -115,12 +133,8 @@ func pages() (map[string]http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, err := openapi.Handler(Version)
-	if err != nil {
-		return nil, err
-	}
 	return map[string]http.Handler{"": http.RedirectHandler("/console/planet", http.StatusFound), "console": files,
-		"docs": site.Handler(), "openapi.json": document}, nil
+		"docs": site.Handler(), "openapi.json": openapi.Handler(Version)}, nil
 }
 
 // engine makes what runs queries.
@@ -130,8 +144,13 @@ func (n *Node) engine() *query.Engine {
 		Running: int(l.Running), Waiting: int(l.Waiting), CachedPlans: int(l.Plans), SlowAfter: l.Slow}})
 }
 
+// spoolFolder holds the temporary files of imports and exports. They leave twice the reserve free, so that they never make the location read-only.
+func spoolFolder(cfg *Config) *spool.Folder {
+	return &spool.Folder{Path: filepath.Join(cfg.Data, "spool"), Reserve: 2 * cfg.Limits.DiskReserve}
+}
+
 func apiLimits(l *LimitsConfig) api.Limits {
-	return api.Limits{BodyBytes: l.Body, Items: int(l.Batch), AuditAge: l.AuditAge,
+	return api.Limits{BodyBytes: l.Body, ImportBytes: l.Import, Items: int(l.Batch), AuditAge: l.AuditAge,
 		Cursors: api.CursorLimits{Time: l.Query.Time, TimeMost: l.Query.TimeMost, Open: int(l.Query.Cursors), Memory: l.Query.CursorMemory,
 			BatchBytes: int(l.Query.Batch), TTLMost: l.Query.CursorTime},
 		Transactions: api.TransactionLimits{Open: int(l.Transaction.Open), Idle: l.Transaction.Idle, Time: l.Transaction.Time, Size: l.Transaction.Size},
@@ -140,6 +159,9 @@ func apiLimits(l *LimitsConfig) api.Limits {
 
 // serveWeb begins to answer everything.
 func (n *Node) serveWeb() {
+	if err := spoolFolder(&n.cfg).Clear(); err != nil { // the store is open, so no other process uses the folder
+		n.log.Warn("the temporary files of an earlier run cannot be removed", "error", err)
+	}
 	n.web.service.Attach(n.access)
 	n.started.Store(true)
 	n.web.server.Open()
@@ -174,6 +196,7 @@ func (w *web) close(ctx context.Context) error {
 		return w.listener.Close()
 	}
 	err := w.server.Shutdown(ctx)
+	w.mqtt.Close()
 	w.service.Close() // cursors and transactions hold states of the store
 	return err
 }

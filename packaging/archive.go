@@ -16,7 +16,8 @@ import (
 	"strings"
 )
 
-// writeArchive packs a folder, which gets the name of the archive.
+// writeArchive packs a folder. In the archive, the folder is named after the
+// archive file.
 func writeArchive(file, tree string, r release) error {
 	return create(file, func(out io.Writer) error {
 		packed := gzip.NewWriter(out)
@@ -26,7 +27,7 @@ func writeArchive(file, tree string, r release) error {
 	})
 }
 
-// addTree adds the files of a settled folder below a name, in their order, all of them owned by root.
+// addTree adds the files of a normalized folder below a name, in sorted order and owned by root.
 func addTree(files *tar.Writer, tree, name string, r release) error {
 	return filepath.WalkDir(tree, func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -51,9 +52,9 @@ func addTree(files *tar.Writer, tree, name string, r release) error {
 	})
 }
 
-// settle gives all files in a folder the time of the commit, and modes that do not depend on the umask: 0755 for folders and
-// programs, 0644 for all others.
-func settle(tree string, r release) error {
+// normalizeTree gives all files in a folder the time of the commit, and modes that do not depend on the umask: 0755 for
+// folders and programs, 0644 for all others.
+func normalizeTree(tree string, r release) error {
 	return filepath.WalkDir(tree, func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -110,10 +111,10 @@ func create(file string, write func(io.Writer) error) error {
 	return errors.Join(write(out), out.Close())
 }
 
-const sums = "SHA256SUMS"
+const checksumsFile = "SHA256SUMS"
 
-// results lists what is in the folder for results, in order.
-func results(out string) ([]string, error) {
+// listResults lists what is in the folder for results, in order.
+func listResults(out string) ([]string, error) {
 	return filepath.Glob(filepath.Join(out, "selvedge?[0-9]*"))
 }
 
@@ -122,11 +123,11 @@ func clean(out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	files, err := results(out)
+	files, err := listResults(out)
 	if err != nil {
 		return err
 	}
-	for _, f := range append(files, filepath.Join(out, sums)) {
+	for _, f := range append(files, filepath.Join(out, checksumsFile)) {
 		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -134,9 +135,9 @@ func clean(out string) error {
 	return nil
 }
 
-// sum writes the checksums of the results as `sha256sum --check` reads them.
-func sum(out string) error {
-	files, err := results(out)
+// writeChecksums writes the checksums of the results as `sha256sum --check` reads them.
+func writeChecksums(out string) error {
+	files, err := listResults(out)
 	if err != nil {
 		return err
 	}
@@ -149,5 +150,5 @@ func sum(out string) error {
 		fmt.Fprintf(&text, "%s  %s\n", hex.EncodeToString(hash.Sum(nil)), filepath.Base(f))
 	}
 	fmt.Print(text.String())
-	return os.WriteFile(filepath.Join(out, sums), []byte(text.String()), 0o644)
+	return os.WriteFile(filepath.Join(out, checksumsFile), []byte(text.String()), 0o644)
 }

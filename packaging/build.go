@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// target is a platform, in the words of Go.
+// target is a platform, as GOOS and GOARCH.
 type target struct{ os, arch string }
 
 // release names what is packaged.
 type release struct {
 	version string    // 0.2.0 for a commit with the tag v0.2.0, else 0.2.0+20270131.1200
-	commit  string    // its full name
+	commit  string    // the full hash
 	time    time.Time // of the commit, or SOURCE_DATE_EPOCH
 }
 
@@ -66,27 +66,27 @@ func describe(ctx context.Context, binary string) (release, error) {
 	if err != nil {
 		return release{}, err
 	}
-	var says struct{ Version, Commit string }
-	if err := json.Unmarshal([]byte(text), &says); err != nil {
+	var reported struct{ Version, Commit string }
+	if err := json.Unmarshal([]byte(text), &reported); err != nil {
 		return release{}, fmt.Errorf("%s version: %w", binary, err)
 	}
-	if says.Commit == "" {
+	if reported.Commit == "" {
 		return release{}, fmt.Errorf("%s does not know its commit: build it with make, in a git checkout", binary)
 	}
-	line, err := output(ctx, nil, "git", "log", "-1", "--format=%H %ct", strings.TrimSuffix(says.Commit, "-dirty"))
+	line, err := output(ctx, nil, "git", "log", "-1", "--format=%H %ct", strings.TrimSuffix(reported.Commit, "-dirty"))
 	if err != nil {
 		return release{}, err
 	}
-	commit, at, _ := strings.Cut(line, " ")
+	commit, commitTime, _ := strings.Cut(line, " ")
 	tags, err := output(ctx, nil, "git", "tag", "--points-at", commit)
 	if err != nil {
 		return release{}, err
 	}
-	return newRelease(says.Version, commit, at, strings.Fields(tags), os.Getenv("SOURCE_DATE_EPOCH"))
+	return newRelease(reported.Version, commit, commitTime, strings.Fields(tags), os.Getenv("SOURCE_DATE_EPOCH"))
 }
 
-func newRelease(number, commit, at string, tags []string, epoch string) (release, error) {
-	seconds, err := strconv.ParseInt(at, 10, 64)
+func newRelease(number, commit, commitTime string, tags []string, epoch string) (release, error) {
+	seconds, err := strconv.ParseInt(commitTime, 10, 64)
 	if err != nil {
 		return release{}, fmt.Errorf("time of commit %s: %w", commit, err)
 	}
@@ -103,8 +103,9 @@ func newRelease(number, commit, at string, tags []string, epoch string) (release
 	return r, nil
 }
 
-// stage lays out the files of a platform: below a prefix like /usr for Unix, flat for Windows. The program of the host
-// writes the man pages and completions of all of them.
+// stage lays out the files of a platform: below a prefix like /usr for Unix,
+// flat for Windows. The host's binary generates the man pages and completions
+// for every platform.
 func stage(ctx context.Context, t target, program, host, tree string) error {
 	if t.os == "windows" {
 		if err := copyFile(program, filepath.Join(tree, "selvedge.exe"), 0o755); err != nil {
@@ -135,7 +136,7 @@ func stage(ctx context.Context, t target, program, host, tree string) error {
 	return writeLicences(ctx, t, filepath.Join(tree, "share", "doc", "selvedge"))
 }
 
-// writeFile makes the folder, too.
+// writeFile writes a file, and creates its folder if necessary.
 func writeFile(file, text string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err

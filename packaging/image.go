@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// nobody is the user in the image. Kubernetes wants a number to see that it is not root.
+	// nobody is the user in the image. Kubernetes needs a numeric id to verify that it is not root.
 	nobody = 65532
 	data   = "/var/lib/selvedge"
 )
@@ -23,7 +23,7 @@ const (
 // object is a JSON object of the OCI image specification.
 type object map[string]any
 
-// imageConfig says what a container of the image runs. image/Dockerfile says the same.
+// imageConfig is the run configuration of the image. It must match image/Dockerfile.
 type imageConfig struct {
 	User         string
 	Env          []string
@@ -47,7 +47,7 @@ func newImageConfig(r release) imageConfig {
 	}
 }
 
-// imageArchive collects the files of an OCI layout. The first error stays.
+// imageArchive collects the files of an OCI layout, and keeps the first error.
 type imageArchive struct {
 	files *tar.Writer
 	r     release

@@ -19,6 +19,7 @@ data:
     data: /var/lib/selvedge/data
     http:
       listen: 0.0.0.0:8400
+      fallback-url: http://selvedge.default.svc:8400 # CHANGE default to the namespace; add url for browsers and clients outside the cluster
       hosts: [selvedge, selvedge.default, selvedge.default.svc, selvedge.default.svc.cluster.local] # CHANGE default to the namespace
     mesh:
       listen: 0.0.0.0:8500

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// writeLicences puts the licence of the project into a folder, and those of all libraries in the program: the licences of
-// most demand that a copy goes with it.
+// writeLicences copies the licences of the project and of all linked libraries into a folder. Most of them require that a
+// copy accompanies the program.
 func writeLicences(ctx context.Context, t target, folder string) error {
 	if err := copyFile(filepath.Join(root, "LICENSE"), filepath.Join(folder, "LICENSE"), 0o644); err != nil {
 		return err

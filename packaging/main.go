@@ -22,15 +22,16 @@ import (
 // root is the folder of the repository.
 const root = ".."
 
-const everywhere = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64"
+const allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64"
 
 func main() {
 	out := flag.String("out", filepath.Join(root, "dist"), "folder for the results; earlier ones in it are removed")
-	platforms := flag.String("platforms", everywhere, "what to build for, as OS/ARCHITECTURE with commas")
+	platforms := flag.String("platforms", allPlatforms, "what to build for, as OS/ARCHITECTURE with commas")
 	binary := flag.String("binary", "", "package this program of this platform instead of building it")
+	debOnly := flag.Bool("deb", false, "for Linux, make only the Debian package")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := run(ctx, *out, *platforms, *binary)
+	err := run(ctx, *out, *platforms, *binary, *debOnly)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
@@ -38,7 +39,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, out, platforms, binary string) error {
+func run(ctx context.Context, out, platforms, binary string, debOnly bool) error {
 	work, err := os.MkdirTemp("", "selvedge-packaging-")
 	if err != nil {
 		return err
@@ -71,10 +72,10 @@ func run(ctx context.Context, out, platforms, binary string) error {
 		tree := filepath.Join(work, t.os+"_"+t.arch)
 		err := stage(ctx, t, program, binary, tree)
 		if err == nil {
-			err = settle(tree, r)
+			err = normalizeTree(tree, r)
 		}
 		if err == nil {
-			err = pack(ctx, t, r, tree, out)
+			err = pack(ctx, t, r, tree, out, debOnly)
 		}
 		if err != nil {
 			return fmt.Errorf("%s/%s: %w", t.os, t.arch, err)
@@ -83,11 +84,14 @@ func run(ctx context.Context, out, platforms, binary string) error {
 	if err := copyFile("kubernetes.yaml", filepath.Join(out, "selvedge_"+r.version+"_kubernetes.yaml"), 0o644); err != nil {
 		return err
 	}
-	return sum(out)
+	return writeChecksums(out)
 }
 
 // pack builds the archive, packages and image of one platform.
-func pack(ctx context.Context, t target, r release, tree, out string) error {
+func pack(ctx context.Context, t target, r release, tree, out string, debOnly bool) error {
+	if debOnly && t.os == "linux" {
+		return writePackages(ctx, t, r, tree, out, "deb")
+	}
 	name := filepath.Join(out, fmt.Sprintf("selvedge_%s_%s_%s", r.version, t.os, t.arch))
 	if t.os == "windows" {
 		return writeZip(name+".zip", tree, r)
@@ -95,17 +99,17 @@ func pack(ctx context.Context, t target, r release, tree, out string) error {
 	if err := writeArchive(name+".tar.gz", tree, r); err != nil || t.os != "linux" {
 		return err
 	}
-	if err := writePackages(ctx, t, r, tree, out); err != nil {
+	if err := writePackages(ctx, t, r, tree, out, "deb", "rpm"); err != nil {
 		return err
 	}
 	return writeImage(name+".image.tar", t, r, tree)
 }
 
 func parseTargets(list string) (out []target, err error) {
-	for one := range strings.SplitSeq(list, ",") {
-		system, architecture, found := strings.Cut(one, "/")
-		if !found || !strings.Contains(","+everywhere+",", ","+one+",") {
-			return nil, fmt.Errorf("platform %q: want some of %s", one, everywhere)
+	for platform := range strings.SplitSeq(list, ",") {
+		system, architecture, found := strings.Cut(platform, "/")
+		if !found || !strings.Contains(","+allPlatforms+",", ","+platform+",") {
+			return nil, fmt.Errorf("platform %q: want some of %s", platform, allPlatforms)
 		}
 		out = append(out, target{system, architecture})
 	}

@@ -48,7 +48,7 @@ func TestReproducible(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := settle(tree, r); err != nil {
+		if err := normalizeTree(tree, r); err != nil {
 			t.Fatal(err)
 		}
 		for name, write := range map[string]func(string) error{
@@ -74,7 +74,7 @@ func TestReproducible(t *testing.T) {
 
 func readAll(t *testing.T, folder string) map[string][]byte {
 	t.Helper()
-	files, err := results(folder)
+	files, err := listResults(folder)
 	if err != nil {
 		t.Fatal(err)
 	}

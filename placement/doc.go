@@ -1,10 +1,12 @@
-// Package placement chooses cities for locations, so that as many users as possible reach one within a limit of time.
+// Package placement chooses cities for locations, so that as many users as possible reach
+// one within a latency limit.
 //
-// Guarantees: the same request gives the same plan. Round trips are those of package mesh for places without measured
-// figures. Of choices that serve as many users, Make looks for the one that is nearer to them; see package cover for how good
-// the choice is. No more locations are chosen than add users.
+// Guarantees: the same request gives the same plan. Round trips come from the model of
+// package mesh. Among choices that serve equally many users, Make prefers the nearer one;
+// package cover describes the quality of the choice. It chooses no location that adds no
+// users.
 //
-// Not guaranteed: that a user's own network is as good as the model has it.
+// Not guaranteed: a user's real network may be slower than the model.
 //
-// Requests with more than MaxPoints places of users are solved with those near each other taken together.
+// A request with more than MaxPoints places of users is solved with nearby places merged.
 package placement

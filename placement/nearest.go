@@ -7,67 +7,67 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cover"
 )
 
-// nearest knows the two nearest of the chosen cities for each point of users.
+// nearest tracks the two nearest chosen cities for each point of users.
 type nearest struct {
 	*world
-	chosen        []int   // numbers of cities
-	first, second []int32 // by point: places in chosen; -1 for none
-	near, next    []float64
+	chosen                        []int   // indexes of cities
+	first, second                 []int32 // by point: indexes into chosen, or -1
+	firstDistance, secondDistance []float64
 }
 
 func newNearest(w *world, chosen []int) *nearest {
 	n := &nearest{world: w, chosen: chosen, first: make([]int32, len(w.points)), second: make([]int32, len(w.points)),
-		near: make([]float64, len(w.points)), next: make([]float64, len(w.points))}
+		firstDistance: make([]float64, len(w.points)), secondDistance: make([]float64, len(w.points))}
 	for point := range w.points {
 		n.find(point)
 	}
 	return n
 }
 
-// find looks through all chosen cities.
+// find recomputes a point from all chosen cities.
 func (n *nearest) find(point int) {
 	n.first[point], n.second[point] = -1, -1
-	n.near[point], n.next[point] = math.Inf(1), math.Inf(1)
+	n.firstDistance[point], n.secondDistance[point] = math.Inf(1), math.Inf(1)
 	for at := range n.chosen {
-		n.meet(point, at)
+		n.consider(point, at)
 	}
 }
 
-// meet takes a city into account that was not there before.
-func (n *nearest) meet(point, at int) {
-	switch far := math.Sqrt(apart(&n.cities[n.chosen[at]], &n.points[point])); {
-	case far < n.near[point]:
-		n.second[point], n.next[point] = n.first[point], n.near[point]
-		n.first[point], n.near[point] = int32(at), far
-	case far < n.next[point]:
-		n.second[point], n.next[point] = int32(at), far
+// consider updates a point for one newly chosen city.
+func (n *nearest) consider(point, at int) {
+	switch distance := math.Sqrt(squaredDistance(&n.cities[n.chosen[at]], &n.points[point])); {
+	case distance < n.firstDistance[point]:
+		n.second[point], n.secondDistance[point] = n.first[point], n.firstDistance[point]
+		n.first[point], n.firstDistance[point] = int32(at), distance
+	case distance < n.secondDistance[point]:
+		n.second[point], n.secondDistance[point] = int32(at), distance
 	}
 }
 
-// replaced takes into account that another city stands at that place of chosen.
+// replaced updates all points after the city at an index of chosen has changed.
 func (n *nearest) replaced(at int) {
 	for point := range n.points {
 		if n.first[point] == int32(at) || n.second[point] == int32(at) {
 			n.find(point)
 		} else {
-			n.meet(point, at)
+			n.consider(point, at)
 		}
 	}
 }
 
-// rounds bounds approach: most locations are where they stay after one.
-const rounds = 3
+// maxRounds bounds approach. Most locations stop moving after one round.
+const maxRounds = 3
 
-// approach moves locations nearer to the users, as long as nobody falls out of the limit: many cities may serve the same users
-// within it.
+// approach moves locations nearer to their users without losing any, because many cities may
+// serve the same users within the limit.
 func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) error {
-	for range rounds {
+	for range maxRounds {
 		moved := false
 		for at := len(choice.Keep); at < len(choice.Chosen); at++ {
 			if err := step(len(choice.Chosen), choice.Weight); err != nil {
 				return err
 			}
-			if city := n.better(choice, at); city >= 0 {
+			if city := n.betterCity(choice, at); city >= 0 {
 				choice.Replace(at, city)
 				n.chosen = choice.Chosen
 				n.replaced(at)
@@ -81,43 +81,45 @@ func (n *nearest) approach(choice *cover.Choice, step func(int, float64) error) 
 	return nil
 }
 
-// better is the city that serves all users who need the location at that place of chosen, and is nearest to all users; -1
-// where the location has the best place.
-func (n *nearest) better(choice *cover.Choice, at int) int {
+// betterCity returns the city that minimises the total distance while serving all users that
+// depend on the location at an index of chosen. It returns -1 if that location is already
+// the best.
+func (n *nearest) betterCity(choice *cover.Choice, at int) int {
 	sole := choice.Sole(choice.Chosen[at])
-	others := make([]float64, len(n.points)) // how far the nearest other location is
-	now := 0.0
+	others := make([]float64, len(n.points)) // distance to the nearest other location
+	currentSum := 0.0
 	for point := range n.points {
-		others[point] = n.near[point]
+		others[point] = n.firstDistance[point]
 		if n.first[point] == int32(at) {
-			others[point] = min(n.next[point], 2)
+			others[point] = min(n.secondDistance[point], 2)
 		}
-		now += n.weights[point] * n.near[point]
+		currentSum += n.weights[point] * n.firstDistance[point]
 	}
 	best := -1
-	least := now * (1 - 1e-9) // so that rounding moves nothing
+	bestSum := currentSum * (1 - 1e-9) // a rounding error must not move a location
 	for city := range n.cities {
 		if !choice.Sets[city].Holds(sole) {
 			continue
 		}
 		sum := 0.0
 		for point := range n.points {
-			far := others[point]
-			if straight := apart(&n.cities[city], &n.points[point]); straight < far*far {
-				far = math.Sqrt(straight)
+			distance := others[point]
+			if squared := squaredDistance(&n.cities[city], &n.points[point]); squared < distance*distance {
+				distance = math.Sqrt(squared)
 			}
-			if sum += n.weights[point] * far; sum >= least {
+			if sum += n.weights[point] * distance; sum >= bestSum {
 				break
 			}
 		}
-		if sum < least {
-			best, least = city, sum
+		if sum < bestSum {
+			best, bestSum = city, sum
 		}
 	}
 	return best
 }
 
-// nearestLike finds, of the cities that would bring the same users within the limit as one city, the nearest to these users.
+// nearestLike returns, among the cities that would add the same users as city, the one
+// nearest to them.
 func (w *world) nearestLike(choice *cover.Choice, city int) (best int) {
 	var gained []int
 	for point := range w.points {
@@ -125,17 +127,17 @@ func (w *world) nearestLike(choice *cover.Choice, city int) (best int) {
 			gained = append(gained, point)
 		}
 	}
-	least := math.Inf(1)
+	bestSum := math.Inf(1)
 	for other := range w.cities {
 		if slices.ContainsFunc(gained, func(point int) bool { return !choice.Sets[other].Has(point) }) {
 			continue
 		}
 		sum := 0.0
 		for _, point := range gained {
-			sum += w.weights[point] * math.Sqrt(apart(&w.cities[other], &w.points[point]))
+			sum += w.weights[point] * math.Sqrt(squaredDistance(&w.cities[other], &w.points[point]))
 		}
-		if sum < least {
-			best, least = other, sum
+		if sum < bestSum {
+			best, bestSum = other, sum
 		}
 	}
 	return best

@@ -12,15 +12,15 @@ import (
 
 // Limits of a request.
 const (
-	MaxPoints = 20_000 // places of users that are told apart
-	MaxCities = 10_000 // to choose from
+	MaxPoints = 20_000 // distinct places of users
+	MaxCities = 10_000 // candidate cities
 	MaxBudget = 300    // locations
 )
 
 // Place is where a location is or may be.
 type Place = mesh.Place
 
-// Users are at one place. Their number may be any measure of how much they count.
+// Users is a group of users at one place. Count may be any weight.
 type Users struct {
 	City      string
 	Country   string
@@ -29,16 +29,17 @@ type Users struct {
 	Count     float64
 }
 
-// place is where they are. It has no name, so that it is none of the measured places and equal to no city.
+// place returns the position without a name, so that it matches no measured
+// place and no city.
 func (u Users) place() mesh.Place { return mesh.Place{Latitude: u.Latitude, Longitude: u.Longitude} }
 
 // Request is what to plan.
 type Request struct {
 	Users  []Users
-	Cities []Place       // to choose from
-	Keep   []int         // those of Cities that have a location already, which stays
-	Within time.Duration // the longest round trip that is good
-	Budget int           // locations at most, with those to keep
+	Cities []Place       // the candidates
+	Keep   []int         // indexes of Cities with an existing location that stays
+	Within time.Duration // the longest acceptable round trip
+	Budget int           // the maximum number of locations, including Keep
 }
 
 // Location is a city that the plan has chosen.
@@ -46,10 +47,10 @@ type Location struct {
 	Place
 	Kept  bool
 	Near  float64 // users within the limit to whom no other location is nearer
-	Alone float64 // users within the limit of this location alone
+	Alone float64 // users within the limit of only this location
 }
 
-// Far is users beyond the limit.
+// Far is a group of users beyond the limit.
 type Far struct {
 	Users
 	Nearest   string // the city of the nearest location
@@ -58,72 +59,72 @@ type Far struct {
 
 // Plan is the answer to a request.
 type Plan struct {
-	Users     float64 // all of them
-	Near      float64 // those within the limit
+	Users     float64 // all users
+	Near      float64 // users within the limit
 	Locations []Location
-	Typical   time.Duration // the round trip of the user in the middle
-	Slow      time.Duration // the round trip that 99 of 100 users do not exceed
+	Typical   time.Duration // the median round trip
+	Slow      time.Duration // the 99th percentile
 	Far       []Far         // the slowest first
-	Next      *Place        // where one more location would bring most users within the limit; nil where none would
-	Gain      float64       // how many
+	Next      *Place        // the best city for one more location; nil if none would help
+	Gain      float64       // the users that Next would add
 }
 
-// Step tells how far the work is; an error ends it.
-type Step func(locations int, share float64) error
+// Step receives progress. An error cancels the planning.
+type Step func(locations int, servedFraction float64) error
 
-// Make plans.
+// Make computes a plan.
 func Make(r Request, step Step) (*Plan, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	w := newWorld(r)
-	tell := func(chosen int, weight float64) error { return step(chosen, weight/w.total) }
-	sets, err := w.within(mesh.Reach(r.Within), tell)
+	report := func(chosen int, weight float64) error { return step(chosen, weight/w.total) }
+	sets, err := w.usersWithin(mesh.Reach(r.Within), report)
 	if err != nil {
 		return nil, err
 	}
-	choice, err := cover.Choose(cover.Problem{Weights: w.weights, Sets: sets, Keep: r.Keep, Most: r.Budget}, tell)
+	choice, err := cover.Choose(cover.Problem{Weights: w.weights, Sets: sets, Keep: r.Keep, Budget: r.Budget}, report)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		near := newNearest(w, choice.Chosen)
-		if err := near.approach(choice, tell); err != nil {
+		nearestCities := newNearest(w, choice.Chosen)
+		if err := nearestCities.approach(choice, report); err != nil {
 			return nil, err
 		}
-		if !choice.DropIdle() { // a location that moved may have taken over what only another one had
-			return w.plan(r, choice, near), nil
+		if !choice.DropIdle() { // a moved location may have made another redundant
+			return w.plan(r, choice, nearestCities), nil
 		}
 	}
 }
 
-// RequestError is a request that cannot be answered as it is.
+// RequestError reports an invalid request.
 type RequestError struct{ problem string }
 
 func (e *RequestError) Error() string { return e.problem }
 
 func (r Request) check() error {
-	wrong := func(format string, args ...any) error { return &RequestError{fmt.Sprintf(format, args...)} }
+	invalid := func(format string, args ...any) error { return &RequestError{fmt.Sprintf(format, args...)} }
 	switch {
 	case len(r.Cities) == 0 || len(r.Cities) > MaxCities:
-		return wrong("%d cities to choose from: want 1 to %d", len(r.Cities), MaxCities)
+		return invalid("%d cities to choose from: want 1 to %d", len(r.Cities), MaxCities)
 	case r.Budget < 1 || r.Budget > MaxBudget:
-		return wrong("a budget of %d locations: want 1 to %d", r.Budget, MaxBudget)
+		return invalid("a budget of %d locations: want 1 to %d", r.Budget, MaxBudget)
 	case len(r.Keep) > r.Budget:
-		return wrong("%d locations to keep with a budget of %d: want a budget of at least as many", len(r.Keep), r.Budget)
+		return invalid("%d locations to keep with a budget of %d: want a budget of at least as many", len(r.Keep), r.Budget)
 	case mesh.Reach(r.Within) < 0:
-		return wrong("nobody is within %s of a location: the round trip is at least %s, even in the same city", r.Within, mesh.RoundTrip(Place{ID: "a"}, Place{ID: "b"}))
+		return invalid("nobody is within %s of a location: the round trip is at least %s, even in the same city", r.Within, mesh.RoundTrip(Place{ID: "a"}, Place{ID: "b"}))
 	}
 	for _, u := range r.Users {
 		if u.Count > 0 {
 			return nil
 		}
 	}
-	return wrong("there are no users at any place that is known")
+	return invalid("there are no users at any place that is known")
 }
 
-// plan tells what a choice means.
-func (w *world) plan(r Request, choice *cover.Choice, near *nearest) *Plan {
+// plan converts a choice to a Plan.
+func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearest) *Plan {
 	p := &Plan{Users: w.total, Near: choice.Weight}
 	for at, city := range choice.Chosen {
 		l := Location{Place: r.Cities[city], Kept: at < len(r.Keep)}
@@ -132,7 +133,7 @@ func (w *world) plan(r Request, choice *cover.Choice, near *nearest) *Plan {
 			if sole.Has(point) {
 				l.Alone += weight
 			}
-			if near.first[point] == int32(at) && choice.Sets[city].Has(point) {
+			if nearestCities.first[point] == int32(at) && choice.Sets[city].Has(point) {
 				l.Near += weight
 			}
 		}
@@ -143,7 +144,7 @@ func (w *world) plan(r Request, choice *cover.Choice, near *nearest) *Plan {
 		if len(choice.Chosen) == 0 {
 			break
 		}
-		city := choice.Chosen[near.first[point]]
+		city := choice.Chosen[nearestCities.first[point]]
 		t := mesh.RoundTrip(u.place(), r.Cities[city])
 		trips = append(trips, trip{t, u.Count})
 		if !choice.Sets[city].Has(point) {
@@ -159,13 +160,13 @@ func (w *world) plan(r Request, choice *cover.Choice, near *nearest) *Plan {
 	return p
 }
 
-// trip is the round trip of some users.
+// trip is the round trip of a group of users.
 type trip struct {
 	time  time.Duration
 	users float64
 }
 
-// quantile is the round trip of the user with that number, of trips in order.
+// quantile returns the round trip at a cumulative user count. trips must be sorted.
 func quantile(trips []trip, number float64) (t time.Duration) {
 	for _, trip := range trips {
 		if t = trip.time; number <= trip.users {

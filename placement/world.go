@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cover"
 )
 
-// vector is a point on the sphere of radius 1. The straight distance between two grows with the way on the ground, and takes
-// no trigonometry: a request can have 200 million pairs.
+// vector is a point on the unit sphere. The chord between two points grows with their ground
+// distance and needs no trigonometry, which matters because a request can have 200 million
+// pairs.
 type vector [3]float64
 
 func vectorOf(latitude, longitude float64) vector {
@@ -17,13 +18,13 @@ func vectorOf(latitude, longitude float64) vector {
 	return vector{cosLat * cosLon, cosLat * sinLon, sinLat}
 }
 
-// apart is the square of the straight distance.
-func apart(a, b *vector) float64 {
+// squaredDistance returns the square of the chord between two points.
+func squaredDistance(a, b *vector) float64 {
 	x, y, z := a[0]-b[0], a[1]-b[1], a[2]-b[2]
 	return x*x + y*y + z*z
 }
 
-// world is the users and cities of a request as numbers.
+// world holds the users and cities of a request as vectors.
 type world struct {
 	users   []Users // merged
 	points  []vector
@@ -45,12 +46,12 @@ func newWorld(r Request) *world {
 	return w
 }
 
-// within gives for each city the users that are no farther away than that many kilometres.
-func (w *world) within(km float64, step func(int, float64) error) ([]cover.Set, error) {
-	most := 4.0 // to the other side
+// usersWithin returns, for each city, the users within a distance in kilometres.
+func (w *world) usersWithin(km float64, step func(int, float64) error) ([]cover.Set, error) {
+	limit := 4.0 // the squared diameter
 	if angle := km / mesh.EarthRadiusKM; angle < math.Pi {
-		straight := 2 * math.Sin(angle/2)
-		most = straight * straight
+		chord := 2 * math.Sin(angle/2)
+		limit = chord * chord
 	}
 	sets := make([]cover.Set, len(w.cities))
 	for i := range w.cities {
@@ -61,7 +62,7 @@ func (w *world) within(km float64, step func(int, float64) error) ([]cover.Set, 
 		}
 		sets[i] = cover.NewSet(len(w.points))
 		for point := range w.points {
-			if apart(&w.cities[i], &w.points[point]) <= most {
+			if squaredDistance(&w.cities[i], &w.points[point]) <= limit {
 				sets[i].Add(point)
 			}
 		}
@@ -69,14 +70,14 @@ func (w *world) within(km float64, step func(int, float64) error) ([]cover.Set, 
 	return sets, nil
 }
 
-// firstCell is the size of the cells, in degrees, with which merge begins: 5 km, which is less than 0.1 ms.
+// firstCell is the initial grid size of merge, in degrees. That is 5 km, or less than 0.1 ms.
 const firstCell = 0.05
 
-// merge adds up the users at one place, in the order in which the places come first. Where that leaves too many places, those
-// in one cell of a grid count as one, which is where most of its users are. Places without users are left out.
-func merge(users []Users, most int) []Users {
+// merge sums the users at each place, in order of first appearance, and drops empty places.
+// If too many places remain, it merges those in one grid cell into the one with most users.
+func merge(users []Users, limit int) []Users {
 	merged := mergeBy(users, func(u Users) [2]float64 { return [2]float64{u.Latitude, u.Longitude} })
-	for cell := firstCell; len(merged) > most; cell *= 2 {
+	for cell := firstCell; len(merged) > limit; cell *= 2 {
 		merged = mergeBy(merged, func(u Users) [2]float64 {
 			return [2]float64{math.Floor(u.Latitude / cell), math.Floor(u.Longitude / cell)}
 		})
@@ -86,7 +87,7 @@ func merge(users []Users, most int) []Users {
 
 func mergeBy(users []Users, key func(Users) [2]float64) (out []Users) {
 	at := map[[2]float64]int{}
-	var largest []float64 // by place in out: the count whose place it has
+	var largest []float64 // by index in out: the count of the group that gives it its position
 	for _, u := range users {
 		if u.Count <= 0 {
 			continue

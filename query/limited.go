@@ -11,45 +11,46 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limited is a snapshot that shows a caller some documents of a collection only. Queries over it ask the conditions
-// themselves, so that indexes are used for them; the snapshot does not rely on that.
+// Limited is a snapshot that shows a caller only some documents. Queries add its conditions
+// as filters so that they can use indexes, but the snapshot enforces them regardless.
 type Limited interface {
 	rows.Snapshot
-	// All says that a collection is shown as it is. Plans with another one tell no estimates, as these are about all there is.
+	// All reports whether a collection is fully visible. Plans over other collections omit
+	// estimates, which would reveal hidden documents.
 	All(c *rows.Collection) bool
-	// Shape is equal for callers for whom plans are the same.
+	// Shape returns a key that is equal for callers that can share plans.
 	Shape() string
-	// Parameters are those of conditions, an object of values by names that no query can have.
+	// Parameters returns the bind values of the conditions, under names that no query can use.
 	Parameters() value.Value
-	// Conditions that the documents of a collection fulfil which are shown: all of one of the lists. Nil for none.
+	// Conditions returns a disjunction of conjunctions that every visible document satisfies, or nil.
 	Conditions(c *rows.Collection) [][]predicate.Part
 }
 
-// parameters adds those of conditions to the ones of a query.
-func parameters(bind value.Value, of Limited) value.Value {
-	more := of.Parameters()
+// parameters adds the bind values of the conditions to those of a query.
+func parameters(bind value.Value, snapshot Limited) value.Value {
+	extra := snapshot.Parameters()
 	if bind.Len() == 0 {
-		return more
+		return extra
 	}
-	for _, m := range more.Members() {
+	for _, m := range extra.Members() {
 		bind = bind.With(m.Name, m.Value)
 	}
 	return bind
 }
 
-// limiter puts conditions behind the loops of a checked query.
+// limiter inserts the conditions as filters after the loops of a checked query.
 type limiter struct {
-	in   Limited
-	next int // the ID of the next variable
+	snapshot Limited
+	next     int // the ID of the next variable
 }
 
-// limit makes the plan of a checked query one for a caller. How many goroutines read a collection depends on all there is, so
-// that a profile is of a plan with one.
-func limit(q *check.Checked, in Limited, to *plan.Config, profile bool) *ast.Query {
-	if slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(c *rows.Collection) bool { return !in.All(c) }) {
-		to.Untold, to.ParallelFrom, to.Parallel = true, 1, to.Parallel && !profile
+// limit rewrites a checked query for a restricted caller. A profiled query runs on one goroutine, because the degree of
+// parallelism would reveal the collection's size.
+func limit(q *check.Checked, snapshot Limited, cfg *plan.Config, profile bool) *ast.Query {
+	if slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(c *rows.Collection) bool { return !snapshot.All(c) }) {
+		cfg.Untold, cfg.ParallelFrom, cfg.Parallel = true, 1, cfg.Parallel && !profile // Untold omits the estimates
 	}
-	l := &limiter{in: in, next: q.Variables}
+	l := &limiter{snapshot: snapshot, next: q.Variables}
 	body := ast.RewriteBlock(q.Query.Body, func(e ast.Expr) ast.Expr {
 		s, ok := e.(*ast.Subquery)
 		if !ok {
@@ -68,8 +69,8 @@ func (l *limiter) block(b *ast.Block) *ast.Block {
 	for _, o := range b.Ops {
 		out.Ops = append(out.Ops, o)
 		if loop, ok := o.(*ast.For); ok {
-			if of, ok := loop.In.(*ast.CollectionRef); ok {
-				if cond := l.condition(loop, of.Collection.Name); cond != nil {
+			if ref, ok := loop.In.(*ast.CollectionRef); ok {
+				if cond := l.condition(loop, ref.Collection.Name); cond != nil {
 					out.Ops = append(out.Ops, &ast.Filter{Pos: loop.Pos, Cond: cond})
 				}
 			}
@@ -81,18 +82,18 @@ func (l *limiter) block(b *ast.Block) *ast.Block {
 	return out
 }
 
-// condition gives what is asked of the documents of a loop, nil for nothing.
+// condition returns the filter for the documents of a loop, or nil.
 func (l *limiter) condition(loop *ast.For, name string) (out ast.Expr) {
-	c, ok := l.in.Collection(name)
+	c, ok := l.snapshot.Collection(name)
 	if !ok {
 		return nil
 	}
-	for _, list := range l.in.Conditions(c) {
-		var whole ast.Expr
+	for _, list := range l.snapshot.Conditions(c) {
+		var conjunction ast.Expr
 		for _, part := range list {
-			whole = join(loop.Pos, ast.OpAnd, whole, l.part(loop, part))
+			conjunction = join(loop.Pos, ast.OpAnd, conjunction, l.part(loop, part))
 		}
-		out = join(loop.Pos, ast.OpOr, out, whole)
+		out = join(loop.Pos, ast.OpOr, out, conjunction)
 	}
 	return out
 }
@@ -104,7 +105,7 @@ func join(pos ast.Pos, op ast.Op, l, r ast.Expr) ast.Expr {
 	return &ast.Binary{Pos: pos, Op: op, L: l, R: r}
 }
 
-// part writes a condition out for the variable of a loop, with variables of its own.
+// part instantiates a condition for the variable of a loop.
 func (l *limiter) part(loop *ast.For, part predicate.Part) ast.Expr {
 	return ast.Rewrite(part.Expr, func(e ast.Expr) ast.Expr {
 		switch e := e.(type) {
@@ -119,20 +120,21 @@ func (l *limiter) part(loop *ast.For, part predicate.Part) ast.Expr {
 	})
 }
 
-// expansion gives an expansion variables of its own: a condition may stand in a query more than once.
+// expansion gives an expansion fresh variables, because a condition may occur several times
+// in a query.
 func (l *limiter) expansion(e *ast.Expansion) ast.Expr {
-	to, by := *e, map[*ast.Variable]ast.Expr{}
-	for _, v := range []**ast.Variable{&to.Current, &to.Element} {
+	clone, replacements := *e, map[*ast.Variable]ast.Expr{}
+	for _, v := range []**ast.Variable{&clone.Current, &clone.Element} {
 		if old := *v; old != nil {
 			*v = &ast.Variable{Name: old.Name, ID: l.next, Internal: old.Internal}
 			l.next++
-			by[old] = &ast.Ref{Pos: e.Pos, Name: old.Name, Var: *v}
+			replacements[old] = &ast.Ref{Pos: e.Pos, Name: old.Name, Var: *v}
 		}
 	}
-	for _, part := range []*ast.Expr{&to.Filter, &to.Offset, &to.Count, &to.Return, &to.Then} {
+	for _, part := range []*ast.Expr{&clone.Filter, &clone.Offset, &clone.Count, &clone.Return, &clone.Then} {
 		if *part != nil {
-			*part = ast.Substitute(*part, by)
+			*part = ast.Substitute(*part, replacements)
 		}
 	}
-	return &to
+	return &clone
 }

@@ -19,6 +19,7 @@ import (
 func TestMemoryIsLimited(t *testing.T) {
 	t.Parallel()
 	const limit = 4 << 20
+	b := newBed(t, query.Limits{}).fill(3000, 2000)
 	for _, text := range []string{
 		"FOR d IN c SORT d.text, d.n RETURN d",
 		"FOR d IN c RETURN d",
@@ -32,7 +33,6 @@ func TestMemoryIsLimited(t *testing.T) {
 		"FOR i IN 1..100000000 COLLECT AGGREGATE u = UNIQUE(i) RETURN LENGTH(u)",
 		"FOR d IN c FOR e IN c WINDOW {preceding: 1} AGGREGATE m = MAX(d.text) RETURN m",
 	} {
-		b := newBed(t, query.Limits{}).fill(3000, 2000)
 		r := b.request(text)
 		r.Options.MemoryLimit = limit
 		x, err := b.engine.Start(context.Background(), r)

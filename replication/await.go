@@ -5,26 +5,25 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Unmet is why a Want does not hold: the locations that it waits for.
+// Unmet is the error of a Want (a condition on the progress of replication) that does not hold. It names the locations that are missing.
 type Unmet struct {
 	Locations []string
-	AgeMs     int64 // of the oldest copy of their logs here, -1 when one was never known; only for Want.Fresh
+	AgeMs     int64 // age of the oldest local copy of their logs, or -1 if unknown; only for Want.Fresh
 	cause     error
 }
 
 func (u *Unmet) Error() string { return "other locations have not answered: " + u.cause.Error() }
 
-// Unwrap gives what ended the wait.
+// Unwrap returns the error that ended the wait.
 func (u *Unmet) Unwrap() error { return u.cause }
 
 // errStopped ends waits when the runner stops.
 var errStopped = errors.New("replication of the fabric has stopped")
 
-// Await waits until what is wanted holds. When the context ends before, the error is an *Unmet.
+// Await blocks until w holds. If the context ends first, the error is an *Unmet.
 func (r *Runner) Await(ctx context.Context, w Want) error {
 	id := r.waits.Add(1)
 	met := make(chan struct{})
@@ -56,7 +55,7 @@ func (r *Runner) Await(ctx context.Context, w Want) error {
 // unmet names the locations that a want still waits for.
 func (r *Runner) unmet(lacks []Lack, cause error) *Unmet {
 	u := &Unmet{cause: cause}
-	_, members := fabric.Standing(r.cfg.Fabric)
+	_, members := r.cfg.Fabric.Membership()
 	for _, l := range lacks {
 		if l.Origin != 0 {
 			u.Locations = append(u.Locations, nameOf(members, l.Origin))
@@ -75,8 +74,8 @@ func nameOf(members member.Table, o clock.Origin) string {
 	return o.String()
 }
 
-// tellMet wakes the caller that waits for a want.
-func (r *Runner) tellMet(e Met) {
+// notifyMet wakes the caller that waits for a want.
+func (r *Runner) notifyMet(e Met) {
 	if met := r.met[e.ID]; met != nil {
 		close(met)
 		delete(r.met, e.ID)

@@ -1,108 +1,110 @@
 package replication
 
-// Spans of beats, in milliseconds.
+// Intervals of beats, in milliseconds.
 const (
-	beatSteady = 100   // of silence on a busy link, until a beat
-	beatBehind = 250   // between beats on a link over which entries pass all the time
-	steadyFor  = 1000  // a link is busy for so long after it has carried steadyBatches within this span
-	beatRest   = 2000  // between beats on other links in a fabric at rest, else beatIdle
-	wholeEvery = 10000 // between whole vectors
-	wholeSoon  = 1000  // the same while evictions are under way, for which locations must know who has what
+	beatSteady             = 100   // silence on a busy link before a beat
+	beatBehind             = 250   // between beats on a link that carries entries continuously
+	steadyWindow           = 1000  // window for steadyBatches, and how long a link then counts as busy
+	beatQuiescent          = 2000  // between beats in a quiescent fabric; beatIdle applies otherwise
+	fullVectorInterval     = 10000 // between full vectors
+	evictionVectorInterval = 1000  // between full vectors during evictions, which need to know what each member has
 )
 
-// steadyBatches are how many batches make a link busy. With fewer, beats would be most of what it carries.
+// steadyBatches is the number of batches that make a link busy. With fewer, beats would be
+// most of its traffic.
 const steadyBatches = 5
 
-// beats is what passes between two neighbours in a fabric with planned links, in
-// place of heartbeats.
+// beats is the state of the beats to one neighbour. Beats replace heartbeats in a fabric with planned links, where each member
+// links to only a few neighbours. They carry claims, the members' summaries of their progress (claims.go).
 type beats struct {
-	within   int64 // after so many milliseconds the peer says something again
-	promised int64 // the same that the peer was told
-	sentAt   int64 // when entries were last sent
-	batches  int   // sent since countAt
-	countAt  int64
-	busyTill int64
-	wholeAt  int64 // when the whole vector was last sent
-	hurry    bool  // there are claims to be passed on at once
-	confirm  bool  // the peer waits to hear that its list of logs came
+	within       int64 // milliseconds within which the peer promised its next beat
+	promised     int64 // milliseconds within which this location promised the peer its next beat
+	sentAt       int64 // when entries were last sent
+	batches      int   // batches sent since countAt
+	countAt      int64
+	busyUntil    int64
+	fullVectorAt int64 // when the full vector was last sent
+	urgent       bool  // claims must be forwarded immediately
+	confirm      bool  // the peer awaits confirmation of its follow list
 }
 
-// nextBeat is when the next beat to a ready peer is due.
+// nextBeat returns when the next beat to a ready peer is due.
 func nextBeat(m *Machine, p *peer) int64 {
 	b := &p.beats
 	switch {
-	case b.hurry, b.confirm:
+	case b.urgent, b.confirm:
 		return p.beatAt + beatEager
-	case m.now.Mono < b.busyTill:
+	case m.now.Mono < b.busyUntil:
 		return min(max(p.beatAt, b.sentAt)+beatSteady, p.beatAt+beatBehind)
 	}
-	return p.beatAt + min(b.promised, calm(m))
+	return p.beatAt + min(b.promised, idleBeatInterval(m))
 }
 
-// carried notes that a batch was sent to a peer.
-func carried(m *Machine, p *peer) {
+// recordBatchSent counts a batch to a peer, and marks the link busy if batches are frequent.
+func recordBatchSent(m *Machine, p *peer) {
 	b, now := &p.beats, m.now.Mono
-	if now-b.countAt >= steadyFor {
+	if now-b.countAt >= steadyWindow {
 		b.batches, b.countAt = 0, now
 	}
 	b.sentAt = now
 	if b.batches++; b.batches < steadyBatches || m.cfg.OneProcess {
 		return
 	}
-	if now >= b.busyTill {
+	if now >= b.busyUntil {
 		m.beatsAt = 0
 	}
-	b.batches, b.countAt, b.busyTill = 0, now, now+steadyFor
+	b.batches, b.countAt, b.busyUntil = 0, now, now+steadyWindow
 }
 
-// calm is the time between beats on a link that is not busy.
-func calm(m *Machine) int64 {
-	if rested(m) {
-		return beatRest
+// idleBeatInterval returns the time between beats on a link that is not busy.
+func idleBeatInterval(m *Machine) int64 {
+	if quiescent(m) {
+		return beatQuiescent
 	}
 	return paced(m, beatIdle)
 }
 
-// rested tells that nothing changes in the fabric, and nobody waits for what others claim.
-func rested(m *Machine) bool { return sparse(m) && m.progress.Quiet && len(m.wants.list) == 0 }
+// quiescent reports whether nothing changes in the fabric and no caller waits for claims.
+func quiescent(m *Machine) bool { return sparse(m) && m.progress.Quiet && len(m.wants.list) == 0 }
 
-// beatTo tells a neighbour that this location lives, what it was asked, and the
-// claims of others that it waits for.
-func beatTo(m *Machine, p *peer) {
+// sendBeat sends a neighbour proof of liveness, the answer to its request, and pending claims.
+func sendBeat(m *Machine, p *peer) {
 	b := &p.beats
-	span := int64(wholeEvery)
+	vectorInterval := int64(fullVectorInterval)
 	if len(m.evict.leaving) > 0 {
-		span = wholeSoon
+		vectorInterval = evictionVectorInterval
 	}
 	changed := p.beatVer != m.assess.version
-	whole := p.eager.answer || changed && (m.now.Mono < p.eager.until || m.now.Mono-b.wholeAt >= span)
-	b.promised = calm(m)
-	if m.now.Mono < b.busyTill {
+	fullVector := p.eager.answer || changed && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
+	b.promised = idleBeatInterval(m)
+	if m.now.Mono < b.busyUntil {
 		b.promised = beatSteady
 	}
 	msg := Beat{
 		Wall: m.now.Wall, Mono: m.now.Mono, Echo: -1, Credit: p.in.credit(), Within: uint32(b.promised), Follows: p.out.version,
-		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: whole, Claims: claimsFor(m, p),
+		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
 	}
 	if p.heard.mono >= 0 {
 		msg.Echo, msg.Held = p.heard.mono, m.now.Mono-p.heard.at
 	}
-	if whole {
-		msg.Vector, b.wholeAt, p.beatVer = m.progress.Vector, m.now.Mono, m.assess.version
+	if fullVector {
+		msg.Vector, b.fullVectorAt, p.beatVer = m.progress.Vector, m.now.Mono, m.assess.version
 	}
-	p.beatAt, b.hurry, b.confirm = m.now.Mono, false, false
+	p.beatAt, b.urgent, b.confirm = m.now.Mono, false, false
 	m.send(p, msg)
 }
 
-// soonDue tells whether a beat can go a little earlier, with those to others: a location with many neighbours then has less often something to do.
-func soonDue(m *Machine, p *peer) bool {
+// dueSoon reports whether a beat may be sent early, together with others. Batching reduces
+// the wakeups of a location with many neighbours.
+func dueSoon(m *Machine, p *peer) bool {
 	due := m.beatDue(p)
 	return !p.eager.asking && m.now.Mono >= due-(due-p.beatAt)/4
 }
 
-// calmAfterBeat tells that a beat has brought nothing to act upon before the machine wants to be called. With many neighbours most are so.
-func calmAfterBeat(m *Machine) bool {
-	return sparse(m) && m.now.Mono < m.sleep && !m.routes.heardAgain && !m.unsent && !m.routes.telling &&
+// idleAfterBeat reports whether a beat left nothing to do before the next scheduled wakeup.
+// That is true of most beats when there are many neighbours.
+func idleAfterBeat(m *Machine) bool {
+	return sparse(m) && m.now.Mono < m.sleep && !m.routes.heardAgain && !m.unsent && !m.routes.followsPending &&
 		(len(m.wants.list) == 0 || !m.wants.dirty)
 }
 
@@ -112,7 +114,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		onClaim(m, &b.Claims[i])
 	}
 	if b.Mono <= p.heard.mono {
-		return // overtaken, or came twice
+		return // reordered or duplicated
 	}
 	if b.Whole {
 		if !m.ownLogHolds(p, b.Vector.At(m.cfg.Self)) {
@@ -123,8 +125,8 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		m.sleep = 0
 	}
 	p.heard.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
-	p.beats.within, p.follows.taken = max(int64(b.Within), beatSteady), b.Follows
-	m.routes.telling = m.routes.telling || p.follows.taken != p.follows.version && !b.Joining && (m.routes.tellAt == 0 || m.now.Mono >= followsDue(m, p))
+	p.beats.within, p.follows.confirmed = max(int64(b.Within), beatSteady), b.Follows
+	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
 	m.routes.heardAgain = m.routes.heardAgain || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
@@ -132,7 +134,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	if o := m.known(p.origin); o != nil && !p.joining {
 		o.said.at = m.now.Mono
 		if b.Echo >= p.opened && b.Echo <= m.now.Mono {
-			o.fresh.heard(answered{b.Echo, b.End})
+			o.fresh.heard(logEnd{b.Echo, b.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 			m.wants.dirty = true
 		}

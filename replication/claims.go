@@ -7,45 +7,45 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// In a fabric with planned links members do not tell all others their vectors.
-// Once a second each makes a claim, which goes down the tree of its log. Claims
-// are passed on as they are, never merged: a location that speaks for others
+// In a fabric with planned links (a sparse one), members do not broadcast their vectors. Once a second each
+// member makes a claim, a summary of its progress that travels down the tree of its log.
+// Relays forward claims unchanged and never merge them: a location that spoke for others
 // would have to prove that the receiver holds all of their logs, not only its own.
 
-// Spans of claims, in milliseconds.
+// Intervals of claims, in milliseconds.
 const (
-	claimEvery = 1000
-	claimRest  = 5000 // the same in a fabric at rest
-	claimSoon  = 50   // the same while somebody waits for answers
-	askEvery   = 500  // until the members are asked again; twice as long each time, up to claimRest
-	lagSpan    = 1000 // that a log is behind the others before it is told apart
+	claimInterval     = 1000
+	claimIdleInterval = 5000 // between claims in a quiescent fabric
+	claimFastInterval = 50   // between claims while a caller waits for answers
+	askInterval       = 500  // before members are asked again; doubles up to claimIdleInterval
+	lagSpan           = 1000 // lag beyond which a claim lists a log separately
 )
 
 const (
-	mostLags    = 8  // logs that a claim tells apart
-	mostAnswers = 8  // that a claim gives
-	mostMoments = 16 // of questions that are remembered
-	mostSteps   = 64 // points of a log that can become stable
+	maxLags             = 8  // logs that a claim lists separately
+	maxAnswers          = 8  // answers in one claim
+	maxQuestions        = 16 // own questions that are remembered
+	maxStableCandidates = 64 // candidate stable points per log
 )
 
-// claims is what this location says of itself, and what others ask it.
+// claims holds this location's own claim and the questions of other members.
 type claims struct {
-	own      Claim
-	at       int64 // when the last one was made
-	askAt    int64 // when the members are to be asked, while there are wants
-	askedFor int   // how often they were asked since the last want began
-	asked    []int64
-	answers  []Answer    // the newest last; claims repeat them, as a relay may pass on a later claim alone
-	owed     bool        // one of them is in no claim yet
-	answerAt int64       // when the last question came
-	rows     []clock.Row // of the last summary, for the next one
-	due      []*Claim    // of the last beat, likewise
-	heard    bool        // others make claims
+	own           Claim
+	at            int64 // when the last claim was made
+	askAt         int64 // when to ask the members next, while callers wait for answers (wants)
+	timesAsked    int   // times the members were asked since the last want began
+	questionTimes []int64
+	answers       []Answer    // newest last; repeated in claims because a relay may forward only the latest
+	answerPending bool        // an answer is waiting to be sent
+	answerAt      int64       // when the last question came
+	rows          []clock.Row // buffer reused by summary
+	due           []*Claim    // buffer reused by claimsFor
+	heard         bool        // a claim of another member has arrived
 }
 
-// had is up to where a log is applied here, or its author has vouched that it
-// stamps nothing: at first nothing up to when it joined.
-func had(m *Machine, o *origin) clock.Time {
+// completeThrough returns the time up to which a log is applied here or its author has guaranteed (vouched) that it has no further
+// entries. The lower bound is the time at which the author joined.
+func completeThrough(m *Machine, o *origin) clock.Time {
 	t := max(o.said.vouched, o.joined)
 	if sparse(m) {
 		t = max(t, m.progress.Vector.At(o.id))
@@ -53,15 +53,15 @@ func had(m *Machine, o *origin) clock.Time {
 	return t
 }
 
-// summary gives a time up to which all logs are applied here, but for a few that
-// are far behind.
+// summary returns a time up to which all logs are applied here, except for the listed ones
+// that lag far behind.
 func summary(m *Machine) (floor clock.Time, lags []clock.Row) {
 	rows := m.claims.rows[:0]
 	for _, o := range m.origins {
 		if o.id == m.cfg.Self {
 			rows = append(rows, clock.Row{Origin: o.id, Time: m.progress.Vouched})
 		} else if counted(o) {
-			rows = append(rows, clock.Row{Origin: o.id, Time: had(m, o)})
+			rows = append(rows, clock.Row{Origin: o.id, Time: completeThrough(m, o)})
 		}
 	}
 	m.claims.rows = rows
@@ -69,34 +69,34 @@ func summary(m *Machine) (floor clock.Time, lags []clock.Row) {
 		return 0, nil
 	}
 	slices.SortFunc(rows, func(a, b clock.Row) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Origin, b.Origin)) })
-	most := min(mostLags, len(rows)-1)
-	for len(lags) < most && rows[len(lags)].Time.Plus(lagSpan) < rows[most].Time {
+	limit := min(maxLags, len(rows)-1)
+	for len(lags) < limit && rows[len(lags)].Time.Plus(lagSpan) < rows[limit].Time {
 		lags = append(lags, rows[len(lags)])
 	}
-	return whole(rows[len(lags)].Time), lags
+	return truncateToMillis(rows[len(lags)].Time), lags
 }
 
-// whole cuts a time to milliseconds.
-func whole(t clock.Time) clock.Time { return clock.TimeOf(t.Millis()) }
+// truncateToMillis drops the logical part of a time.
+func truncateToMillis(t clock.Time) clock.Time { return clock.TimeOf(t.Millis()) }
 
-// claimDue is when the next own claim is to be made.
+// claimDue returns when this location makes its next claim.
 func claimDue(m *Machine) int64 {
 	c := &m.claims
-	due := c.at + paced(m, claimEvery)
-	if rested(m) {
-		due = c.at + claimRest
+	due := c.at + paced(m, claimInterval)
+	if quiescent(m) {
+		due = c.at + claimIdleInterval
 	}
-	if c.owed {
-		due = min(due, c.at+claimSoon)
+	if c.answerPending {
+		due = min(due, c.at+claimFastInterval)
 	}
 	if len(m.wants.list) > 0 {
-		due = min(due, max(c.at+claimSoon, c.askAt))
+		due = min(due, max(c.at+claimFastInterval, c.askAt))
 	}
 	return due
 }
 
-// makeClaim makes an own claim when it is due; true when it did, and so has read
-// what is durable.
+// makeClaim makes this location's claim if one is due. It reports whether it did, in which
+// case it has also read the durable progress.
 func makeClaim(m *Machine) bool {
 	c := &m.claims
 	if !sparse(m) || m.joining() || m.sink.active || m.now.Mono < claimDue(m) {
@@ -105,46 +105,46 @@ func makeClaim(m *Machine) bool {
 	if m.observe(m.store.Progress()); m.rejected.Reason != 0 {
 		return true
 	}
-	if m.now.Mono-c.answerAt >= claimRest {
+	if m.now.Mono-c.answerAt >= claimIdleInterval {
 		c.answers = nil
 	}
 	own := Claim{
-		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: whole(m.progress.Vouched), Moment: m.now.Mono,
+		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: truncateToMillis(m.progress.Vouched), Moment: m.now.Mono,
 		Feature: m.cfg.Feature, Answers: c.answers,
 	}
-	if m.progress.Founders == nil { // else nothing is said of logs that are not known here
+	if m.progress.Founders == nil { // unknown founders may have logs that the summary would miss
 		own.Floor, own.Lags = summary(m)
-		own.Newest = whole(m.progress.Vector.Newest()).Plus(1)
+		own.Newest = truncateToMillis(m.progress.Vector.Newest()).Plus(1)
 	}
 	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.askAt; own.Ask {
-		c.askAt, c.askedFor = m.now.Mono+min(int64(askEvery)<<min(c.askedFor, 4), claimRest), c.askedFor+1
-		c.asked = append(c.asked[max(0, len(c.asked)-mostMoments+1):], m.now.Mono)
+		c.askAt, c.timesAsked = m.now.Mono+min(int64(askInterval)<<min(c.timesAsked, 4), claimIdleInterval), c.timesAsked+1
+		c.questionTimes = append(c.questionTimes[max(0, len(c.questionTimes)-maxQuestions+1):], m.now.Mono)
 	}
-	passClaim(m, m.origin(m.cfg.Self), own.Ask, own.newAnswers(&c.own))
-	c.own, c.at, c.owed = own, m.now.Mono, false
+	forwardClaim(m, m.origin(m.cfg.Self), own.Ask, own.newAnswers(&c.own))
+	c.own, c.at, c.answerPending = own, m.now.Mono, false
 	forgetDeps(m)
 	return true
 }
 
-// passClaim passes a new claim on with the next beat. A question goes at once, and so does an answer on its way to the member that asked: else
-// each question would cost a message for every pair of members.
-func passClaim(m *Machine, author *origin, asks bool, answers []Answer) {
+// forwardClaim queues a new claim for the next beat. Only questions, and answers on the path
+// to the member that asked, are sent immediately. Otherwise each question would cost a
+// message for every pair of members.
+func forwardClaim(m *Machine, author *origin, asks bool, answers []Answer) {
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
 		if asks || slices.ContainsFunc(answers, func(a Answer) bool { return leadsTo(m, author.id, p, a.To) }) {
-			p.beats.hurry, m.sleep, m.beatsAt = true, 0, 0
+			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0
 		}
 	})
 }
 
-// leadsTo tells whether a log reaches a member by way of a peer, as far as the plan says.
+// leadsTo reports whether the plan routes a log to a member through a peer.
 func leadsTo(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
 	plan := m.routes.plan
 	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.Through(log, to, p.origin)
 }
 
-// claimsFor lists the claims that a peer has not been told, of the authors whose
-// logs it follows here.
+// claimsFor returns the unsent claims of the authors whose logs a peer follows here.
 func claimsFor(m *Machine, p *peer) []Claim {
 	due := m.claims.due[:0]
 	for i := range p.out.feeds {
@@ -171,8 +171,8 @@ func claimsFor(m *Machine, p *peer) []Claim {
 	return out
 }
 
-// onClaim takes a claim, whichever way it came. Order does not matter: an old
-// one is weak, never wrong.
+// onClaim handles a claim from any path. Order does not matter, because an old claim is
+// weaker than a new one but never wrong.
 func onClaim(m *Machine, c *Claim) {
 	o := m.known(c.Author)
 	if o == nil || o.id == m.cfg.Self || !c.after(&o.said.passing) {
@@ -181,14 +181,14 @@ func onClaim(m *Machine, c *Claim) {
 	m.claims.heard, o.said.at = true, m.now.Mono
 	answers := c.newAnswers(&o.said.passing)
 	o.said.passing = *c
-	passClaim(m, o, c.Ask, answers)
+	forwardClaim(m, o, c.Ask, answers)
 	if !counted(o) {
 		return
 	}
 	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
 	for _, a := range answers {
-		if a.To == m.cfg.Self && slices.Contains(m.claims.asked, a.Moment) {
-			o.fresh.heard(answered{a.Moment, c.End})
+		if a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, a.Moment) {
+			o.fresh.heard(logEnd{a.Moment, c.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
 	}
@@ -197,15 +197,15 @@ func onClaim(m *Machine, c *Claim) {
 	}
 }
 
-// answer has the next claims say that a question came.
+// answer adds the answer to a question to the next claims.
 func answer(m *Machine, a Answer) {
 	c := &m.claims
 	others := slices.DeleteFunc(slices.Clone(c.answers), func(b Answer) bool { return b.To == a.To }) // earlier claims share the list
-	c.answers = append(others[max(0, len(others)-mostAnswers+1):], a)
-	c.owed, c.answerAt, m.sleep, m.beatsAt = true, m.now.Mono, 0, 0
+	c.answers = append(others[max(0, len(others)-maxAnswers+1):], a)
+	c.answerPending, c.answerAt, m.sleep, m.beatsAt = true, m.now.Mono, 0, 0
 }
 
-// newAnswers are those that an earlier claim of the same author did not give.
+// newAnswers returns the answers that an earlier claim of the same author did not contain.
 func (c *Claim) newAnswers(before *Claim) (answers []Answer) {
 	for _, a := range c.Answers {
 		if !slices.Contains(before.Answers, a) {
@@ -215,15 +215,14 @@ func (c *Claim) newAnswers(before *Claim) (answers []Answer) {
 	return answers
 }
 
-// after tells whether a claim was made after another one of the same author. The
-// clock of the log may stand still; at each start of a process it goes on above
-// where it was.
+// after reports whether c was made after d, a claim of the same author. Moment breaks ties
+// because the log's clock may stand still. A restart always advances that clock.
 func (c *Claim) after(d *Claim) bool {
 	return c.Vouched > d.Vouched || c.Vouched == d.Vouched && c.Moment > d.Moment
 }
 
-// answers tells whether a neighbour has said to have w.
-func answers(m *Machine, o *origin, w clock.Vector) bool {
+// neighbourHolds reports whether a neighbour's last vector covers w.
+func neighbourHolds(m *Machine, o *origin, w clock.Vector) bool {
 	if !sparse(m) {
 		return false
 	}
@@ -231,7 +230,7 @@ func answers(m *Machine, o *origin, w clock.Vector) bool {
 	return p != nil && m.covered(&claim{vector: p.heard.vector}, w)
 }
 
-// claimed is up to where the author of a claim had a log.
+// claimed returns the time up to which the author of a claim had a log.
 func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 	if c.floor == 0 {
 		return c.vector.At(log)
@@ -247,9 +246,8 @@ func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 	return c.floor
 }
 
-// least is the time up to which the author of a claim had all logs. A member that
-// joined later may be one that it had not heard of, since a log that it lacked
-// may have said so: then the claim says nothing of the member's log.
+// least returns the time up to which the author of a claim had all logs. The author may not
+// know of members that joined later, so the claim says nothing about their logs.
 func (c *claim) least() clock.Time {
 	t := c.floor
 	for _, lag := range c.lags {
@@ -258,7 +256,7 @@ func (c *claim) least() clock.Time {
 	return t
 }
 
-// lowerToFloors lowers what may be stable to what the members claim by times.
+// lowerToFloors lowers a candidate stable vector to the floors that members have claimed.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {
@@ -291,28 +289,28 @@ func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	return v[:n]
 }
 
-// steps are times of entries in a log, up to its end here. What all members have
-// is told by times at which there may be no entry, but the stable point is one.
-type steps []clock.Time
+// stableCandidates are times of entries in a log, in order. Members claim times at which a
+// log may have no entry, but a stable point must be an entry.
+type stableCandidates []clock.Time
 
-// note adds the end of the log. When there are many, every second one goes: what
-// is stable then grows in larger steps.
-func (s *steps) note(t clock.Time) {
+// add appends the end of the log. A full list drops every second time, so the stable point
+// then advances in larger steps.
+func (s *stableCandidates) add(t clock.Time) {
 	old := *s
 	if len(old) > 0 && t <= old[len(old)-1] {
 		return
 	}
-	if len(old) == mostSteps {
-		for i := range mostSteps / 2 {
+	if len(old) == maxStableCandidates {
+		for i := range maxStableCandidates / 2 {
 			old[i] = old[2*i+1]
 		}
-		old = old[:mostSteps/2]
+		old = old[:maxStableCandidates/2]
 	}
 	*s = append(old, t)
 }
 
-// upTo is the last of them that is not above a time, zero without one.
-func (s steps) upTo(t clock.Time) clock.Time {
+// upTo returns the latest candidate that is not after t, or zero.
+func (s stableCandidates) upTo(t clock.Time) clock.Time {
 	i, ok := slices.BinarySearch(s, t)
 	if ok {
 		return t

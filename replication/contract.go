@@ -108,7 +108,7 @@ type Config struct {
 	// OneProcess says that very many locations share this process. Their links lose nothing and break rather than fall silent, and what is
 	// late is so for want of processor time. So beats and claims are rarer, and repair is more patient.
 	OneProcess bool
-	Decoded    *Decoded // shared by the locations of such a process; nil elsewhere
+	Decoded    *DecodeCache // shared by the locations of such a process; nil elsewhere
 }
 
 // Effect is something the machine wants done.

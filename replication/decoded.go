@@ -7,25 +7,26 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// Decoded holds the dependencies of recent entries for all machines of a process. Each of them receives every entry, and would otherwise decode
-// and keep a row for each member. The zero value is ready; safe for concurrent use.
-type Decoded struct {
-	mu         sync.Mutex
-	now, older map[entryID]clock.Vector
+// DecodeCache caches the dependencies of recent entries for all machines of a process. Every
+// machine receives every entry, and would otherwise decode and keep a row per member. The
+// zero value is ready, and safe for concurrent use.
+type DecodeCache struct {
+	mu             sync.Mutex
+	current, older map[entryID]clock.Vector
 }
 
-// entryID tells an entry from those of a fork, too.
+// entryID includes the chain hash, so that entries of a forked log differ.
 type entryID struct {
 	fabric string
 	stamp  clock.Stamp
 	chain  uint32
 }
 
-// decodedKept is how many entries are held at least: those of 20 s, at the rate that such a process can take.
-const decodedKept = 2048
+// minCachedEntries is the minimum number of cached entries: 20 s at the rate that such a process sustains.
+const minCachedEntries = 2048
 
-// decode is codec.Coded.Decode. A nil Decoded holds nothing.
-func (d *Decoded) decode(fabric string, coded *codec.Coded, e *codec.Entry, past codec.Past) error {
+// decode is codec.Coded.Decode with a cache. A nil DecodeCache caches nothing.
+func (d *DecodeCache) decode(fabric string, coded *codec.Coded, e *codec.Entry, past codec.Past) error {
 	if d == nil || !coded.Moved() || coded.Generators() {
 		return coded.Decode(e, past)
 	}
@@ -41,20 +42,20 @@ func (d *Decoded) decode(fabric string, coded *codec.Coded, e *codec.Entry, past
 	return err
 }
 
-func (d *Decoded) find(id entryID) (deps clock.Vector, ok bool) {
+func (d *DecodeCache) find(id entryID) (deps clock.Vector, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if deps, ok = d.now[id]; !ok {
+	if deps, ok = d.current[id]; !ok {
 		deps, ok = d.older[id]
 	}
 	return deps, ok
 }
 
-func (d *Decoded) keep(id entryID, deps clock.Vector) {
+func (d *DecodeCache) keep(id entryID, deps clock.Vector) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.now == nil || len(d.now) == decodedKept {
-		d.now, d.older = map[entryID]clock.Vector{}, d.now
+	if d.current == nil || len(d.current) == minCachedEntries {
+		d.current, d.older = map[entryID]clock.Vector{}, d.current
 	}
-	d.now[id] = deps
+	d.current[id] = deps
 }

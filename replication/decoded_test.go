@@ -9,7 +9,7 @@ import (
 )
 
 // received gives an entry with one dependency as a machine has it after decoding.
-func received(t *testing.T, d *Decoded, fabric, body string, seen clock.Time) codec.Entry {
+func received(t *testing.T, d *DecodeCache, fabric, body string, seen clock.Time) codec.Entry {
 	t.Helper()
 	e := codec.Entry{Stamp: clock.Stamp{Time: clock.TimeOf(9000), Origin: 1}, Deps: clock.Vector{{Origin: 2, Time: seen}}, Body: []byte(body)}
 	e.Chain = codec.ChainNext(0, e.Stamp.Time, codec.BodyHash(e.Body))
@@ -29,7 +29,7 @@ func received(t *testing.T, d *Decoded, fabric, body string, seen clock.Time) co
 
 func TestDependenciesAreDecodedOnceInAProcess(t *testing.T) {
 	t.Parallel()
-	var d Decoded
+	var d DecodeCache
 	alone, first, second := received(t, nil, "f", "a", 5), received(t, &d, "f", "a", 5), received(t, &d, "f", "a", 5)
 	if !same(first.Deps, second.Deps) || !reflect.DeepEqual(alone, second) {
 		t.Errorf("decoded alone %+v, first %+v, second %+v", alone, first, second)

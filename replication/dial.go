@@ -7,23 +7,23 @@ import (
 )
 
 const (
-	leastLinks = 3    // of the plan that must be alive
-	moreLinks  = 4    // that are asked for at a time while fewer are
-	dialWait   = 3000 // milliseconds until links that were asked for count as missing
+	minLiveLinks   = 3    // planned links that must be alive
+	extraLinksStep = 4    // links added at a time while fewer are alive
+	dialWait       = 3000 // milliseconds before a requested link counts as missing
 )
 
-// dialling is which links this location has asked for.
-type dialling struct {
-	asked  []string // sorted
-	lonely bool     // hardly any neighbour is alive
-	more   int      // how many of the nearest members are asked for beside those of the plan
-	at     int64    // when that last grew
+// dialState records the links that this location has requested.
+type dialState struct {
+	requested  []string // sorted
+	isolated   bool     // too few neighbours are alive
+	extraLinks int      // nearest members requested in addition to the plan
+	at         int64    // when extraLinks last grew
 }
 
-// dial says to whom this location wants links, when that has changed: to those
-// of the plan, and while hardly any of them is alive to the nearest others, too.
+// dial emits the set of wanted links when it changes. The set has the planned links and,
+// while too few of them are alive, the nearest other members.
 func dial(m *Machine) {
-	d, p := &m.routes.dialling, m.routes.plan
+	d, p := &m.routes.dialState, m.routes.plan
 	planned := p.Links(m.cfg.Self)
 	live := 0
 	for _, q := range m.peers {
@@ -31,18 +31,18 @@ func dial(m *Machine) {
 			live++
 		}
 	}
-	was := d.lonely
-	d.lonely = live < min(leastLinks, len(planned))
+	wasIsolated := d.isolated
+	d.isolated = live < min(minLiveLinks, len(planned))
 	switch {
-	case !d.lonely:
-		d.more = 0
-	case !was:
+	case !d.isolated:
+		d.extraLinks = 0
+	case !wasIsolated:
 		d.at = m.now.Mono
-	case len(m.routes.alive) < leastLinks && m.now.Mono-d.at >= dialWait:
-		d.more, d.at = min(d.more+moreLinks, len(m.progress.Members.Remaining())), m.now.Mono
+	case len(m.routes.alive) < minLiveLinks && m.now.Mono-d.at >= dialWait:
+		d.extraLinks, d.at = min(d.extraLinks+extraLinksStep, len(m.progress.Members.Remaining())), m.now.Mono
 	}
-	if d.more > 0 {
-		planned = append(planned, nearest(m, planned, d.more)...)
+	if d.extraLinks > 0 {
+		planned = append(planned, nearest(m, planned, d.extraLinks)...)
 	}
 	names := make([]string, 0, len(planned))
 	for _, o := range planned {
@@ -51,14 +51,14 @@ func dial(m *Machine) {
 		}
 	}
 	slices.Sort(names)
-	if !slices.Equal(names, d.asked) {
-		d.asked = names
+	if !slices.Equal(names, d.requested) {
+		d.requested = names
 		m.emit(Dial{names})
 	}
 }
 
-// nearest gives the nearest members that are not among those given.
-func nearest(m *Machine, but []clock.Origin, most int) []clock.Origin {
-	all := slices.DeleteFunc(m.routes.plan.Nearest(m.cfg.Self), func(o clock.Origin) bool { return slices.Contains(but, o) })
-	return all[:min(most, len(all))]
+// nearest returns the nearest members that are not excluded.
+func nearest(m *Machine, excluded []clock.Origin, limit int) []clock.Origin {
+	all := slices.DeleteFunc(m.routes.plan.Nearest(m.cfg.Self), func(o clock.Origin) bool { return slices.Contains(excluded, o) })
+	return all[:min(limit, len(all))]
 }

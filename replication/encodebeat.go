@@ -47,15 +47,15 @@ func (m Beat) Append(dst []byte) []byte {
 }
 
 func decodeBeat(r *codec.Reader) Message {
-	said := flags(r, 7)
+	bits := flags(r, 7)
 	m := Beat{
-		Joining: said&1 != 0, Ask: said&2 != 0, Whole: said&4 != 0, Wall: r.Varint(), Mono: r.Varint(), Echo: r.Varint(), Held: r.Varint(),
+		Joining: bits&1 != 0, Ask: bits&2 != 0, Whole: bits&4 != 0, Wall: r.Varint(), Mono: r.Varint(), Echo: r.Varint(), Held: r.Varint(),
 		Credit: Credit{Generation: r.Uvarint32(), Consumed: r.Uvarint()}, Within: r.Uvarint32(), Follows: r.Uvarint32(), End: r.Time(),
 	}
 	if m.Whole {
 		m.Vector = r.Vector()
 	}
-	n := r.Count(leastClaim)
+	n := r.Count(minClaimBytes)
 	m.Claims = slices.Grow(m.Claims, n)
 	for range n {
 		m.Claims = append(m.Claims, decodeClaim(r, m.Wall))
@@ -63,11 +63,11 @@ func decodeBeat(r *codec.Reader) Message {
 	return m
 }
 
-// leastClaim is the least that a claim takes, in bytes.
-const leastClaim = 7
+// minClaimBytes is the size of the smallest encoded claim.
+const minClaimBytes = 7
 
-// append appends a claim. Its times are told by how far they are apart, in
-// milliseconds; only the end of the log must be exact.
+// append encodes a claim, a member's summary of its progress. Times are stored as millisecond deltas, because only the end of
+// the log must be exact.
 func (c *Claim) append(dst []byte, wall int64) []byte {
 	dst = append(dst, flag(c.Ask, 1)|flag(c.Floor != 0, 2)|flag(len(c.Lags) > 0, 4)|flag(len(c.Answers) > 0, 8))
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, uint64(c.Author)), c.Moment)
@@ -94,21 +94,21 @@ func (c *Claim) append(dst []byte, wall int64) []byte {
 }
 
 func decodeClaim(r *codec.Reader, wall int64) Claim {
-	said := flags(r, 15)
-	c := Claim{Ask: said&1 != 0, Author: readOrigin(r), Moment: r.Varint()}
+	bits := flags(r, 15)
+	c := Claim{Ask: bits&1 != 0, Author: readOrigin(r), Moment: r.Varint()}
 	c.Vouched = clock.TimeOf(wall + r.Varint())
 	c.End = c.Vouched - clock.Time(r.Varint())
 	c.Feature = r.Uvarint32()
 	c.Newest = clock.TimeOf(wall + r.Varint())
-	if said&2 != 0 {
+	if bits&2 != 0 {
 		c.Floor = clock.TimeOf(c.Vouched.Millis() - r.Varint())
 	}
-	if said&4 != 0 {
+	if bits&4 != 0 {
 		for range r.Count(1 + codec.TimeSize) {
 			c.Lags = append(c.Lags, clock.Row{Origin: readOrigin(r), Time: r.Time()})
 		}
 	}
-	if said&8 != 0 {
+	if bits&8 != 0 {
 		for range r.Count(2) {
 			c.Answers = append(c.Answers, Answer{To: readOrigin(r), Moment: r.Varint()})
 		}

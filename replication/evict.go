@@ -211,7 +211,7 @@ func (m *Machine) reportEnds() {
 	if sparse(m) && m.now.Mono < m.evict.lookAt {
 		return
 	}
-	m.evict.lookAt = m.now.Mono + aliveEvery
+	m.evict.lookAt = m.now.Mono + livenessInterval
 	r, settled := m.ownReport()
 	if !settled {
 		return

@@ -7,35 +7,35 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// With planned links new entries name their generators in place of all their dependencies (see codec.CompactBatch). The origin makes that form,
-// and relays pass it on as it came. What is read from a disk, as backlogs and answers to pulls are, goes whole. A receiver completes an entry when
-// it has applied the generators: from memory, else from its logs. If that fails or happens too often, it pulls the entry.
-
-// GeneratorsLevel is the feature level since which a location reads entries that name their generators.
-const GeneratorsLevel = 15
+// With planned links, new entries name their generators instead of all their dependencies
+// (see codec.CompactBatch). Generators are the few entries whose dependencies imply the rest. The author of a log produces that
+// form and relays forward it unchanged. Entries read from disk, for backlogs and pulls, are sent in full. A receiver expands an
+// entry once it has applied the generators, from memory or else from its logs. If that fails, or needs the logs too often, it
+// pulls the entry.
 
 const (
-	rememberFor = 3000 // milliseconds for which entries are likely to be named as generators
-	mostCompact = 256  // entries of a batch that is made compact; in a longer one they share their dependencies anyway
-	mostLookups = 200  // of dependencies in the logs, in a second. Each decodes up to 64 records, and a location that is behind would fall further behind
-	rowBytes    = 16   // of a row of a vector in memory
+	generatorWindow   = 3000 // milliseconds for which entries are likely to be named as generators
+	maxCompactEntries = 256  // entries in a compact batch; in a longer one they share dependencies anyway
+	maxLookups        = 200  // log lookups per second; each decodes up to 64 records and slows a lagging location further
+	rowBytes          = 16   // memory per vector row
 )
 
-// recentDeps are the dependencies of the last entries of a log, without gaps.
+// recentDeps holds the dependencies of the last entries of a log, without gaps.
 type recentDeps struct {
 	runs []depsRun
 	upTo clock.Time // the last entry
 }
 
-// depsRun is entries with the same dependencies, up to the next run.
+// depsRun is a run of consecutive entries with the same dependencies.
 type depsRun struct {
 	from clock.Time
 	past codec.Past
 }
 
-// at gives what an entry had seen.
+// at returns the dependencies of the entry at t.
 func (r *recentDeps) at(t clock.Time) (codec.Past, bool) {
 	if len(r.runs) == 0 || t < r.runs[0].from || t > r.upTo {
 		return codec.Past{}, false
@@ -47,7 +47,8 @@ func (r *recentDeps) at(t clock.Time) (codec.Past, bool) {
 	return r.runs[i].past, true
 }
 
-// remember notes the dependencies of the next entry of a log. When half as much is remembered as may wait, the log gives up more than it adds.
+// remember records the dependencies of the next entry of a log. Above half of InboxBytes it
+// evicts more than it adds.
 func remember(m *Machine, o *origin, e *codec.Entry) {
 	r := &o.recent
 	if e.Prev != r.upTo && len(r.runs) > 0 {
@@ -68,7 +69,7 @@ func remember(m *Machine, o *origin, e *codec.Entry) {
 	}
 }
 
-// forgetRuns forgets the oldest runs, never the newest.
+// forgetRuns evicts the n oldest runs. Callers always keep the newest.
 func forgetRuns(m *Machine, r *recentDeps, n int) {
 	for i := range n {
 		m.remembered -= rowBytes * len(r.runs[i].past.Deps)
@@ -77,24 +78,25 @@ func forgetRuns(m *Machine, r *recentDeps, n int) {
 	r.runs = r.runs[n:]
 }
 
-// forgetDeps forgets the dependencies of entries after which a later one is stable: nothing that is yet to come names them. While a member holds
-// that up and memory runs short, old ones go, too.
+// forgetDeps evicts the dependencies of entries that precede a stable entry, because no
+// future entry names them. If a member holds back stability and memory runs short, it evicts
+// by age as well.
 func forgetDeps(m *Machine) {
-	var old clock.Time
+	var cutoff clock.Time
 	if m.remembered > m.cfg.InboxBytes/4 {
-		old = clock.TimeOf(m.now.Wall - rememberFor)
+		cutoff = clock.TimeOf(m.now.Wall - generatorWindow)
 	}
 	for i := 0; i < len(m.origins) && m.remembered > 0; i++ {
 		r, n := &m.origins[i].recent, 0
-		for n+1 < len(r.runs) && r.runs[n+1].from <= max(old, m.assess.stable.At(m.ids[i])) {
+		for n+1 < len(r.runs) && r.runs[n+1].from <= max(cutoff, m.assess.stable.At(m.ids[i])) {
 			n++
 		}
 		forgetRuns(m, r, n)
 	}
 }
 
-// recalled gives the dependencies of an entry, if they are in memory.
-func recalled(m *Machine, entry clock.Row) (clock.Vector, bool) {
+// cachedDeps returns the dependencies of an entry if they are in memory.
+func cachedDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 	o := m.known(entry.Origin)
 	if o == nil {
 		return nil, false
@@ -103,32 +105,34 @@ func recalled(m *Machine, entry clock.Row) (clock.Vector, bool) {
 	return past.Deps, ok
 }
 
-// seenBy gives the dependencies of an entry that is applied here.
-func seenBy(m *Machine, entry clock.Row) (clock.Vector, bool) {
-	if deps, ok := recalled(m, entry); ok {
+// lookupDeps returns the dependencies of an applied entry, from memory or from the log.
+func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
+	if deps, ok := cachedDeps(m, entry); ok {
 		return deps, true
 	}
 	if m.now.Mono-m.lookupsAt >= 1000 {
 		m.lookups, m.lookupsAt = 0, m.now.Mono
 	}
-	if m.lookups++; m.lookups > mostLookups {
+	if m.lookups++; m.lookups > maxLookups {
 		return nil, false
 	}
 	past, err := m.store.Past(entry.Origin, entry.Time)
 	return past.Deps, err == nil
 }
 
-// usesGenerators tells whether entries are made compact. Within one process that would save bytes, which cost nothing there, for processor time.
+// usesGenerators reports whether entries are compacted. Within one process bytes are free,
+// so compaction would only cost processor time.
 func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
 
-// readsGenerators tells whether a peer may get compact entries. One that has never asked for logs takes the fabric for a full mesh.
+// readsGenerators reports whether a peer accepts compact entries. A peer that has never sent
+// a follow list assumes a full mesh.
 func readsGenerators(m *Machine, p *peer) bool {
-	return usesGenerators(m) && p.feature >= GeneratorsLevel && p.out.version != 0
+	return usesGenerators(m) && p.feature >= feature.Generators && p.out.version != 0
 }
 
-// compactOwn gives the compact form of the newest batch of the own log, or the batch itself.
+// compactOwn returns the compact form of the newest local batch, or the batch itself.
 func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
-	if _, _, entries, err := codec.BatchHead(data); err != nil || entries > mostCompact {
+	if _, _, entries, err := codec.BatchHead(data); err != nil || entries > maxCompactEntries {
 		return data
 	}
 	o := m.origin(m.cfg.Self)
@@ -148,17 +152,18 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 			remember(m, o, e)
 		}
 	}
-	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return recalled(m, entry) })
+	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return cachedDeps(m, entry) })
 }
 
-// decodeAhead gives waiting entries their dependencies, up to the first one that names generators. False when they cannot be read.
+// decodeAhead decodes the dependencies of queued entries up to the first that names
+// generators. It returns false if an entry is malformed.
 func decodeAhead(m *Machine, o *origin) bool {
 	for o.coded > 0 && !o.partial {
 		l := o.queue[len(o.queue)-o.coded]
 		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
 		if err := m.cfg.Decoded.decode(m.cfg.Fabric, coded, e, o.past); err != nil {
 			m.alarm(AlarmMalformed, l.from, o.id, "batch: "+err.Error())
-			askAgain(m, o, l)
+			refetch(m, o, l)
 			return false
 		}
 		if o.state == member.Joined {
@@ -171,14 +176,14 @@ func decodeAhead(m *Machine, o *origin) bool {
 	return true
 }
 
-// askAgain drops what waits of a log, of which a lot cannot be read, and has it pulled.
-func askAgain(m *Machine, o *origin, l *lot) {
-	o.gap, o.beyond, m.restless = true, beyond{o.tail, m.peer(l.from)}, true
+// refetch drops the queued entries of a log with an unreadable lot (a received batch), so that they are pulled again.
+func refetch(m *Machine, o *origin, l *lot) {
+	o.gap, o.beyond, m.restless = true, pastGap{o.tail, m.peer(l.from)}, true
 	m.count.Dropped++
 	m.drop(o)
 }
 
-// markDecoded notes that the next entry of a lot has all its dependencies.
+// markDecoded records that the next entry of a lot has all its dependencies.
 func (o *origin) markDecoded(l *lot) {
 	o.past, o.partial = l.entries[l.decoded].Past(), false
 	if l.decoded++; l.decoded == len(l.entries) {
@@ -186,14 +191,15 @@ func (o *origin) markDecoded(l *lot) {
 	}
 }
 
-// expand completes the dependencies of the first waiting entry, whose generators are applied. When it cannot, the log is asked for again.
+// expand completes the dependencies of the first queued entry, whose generators are applied.
+// If it cannot, it refetches the log.
 func expand(m *Machine, o *origin) bool {
 	l := o.queue[0]
 	if l.next < l.decoded {
 		return true
 	}
-	if !codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return seenBy(m, entry) }) {
-		askAgain(m, o, l)
+	if !codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return lookupDeps(m, entry) }) {
+		refetch(m, o, l)
 		return false
 	}
 	o.markDecoded(l)

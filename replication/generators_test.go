@@ -27,12 +27,12 @@ func TestLookupsInTheLogsAreBounded(t *testing.T) {
 	for second := range int64(3) {
 		m.enter(Instant{Mono: 1000 * second})
 		known := 0
-		for range 2 * mostLookups {
-			if _, ok := seenBy(m, clock.Row{Origin: 2, Time: 5}); ok {
+		for range 2 * maxLookups {
+			if _, ok := lookupDeps(m, clock.Row{Origin: 2, Time: 5}); ok {
 				known++
 			}
 		}
-		if known != mostLookups || logs.lookups != int(second+1)*mostLookups {
+		if known != maxLookups || logs.lookups != int(second+1)*maxLookups {
 			t.Errorf("second %d: %d known, %d lookups so far", second, known, logs.lookups)
 		}
 	}
@@ -47,14 +47,14 @@ func TestRememberedDependenciesAreBounded(t *testing.T) {
 		deps := make(clock.Vector, rows)
 		deps[0].Time = at
 		remember(m, o, &codec.Entry{Stamp: clock.Stamp{Time: at, Origin: 2}, Prev: at - 1, Deps: deps})
-		if got, ok := recalled(m, clock.Row{Origin: 2, Time: at}); !ok || got[0].Time != at || len(o.recent.runs) > 1+room/rows/rowBytes {
+		if got, ok := cachedDeps(m, clock.Row{Origin: 2, Time: at}); !ok || got[0].Time != at || len(o.recent.runs) > 1+room/rows/rowBytes {
 			t.Fatalf("entry %d: known %v, with %d runs", at, ok, len(o.recent.runs))
 		}
 	}
 	m.assess.stable = clock.Vector{{Origin: 2, Time: 990}}
 	forgetDeps(m)
 	for at, want := range map[clock.Time]bool{989: false, 990: true, 1000: true, 1001: false} {
-		if _, ok := recalled(m, clock.Row{Origin: 2, Time: at}); ok != want {
+		if _, ok := cachedDeps(m, clock.Row{Origin: 2, Time: at}); ok != want {
 			t.Errorf("entry %d is known: %v, with 990 stable", at, ok)
 		}
 	}

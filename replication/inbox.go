@@ -89,11 +89,11 @@ type origin struct {
 	suspect   bool     // it is in Machine.suspects
 	feeders   []feeder // where this log is followed, in a fabric with planned links
 	route     route
-	seek      seeking
+	seek      feederSearch
 	followers []follower // all that get this log from here, and perhaps some that no longer do
 	recent    recentDeps
-	beyond    beyond
-	steps     steps
+	beyond    pastGap
+	steps     stableCandidates
 }
 
 // onEntries takes in a batch.
@@ -125,12 +125,12 @@ func (m *Machine) onEntries(p *peer, msg Entries) {
 	} else if o.gap {
 		m.restless = true
 		suspect(m, o)
-		o.beyond = beyond{max(o.beyond.last, msg.Last), p}
+		o.beyond = pastGap{max(o.beyond.last, msg.Last), p}
 	}
 	if msg.Pulled {
 		m.pullAnswered(o, p, msg)
 	} else if sparse(m) {
-		fed(m, o, p, msg.Last)
+		onFeederEntries(m, o, p, msg.Last)
 	}
 }
 

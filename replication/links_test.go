@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
@@ -99,7 +100,7 @@ func TestEntriesGoDownTheTrees(t *testing.T) {
 // when members go.
 func TestRandomSchedulesOverFewLinks(t *testing.T) {
 	t.Parallel()
-	seeds := 24
+	seeds := testsize.Of(12, 24)
 	if n, err := strconv.Atoi(os.Getenv("SELVEDGE_REPLICATION_SEEDS")); err == nil {
 		seeds = n
 	}

@@ -10,28 +10,28 @@ import (
 // than a group of one, so under steady writes a runner pauses between groups. Single writes pass without delay.
 
 const (
-	loadedFrom = 20               // entries in a second
-	pauseEach  = time.Millisecond // for each member
+	loadThreshold = 20               // entries per second
+	pauseEach     = time.Millisecond // per member
 )
 
-// load is how many entries a runner has applied of late.
+// load tracks the recent rate of applied entries.
 type load struct {
 	since   time.Duration // monotonic
 	before  uint64        // entries applied until then
-	applied uint64        // until the last look
-	heavy   bool          // in the second before
+	applied uint64        // entries applied at the last call of pause
+	heavy   bool          // the previous second reached loadThreshold
 }
 
-// pause tells how long to wait after a step, given how many entries were applied in all.
+// pause returns how long to wait after a step, given the total of applied entries.
 func (l *load) pause(now time.Duration, applied uint64, members int) time.Duration {
 	if applied == l.applied {
 		return 0
 	}
-	if passed := now - l.since; passed >= time.Second {
-		l.heavy = passed < 2*time.Second && l.applied-l.before >= loadedFrom
+	if elapsed := now - l.since; elapsed >= time.Second {
+		l.heavy = elapsed < 2*time.Second && l.applied-l.before >= loadThreshold
 		l.since, l.before = now, l.applied
 	}
-	if l.applied = applied; !l.heavy && applied-l.before < loadedFrom {
+	if l.applied = applied; !l.heavy && applied-l.before < loadThreshold {
 		return 0
 	}
 	return time.Duration(members) * pauseEach

@@ -171,14 +171,14 @@ func (m *Machine) Receive(now Instant, name string, msg Message) {
 		m.beatsAt = 0
 	}
 	if h, ok := msg.(Hello); ok {
-		m.unsent, m.restless, m.routes.telling = true, true, true
+		m.unsent, m.restless, m.routes.followsPending = true, true, true
 		m.onHello(p, h)
 	} else if p.ready {
 		m.dispatch(p, msg)
 	} else if r, ok := msg.(Refuse); ok {
 		m.onRefuse(p, r)
 	}
-	if _, ok := msg.(Beat); !ok || !calmAfterBeat(m) {
+	if _, ok := msg.(Beat); !ok || !idleAfterBeat(m) {
 		m.settle()
 	}
 }
@@ -224,7 +224,7 @@ func (m *Machine) Effects() []Effect {
 func (m *Machine) enter(now Instant) bool {
 	now.Mono = max(now.Mono, m.now.Mono)
 	m.now = now
-	late(m)
+	discountStall(m)
 	return m.rejected.Reason == 0
 }
 
@@ -244,7 +244,7 @@ func (m *Machine) settle() {
 	m.meetWants()
 	m.stepEvictions()
 	m.repair()
-	steer(m)
+	updateRoutes(m)
 	m.stepSnapshots()
 	m.beat()
 }
@@ -342,7 +342,7 @@ func (m *Machine) observe(p Progress) {
 		grown(m, o)
 		o.fresh.applied(row.Time)
 		if noting {
-			o.steps.note(row.Time)
+			o.steps.add(row.Time)
 		}
 		if o.state == member.Closed && row.Time > o.end {
 			m.needSnapshot("the log of an evicted member is applied here beyond its end")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -18,7 +19,7 @@ type seer struct {
 
 func newSeer(self clock.Origin, table member.Table, vector clock.Vector) *seer {
 	s := &seer{store: canned{progress: replication.Progress{Self: self, Vector: vector, OwnEnd: vector.At(self), Members: table}}}
-	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: fewLinks(0), Feature: replication.TreesLevel}, &s.store, s.at())
+	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: fewLinks(0), Feature: feature.Trees}, &s.store, s.at())
 	return s
 }
 
@@ -125,7 +126,7 @@ func TestReportsWhenItCannotMark(t *testing.T) {
 	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart) + 1}}
 	s := newSeer(5, table, vector)
 	s.machine.PeerUp(s.at(), "a")
-	s.machine.Receive(s.at(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: replication.TreesLevel, Vector: vector})
+	s.machine.Receive(s.at(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: feature.Trees, Vector: vector})
 	s.machine.Effects()
 	reported := func(table member.Table) (reports int) {
 		s.now += 2000

@@ -259,7 +259,7 @@ func sendNext(m *Machine, p *peer, f *feed) bool {
 		m.refuse(p, Trimmed, f.log, fmt.Sprintf("the log no longer holds what follows %s", f.at))
 		return len(p.out.feeds) > 1
 	case errors.Is(err, ErrUnlinked) && f.log == m.cfg.Self:
-		m.reject(Forked, p.name, fmt.Sprintf("%s holds an entry %s of this incarnation, which is not in its log", p.name, f.at))
+		m.reject(Forked, p.name, forkReason(p.name, f.at))
 		return false
 	case err != nil:
 		m.alarm(AlarmStore, p.name, f.log, "reading a log: "+err.Error())
@@ -272,12 +272,17 @@ func sendNext(m *Machine, p *peer, f *feed) bool {
 	m.send(p, Entries{Generation: p.out.generation, Sent: p.out.sent, Last: s.last, Batch: s.data})
 	f.at = s.last
 	p.out.sent += uint64(len(s.data))
-	carried(m, p)
+	recordBatchSent(m, p)
 	m.count.BytesSent += uint64(len(s.data))
 	if f.log != m.cfg.Self {
 		m.count.Relayed++
 	}
 	return true
+}
+
+// forkReason describes an entry of this incarnation that a peer holds and the location's own log lacks.
+func forkReason(peer string, entry clock.Time) string {
+	return fmt.Sprintf("%s holds an entry %s of this incarnation, which is not in its log", peer, entry)
 }
 
 // onPull answers with durable entries. In a full mesh a pull of our own log sets
@@ -304,6 +309,10 @@ func (m *Machine) onPull(p *peer, pull Pull) {
 		data, last, err := m.store.Read(pull.Origin, after, min(left, m.cfg.BatchBytes))
 		if errors.Is(err, ErrTrimmed) {
 			m.refuse(p, Trimmed, pull.Origin, fmt.Sprintf("the log no longer holds what follows %s", after))
+			return
+		}
+		if errors.Is(err, ErrUnlinked) && pull.Origin == m.cfg.Self {
+			m.reject(Forked, p.name, forkReason(p.name, after))
 			return
 		}
 		if err != nil {

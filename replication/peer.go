@@ -32,12 +32,12 @@ type peer struct {
 	// reportsDue is when it is told once more what all have reported of those who leave.
 	reportsDue int64
 	passed     []passed
-	eager      eagerness
+	eager      eagerState
 	opened     int64 // when the session began
 	lastAt     int64 // when anything last came
-	follows    follows
+	follows    followList
 	beats      beats
-	deaf       deafness
+	deaf       unheardMembers
 }
 
 // hellos is how far the greeting is.
@@ -63,10 +63,10 @@ type heard struct {
 // open begins a session.
 func (p *peer) open(now int64) {
 	p.up, p.ready, p.hellos.greeted, p.refused = true, false, false, 0
-	p.deaf = deafness{}
+	p.deaf = unheardMembers{}
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
-	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerness{asking: true}
-	p.lastAt, p.follows.taken, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}
+	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerState{asking: true}
+	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}
 }
 
 // helloTick is the time, in milliseconds, in which the count of hellos grows by one though none is sent. A location that

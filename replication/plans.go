@@ -12,47 +12,46 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// keptPlans is how many plans are kept: locations learn of new members at
-// different times.
-const keptPlans = 8
+// planCacheSize is more than one because locations learn of new members at different times.
+const planCacheSize = 8
 
-// Plans makes plans and keeps the last ones. The locations and fabrics of one
-// process share it. Safe for concurrent use.
+// Plans computes plans and caches the most recent ones. The locations and fabrics of a
+// process share it. It is safe for concurrent use.
 type Plans struct {
 	shape plan.Shape
 	mu    sync.Mutex
-	kept  []keptPlan // the last used at the end
+	cache []cachedPlan // most recently used last
 }
 
-type keptPlan struct {
-	members uint64 // their hash
+type cachedPlan struct {
+	members uint64 // hash of the members
 	plan    *plan.Plan
 }
 
-// NewPlans makes plans of one shape.
+// NewPlans returns a cache for plans of one shape.
 func NewPlans(shape plan.Shape) *Plans { return &Plans{shape: shape} }
 
-// Mesh is up to how many members have links to all others.
+// Mesh returns the largest number of members that form a full mesh.
 func (p *Plans) Mesh() int { return max(p.shape.Mesh, 2) }
 
-// Of gives the plan for the joined members of a table.
+// Of returns the plan for the joined members of a table.
 func (p *Plans) Of(t member.Table) *plan.Plan { return p.For(t.Remaining()) }
 
-// For gives the plan for members that are sorted by origin.
+// For returns the plan for members that are sorted by origin.
 func (p *Plans) For(members []member.Member) *plan.Plan {
 	id := hashMembers(members)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.kept, func(k keptPlan) bool { return k.members == id })
+	i := slices.IndexFunc(p.cache, func(k cachedPlan) bool { return k.members == id })
 	if i < 0 {
-		if len(p.kept) == keptPlans {
-			p.kept = slices.Delete(p.kept, 0, 1)
+		if len(p.cache) == planCacheSize {
+			p.cache = slices.Delete(p.cache, 0, 1)
 		}
-		p.kept = append(p.kept, keptPlan{id, plan.New(members, p.shape)})
-		return p.kept[len(p.kept)-1].plan
+		p.cache = append(p.cache, cachedPlan{id, plan.New(members, p.shape)})
+		return p.cache[len(p.cache)-1].plan
 	}
-	found := p.kept[i]
-	p.kept = append(slices.Delete(p.kept, i, i+1), found)
+	found := p.cache[i]
+	p.cache = append(slices.Delete(p.cache, i, i+1), found)
 	return found.plan
 }
 

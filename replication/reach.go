@@ -7,21 +7,23 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Spans of the failure detector, in milliseconds. Its verdict only ends waits early, so no guarantee depends on it.
+// Timeouts of the failure detector, in milliseconds. Its verdict only ends waits early, so
+// no guarantee depends on it.
 const (
-	connectWithin = 3000                  // after the start, for the first stream to a member
-	relayedWithin = passAgain + deafAfter // between two claims of a member that arrive over several neighbours
-	claimsWithin  = 2 * claimRest         // between two claims of a member, with planned links
+	connectTimeout = 3000                  // after the start, for the first stream to a member
+	relayedWithin  = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
+	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, with planned links
 )
 
-// deafness is the members that a peer does not hear directly, as its heartbeats list them.
-type deafness struct {
-	since    map[clock.Origin]int64 // when the peer first listed each, by the clock here
-	listedAt int64                  // of its last list, by its own clock
+// unheardMembers holds the members that a peer does not hear directly, as its heartbeats list them in the field Deaf.
+type unheardMembers struct {
+	since    map[clock.Origin]int64 // local time at which the peer first listed each
+	listedAt int64                  // the peer's time of its last list
 }
 
-// note takes the list of a heartbeat. A peer sends its list once in beatIdle, so an empty one says nothing before that time has passed.
-func (d *deafness) note(h *Heartbeat, now int64) {
+// note records the list of a heartbeat. A peer sends its list once per beatIdle, so an empty
+// list means nothing before that interval has passed.
+func (d *unheardMembers) note(h *Heartbeat, now int64) {
 	if len(h.Deaf) == 0 {
 		if h.Mono-d.listedAt >= beatIdle {
 			d.since = nil
@@ -39,14 +41,15 @@ func (d *deafness) note(h *Heartbeat, now int64) {
 	d.since, d.listedAt = since, h.Mono
 }
 
-// noteRelay records that a new claim of a member came from a peer that has long had no stream to it: a longer path exists.
+// noteRelay records that a member's claim arrived from a peer that has long had no stream to
+// it, which proves that a longer path exists.
 func noteRelay(m *Machine, p *peer, o *origin) {
 	if since, deaf := p.deaf.since[o.id]; deaf && m.now.Mono-since >= deafAfter {
 		o.said.relayedAt = m.now.Mono
 	}
 }
 
-// announceLoss has the next heartbeats list a member whose stream has just ended, and sends them at once.
+// announceLoss sends heartbeats immediately, so that peers learn of a stream that has just ended.
 func announceLoss(m *Machine) {
 	if sparse(m) {
 		return
@@ -56,12 +59,12 @@ func announceLoss(m *Machine) {
 	}
 }
 
-// disconnected says whether the stream to a member was up and has ended.
+// disconnected reports whether the stream to a member was up and has ended.
 func disconnected(m *Machine, o *origin) bool {
 	return m.session(o.id) == nil && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id && !p.up })
 }
 
-// outageOf lists the members that are known not to answer.
+// outageOf returns the members that are known not to answer.
 func outageOf(m *Machine) (out fabric.Outage) {
 	members := m.progress.Members.Counted()
 	isolated := !slices.ContainsFunc(m.peers, mayRelay)
@@ -70,7 +73,7 @@ func outageOf(m *Machine) (out fabric.Outage) {
 		if o == nil || o.id == m.cfg.Self || p != nil && p.up {
 			continue
 		}
-		if o.said.at == 0 && (p == nil || p.origin != o.id) && m.now.Mono-m.startedAt < patient(m, connectWithin) {
+		if o.said.at == 0 && (p == nil || p.origin != o.id) && m.now.Mono-m.startedAt < patient(m, connectTimeout) {
 			continue
 		}
 		unreachable := isolated || !relayed(m, o)
@@ -86,10 +89,10 @@ func outageOf(m *Machine) (out fabric.Outage) {
 
 func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
 
-// relayed says whether entries may still pass between this location and a member by way of others.
+// relayed reports whether entries may still pass between this location and a member through others.
 func relayed(m *Machine, o *origin) bool {
 	if sparse(m) {
-		return m.now.Mono-max(o.said.at, m.routes.since, m.startedAt) < patient(m, claimsWithin)
+		return m.now.Mono-max(o.said.at, m.routes.since, m.startedAt) < patient(m, claimTimeout)
 	}
 	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayedWithin {
 		return true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // claim is what a location said of itself at one moment.
@@ -95,7 +96,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 		o.said.at = m.now.Mono
 		m.hear(o, claim{vector: h.Vector, vouched: h.Vouched, end: h.End})
 		if h.Echo >= p.opened && h.Echo <= m.now.Mono {
-			o.fresh.heard(answered{h.Echo, h.End})
+			o.fresh.heard(logEnd{h.Echo, h.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
 	}
@@ -165,7 +166,7 @@ func (m *Machine) passOn(p *peer, o *origin) {
 // hear takes a claim. One that speaks of less than an earlier one does not count: the disk of its author was set back, and entries that he
 // does not know any more may be on their way, with stamps below what he vouches for now.
 func (m *Machine) hear(o *origin, c claim) {
-	o.seek = seeking{since: m.now.Mono}
+	o.seek = feederSearch{since: m.now.Mono}
 	if c.end < o.said.newest.end {
 		return
 	}
@@ -220,8 +221,8 @@ func (m *Machine) assessReports() {
 
 func assessPause(m *Machine) int64 {
 	switch {
-	case rested(m):
-		return claimRest / 2
+	case quiescent(m):
+		return claimIdleInterval / 2
 	case sparse(m) && len(m.wants.list) == 0:
 		return paced(m, assessRare) // many members claim something once a second
 	}
@@ -284,7 +285,7 @@ func (m *Machine) findWatermark() {
 	w := m.progress.Vouched
 	for _, o := range m.origins {
 		if counted(o) && o.id != m.cfg.Self {
-			w = min(w, had(m, o))
+			w = min(w, completeThrough(m, o))
 		}
 	}
 	if w > m.assess.watermark {
@@ -312,7 +313,7 @@ func (m *Machine) beat() {
 			continue
 		}
 		m.giveCredit(p)
-		if m.now.Mono < m.beatDue(p) && !(together && soonDue(m, p)) {
+		if m.now.Mono < m.beatDue(p) && !(together && dueSoon(m, p)) {
 			continue
 		}
 		if !read {
@@ -324,8 +325,8 @@ func (m *Machine) beat() {
 				deaf = m.deaf()
 			}
 		}
-		if sparse(m) && p.feature >= TreesLevel {
-			beatTo(m, p)
+		if sparse(m) && p.feature >= feature.Trees {
+			sendBeat(m, p)
 		} else {
 			m.heartbeat(p, deaf)
 		}
@@ -338,7 +339,7 @@ func (m *Machine) beat() {
 
 // toldOfChanges tells whether a peer gets a heartbeat earlier when the vector here has changed.
 func toldOfChanges(m *Machine, p *peer) bool {
-	return p.ready && (p.feature < TreesLevel || m.now.Mono < p.eager.until)
+	return p.ready && (p.feature < feature.Trees || m.now.Mono < p.eager.until)
 }
 
 // beatsDue is when the next heartbeat, hello or claim is due.
@@ -369,7 +370,7 @@ func (m *Machine) beatDue(p *peer) int64 {
 		return p.beatAt + beatEager
 	case p.eager.asking && len(m.wants.list) > 0:
 		return max(p.beatAt+beatEager, p.eager.from)
-	case sparse(m) && p.feature >= TreesLevel:
+	case sparse(m) && p.feature >= feature.Trees:
 		return nextBeat(m, p)
 	case changed:
 		return p.beatAt + max(beatBusy, int64(len(m.peers))*beatShare)
@@ -432,14 +433,14 @@ func (m *Machine) NextWake() int64 {
 		m.routes.wake = m.sleep
 		return m.sleep
 	}
-	next := m.now.Mono + calm(m)
+	next := m.now.Mono + idleBeatInterval(m)
 	if rests(m) {
 		next = math.MaxInt64
 	}
 	if m.assess.dirty {
 		next = min(next, m.assess.at+assessPause(m))
 	}
-	if at := m.routes.tellAt; at != 0 && !m.joining() && !m.sink.active {
+	if at := m.routes.resendAt; at != 0 && !m.joining() && !m.sink.active {
 		next = min(next, at)
 	}
 	if m.unsettled() {

@@ -53,7 +53,7 @@ type RunnerConfig struct {
 type Runner struct {
 	cfg     RunnerConfig
 	machine *Machine
-	inbox   waiting
+	inbox   inputQueue
 	durable chan struct{}
 	shown   struct {
 		sync.Mutex
@@ -84,7 +84,7 @@ const inboxLimit = 4096
 
 // Start makes the machine and begins to drive it.
 func Start(cfg RunnerConfig) *Runner {
-	r := &Runner{cfg: cfg, inbox: waiting{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}}
+	r := &Runner{cfg: cfg, inbox: inputQueue{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.machine = New(cfg.Machine, &runnerStore{r}, r.now())
 	r.done.Add(1)
@@ -192,7 +192,7 @@ func (r *Runner) untilWake() time.Duration {
 
 func (r *Runner) show() {
 	status := r.machine.Status()
-	fabric.SetOutage(r.cfg.Fabric, status.Outage)
+	r.cfg.Fabric.SetOutage(status.Outage)
 	r.shown.Lock()
 	r.shown.status = status
 	r.shown.Unlock()
@@ -244,9 +244,9 @@ func (r *Runner) take(in input) {
 
 func (r *Runner) progress() Progress {
 	p := ProgressOf(r.cfg.Fabric.Progress())
-	p.Rests = fabric.RestsAlone(r.cfg.Fabric)
+	p.Rests = r.cfg.Fabric.IdleAlone()
 	if plans := r.cfg.Machine.Plans; plans != nil && len(p.Members.Members()) > plans.Mesh() {
-		p.Quiet = fabric.Quiet(r.cfg.Fabric)
+		p.Quiet = r.cfg.Fabric.Idle()
 	}
 	if r.cfg.System != nil {
 		p.System = r.cfg.System(p.Members)
@@ -322,7 +322,7 @@ func (r *Runner) effect(e Effect) {
 	case SetStable:
 		r.cfg.Fabric.SetStable(e.Vector)
 	case Met:
-		r.tellMet(e)
+		r.notifyMet(e)
 	case SetWatermark:
 		r.cfg.Fabric.SetWatermark(e.Time)
 	case Dial:

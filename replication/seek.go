@@ -6,34 +6,35 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Locations that have lost their planned feeders may follow a log at each other. Missing entries show such a loop, but a log without new entries
-// has none: only its claims stay out, and with them stability. So a location that gets no claims of a member tries its other neighbours, one at a
-// time. For a member that is down, that costs each location one round of them and then a try now and then.
+// Locations that have lost their planned feeders (the neighbours that forward a log to them) may request the log from each other.
+// Missing entries reveal such a loop, but an idle log has none: only its author's claims (progress summaries) stop, and stability
+// with them. A location that gets no claims of a member therefore tries its other neighbours, one at a time. If the member is
+// down, this costs each location one round of its neighbours and then an occasional attempt.
 
-// Spans of seeking, in milliseconds.
+// Intervals of the feeder search, in milliseconds.
 const (
-	seekOffPlan = claimRest + beatRest // without a claim, where the log is not followed at its planned feeder: a loop has such a location
-	seekOnPlan  = 15000                // the same elsewhere: the way out of the loop may begin here
-	seekTry     = 2000                 // for a neighbour to pass on a new claim
-	seekRest    = 30000                // between tries, once every neighbour had its turn
-	seekEvery   = 1000                 // between looks at all members
+	seekOffPlan  = claimIdleInterval + beatQuiescent // without a claim, while not using the planned feeder; every loop has such a location
+	seekOnPlan   = 15000                             // without a claim, while using the planned feeder; the exit of a loop may be here
+	seekTimeout  = 2000                              // for a neighbour to forward a new claim
+	seekBackoff  = 30000                             // between attempts after every neighbour was tried
+	seekInterval = 1000                              // between checks of all members
 )
 
-// seeking is the search for a neighbour that gets the claims of one member.
-type seeking struct {
+// feederSearch is the search for a neighbour that receives the claims of one member.
+type feederSearch struct {
 	since int64 // when a new claim came, or the best feeder changed
 	at    int64 // when the next step is due
 	tries int
-	peer  *peer // that is tried
+	peer  *peer // the neighbour being tried
 }
 
 // seekClaims follows the logs of silent members at further neighbours. One that brings a new claim stays a feeder.
 func seekClaims(m *Machine) {
 	r, now := &m.routes, m.now.Mono
-	if now-r.soughtAt < seekEvery {
+	if now-r.claimsCheckedAt < seekInterval {
 		return
 	}
-	r.soughtAt = now
+	r.claimsCheckedAt = now
 	for _, o := range m.origins {
 		wait := int64(seekOnPlan)
 		if o.route.by == nil {
@@ -45,24 +46,24 @@ func seekClaims(m *Machine) {
 	}
 }
 
-// tryNext gives up the neighbour that was tried, and tries another: first the member itself, if it is one.
+// tryNext drops the neighbour that was tried and tries another, starting with the member itself.
 func tryNext(m *Machine, o *origin) {
 	s, alive := &o.seek, m.routes.alive
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
 		if changeFollows(m, tried); s.tries > len(alive) {
-			s.at = m.now.Mono + seekRest
+			s.at = m.now.Mono + seekBackoff
 			return
 		}
 	}
 	for range len(alive) + 1 {
-		p := living(m, o.id)
+		p := livePeer(m, o.id)
 		if turn := s.tries % (len(alive) + 1); turn > 0 {
 			p = alive[turn-1].peer
 		}
 		if s.tries++; p != nil && p.ready && !o.fedBy(p) {
 			follow(m, o, p)
-			s.peer, s.at = p, m.now.Mono+paced(m, seekTry)
+			s.peer, s.at = p, m.now.Mono+paced(m, seekTimeout)
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
@@ -42,7 +43,7 @@ func TestEarlierVersionsGetNoGenerators(t *testing.T) {
 	w.writeAll(200)
 	w.quiesce()
 	for _, s := range w.sites {
-		if n := s.machine.Status().Counters.Expanded; s.config.Feature < replication.GeneratorsLevel && n > 0 {
+		if n := s.machine.Status().Counters.Expanded; s.config.Feature < feature.Generators && n > 0 {
 			t.Errorf("%s, of feature level %d, got %d entries with generators", s.name, s.config.Feature, n)
 		}
 	}
@@ -262,16 +263,16 @@ func TestUpgradeOfAFormerNeighbour(t *testing.T) {
 	t.Parallel()
 	w := sevenOverFewLinks(t)
 	for _, old := range w.sites {
-		if old.config.Feature == replication.TreesLevel {
+		if old.config.Feature == feature.Trees {
 			i := slices.IndexFunc(w.sites, func(s *site) bool { return s != old && w.linked(s.name, old.name) })
 			w.setCut(old.name, w.sites[i].name, true)
-			old.config.Feature = replication.GeneratorsLevel
+			old.config.Feature = feature.Generators
 			w.crash(old)
 		}
 	}
 	w.run(60_000)
 	for _, s := range w.sites {
-		if level := s.machine.Status().Feature; level != replication.GeneratorsLevel {
+		if level := s.machine.Status().Feature; level != feature.Generators {
 			t.Errorf("%s takes %d for the level of all", s.name, level)
 		}
 	}

@@ -5,21 +5,25 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Want is what a caller waits for and other members decide. All that is given must hold; the zero Want always does.
+// Want is a condition that a caller waits for and that depends on other members. All fields
+// that are set must hold. The zero Want always holds.
 type Want struct {
-	// Held is to be on disk at Copies locations, this one counted, or at every member with Copies Everywhere.
+	// Held must be durable at Copies locations, including this one, or at every member if
+	// Copies is Everywhere.
 	Held   clock.Vector
 	Copies int
-	// Fresh asks that everything which a member had on disk AgeMs ago is applied here; with Now, what it had when the wait
-	// began.
+	// Fresh requires that everything that was durable at a member AgeMs ago is applied here.
+	// With Now, the reference is the start of the wait.
 	Fresh bool
 	AgeMs int64
 	Now   bool
-	// Of are the only members that Fresh is about, none for all.
+	// Of limits Fresh to these members. Empty means all.
 	Of []clock.Origin
-	// Whole asks, with Now, for all that these members had applied when they answered, not for their own logs alone.
+	// Whole extends Now to everything that the members had applied when they answered, not
+	// only their own logs.
 	Whole bool
 }
 
@@ -29,65 +33,63 @@ const Everywhere = -1
 // Lack is a member that a Want waits for.
 type Lack struct {
 	Origin clock.Origin
-	AgeMs  int64 // of the copy of its log here, -1 when that was never known; only for Want.Fresh
+	AgeMs  int64 // age of the local copy of its log, or -1 if unknown; only for Want.Fresh
 }
 
-// Met says that what was wanted holds.
+// Met reports that a want holds.
 type Met struct{ ID uint64 }
 
 func (Met) effect() {}
 
-// EagerLevel is the feature level since which a location answers to Heartbeat.Ask.
-const EagerLevel = 3
-
 const (
-	beatEager = 2    // milliseconds between heartbeats to a peer that has asked
-	eagerFor  = 1000 // how long a peer that asked is told at once of what changes
+	beatEager   = 2    // milliseconds between heartbeats to a peer that has asked
+	eagerWindow = 1000 // how long a peer that asked gets changes immediately
 )
 
-// wants are what callers wait for.
+// wants holds the conditions that callers wait for.
 type wants struct {
-	list  []wanted
-	dirty bool // something came that may meet one
+	list  []pendingWant
+	dirty bool // an event may have satisfied one
 }
 
-type wanted struct {
+type pendingWant struct {
 	id    uint64
-	after int64        // for Want.Now: what answers to heartbeats from this moment on counts
-	whole clock.Vector // for Want.Whole: what the members had, nil until all have answered
-	upTo  clock.Time   // the same of those who say it by a time
+	after int64        // for Want.Now: only answers to heartbeats from this time on count
+	whole clock.Vector // for Want.Whole: what the members had; nil until all have answered
+	upTo  clock.Time   // the same for members that claim a time instead of a vector
 	Want
 }
 
-// Want begins to wait: Met with the same id says that it holds. The other members are asked at once.
+// Want starts a wait and asks the other members immediately. The machine emits Met with the
+// same id when w holds.
 func (m *Machine) Want(now Instant, id uint64, w Want) {
 	if !m.enter(now) {
 		return
 	}
-	// The clock shows whole milliseconds, so a heartbeat that bears the present one may have been sent before this call.
-	one := wanted{id: id, after: now.Mono + 1, Want: w}
-	if len(m.lacking(&one, true)) == 0 {
+	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
+	pending := pendingWant{id: id, after: now.Mono + 1, Want: w}
+	if len(m.lacking(&pending, true)) == 0 {
 		m.emit(Met{id})
 		return
 	}
-	m.wants.list = append(m.wants.list, one)
-	m.claims.askAt, m.claims.askedFor, m.beatsAt = one.after, 0, 0
+	m.wants.list = append(m.wants.list, pending)
+	m.claims.askAt, m.claims.timesAsked, m.beatsAt = pending.after, 0, 0
 	for _, p := range m.peers {
-		if len(w.Held) == 0 && !w.about(p.origin) {
+		if len(w.Held) == 0 && !w.appliesTo(p.origin) {
 			continue
 		}
 		p.eager.asking = true
 		if w.Now {
-			p.eager.from = one.after
+			p.eager.from = pending.after
 		}
 	}
 	m.settle()
 }
 
-// GiveUp ends a wait, and tells which members it was for.
+// GiveUp cancels a wait and returns the members that were missing.
 func (m *Machine) GiveUp(now Instant, id uint64) []Lack {
 	m.enter(now)
-	i := slices.IndexFunc(m.wants.list, func(w wanted) bool { return w.id == id })
+	i := slices.IndexFunc(m.wants.list, func(w pendingWant) bool { return w.id == id })
 	if i < 0 {
 		return nil
 	}
@@ -96,29 +98,29 @@ func (m *Machine) GiveUp(now Instant, id uint64) []Lack {
 	return m.lacking(&w, false)
 }
 
-// meetWants looks which wants hold now.
+// meetWants emits Met for the wants that hold.
 func (m *Machine) meetWants() {
 	if !m.wants.dirty || len(m.wants.list) == 0 {
 		return
 	}
 	m.wants.dirty = false
-	left := m.wants.list[:0]
+	unmet := m.wants.list[:0]
 	for i := range m.wants.list {
 		if w := &m.wants.list[i]; len(m.lacking(w, true)) > 0 {
-			left = append(left, *w)
+			unmet = append(unmet, *w)
 		} else {
 			m.emit(Met{w.id})
 		}
 	}
-	clear(m.wants.list[len(left):])
-	m.wants.list = left
+	clear(m.wants.list[len(unmet):])
+	m.wants.list = unmet
 }
 
-// lacking lists the members that a want waits for, or with first only one of them.
-func (m *Machine) lacking(w *wanted, first bool) []Lack {
+// lacking returns the members that a want waits for. If stopAtFirst is true, it may stop after finding one.
+func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 	var out []Lack
 	if w.Fresh {
-		if out = w.stale(m, first); first && len(out) > 0 {
+		if out = w.stale(m, stopAtFirst); stopAtFirst && len(out) > 0 {
 			return out
 		}
 	}
@@ -130,8 +132,8 @@ func (m *Machine) lacking(w *wanted, first bool) []Lack {
 	for _, o := range m.origins {
 		switch {
 		case !counted(o) || o.id == m.cfg.Self:
-		case w.Copies != Everywhere && o.state == member.Evicting: // its location may be back already without that disk
-		case w.Copies == Everywhere && m.covered(&o.said.counted, w.Held), w.Copies != Everywhere && (m.covered(&o.said.newest, w.Held) || answers(m, o, w.Held)):
+		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
+		case w.Copies == Everywhere && m.covered(&o.said.counted, w.Held), w.Copies != Everywhere && (m.covered(&o.said.newest, w.Held) || neighbourHolds(m, o, w.Held)):
 			copies++
 		default:
 			out = append(out, Lack{o.id, -1})
@@ -146,24 +148,24 @@ func (m *Machine) lacking(w *wanted, first bool) []Lack {
 	return out
 }
 
-// about tells whether Fresh is about a member.
-func (w *Want) about(o clock.Origin) bool { return len(w.Of) == 0 || slices.Contains(w.Of, o) }
+// appliesTo reports whether Fresh applies to a member.
+func (w *Want) appliesTo(o clock.Origin) bool { return len(w.Of) == 0 || slices.Contains(w.Of, o) }
 
-// stale lists the members whose logs are not here as far as a want asks, or with first only one of them.
-func (w *wanted) stale(m *Machine, first bool) (out []Lack) {
+// stale returns the members whose logs are not as fresh as the want requires. If stopAtFirst is true, it may stop after finding one.
+func (w *pendingWant) stale(m *Machine, stopAtFirst bool) (out []Lack) {
 	for _, id := range w.Of {
 		if o := m.known(id); o == nil || !counted(o) {
-			out = append(out, Lack{id, -1}) // nobody answers for it
+			out = append(out, Lack{id, -1}) // the member cannot answer
 		}
 	}
 	if len(w.Of) == 0 && m.progress.Founders != nil {
 		out = append(out, Lack{AgeMs: -1}) // a member that is not known here may have written anything
 	}
 	for _, o := range m.origins {
-		if first && len(out) > 0 {
+		if stopAtFirst && len(out) > 0 {
 			return out
 		}
-		if !counted(o) || o.id == m.cfg.Self || !w.about(o.id) {
+		if !counted(o) || o.id == m.cfg.Self || !w.appliesTo(o.id) {
 			continue
 		}
 		if w.Now && !o.fresh.since(w.after) || !w.Now && !o.fresh.within(m.now.Mono, w.AgeMs) {
@@ -176,36 +178,37 @@ func (w *wanted) stale(m *Machine, first bool) (out []Lack) {
 	return out
 }
 
-// partial looks whether all is here that the members of a want had when they answered. What they add later does not count,
-// or a busy location would never come to the end.
-func (w *wanted) partial(m *Machine) []Lack {
+// partial checks that everything which the members had when they answered is applied here.
+// Later entries do not count, or a wait for a busy member would never end.
+func (w *pendingWant) partial(m *Machine) []Lack {
 	if w.whole == nil {
 		w.whole = clock.Vector{}
 		for _, o := range m.origins {
-			if counted(o) && o.id != m.cfg.Self && w.about(o.id) {
+			if counted(o) && o.id != m.cfg.Self && w.appliesTo(o.id) {
 				w.whole = w.whole.Max(o.said.newest.vector)
 				w.upTo = max(w.upTo, o.said.newest.newest)
 			}
 		}
 	}
-	if row, some := m.missing(m.progress.Vector, w.whole); some {
+	if row, found := m.missing(m.progress.Vector, w.whole); found {
 		return []Lack{{row.Origin, -1}}
 	}
 	for _, o := range m.origins {
-		if w.upTo > 0 && counted(o) && o.id != m.cfg.Self && had(m, o) < w.upTo {
+		if w.upTo > 0 && counted(o) && o.id != m.cfg.Self && completeThrough(m, o) < w.upTo {
 			return []Lack{{o.id, -1}}
 		}
 	}
 	return nil
 }
 
-// covered tells whether the author of a claim has w.
+// covered reports whether the author of a claim (a member's report of its progress) has all of w.
 func (m *Machine) covered(c *claim, w clock.Vector) bool {
 	return !slices.ContainsFunc(w, func(row clock.Row) bool { return !m.holds(c, row) })
 }
 
-// holds tells whether the author of a claim has an entry. Vectors leave out a closed log, but only who has the entry that ended it
-// has all of it: that it is closed here says nothing of others.
+// holds reports whether the author of a claim has an entry. Vectors omit closed logs, but a
+// member has all of such a log only if it has the entry that closed it. That the log is
+// closed here says nothing about other members.
 func (m *Machine) holds(c *claim, row clock.Row) bool {
 	if claimed(m, c, row.Origin) >= row.Time {
 		return true
@@ -214,29 +217,31 @@ func (m *Machine) holds(c *claim, row clock.Row) bool {
 	return mem.State == member.Closed && row.Time <= mem.End && m.holds(c, clock.Row{Origin: mem.Closed.Origin, Time: mem.Closed.Time})
 }
 
-// freshness says as of when the log of another member is here whole. No clock of another location takes part: a heartbeat
-// that answers to one of ours names the end of its author's log at a moment after ours was sent.
+// freshness tracks the local time as of which another member's log is complete here. It
+// needs no remote clock: the answer to a heartbeat names the end of its author's log at a
+// moment after that heartbeat was sent.
 type freshness struct {
 	known   bool
 	at      int64 // monotonic milliseconds here
-	waiting []answered
+	waiting []logEnd
 }
 
-// answered is the end of a member's log as it answered to a heartbeat of ours.
-type answered struct {
-	sent int64 // the heartbeat of ours
+// logEnd is the end of a member's log, as named in its answer to a heartbeat.
+type logEnd struct {
+	sent int64 // when this location sent the heartbeat
 	end  clock.Time
 }
 
-// heard takes an answer. Of those that wait for entries to be applied, the first and the newest are kept.
-func (f *freshness) heard(a answered) {
+// heard records an answer. Of the answers whose entries are not applied yet, it keeps the
+// first and the newest.
+func (f *freshness) heard(a logEnd) {
 	if len(f.waiting) == 2 {
 		f.waiting = f.waiting[:1]
 	}
 	f.waiting = append(f.waiting, a)
 }
 
-// applied tells how far the member's log is applied here.
+// applied records how far the member's log is applied here.
 func (f *freshness) applied(at clock.Time) {
 	for len(f.waiting) > 0 && f.waiting[0].end <= at {
 		f.known, f.at = true, max(f.at, f.waiting[0].sent)
@@ -244,10 +249,10 @@ func (f *freshness) applied(at clock.Time) {
 	}
 }
 
-// within is strict, because the clock shows whole milliseconds.
+// within compares strictly because the clock has millisecond resolution.
 func (f *freshness) within(now, age int64) bool { return f.known && now-f.at < age }
 
-// since tells whether the log is here whole as of a heartbeat that was sent at a moment or later.
+// since reports whether the log is complete as of a heartbeat sent at or after the given time.
 func (f *freshness) since(at int64) bool { return f.known && f.at >= at }
 
 func (f *freshness) age(now int64) int64 {
@@ -257,24 +262,24 @@ func (f *freshness) age(now int64) int64 {
 	return now - f.at
 }
 
-// eagerness is how a peer and this location keep each other posted while somebody waits.
-type eagerness struct {
-	asking bool  // the next heartbeat is to ask
-	from   int64 // what asks is not sent before, as an answer to it would not count
+// eagerState tracks the immediate heartbeats between this location and a peer while a caller waits.
+type eagerState struct {
+	asking bool  // the next heartbeat requests an answer
+	from   int64 // earliest time of a request whose answer counts
 	answer bool  // the peer has asked and has no answer yet
-	until  int64 // till then it is told at once of what changes
+	until  int64 // until then the peer gets changes immediately
 }
 
-// asked notes that a peer wants to be answered at once.
+// asked records that a peer wants an immediate answer.
 func (m *Machine) asked(p *peer) {
-	p.eager.answer, p.eager.until = true, m.now.Mono+eagerFor
+	p.eager.answer, p.eager.until = true, m.now.Mono+eagerWindow
 	m.sleep, m.beatsAt = 0, 0
 }
 
-// asks tells whether a heartbeat to a peer should ask for an answer. An answer does not ask again, or two locations that
-// both wait would never be silent.
+// asks reports whether a heartbeat should request an answer. An answer does not ask again,
+// or two waiting locations would exchange heartbeats without pause.
 func (m *Machine) asks(p *peer) bool {
 	ask := len(m.wants.list) > 0 && (p.eager.asking || !p.eager.answer)
 	p.eager.asking, p.eager.answer = p.eager.asking && m.now.Mono < p.eager.from, false
-	return ask && p.feature >= EagerLevel
+	return ask && p.feature >= feature.Eager
 }

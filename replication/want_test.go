@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -93,7 +94,7 @@ func (w *world) checkEverywhere(s *site, v clock.Vector) {
 // eager has all sites answer at once.
 func (w *world) eager() {
 	for _, s := range w.sites {
-		s.config.Feature = replication.EagerLevel
+		s.config.Feature = feature.Eager
 		w.crash(s)
 	}
 	w.quiesce()

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
@@ -91,9 +92,9 @@ func (w *world) addSite(name string, self clock.Origin, join clock.Stamp) *site 
 	s.fake = &fake{self: self, visible: newState(), durable: newState(), world: w, wall: func() int64 { return wallStart + w.now + s.skew }}
 	s.config = replication.Config{Fabric: "f", Location: name, Self: self, Join: join, Window: 20000, BatchBytes: 3000, InboxBytes: 60000, Feature: 1, Plans: w.links.plans}
 	if s.config.Plans != nil {
-		s.config.Feature = replication.GeneratorsLevel
+		s.config.Feature = feature.Generators
 		if self%4 == 3 {
-			s.config.Feature = replication.TreesLevel
+			s.config.Feature = feature.Trees
 		}
 	}
 	w.sites = append(w.sites, s)

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Clients everywhere bid for the same lots, and now and then one seals a lot. A location that calls a result final is held to it.
+// In this workload, clients at all locations bid for the same lots, and occasionally seal one. A result that a location reports
+// as final must never change.
 
 const (
 	lotsName = "lots"
@@ -21,31 +22,31 @@ const (
 
 func lotKey(n int) string { return fmt.Sprintf("l%02d", n) }
 
-// planAuctions offers one lot after another, so that bids meet the seal.
+// planAuctions auctions one lot after another, so that bids race with the seal.
 func (w *world) planAuctions() {
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
-			s, now := pick(&rng, list), int(w.now*lots/(w.cfg.Duration.Microseconds()+1))
-			if key := lotKey(min(now, lots-1)); rng.chance(5) {
+			s, currentLot := pick(&rng, list), int(w.now*lots/(w.cfg.Duration.Microseconds()+1))
+			if key := lotKey(min(currentLot, lots-1)); rng.chance(5) {
 				s.sealLot(key)
 			} else {
 				s.bid(key, rng.split())
 			}
-			s.judgeLots()
+			s.checkLots()
 		}
-		w.after(w.shared(&rng, 20_000, 200_000), again)
+		w.after(w.shared(&rng, 20_000, 200_000), tick)
 	}
-	w.after(600_000, again)
+	w.after(600_000, tick)
 }
 
 func (s *site) bid(key string, rng random) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
-	more := 1 + int64(rng.below(9))
+	raise := 1 + int64(rng.below(9))
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())
 		d, _, err := v.Get(lotsName, key)
@@ -55,7 +56,7 @@ func (s *site) bid(key string, rng random) {
 		}
 		high, _ := value.Lazy(d.Text).Get("high")
 		n, _ := high.Int64()
-		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, lotsName, key, parse(fmt.Sprintf(`{"high":%d}`, n+more)))}
+		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, lotsName, key, parse(fmt.Sprintf(`{"high":%d}`, n+raise)))}
 		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
 	}
 	s.submit(c)
@@ -68,8 +69,8 @@ func (s *site) sealLot(key string) {
 	}})
 }
 
-// judgeLots has the ledger judge every result that the location calls final.
-func (s *site) judgeLots() {
+// checkLots checks every result that the location reports as final against the ledger.
+func (s *site) checkLots() {
 	if !s.serves() {
 		return
 	}
@@ -95,7 +96,7 @@ func (s *site) judgeLots() {
 	}
 }
 
-// lastBids keeps only the last candidate of each location, as a plain maximum does.
+// lastBids is a mutant that keeps only the last candidate of each location, as a plain maximum does.
 func lastBids(key, record []byte) ([]byte, bool) {
 	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) {
 		return record, true

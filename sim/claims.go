@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// tamperClaims changes what members claim on its way to a location.
+// tamperClaims applies the mutants that corrupt the replication claims in a message to a location.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {
@@ -17,23 +17,23 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	var change func(c *replication.Claim)
 	switch w.mutant {
 	case "merged-claims":
-		least := clock.MaxTime
+		lowest := clock.MaxTime
 		for _, c := range b.Claims {
-			least = min(least, c.Floor)
+			lowest = min(lowest, c.Floor)
 			for _, lag := range c.Lags {
-				least = min(least, lag.Time)
+				lowest = min(lowest, lag.Time)
 			}
 		}
-		if b.End > w.ledger.Holds(s.book()).At(from.self) { // not yet
+		if b.End > w.ledger.Holds(s.book()).At(from.self) { // the author's log has not arrived up to the claim
 			b.Claims = slices.DeleteFunc(slices.Clone(b.Claims), func(c replication.Claim) bool { return c.Author != from.self })
 		}
 		change = func(c *replication.Claim) {
 			if c.Author != from.self {
-				c.End, c.Floor, c.Lags = 0, least, nil
+				c.End, c.Floor, c.Lags = 0, lowest, nil
 			}
 		}
 	case "claims-at-once":
-		w.believe(s, b.Claims)
+		w.trustClaims(s, b.Claims)
 		return msg
 	case "vouched-at-once":
 		change = func(c *replication.Claim) { c.End, c.Floor = 0, 0 }
@@ -49,8 +49,9 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	return b
 }
 
-// believe takes for stable what all members claim to have, whether or not their logs have come up to their claims.
-func (w *world) believe(s *site, claims []replication.Claim) {
+// trustClaims is a mutant that treats as stable everything that all members claim to have, without waiting for their
+// logs to reach the claims.
+func (w *world) trustClaims(s *site, claims []replication.Claim) {
 	if s.state.needsSnapshot {
 		return
 	}
@@ -70,13 +71,13 @@ func (w *world) believe(s *site, claims []replication.Claim) {
 				continue
 			}
 			c := s.claims[m.Origin]
-			had := c.Floor
+			claimed := c.Floor
 			for _, lag := range c.Lags {
 				if lag.Origin == row.Origin {
-					had = lag.Time
+					claimed = lag.Time
 				}
 			}
-			t = min(t, had)
+			t = min(t, claimed)
 		}
 		stable.Raise(row.Origin, check.Last(w.ledger, row.Origin, t))
 	}

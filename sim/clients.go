@@ -125,7 +125,7 @@ func (c *client) read() {
 		}
 	case 2:
 		s.judgePoints(v)
-		s.judgeMessages(v)
+		s.checkMessages(v)
 	case 1:
 		s.readCount(v, pick(&c.rng, []string{seriesName, "docs", "kv", "ttl", "late", "plain", "pairs"}))
 	}
@@ -148,7 +148,7 @@ func (c *client) read() {
 // saw takes the token of an answer.
 func (c *client) saw(s *site, v clock.Vector) {
 	c.seen = c.seen.Max(v)
-	c.token = c.w.tamperToken(fabric.Frontier(s.core, c.seen))
+	c.token = c.w.tamperToken(s.core.Frontier(c.seen))
 }
 
 // giveUp makes the client go on when a crash took its request.

@@ -12,18 +12,18 @@ import (
 
 // commit is one transaction on its way.
 type commit struct {
-	s        *site
-	life     int
-	prepare  func() (*fabric.Prepared, error)
-	writes   []fabric.Write // as prepared last, for checking what it shows
-	points   bool           // it writes points, too
-	messages bool           // it publishes
-	attempts int
-	stamp    clock.Stamp
-	receipt  fabric.Receipt
-	done     func(ok bool, stamp clock.Stamp)
-	judge    func(e *check.Entry) // of what it has read, nil for nothing
-	asks     *fabric.Asking       // for what other locations own
+	s           *site
+	life        int
+	prepare     func() (*fabric.Prepared, error)
+	writes      []fabric.Write // as prepared last, for checking what it shows
+	points      bool           // it writes points, too
+	messages    bool           // it publishes
+	attempts    int
+	stamp       clock.Stamp
+	receipt     fabric.Receipt
+	done        func(ok bool, stamp clock.Stamp)
+	judge       func(e *check.Entry) // of what it has read, nil for nothing
+	acquisition *fabric.Acquisition  // for what other locations own
 }
 
 // maxAttempts is how often a transaction is prepared before it gives up.
@@ -52,10 +52,10 @@ func (c *commit) try() {
 	switch {
 	case err != nil:
 		c.refused(err)
-	case fabric.Refused(p) != nil:
-		c.refused(fabric.Refused(p))
+	case p.BoundsError() != nil:
+		c.refused(p.BoundsError())
 	case p.Lacks():
-		c.gather(p)
+		c.acquire(p)
 	case p.Empty():
 		c.done(true, clock.Stamp{})
 	case s.rng.chance(20):
@@ -73,7 +73,7 @@ func (c *commit) refused(err error) {
 	switch codeOf(err) {
 	case fabric.NotFound, fabric.KeyExists, fabric.NotExpressible, fabric.CollectionNotFound, fabric.CollectionExists, fabric.IndexNotFound,
 		fabric.RevConflict, fabric.BadArgument, fabric.UniqueViolated, fabric.OutOfBounds, fabric.InvariantBroken, fabric.Conflict, fabric.NotRaised,
-		fabric.Sealed, fabric.PromisePending, fabric.ReferenceMissing, fabric.StillReferenced, fabric.SliceMoved:
+		fabric.Sealed, fabric.PromisePending, fabric.ReferenceMissing, fabric.StillReferenced, fabric.PartitionMoved:
 		if codeOf(err) == fabric.Conflict {
 			s.w.count.Overtaken++
 		}
@@ -125,8 +125,8 @@ func (c *commit) again(us int64) {
 func (c *commit) sequenced(p *fabric.Prepared, stamp clock.Stamp) {
 	s := c.s
 	c.stamp, c.receipt = stamp, p.Receipt(stamp)
-	if c.asks != nil {
-		c.asks.End = !p.Quiet
+	if c.acquisition != nil {
+		c.acquisition.Withdraw = !p.Quiet
 	}
 	s.w.count.Commits++
 	s.w.event("commit", s.index, uint64(stamp.Time), uint64(stamp.Origin))
@@ -169,7 +169,7 @@ func (c *commit) shown() {
 		c.s.judgePoints(v)
 	}
 	if c.messages {
-		c.s.judgeMessages(v)
+		c.s.checkMessages(v)
 	}
 }
 

@@ -34,6 +34,8 @@ type Config struct {
 	Trace            func(line string)
 	Progress         func(virtual time.Duration) // called now and then, nil for none
 	inbox            int                         // bytes that may wait at one location; when zero a share of inboxes
+	// failFast ends the run at its first violation.
+	failFast bool
 }
 
 // Memory is about how many bytes a run with all faults takes at its peak: each location keeps something of each other one.

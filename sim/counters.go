@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A shop sells at every location from the same few stocks, which never fall below 0.
+// In this workload, a shop sells from the same few stocks at every location. No stock may fall below 0.
 
 const (
 	shopName   = "shop"
@@ -26,23 +26,23 @@ func shopDeclarations() map[string]value.Value {
 	return map[string]value.Value{stockField: parse(`{"type":"counter","min":0}`)}
 }
 
-// planShop has clients everywhere buy and restock.
+// planShop schedules purchases and restocking at all locations.
 func (w *world) planShop() {
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
 			pick(&rng, list).trade(rng.split())
 		}
-		w.after(w.shared(&rng, 20_000, 250_000), again)
+		w.after(w.shared(&rng, 20_000, 250_000), tick)
 	}
-	w.after(500_000, again)
+	w.after(500_000, tick)
 }
 
-// trade changes a stock by a number, whether its document is there or was removed, or removes the document.
+// trade changes a stock, whether its document exists or was removed, or removes the document.
 func (s *site) trade(rng random) {
 	key, delta := fmt.Sprint("s", rng.below(3)), -1-int64(rng.below(5))
 	if rng.chance(35) {
@@ -51,18 +51,18 @@ func (s *site) trade(rng random) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())
-		r, _, err := fabric.RightsIn(v, shopName, key, value.Path{stockField})
+		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		_ = v.Close()
 		if err != nil {
 			return nil, err
 		}
-		was, _ := r.Value.Int64()
-		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, shopName, key, parse(fmt.Sprintf(`{"stock":%d}`, was+delta)))}
+		stock, _ := r.Value.Int64()
+		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, shopName, key, parse(fmt.Sprintf(`{"stock":%d}`, stock+delta)))}
 		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
 	}
 	c.judge = func(e *check.Entry) {
 		s.w.count.Traded++
-		if got := counted(e); got != delta {
+		if got := counterDelta(e); got != delta {
 			s.w.fail(check.Bounds, s, "changing the stock of %s by %d changed it by %d", key, delta, got)
 		}
 	}
@@ -77,7 +77,7 @@ func (s *site) trade(rng random) {
 	s.submit(c)
 }
 
-func counted(e *check.Entry) (sum int64) {
+func counterDelta(e *check.Entry) (sum int64) {
 	for i := range e.Changes {
 		for _, op := range e.Changes[i].Ops {
 			if op.Kind == crdt.OpCount {
@@ -88,8 +88,8 @@ func counted(e *check.Entry) (sum int64) {
 	return sum
 }
 
-// countGifts notes what the answer to an ask gave away.
-func (s *site) countGifts(e *check.Entry) {
+// countEscrowTransfers counts the transfers of escrow in an entry.
+func (s *site) countEscrowTransfers(e *check.Entry) {
 	for i := range e.Changes {
 		for _, op := range e.Changes[i].Ops {
 			if op.Kind == crdt.OpGive {
@@ -99,14 +99,14 @@ func (s *site) countGifts(e *check.Entry) {
 	}
 }
 
-// judgeShop compares what a location says of every stock with the sum of all that was ever added, removed documents included.
-func (s *site) judgeShop(v *fabric.View) {
+// checkShop compares every stock at a location with the sum of all its changes, including those of removed documents.
+func (s *site) checkShop(v *fabric.View) {
 	c, ok := v.Collection(shopName)
 	if !ok {
 		return
 	}
 	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) {
-		r, _, err := fabric.RightsIn(v, shopName, key, value.Path{stockField})
+		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		got, _ := r.Value.Int64()
 		want, _ := check.Sum(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
 		if err != nil || got != want {
@@ -115,7 +115,7 @@ func (s *site) judgeShop(v *fabric.View) {
 	}
 }
 
-// tamperRights makes mistakes with rights that a location gives away.
+// tamperRights applies the mutants that mishandle a transfer of escrow.
 func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 	if w.mutant != "kept-rights" && w.mutant != "early-rights" {
 		return
@@ -145,15 +145,15 @@ func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 	}
 }
 
-// credit counts rights at a location before the entry that gives them is applied there.
+// credit adds escrow at a location before the entry that transfers it is applied there.
 func (s *site) credit(shop *fabric.Collection, c *codec.Change, from clock.Origin) {
 	v := s.core.NewView(s.wall())
-	here, ok := v.Collection(shopName)
+	localShop, ok := v.Collection(shopName)
 	_ = v.Close()
 	if !ok {
 		return
 	}
-	key := layout.NewKeys(fabricNumber).Document(nil, here.Number, c.Key)
+	key := layout.NewKeys(fabricNumber).Document(nil, localShop.Number, c.Key)
 	record, found, err := s.disk.Get(key)
 	if err != nil || !found {
 		return

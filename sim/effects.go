@@ -37,8 +37,8 @@ func (s *site) settle() {
 	if !s.sealing {
 		s.seal()
 	}
-	if fabric.Asked(s.core) {
-		s.later(1, s.hand)
+	if s.core.Promises().TakeWakeup() {
+		s.later(1, s.grantOwnership)
 	}
 	s.planTick()
 }
@@ -70,7 +70,7 @@ func (s *site) effect(e replication.Effect) {
 		s.w.ledger.Stable(s.book(), e.Vector)
 		s.core.SetStable(s.w.tamperStable(s, e.Vector))
 	case replication.Met:
-		s.met(e.ID)
+		s.wantMet(e.ID)
 	case replication.SetWatermark:
 		s.w.ledger.Watermark(s.book(), e.Time)
 		s.core.SetWatermark(e.Time)
@@ -116,7 +116,7 @@ func (s *site) apply(entries []codec.Entry) {
 			return
 		}
 	}
-	s.markAtOnce(entries)
+	s.markEarly(entries)
 }
 
 // ceilingAttempts is how often a commit is repeated for which the clock's durable ceiling was too low, as in a real location.
@@ -140,7 +140,7 @@ func (s *site) carryMember(change member.Change, attempts int) {
 
 // appendMember commits a membership change at the anchor.
 func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
-	if !s.decides() {
+	if !s.canCommitMembers() {
 		return clock.Stamp{}, errBusy
 	}
 	if err := s.core.Members().Check(change, s.core.Self()); err != nil {
@@ -158,7 +158,7 @@ func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
 	if change.Kind == member.End {
 		s.w.count.Closed++
 	}
-	s.tamperHeirs(change)
+	s.tamperSuccessors(change)
 	if s.seal(); !s.up {
 		return clock.Stamp{}, errBusy // the disk has failed, and nothing is durable
 	}
@@ -204,6 +204,6 @@ func (d store) Progress() replication.Progress {
 	}
 	out := replication.Progress{Self: p.Self, Vector: p.Vector, OwnEnd: p.OwnEnd, OwnChain: p.OwnChain, Vouched: p.Vouched, Members: p.Members, Founders: d.founders(p.Members),
 		Partial: replication.SnapshotMark{ID: p.Partial.ID, Next: p.Partial.Next, Need: p.Partial.Need}}
-	out.Members = d.learns(out.Members)
+	out.Members = d.knownMembers(out.Members)
 	return d.w.tamperProgress(d.site, out)
 }

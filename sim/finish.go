@@ -51,22 +51,22 @@ func (w *world) finish() {
 	if w.report.Count > 0 {
 		return
 	}
-	w.judgeGlobal() // first: locations that pass a slice on for ever leave metadata, too
-	w.judgePipelines()
+	w.checkGlobal() // first: locations that pass a slice on for ever leave metadata, too
+	w.checkPipelines()
 	if why != "" {
 		w.fail(check.Metadata, w.anchor(), "%s", why)
 	}
 	if why = w.unsettled(); why != "" {
 		w.fail(check.Convergence, w.anchor(), "agreement was lost: %s", why)
 	}
-	w.judgeSpans()
-	w.judgeLeft()
+	w.checkSpans()
+	w.checkLeft()
 	w.judgeAll()
 	for _, s := range w.live() {
-		s.judgeLots()
+		s.checkLots()
 	}
-	w.judgeFollowers()
-	w.judgeWorkers()
+	w.checkFollowers()
+	w.checkWorkers()
 }
 
 // heal ends all faults.
@@ -253,8 +253,8 @@ func (w *world) judgeAll() {
 		s.readEntries(v, "docs")
 		s.readEntries(v, "ttl")
 		s.judgePoints(v)
-		s.judgeMessages(v)
-		s.judgeShop(v)
+		s.checkMessages(v)
+		s.checkShop(v)
 		_ = v.Close()
 		s.readLinked()
 	}

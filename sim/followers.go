@@ -10,26 +10,26 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// follower keeps a copy of all replicated collections by a change feed alone. It reads at one location after another, each
-// time from its last token on, and in the end its copy must be what the collections are. One that moves leaves out collections
-// with references, whose feeds do not go on at another location.
+// follower keeps a copy of all replicated collections, using only a change feed. It reads at one location after another,
+// always from its last token, and at the end its copy must equal the collections. A follower that moves skips collections with
+// references, whose feeds cannot resume at another location.
 type follower struct {
-	w     *world
-	rng   random
-	name  string
-	site  *site
-	stays bool // it moves only when its location is gone
-	token string
-	docs  map[string]string // served text by id
-	at    map[string]bool   // incarnations that it has read from
-	log   []string          // what it was told, while there is a trace
+	w       *world
+	rng     random
+	name    string
+	site    *site
+	stays   bool // it moves only when its location is gone
+	token   string
+	docs    map[string]string // served text by id
+	visited map[string]bool   // incarnations that it has read from
+	log     []string          // the changes received, if tracing is on
 }
 
 // planFollowers starts readers of change feeds.
 func (w *world) planFollowers() {
-	rng := w.rng // a copy: what else happens by chance does not depend on readers
+	rng := w.rng // a copy, so that readers do not change the other random events
 	for i, name := range []string{"one that stays", "one that moves", "one that restarts"} {
-		f := &follower{w: w, rng: rng.split(), name: name, site: w.sites[i%len(w.sites)], stays: i == 0, token: "start", docs: map[string]string{}, at: map[string]bool{}}
+		f := &follower{w: w, rng: rng.split(), name: name, site: w.sites[i%len(w.sites)], stays: i == 0, token: "start", docs: map[string]string{}, visited: map[string]bool{}}
 		w.copies = append(w.copies, f)
 		w.after(f.rng.between(100_000, 900_000), f.act)
 		if i == 2 {
@@ -42,8 +42,8 @@ func (f *follower) act() {
 	if list := f.w.serving(); len(list) > 0 && (!f.site.serves() || !f.stays && f.rng.chance(15)) {
 		f.site = pick(&f.rng, list)
 	}
-	if slices.ContainsFunc(f.w.gone, func(book string) bool { return f.at[book] }) {
-		f.restart() // an incarnation that was given up may have told of writes that no other location has
+	if slices.ContainsFunc(f.w.gone, func(book string) bool { return f.visited[book] }) {
+		f.restart() // an abandoned incarnation may have reported writes that no other location has
 	}
 	if f.site.serves() {
 		f.read()
@@ -58,10 +58,10 @@ func (f *follower) read() {
 		f.w.fail(check.Feeds, f.site, "the token %s is refused: %v", f.token, err)
 		return
 	}
-	feed, err := fabric.ChangesOnly(f.site.core, since, f.follows)
-	f.at[f.site.book()] = true
+	feed, err := f.site.core.ChangesOnly(since, f.follows)
+	f.visited[f.site.book()] = true
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // a feed looks before it waits
+	cancel() // a feed returns available messages before it checks the context
 	for err == nil {
 		var m fabric.Message
 		if m, err = feed.Next(ctx); err == nil {
@@ -78,7 +78,7 @@ func (f *follower) read() {
 	}
 }
 
-// follows says which collections the reader copies: each location has a local one of its own.
+// follows reports whether the reader copies a collection. It skips the local one, which differs by location.
 func (f *follower) follows(collection string) bool {
 	return collection != "local" && (f.stays || !slices.Contains(linkedNames(), collection))
 }
@@ -103,21 +103,21 @@ func (f *follower) apply(m *fabric.Message) {
 	f.token = m.Token.String()
 }
 
-// restart does what a reader does whose token is too old: it takes a token, and then reads the collections.
+// restart recovers from a token that is too old: it takes a new token, and then reads the collections.
 func (f *follower) restart() {
 	if !f.site.serves() {
 		return
 	}
 	now, _ := fabric.ParseToken("now")
-	feed, err := fabric.ChangesOnly(f.site.core, now, f.follows)
+	feed, err := f.site.core.ChangesOnly(now, f.follows)
 	if err != nil {
 		f.w.fail(check.Feeds, f.site, "following from now: %v", err)
 		return
 	}
-	f.token, f.docs, f.at = feed.Opened().String(), f.documents(), map[string]bool{f.site.book(): true}
+	f.token, f.docs, f.visited = feed.Opened().String(), f.documents(), map[string]bool{f.site.book(): true}
 }
 
-// documents are those that the reader copies, as its location shows them.
+// documents reads the followed collections directly from the reader's location.
 func (f *follower) documents() map[string]string {
 	s, out := f.site, map[string]string{}
 	v := s.core.NewView(s.wall())
@@ -136,32 +136,32 @@ func (f *follower) documents() map[string]string {
 	return out
 }
 
-// judgeFollowers lets every reader go on at every location, and compares its copy with the collections there.
-func (w *world) judgeFollowers() {
+// checkFollowers resumes every reader at every location, and compares its copy with the collections there.
+func (w *world) checkFollowers() {
 	for _, f := range w.copies {
 		for _, s := range w.live() {
-			there := *f
-			there.site, there.docs, there.log = s, maps.Clone(f.docs), slices.Clone(f.log)
-			there.read()
-			there.compare()
+			moved := *f
+			moved.site, moved.docs, moved.log = s, maps.Clone(f.docs), slices.Clone(f.log)
+			moved.read()
+			moved.compare()
 		}
 	}
 }
 
-// compare says where the copy is not what the location shows.
+// compare reports each difference between the copy and the location's collections.
 func (f *follower) compare() {
-	shown := f.documents()
-	ids := slices.Sorted(maps.Keys(shown))
+	actual := f.documents()
+	ids := slices.Sorted(maps.Keys(actual))
 	for _, id := range slices.Sorted(maps.Keys(f.docs)) {
-		if _, ok := shown[id]; !ok {
+		if _, ok := actual[id]; !ok {
 			ids = append(ids, id)
 		}
 	}
 	for _, id := range ids {
-		if f.docs[id] == shown[id] {
+		if f.docs[id] == actual[id] {
 			continue
 		}
-		f.w.fail(check.Feeds, f.site, "%s has %s as %q, which is %q", f.name, id, f.docs[id], shown[id])
+		f.w.fail(check.Feeds, f.site, "%s has %s as %q, which is %q", f.name, id, f.docs[id], actual[id])
 		for _, line := range f.log {
 			if strings.Contains(line, " "+id+" ") {
 				f.w.trace("%s was told: %s", f.name, line)

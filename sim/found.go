@@ -30,7 +30,7 @@ func (w *world) found() error {
 		w.member.founders = 2 + w.rng.below(2)
 		w.count.Foundings += uint64(w.member.founders)
 	}
-	w.wire()
+	w.linkByPlan()
 	for i := range w.member.founders {
 		if err := w.foundAt(i); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (w *world) foundAt(side int) error {
 			Latitude: first.place.Latitude, Longitude: first.place.Longitude})
 	})
 	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections()) {
-		c.Events = w.cfg.Events && expiring(c.Name)
+		c.Events = w.cfg.Events && hasExpiry(c.Name)
 		f.schema(fabric.CreateCollection(ownedBy(c, first.self), declared(c.Name)))
 	}
 	var existed fabric.Index

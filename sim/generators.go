@@ -7,10 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// forgetful is how many bytes may wait at a location that is to have little room for the dependencies of generators.
-const forgetful = 1000
+// smallInboxBytes is an inbox size that leaves a location little room to cache the dependencies of generators.
+const smallInboxBytes = 1000
 
-// tamperGenerators has a location name the newest entry alone, as if that had seen all earlier ones.
+// tamperGenerators is a mutant that names only the newest entry as a generator, as if it depended on all earlier ones.
 func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time, batch []byte) []byte {
 	if w.mutant != "pruned-by-stamp" || origin != s.self {
 		return batch
@@ -28,7 +28,7 @@ func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time,
 	})
 }
 
-// tamperPast has a location take an entry of another one for having seen nothing, as soon as a later one is there.
+// tamperPast is a mutant that forgets the dependencies of a remote entry as soon as a later one has arrived.
 func (w *world) tamperPast(s *site, origin clock.Origin, at clock.Time, past codec.Past) codec.Past {
 	if w.mutant == "forgotten-dependencies" && origin != s.self && at < (store{s}).Progress().Vector.At(origin) {
 		past.Deps = nil

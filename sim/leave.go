@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// leaveOne takes a location out in order, mostly one that has been cut off for a while.
+// leaveOne makes a location leave gracefully, usually after it has been cut off for a while.
 func (w *world) leaveOne(rng *random) {
 	s := w.victim(rng)
 	if anchor := w.anchor(); slices.Contains(w.cfg.faults(), "anchor") && anchor.serves() && rng.chance(30) {
@@ -27,31 +27,31 @@ func (w *world) leaveOne(rng *random) {
 	s.leave(rng)
 }
 
-// leaveTime is how long a location tries to leave before it begins again, in microseconds.
+// leaveTime is the timeout of one attempt to leave, in microseconds.
 const leaveTime = 10_000_000
 
-// leave takes a location out in order. When it is evicted before, another one leaves.
+// leave makes a location leave gracefully. If it is evicted first, another one leaves.
 func (s *site) leave(rng *random) {
 	w, self, tried, counted := s.w, s.self, 0, false
 	w.event("leave", s.index, uint64(self), 0)
 	w.member.leaves = s
-	var again func()
-	again = func() {
+	var retry func()
+	retry = func() {
 		if s.self != self || s.state.rejected != 0 || s.state.dead {
 			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == self }) {
-				w.count.Leaves++ // others told it that it is out before the anchor's answer came
+				w.count.Leaves++ // it learned of its removal from others before the anchor's reply arrived
 			}
 			if !w.healed {
 				w.leaveOne(rng)
 			}
 			return
 		}
-		w.after(1_000_000, again)
+		w.after(1_000_000, retry)
 		if !s.up || s.state.needsSnapshot || tried == s.life {
 			return
 		}
 		tried = s.life
-		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Stays: func() bool { return false }}
+		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Cancelled: func() bool { return false }}
 		s.runWithin(w.now+leaveTime, l.Next, func(_ []byte, err error) {
 			if tried = 0; err == nil {
 				counted = true
@@ -59,7 +59,7 @@ func (s *site) leave(rng *random) {
 			}
 		})
 	}
-	again()
+	retry()
 }
 
 // gate opens or closes a location for requests while it leaves.
@@ -74,9 +74,9 @@ func (s *site) gate(e cluster.Gate) {
 	}
 }
 
-// judgeLeft wants all that locations which left in order had committed to be with the others, and what others committed
-// before they were closed out to be either there or salvaged.
-func (w *world) judgeLeft() {
+// checkLeft checks that the remaining members have every commit of the locations that left gracefully, and that every
+// commit of an evicted location is either with them or salvaged.
+func (w *world) checkLeft() {
 	for _, last := range w.member.left {
 		if end, closed := w.ledger.End(last.Origin); !closed || end < last.Time {
 			w.fail(check.Durability, w.anchor(), "origin %s left in order with commits up to %s, and the others have them up to %s", last.Origin, last.Time, end)

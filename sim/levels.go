@@ -5,37 +5,37 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// asking is what the clients of a location wait for and others decide, by number.
-type asking struct {
+// pendingWants holds, by id, the requests of a location's clients that wait for other locations (wants).
+type pendingWants struct {
 	last  uint64
-	wants map[uint64]asked
+	wants map[uint64]pendingWant
 }
 
-type asked struct {
+type pendingWant struct {
 	replication.Want
 	at   int64  // in microseconds
-	then func() // reads at the level strong; nil for what the ledger judges
+	then func() // continues a read at the level strong; nil for requests that the ledger checks
 }
 
-// planLevels has clients ask for more than one location's word: reads that are not older than a time or that are everywhere,
-// and writes that are on several disks.
+// planLevels schedules requests that depend on other locations: reads with bounded staleness, stable reads, and writes that
+// need several copies.
 func (w *world) planLevels() {
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
 		if s := pick(&rng, w.sites); s.serves() {
-			s.ask(&rng)
+			s.requestLevel(&rng)
 		}
-		w.after(w.shared(&rng, 50_000, 400_000), again)
+		w.after(w.shared(&rng, 50_000, 400_000), tick)
 	}
-	w.after(1_000_000, again)
+	w.after(1_000_000, tick)
 }
 
-// ask waits for something, for three seconds at most.
-func (s *site) ask(rng *random) {
+// requestLevel starts one such request at random.
+func (s *site) requestLevel(rng *random) {
 	p := (store{s}).Progress()
 	var want replication.Want
 	switch rng.below(4) {
@@ -54,31 +54,31 @@ func (s *site) ask(rng *random) {
 	s.waitFor(want, nil)
 }
 
-// waitFor waits for three seconds at most.
+// waitFor registers a want, and gives it up after three seconds.
 func (s *site) waitFor(want replication.Want, then func()) {
-	s.asking.last++
-	id := s.asking.last
-	if s.asking.wants == nil {
-		s.asking.wants = map[uint64]asked{}
+	s.pending.last++
+	id := s.pending.last
+	if s.pending.wants == nil {
+		s.pending.wants = map[uint64]pendingWant{}
 	}
-	s.asking.wants[id] = asked{want, s.w.now, then}
+	s.pending.wants[id] = pendingWant{want, s.w.now, then}
 	s.machine.Want(s.instant(), id, s.w.tamperWant(s, want))
 	s.settle()
 	s.later(3_000_000, func() {
-		if _, waits := s.asking.wants[id]; waits {
-			delete(s.asking.wants, id)
+		if _, pending := s.pending.wants[id]; pending {
+			delete(s.pending.wants, id)
 			s.machine.GiveUp(s.instant(), id)
 		}
 	})
 }
 
-// met judges an answer by what every location has.
-func (s *site) met(id uint64) {
-	want, asked := s.asking.wants[id]
-	if !asked {
+// wantMet checks a want that replication reports as met against the ledger.
+func (s *site) wantMet(id uint64) {
+	want, found := s.pending.wants[id]
+	if !found {
 		return
 	}
-	delete(s.asking.wants, id)
+	delete(s.pending.wants, id)
 	s.w.count.Levels++
 	s.w.report.Now = s.w.now
 	s.w.event("met", s.index, id, 0)
@@ -96,7 +96,7 @@ func (s *site) met(id uint64) {
 	}
 }
 
-// tamperWant waits for less than the client has asked for.
+// tamperWant applies the mutants that wait for less than the client asked for.
 func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	switch {
 	case w.mutant == "copy-too-few" && want.Copies > 1:
@@ -111,7 +111,7 @@ func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	return want
 }
 
-// tamperAnswer makes an answer to a heartbeat look as if it spoke of now.
+// tamperAnswer is a mutant that dates the reply to a heartbeat by its arrival.
 func (w *world) tamperAnswer(s *site, msg replication.Message) replication.Message {
 	if h, ok := msg.(replication.Heartbeat); ok && w.mutant == "age-by-arrival" && h.Echo >= 0 {
 		h.Echo = s.mono()

@@ -1,10 +1,8 @@
 package sim
 
 import (
+	"bytes"
 	"context"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -12,18 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// liveQueries are queries at one location that run again only when the matcher says that a change concerns them. All others must have the
-// result that they would have now.
+// liveQueries are queries at one location that run again only when the matcher reports a relevant change. The results of all others must
+// still be current.
 type liveQueries struct {
-	w       *world
-	rng     random
-	site    *site
-	core    *fabric.Core // another one after a start
-	feed    *fabric.Feed
-	matcher *live.Matcher[int]
-	results []string // by query
-	due     map[int]bool
-	differs map[int]int64 // since when a result is another one without a word
+	w          *world
+	rng        random
+	site       *site
+	core       *fabric.Core // changes after a restart
+	feed       *fabric.Feed
+	matcher    *live.Matcher[int]
+	conditions []live.Condition // by query
+	results    []string         // by query
+	due        map[int]bool
+	differs    map[int]int64 // by query: since when its result has been stale without a notification
 }
 
 const (
@@ -32,32 +31,32 @@ const (
 	liveSilence    = 5_000_000
 )
 
-// planLiveQueries opens some at two locations.
+// planLiveQueries opens live queries at two locations.
 func (w *world) planLiveQueries() {
 	rng := w.rng // a copy, as for other readers
 	for _, s := range w.sites[:min(2, len(w.sites))] {
-		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), due: map[int]bool{}, differs: map[int]int64{}}
-		for i, c := range liveConditions() {
+		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), due: map[int]bool{}, differs: map[int]int64{}}
+		for i, c := range q.conditions {
 			q.matcher.Add(i, live.Reads{Collections: map[string][]live.Condition{liveCollection: {c}}})
 		}
-		q.results = make([]string, len(liveConditions()))
+		q.results = make([]string, len(q.conditions))
 		w.after(q.rng.between(100_000, 900_000), q.act)
 	}
 }
 
-// liveConditions are those of the queries: on values, and on ranges.
+// liveConditions returns the conditions of the queries: equalities and ranges.
 func liveConditions() (out []live.Condition) {
-	on := func(field string, low, high value.Value) {
+	add := func(field string, low, high value.Value) {
 		out = append(out, live.Condition{Path: []string{field}, Low: value.AppendKey(nil, low), High: value.AppendKey(nil, high)})
 	}
 	for _, status := range statuses() {
-		on("status", value.String(status), value.String(status))
+		add("status", value.String(status), value.String(status))
 	}
 	for n := range int64(liveValues) {
-		on("a", value.Int(n), value.Int(n))
-		on("a", value.Int(n*50), value.Int(n*50+49))
+		add("a", value.Int(n), value.Int(n))
+		add("a", value.Int(n*50), value.Int(n*50+49))
 	}
-	on("views", value.Int(3), value.Int(5))
+	add("views", value.Int(3), value.Int(5))
 	return out
 }
 
@@ -70,43 +69,43 @@ func (q *liveQueries) act() {
 		q.open()
 	}
 	q.follow()
-	for i, now := range q.run() {
-		since, differs := q.differs[i]
+	for i, current := range q.run() {
+		staleSince, differs := q.differs[i]
 		switch {
-		case q.due[i], q.results[i] == now, q.site.timing.bad:
+		case q.due[i], q.results[i] == current, q.site.timing.bad:
 			delete(q.differs, i)
 			if q.due[i] {
-				q.results[i] = now
+				q.results[i] = current
 			}
-		case !differs: // a view shows commits that are not durable yet, which are told when they are
+		case !differs: // a view shows commits before they are durable, and the feed reports them only afterwards
 			q.differs[i] = q.w.now
-		case q.w.now-since > liveSilence:
-			q.w.fail(check.Feeds, q.site, "live query %d was not told that its result %.200q is %.200q", i, q.results[i], now)
-			q.results[i] = now
+		case q.w.now-staleSince > liveSilence:
+			q.w.fail(check.Feeds, q.site, "live query %d was not told that its result %.200q is %.200q", i, q.results[i], current)
+			q.results[i] = current
 		}
 	}
 	clear(q.due)
 }
 
-// open follows the changes from now on. What came before is not known.
+// open follows the changes from now on. Earlier ones are unknown, so all queries run again.
 func (q *liveQueries) open() {
-	since, err := fabric.ParseToken("now")
+	staleSince, err := fabric.ParseToken("now")
 	if err == nil {
-		q.feed, err = fabric.ChangesOnly(q.site.core, since, q.matcher.Wants)
+		q.feed, err = q.site.core.ChangesOnly(staleSince, q.matcher.Wants)
 	}
 	if err != nil {
 		q.w.fail(check.Feeds, q.site, "following from now: %v", err)
 		return
 	}
 	q.core = q.site.core
-	q.matcher.All(q.tell)
+	q.matcher.All(q.markDue)
 }
 
-func (q *liveQueries) tell(query int) { q.due[query] = true }
+func (q *liveQueries) markDue(query int) { q.due[query] = true }
 
 func (q *liveQueries) follow() {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // a feed looks before it waits
+	cancel() // a feed returns available messages before it checks the context
 	for {
 		m, err := q.feed.Next(ctx)
 		switch code := codeOf(err); {
@@ -126,26 +125,28 @@ func (q *liveQueries) follow() {
 			if q.w.mutant == "unseen-leavers" {
 				change.Before, change.Unknown = nil, false
 			}
-			q.matcher.Match(&change, q.tell)
+			q.matcher.Match(&change, q.markDue)
 		}
 	}
 }
 
-// run gives the results of all queries.
+// run returns the results of all queries: the documents of each, in the order of their keys.
 func (q *liveQueries) run() []string {
 	v := q.site.core.NewView(q.site.wall())
 	defer func() { _ = v.Close() }()
-	found := make([]map[string]string, len(q.results))
-	if _, there := v.Collection(liveCollection); there {
+	found := make([][]byte, len(q.conditions))
+	if _, exists := v.Collection(liveCollection); exists {
+		var text, key []byte
 		if err := v.Each(liveCollection, "", false, func(d fabric.Document) bool {
-			text := string(d.AppendServed(nil))
-			for i, c := range liveConditions() {
-				field, _ := value.Lazy([]byte(text)).Get(c.Path[0])
-				if key := string(value.AppendKey(nil, field)); string(c.Low) <= key && key <= string(c.High) {
-					if found[i] == nil {
-						found[i] = map[string]string{}
-					}
-					found[i][d.ID()] = text
+			text = d.AppendServed(text[:0])
+			document, keyField := value.Lazy(text), ""
+			for i, c := range q.conditions {
+				if c.Path[0] != keyField { // neighbouring conditions share their field
+					field, _ := document.Get(c.Path[0])
+					key, keyField = value.AppendKey(key[:0], field), c.Path[0]
+				}
+				if bytes.Compare(c.Low, key) <= 0 && bytes.Compare(key, c.High) <= 0 {
+					found[i] = append(append(found[i], '\n'), text...)
 				}
 			}
 			return true
@@ -155,9 +156,7 @@ func (q *liveQueries) run() []string {
 	}
 	out := make([]string, len(found))
 	for i, documents := range found {
-		for _, id := range slices.Sorted(maps.Keys(documents)) {
-			out[i] = strings.Join([]string{out[i], documents[id]}, "\n")
-		}
+		out[i] = string(documents)
 	}
 	return out
 }

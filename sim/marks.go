@@ -9,22 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Members say in their logs when they have acted on an eviction, by marks. What can go wrong shows when a location that is evicted goes on
-// writing, and those that it still reaches are slow to learn of the eviction: others come to depend on what it writes.
+// A member writes a mark to its log when it has acted on an eviction. Bugs in this protocol show when an evicted location keeps writing,
+// and the locations that it still reaches learn of the eviction late: others then depend on its writes.
 
-// marking is what a location's machine is told of the members.
-type marking struct {
-	before  member.Table // without the evictions that the machine has yet to learn of
-	learnAt int64        // when it does
+// memberView is the member table that a location's replication machine sees.
+type memberView struct {
+	before  member.Table // without the evictions that the machine has not learned of yet
+	learnAt int64        // when it learns of them
 }
 
-// learnsAfter is how long a slow location takes to learn of an eviction, in microseconds.
-const learnsAfter = 1_500_000
+// evictionLag is how long a slow location takes to learn of an eviction, in microseconds.
+const evictionLag = 1_500_000
 
-// slow tells whether a location is slow to learn of evictions.
+// slow reports whether a location is slow to learn of evictions.
 func (s *site) slow() bool { return s.w.cfg.Torn && s.index%2 == 1 && s.w.anchor() != s }
 
-// evictTorn evicts a location that reaches slow ones alone.
+// evictTorn evicts a location that is partly cut off ("torn"): it can reach only slow locations.
 func (w *world) evictTorn(rng *random) {
 	victims := slices.DeleteFunc(w.serving(), func(s *site) bool { return !s.slow() })
 	if len(victims) < 2 {
@@ -34,33 +34,33 @@ func (w *world) evictTorn(rng *random) {
 	for _, other := range w.sites {
 		if !other.slow() {
 			w.net.cut(victim, other, false)
-			w.after(2*learnsAfter, func() { w.net.heal(victim, other) })
+			w.after(2*evictionLag, func() { w.net.heal(victim, other) })
 		}
 	}
 	w.evict(victim, victim.self, func() {})
 }
 
-// learns gives the members as a location's machine knows them.
-func (s *site) learns(now member.Table) member.Table {
+// knownMembers returns the members as a location's machine knows them.
+func (s *site) knownMembers(current member.Table) member.Table {
 	k := &s.marks
 	if !s.slow() {
-		return now
+		return current
 	}
-	if now.Evicted() == k.before.Evicted() {
-		k.before, k.learnAt = now, 0
-		return now
+	if current.Evicted() == k.before.Evicted() {
+		k.before, k.learnAt = current, 0
+		return current
 	}
 	if k.learnAt == 0 {
-		k.learnAt = s.w.now + learnsAfter
+		k.learnAt = s.w.now + evictionLag
 	}
 	// A join is never hidden: the watermark relies on the table having all joins that the vector has.
-	if s.w.now >= k.learnAt || k.before.IsZero() || len(now.Members()) != len(k.before.Members()) {
-		k.before, k.learnAt = now, 0
+	if s.w.now >= k.learnAt || k.before.IsZero() || len(current.Members()) != len(k.before.Members()) {
+		k.before, k.learnAt = current, 0
 	}
 	return k.before
 }
 
-// tamperMarks has the anchor believe in marks that there are not.
+// tamperMarks applies the mutants in which the anchor assumes marks that were never written.
 func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	if p.Members.Anchor() != p.Self || len(p.Members.Leaving()) == 0 {
 		return p
@@ -87,7 +87,8 @@ func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	return p
 }
 
-// sawEvictions tells whether the newest entry of a member here, whatever it is, had seen all evictions under way.
+// sawEvictions reports whether a member's newest entry here, even if it is not a mark, depends on all evictions in
+// progress.
 func (w *world) sawEvictions(p replication.Progress, o clock.Origin) bool {
 	if w.mutant != "any-mark" {
 		return false
@@ -101,8 +102,8 @@ func (w *world) sawEvictions(p replication.Progress, o clock.Origin) bool {
 	return true
 }
 
-// markAtOnce has a location mark an eviction as soon as it has applied it, before its machine acts on it.
-func (s *site) markAtOnce(entries []codec.Entry) {
+// markEarly is a mutant that marks an eviction as soon as it is applied, before the machine acts on it.
+func (s *site) markEarly(entries []codec.Entry) {
 	if s.w.mutant != "early-mark" || len(entries) == 0 {
 		return
 	}

@@ -49,7 +49,7 @@ func (w *world) anchor() *site {
 
 // insist lets an operator run a protocol at one location after another, until one has done it or says that it is about no
 // member. last tells whether that is all that was wanted.
-func (w *world) insist(protocol func(at *site) (run next, last bool), then func(done bool)) {
+func (w *world) insist(protocol func(at *site) (run stepFunc, last bool), then func(done bool)) {
 	w.member.pending++
 	over := false
 	var again func()
@@ -80,7 +80,7 @@ func (w *world) insist(protocol func(at *site) (run next, last bool), then func(
 func (w *world) joinOne() {
 	s := w.addSite("new", len(w.sites), memory.New(memory.Options{Manual: true}))
 	s.place = w.member.places[len(w.member.places)-1]
-	w.wire()
+	w.linkByPlan()
 	s.enter()
 }
 
@@ -115,7 +115,7 @@ func (s *site) unanchor(j *cluster.Join, was clock.Origin) {
 	}
 	table := w.table()
 	if anchor, _ := table.ByOrigin(table.Anchor()); anchor.Name == s.name {
-		w.insist(func(at *site) (next, bool) { return follow(at, at, true), true }, func(bool) {})
+		w.insist(func(at *site) (stepFunc, bool) { return follow(at, at, true), true }, func(bool) {})
 	}
 	w.after(10_000_000, func() { s.unanchor(j, was) })
 }
@@ -212,7 +212,7 @@ func (w *world) victim(rng *random) *site {
 // evict takes out an incarnation of a location; zero is the one that is a member.
 func (w *world) evict(s *site, self clock.Origin, then func()) {
 	request := cluster.EvictRequest{Fabric: fabricName, Location: s.name, Origin: self}
-	w.insist(func(at *site) (next, bool) {
+	w.insist(func(at *site) (stepFunc, bool) {
 		if w.anchor() == s && s.self == self { // it was made the anchor since
 			return follow(at, at, s.state.dead), false
 		}
@@ -224,7 +224,7 @@ func (w *world) evict(s *site, self clock.Origin, then func()) {
 }
 
 // follow asks at one location that another one becomes the anchor; gone says that the present one is gone for good.
-func follow(at, to *site, gone bool) next {
+func follow(at, to *site, gone bool) stepFunc {
 	a := cluster.MoveAnchor{Fabric: fabricView{at}, Request: cluster.AnchorRequest{Fabric: fabricName, Location: to.name}, Force: gone}
 	return a.Next
 }
@@ -236,7 +236,7 @@ func (w *world) moveAnchor(rng *random) {
 		w.after(500_000, func() { w.moveAnchor(rng) })
 		return
 	}
-	w.insist(func(at *site) (next, bool) { return follow(at, s, false), true }, func(done bool) {
+	w.insist(func(at *site) (stepFunc, bool) { return follow(at, s, false), true }, func(done bool) {
 		if done {
 			w.count.AnchorMoves++
 		} else {

@@ -102,6 +102,7 @@ func workerMutants() []Mutant {
 		{"forgotten-readers", "messages go when their retention is over, whether subscriptions have them or not", delivery},
 		{"slice-first", "now and then a slice of a global subscription advances without the results of its messages", delivery},
 		{"unfenced-slice", "a location goes on with a slice of a global subscription though another one has handled it since", delivery},
+		{"concurrent-claims", "a location claims a partition again while its first claim is in flight", delivery},
 		{"forgotten-left", "who takes a slice of a global subscription over forgets the messages that were passed over", delivery},
 		{"shared-attempts", "when a step fails, that counts as an attempt of all its messages", delivery},
 		{"early-requests", "a function's requests are sent before its transaction commits", delivery},

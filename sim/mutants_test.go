@@ -17,6 +17,7 @@ func TestMutants(t *testing.T) {
 		t.Run(m.Name, func(t *testing.T) {
 			t.Parallel()
 			cfg, tries := profile(m.Name)
+			cfg.failFast = true
 			for i := range tries {
 				seed := (firstSeed(m.Name)+i-1)%tries + 1
 				cfg.Seed = seed
@@ -32,6 +33,9 @@ func TestMutants(t *testing.T) {
 					t.Errorf("%s: seed %d finds %v, want one of %v", m.Doc, seed, first, m.Breaks)
 				}
 				t.Logf("%s: caught by seed %d: %v", m.Doc, seed, first)
+				if i > 0 {
+					t.Logf("%d runs were spent on the search: put seed %d into firstSeed", i, seed)
+				}
 				if r, err := control.run(cfg); err != nil || r.Count > 0 {
 					t.Errorf("seed %d without the mistake: %v %v", seed, r.Violations, err)
 				}
@@ -50,7 +54,7 @@ type controls struct {
 
 func (c *controls) run(cfg Config) (Result, error) {
 	if cfg.Mutant == "forgotten-dependencies" {
-		cfg.inbox = forgetful // which alone must do no harm
+		cfg.inbox = smallInboxBytes // which alone must do no harm
 	}
 	cfg.Mutant = ""
 	id := fmt.Sprintf("%+v", cfg)
@@ -66,8 +70,9 @@ func (c *controls) run(cfg Config) (Result, error) {
 
 // firstSeed is where to begin, for mistakes that few runs show: a seed that has shown it.
 func firstSeed(name string) uint64 {
-	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 2, "early-heir": 19, "early-mark": 3, "early-leave": 206, "early-purge": 8, "forgotten-losers": 7, "forgotten-parent": 7,
-		"forgotten-readers": 4, "halves": 22, "hasty-leave": 35, "purged-counters": 2, "told-as-written": 17, "unfenced-slice": 7}[name])
+	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-mark": 3, "early-leave": 206, "early-purge": 8, "early-vouch": 2,
+		"forgotten-losers": 11, "forgotten-parent": 8, "forgotten-readers": 37, "halves": 28, "hasty-leave": 37, "obey-when-stable": 3, "purged-counters": 4,
+		"short-token": 2, "told-as-written": 24, "unfenced-slice": 4, "kept-windows": 2}[name])
 }
 
 // profile is the kind of run in which a mistake shows, and how many seeds it may take.
@@ -80,7 +85,7 @@ func profile(name string) (Config, uint64) {
 	case "early-position", "late-position", "forgotten-readers":
 		cfg.Workers = true
 		return cfg, 60
-	case "slice-first", "unfenced-slice", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "silent-late":
+	case "slice-first", "unfenced-slice", "concurrent-claims", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "silent-late":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global = 5, 25*time.Second, 1, true
 		return cfg, 60
 	case "merged-claims", "claims-at-once", "vouched-at-once", "lags-ignored", "pruned-by-stamp", "forgotten-dependencies":

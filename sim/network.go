@@ -17,13 +17,13 @@ type link struct {
 
 // network carries messages.
 type network struct {
-	w       *world
-	rng     random
-	links   [][]*link // by sender and receiver
-	loss    float64   // percent
-	repeat  float64
-	reorder float64
-	wires   wires
+	w        *world
+	rng      random
+	links    [][]*link // by sender and receiver
+	loss     float64   // percent
+	repeat   float64
+	reorder  float64
+	topology topology
 }
 
 func newNetwork(w *world) *network {

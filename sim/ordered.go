@@ -9,26 +9,26 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// orderedReader follows all changes in the order that is the same everywhere: at its own location, or at one after another.
+// orderedReader follows all changes in the global order, at one location or at one after another.
 type orderedReader struct {
 	w      *world
 	rng    random
 	site   *site
 	stays  bool
 	token  string // "" before the first place
-	from   string // the stamp behind which it has told everything, up to at
+	from   string // the reader has received everything after from, up to at
 	at     string
 	number int
 }
 
-// order is what all such readers were told.
-type order struct {
-	all     []toldInOrder // by stamp
+// globalOrder is the union of the transactions that all ordered readers have received.
+type globalOrder struct {
+	all     []orderedTransaction // by stamp
 	readers []*orderedReader
 }
 
-// toldInOrder is a transaction that some reader was told.
-type toldInOrder struct{ stamp, text string }
+// orderedTransaction is a transaction that some reader has received.
+type orderedTransaction struct{ stamp, text string }
 
 // planOrdered starts a reader at each location and one that moves.
 func (w *world) planOrdered() {
@@ -52,9 +52,9 @@ func (r *orderedReader) act() {
 
 func (r *orderedReader) read() {
 	since := r.token
-	feed, err := fabric.NewOrdered(r.site.core, since, "")
+	feed, err := fabric.NewOrderedReader(r.site.core, since, "")
 	if codeOf(err) == fabric.HistoryGone && since != "" {
-		feed, err = fabric.NewOrdered(r.site.core, "", "")
+		feed, err = fabric.NewOrderedReader(r.site.core, "", "")
 		since = ""
 	}
 	if err != nil {
@@ -62,7 +62,7 @@ func (r *orderedReader) read() {
 		return
 	}
 	if since == "" {
-		r.from = placeOf(feed.Token())
+		r.from = stampOf(feed.Token())
 		r.at = r.from
 	}
 	for {
@@ -73,16 +73,16 @@ func (r *orderedReader) read() {
 		if err != nil || !found {
 			break
 		}
-		r.told(&m)
+		r.checkOrder(&m)
 	}
-	r.token, r.at = feed.Token(), max(r.at, placeOf(feed.Token()))
+	r.token, r.at = feed.Token(), max(r.at, stampOf(feed.Token()))
 }
 
-// placeOf is the stamp in a token, as text that sorts like it.
-func placeOf(token string) string { return strings.TrimPrefix(token, "stable-") }
+// stampOf returns the stamp in a token, as text that sorts in stamp order.
+func stampOf(token string) string { return strings.TrimPrefix(token, "stable-") }
 
-// told compares a transaction with what all readers were told.
-func (r *orderedReader) told(m *fabric.Message) {
+// checkOrder compares a transaction with those that all readers have received.
+func (r *orderedReader) checkOrder(m *fabric.Message) {
 	w := r.w
 	w.count.InOrder++
 	if m.Transaction <= r.at {
@@ -95,18 +95,18 @@ func (r *orderedReader) told(m *fabric.Message) {
 			fmt.Fprintf(&text, " %s %v %s", op.Type, op.Path, op.Value)
 		}
 	}
-	one := toldInOrder{m.Transaction, text.String()}
-	i, there := slices.BinarySearchFunc(w.order.all, one, func(a, b toldInOrder) int { return strings.Compare(a.stamp, b.stamp) })
+	tx := orderedTransaction{m.Transaction, text.String()}
+	i, exists := slices.BinarySearchFunc(w.order.all, tx, func(a, b orderedTransaction) int { return strings.Compare(a.stamp, b.stamp) })
 	switch {
-	case there && w.order.all[i].text != one.text:
-		w.fail(check.Feeds, r.site, "%s is told as %q, elsewhere as %q", one.stamp, one.text, w.order.all[i].text)
+	case exists && w.order.all[i].text != tx.text:
+		w.fail(check.Feeds, r.site, "%s is told as %q, elsewhere as %q", tx.stamp, tx.text, w.order.all[i].text)
 	case i > 0 && w.order.all[i-1].stamp > r.at:
-		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s, and others of %s in between", r.number, one.stamp, r.at, w.order.all[i-1].stamp)
-	case !there:
-		w.order.all = slices.Insert(w.order.all, i, one)
+		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s, and others of %s in between", r.number, tx.stamp, r.at, w.order.all[i-1].stamp)
+	case !exists:
+		w.order.all = slices.Insert(w.order.all, i, tx)
 		for _, other := range w.order.readers {
-			if other.from < one.stamp && one.stamp <= other.at {
-				w.fail(check.Feeds, other.site, "reader %d is at %s and was not told of %s", other.number, other.at, one.stamp)
+			if other.from < tx.stamp && tx.stamp <= other.at {
+				w.fail(check.Feeds, other.site, "reader %d is at %s and was not told of %s", other.number, other.at, tx.stamp)
 			}
 		}
 	}

@@ -14,9 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Some documents have a home and some values are unique. What must be owned for that is asked for and given away by the same code
-// as in production (fabric.Asking, fabric.PrepareAnswers); here is what drives it, and a workload that wants the same things
-// everywhere.
+// In this workload, some documents have a home and some values are unique, and all locations compete for the same ones. Ownership
+// is requested and granted by the production code (fabric.Acquisition, Promises.PrepareGrants), which this file drives.
 
 const (
 	vaultName  = "vault"  // strong documents
@@ -32,8 +31,8 @@ func ownedCollections() []fabric.CollectionSpec {
 func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec {
 	var p schema.Promises
 	switch c.Name {
-	case fabric.SlicesCollection:
-		return fabric.SlicesSpec(owner)
+	case fabric.PartitionsCollection:
+		return fabric.PartitionsSpec(owner)
 	case vaultName:
 		p.Home = schema.HomeDocument
 	case peopleName:
@@ -41,7 +40,7 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 	case lotsName:
 		p.Increasing = []string{"high"}
 	default:
-		if referring(c.Name, &p); len(p.Reference) == 0 {
+		if addReferences(c.Name, &p); len(p.Reference) == 0 {
 			return c
 		}
 	}
@@ -50,30 +49,30 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 	return c
 }
 
-// hand gives away what others ask this location for.
-func (s *site) hand() {
+// grantOwnership grants the pending ownership requests of other locations.
+func (s *site) grantOwnership() {
 	if !s.serves() || s.timing.bad {
 		return
 	}
-	s.submit(&commit{done: func(bool, clock.Stamp) {}, judge: s.countGifts, prepare: func() (*fabric.Prepared, error) { return fabric.PrepareAnswers(s.core, s.wall()) }})
+	s.submit(&commit{done: func(bool, clock.Stamp) {}, judge: s.countEscrowTransfers, prepare: func() (*fabric.Prepared, error) { return s.core.Promises().PrepareGrants(s.wall()) }})
 }
 
-// gatherFor is how long a transaction waits for what it must own, in microseconds.
-const gatherFor = 5_000_000
+// acquireTimeout is how long a transaction waits for ownership, in microseconds.
+const acquireTimeout = 5_000_000
 
-// gather asks for what the transaction lacks, and tries again once it is here.
-func (c *commit) gather(p *fabric.Prepared) {
+// acquire requests the resources that the transaction lacks, and retries it once this location owns them.
+func (c *commit) acquire(p *fabric.Prepared) {
 	s := c.s
-	if c.asks == nil {
+	if c.acquisition == nil {
 		s.w.count.Gathered++
-		c.asks = &fabric.Asking{}
+		c.acquisition = &fabric.Acquisition{}
 		prepare := c.prepare
 		c.prepare = func() (*fabric.Prepared, error) {
 			p, err := prepare()
 			if err != nil || p.Lacks() || p.Empty() || p.Quiet {
 				return p, err
 			}
-			return p, c.asks.Conclude(s.core, p)
+			return p, c.acquisition.Conclude(s.core, p)
 		}
 		done := c.done
 		c.done = func(ok bool, stamp clock.Stamp) {
@@ -81,29 +80,29 @@ func (c *commit) gather(p *fabric.Prepared) {
 			done(ok, stamp)
 		}
 	}
-	if !c.asks.Need(p, s.wall()+gatherFor/1000) {
-		c.await(s.w.now + gatherFor)
+	if !c.acquisition.Need(p, s.wall()+acquireTimeout/1000) {
+		c.await(s.w.now + acquireTimeout)
 		return
 	}
-	s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return c.asks.Prepare(s.core, s.wall()) }, done: func(ok bool, _ clock.Stamp) {
+	s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(s.core, s.wall()) }, done: func(ok bool, _ clock.Stamp) {
 		if ok {
-			c.await(s.w.now + gatherFor)
+			c.await(s.w.now + acquireTimeout)
 		} else {
 			c.done(false, clock.Stamp{})
 		}
 	}})
 }
 
-// await looks now and then whether everything is here.
+// await polls until this location owns all requested resources.
 func (c *commit) await(until int64) {
 	s := c.s
-	here, err := c.asks.Here(s.core)
+	ready, err := c.acquisition.Ready(s.core)
 	switch {
 	case err != nil:
 		s.broke("looking for owners", err)
-	case here:
+	case ready:
 		c.try()
-	case s.w.now > until || s.w.healed && s.w.now > until-gatherFor/2:
+	case s.w.now > until || s.w.healed && s.w.now > until-acquireTimeout/2:
 		s.w.count.Ungathered++
 		c.done(false, clock.Stamp{})
 	default:
@@ -111,38 +110,38 @@ func (c *commit) await(until int64) {
 	}
 }
 
-// release takes the ask of a transaction back that came to nothing.
+// release withdraws the ownership request of a transaction that has ended without concluding it.
 func (c *commit) release() {
-	if c.asks.End || !c.asks.Asked() {
+	if c.acquisition.Withdraw || !c.acquisition.Requested() {
 		return
 	}
-	c.asks.End = true
-	c.s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) { return c.asks.Prepare(c.s.core, c.s.wall()) }})
+	c.acquisition.Withdraw = true
+	c.s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(c.s.core, c.s.wall()) }})
 }
 
-// planOwners has clients everywhere write the same strong documents, and give documents the same few addresses.
+// planOwners schedules writes of the same strong documents, and of the same few addresses, at all locations.
 func (w *world) planOwners() {
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
 			s := pick(&rng, list)
-			if own := rng.split(); rng.chance(60) {
-				s.writeVault(own)
+			if clientRNG := rng.split(); rng.chance(60) {
+				s.writeVault(clientRNG)
 			} else {
-				s.signUp(own)
+				s.signUp(clientRNG)
 			}
 			s.readPeople()
 		}
-		w.after(w.shared(&rng, 50_000, 600_000), again)
+		w.after(w.shared(&rng, 50_000, 600_000), tick)
 	}
-	w.after(500_000, again)
+	w.after(500_000, tick)
 }
 
-// writeVault changes one or two strong documents, and removes one now and then.
+// writeVault changes one or two strong documents, or occasionally removes them.
 func (s *site) writeVault(rng random) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	n := 1 + rng.below(2)
@@ -163,7 +162,7 @@ func (s *site) writeVault(rng random) {
 	s.submit(c)
 }
 
-// signUp gives a document an address that others may want, moves, or removes it.
+// signUp sets a document's contested address, changes another field, or removes the document.
 func (s *site) signUp(rng random) {
 	key, email := fmt.Sprint("p", rng.below(6)), fmt.Sprintf(`{"email":"e%d"}`, rng.below(4))
 	c := &commit{done: func(bool, clock.Stamp) {}}
@@ -184,7 +183,7 @@ func (s *site) signUp(rng random) {
 	s.submit(c)
 }
 
-// readPeople looks whether an address is shown twice.
+// readPeople checks that no two documents have the same address.
 func (s *site) readPeople() {
 	if !s.up {
 		return // its disk has just failed
@@ -195,7 +194,7 @@ func (s *site) readPeople() {
 	err := v.Each(peopleName, "", false, func(d fabric.Document) bool {
 		email, _ := value.Lazy(d.Text).Get("email")
 		if text := string(value.AppendJSON(nil, email)); !email.IsNull() {
-			if other, twice := shown[text]; twice {
+			if other, duplicate := shown[text]; duplicate {
 				s.w.ledger.Duplicate(s.book(), peopleName, text, d.Key, other)
 			}
 			shown[text] = d.Key
@@ -207,20 +206,21 @@ func (s *site) readPeople() {
 	}
 }
 
-// tornOwners loses what a location writes of things that it gave away, or where it finds unique values.
+// tornOwners applies the mutants that lose a location's records of transferred ownership, or its index entries of
+// unique values.
 func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 	if s.w.mutant == "unlisted-values" {
 		return record, len(key) <= 5 || key[5] != layout.Indexes || !addresses().Match(key) || !s.rng.chance(30)
 	}
-	ours := fmt.Sprintf(":%d:", s.self)
-	return record, len(key) <= 5 || key[5] != layout.Documents || !bytes.Contains(key, []byte("t:"+vaultName)) || !bytes.Contains(key, []byte(ours))
+	ownerPart := fmt.Sprintf(":%d:", s.self)
+	return record, len(key) <= 5 || key[5] != layout.Documents || !bytes.Contains(key, []byte("t:"+vaultName)) || !bytes.Contains(key, []byte(ownerPart))
 }
 
-// addresses are the entries by which people are found.
+// addresses matches the index entries of e-mail addresses.
 func addresses() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
 
-// tamperHeirs names the anchor as the heir of a location that is only being evicted.
-func (s *site) tamperHeirs(change member.Change) {
+// tamperSuccessors is a mutant that names the anchor as a location's successor before the eviction is complete.
+func (s *site) tamperSuccessors(change member.Change) {
 	if s.w.mutant != "early-heir" && s.w.mutant != "early-takeover" || change.Kind != member.Evict {
 		return
 	}

@@ -1,35 +1,34 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
-	"github.com/selvedge-db/selvedge/compute/slicing"
-	"github.com/selvedge-db/selvedge/compute/subscription"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Two pipelines add up the messages of one stream, in windows, after a join with documents: one where the messages were published, one where
-// those with equal keys meet. Each message is published in the transaction that writes its document. Whatever happens, the rows are those of
-// one computation over all messages.
+// In this workload, two pipelines join the messages of one stream with documents and sum them in windows. One is partitioned by origin, the
+// other by key. Each message is published in the transaction that writes its document. Under all faults, the rows must equal those of one
+// computation over all messages.
 
 const (
-	salesName    = "sales"
-	pricesName   = "prices"
-	saleWindow   = 2000      // milliseconds
-	saleLate     = 5000      // how old messages are that come too late
-	saleOld      = "old"     // the key of those
-	stepMost     = 15        // messages in a step
-	positionPace = 1_000_000 // microseconds
-	keyedSlices  = 3         // of the pipeline that is placed by key
-	pipeText     = `@App:placement('%s') @App:lateness('500 ms')
+	salesName       = "sales"
+	pricesName      = "prices"
+	saleWindow      = 2000  // milliseconds
+	saleLate        = 5000  // the age of late messages
+	saleOld         = "old" // the key of late messages
+	stepEvents      = 15    // messages in a step
+	keyedPartitions = 3     // of the pipeline that is placed by key
+	salesProgram    = `@App:placement('%s') @App:lateness('500 ms')
 CREATE STREAM sales (at STRING, shop STRING, item STRING, pieces LONG); CREATE TABLE prices (_key STRING, price LONG);
 CREATE TABLE %s (at STRING, shop STRING, since LONG, n LONG, sum LONG);
 INSERT INTO %[2]s SELECT %s AS at, shop, windowStart() AS since, count() AS n, sum(pieces * price) AS sum
@@ -44,89 +43,90 @@ func pipelineCollections() []fabric.CollectionSpec {
 	return out
 }
 
-// piping is a pipeline at one location. Its name is its placement, and that of the collection with its rows.
-type piping struct {
-	share
-	plan      *flow.Plan
-	parts     map[string]*pipedPart
+// simPipeline runs a pipeline at one location, with the processor of the real runner. Its name is its placement, and that of the collection with
+// its rows.
+type simPipeline struct {
+	subscriber
+	program   *pipelinerunner.Program
+	plan      *flow.Plan // for a mutant that changes states
+	parts     map[string]*pipelinePart
 	published int
 }
 
-// pipedPart is a slice on its way through a pipeline.
-type pipedPart struct {
-	slicePart
-	begun   *slicing.Tracker
-	tracker *slicing.Tracker
-	run     *flow.Run
-	read    uint64 // the last batch that run has
-	saved   uint64 // likewise, as stored last
-	stored  int64  // when that was
-	busy    bool
+// pipelinePart is a partition that the location owns.
+type pipelinePart struct {
+	storedPartition
+	tracker   *partition.Tracker // as of the last commit
+	processor *pipelinerunner.Processor
+	busy      bool // a commit is in flight
 }
 
-// planPipelines has a location run both pipelines.
+// planPipelines starts both pipelines at a location.
 func (w *world) planPipelines(s *site) {
-	for _, of := range []shared{{salesName, "origin", 0}, {salesName, "key", keyedSlices}} {
-		by := "at"
-		if of.slices > 0 {
-			by = "'all'"
+	for _, spec := range []subscriptionSpec{{salesName, "origin", 0}, {salesName, "key", keyedPartitions}} {
+		groupBy := "at"
+		if spec.partitions > 0 {
+			groupBy = "'all'"
 		}
-		program, err := pipeline.Read(fmt.Sprintf(pipeText, of.name, of.name, by))
-		k := &piping{share: share{shared: of, s: s, rng: w.rng.split(), connected: true}}
-		if err == nil {
-			k.plan, err = flow.Compile(program)
+		d := &pipelinerunner.Definition{Name: spec.name, Text: fmt.Sprintf(salesProgram, spec.name, spec.name, groupBy)}
+		k := &simPipeline{subscriber: subscriber{subscriptionSpec: spec, s: s, rng: w.rng.split(), connected: true}}
+		var err error
+		if k.plan, err = pipelinerunner.Compile(d.Text); err == nil {
+			k.program, err = pipelinerunner.NewProgram(d, fabric.DefaultLimits().DocumentBytes, slog.New(slog.DiscardHandler))
 		}
 		if err != nil {
-			w.fail(check.Delivery, s, "the pipeline %s: %v", of.name, err)
+			w.fail(check.Delivery, s, "the pipeline %s: %v", spec.name, err)
 			return
 		}
-		w.pipings = append(w.pipings, k)
+		k.program.StepEvents = stepEvents
+		w.pipelines = append(w.pipelines, k)
 		w.after(k.rng.between(500_000, 1_000_000), k.act)
 	}
 }
 
-func (k *piping) act() {
+func (k *simPipeline) act() {
 	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
 	if !k.s.serves() || k.s.timing.bad {
 		return
 	}
-	if k.again() || k.parts == nil {
-		k.parts = map[string]*pipedPart{}
+	if k.resetIfRestarted() || k.parts == nil {
+		k.parts = map[string]*pipelinePart{}
 	}
-	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.slices == 0 && k.rng.chance(40) {
+	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
 		k.publish()
 	}
-	v, in, ok := k.open()
+	v, coll, ok := k.open()
 	if !ok {
 		return
 	}
 	defer func() { _ = v.Close() }()
 	if k.rng.chance(10) {
-		k.judge(v, in, false)
+		k.checkRows(v, coll, false)
 	}
-	for _, one := range k.all() {
+	for _, part := range k.all() {
 		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken
 			return
 		}
-		of, here := k.look(v, in, one)
-		p := k.parts[one.Name]
-		if !here || !k.connected || p != nil && p.term != of.term {
+		stored, owned := k.owned(v, part)
+		p := k.parts[part.Name]
+		if !owned || !k.connected || p != nil && p.term != stored.term {
 			if p != nil && !p.busy {
-				delete(k.parts, one.Name)
+				delete(k.parts, part.Name)
 			}
 			continue
 		}
 		if p == nil {
-			p = k.begin(v, in, of)
+			p = k.begin(v, coll, stored)
 		}
 		if p != nil && !p.busy {
-			k.step(v, in, p)
+			k.step(v, coll, p)
 		}
 	}
+	k.poll(v, coll)
 }
 
 // publish publishes some messages, and writes the documents that they are joined with.
-func (k *piping) publish() {
+func (k *simPipeline) publish() {
 	t, n := fabric.Transaction{}, 1+k.rng.below(3)
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, n)
 	for range n {
@@ -145,24 +145,23 @@ func (k *piping) publish() {
 	k.commit(t, func(bool) {})
 }
 
-// begin goes on where another location stopped.
-func (k *piping) begin(v *fabric.View, in *fabric.Collection, of slicePart) *pipedPart {
-	t, position, _, err := slicing.Begin(v, in, of.Slice, of.reached)
-	p := &pipedPart{slicePart: of, begun: t, tracker: t, read: position.Upto.Number, saved: position.Upto.Number}
-	state, unread := fabric.StateIn(of.doc)
-	if err = errors.Join(err, unread); err == nil {
-		p.run, err = k.plan.Resume(state)
+// begin continues a partition from its stored checkpoint and state.
+func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) *pipelinePart {
+	tracker, position, _, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
+	p := &pipelinePart{storedPartition: stored, tracker: tracker}
+	if err == nil {
+		p.processor, err = pipelinerunner.NewProcessor(v, k.program, stored.Partition, &pipelinerunner.Cursor{StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}, stored.state)
 	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "going on with the slice %s: %v", of.Name, err)
+		k.s.w.fail(check.Delivery, k.s, "continuing the partition %s: %v", stored.Name, err)
 		return nil
 	}
-	k.parts[of.Name] = p
+	k.parts[stored.Name] = p
 	return p
 }
 
-// upto gives a time up to which the location has everything that was published at an origin, or anywhere when it is 0.
-func (k *piping) upto(origin clock.Origin) int64 {
+// upto is fabric.Streams.PublishedUpto for a core.
+func (k *simPipeline) upto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
 		t = max(t, k.core.Progress(k.s.wall()).Vouched)
@@ -170,51 +169,57 @@ func (k *piping) upto(origin clock.Origin) int64 {
 	return t.Millis()
 }
 
-// step takes in what there is for the slice, and commits what comes of it.
-func (k *piping) step(v *fabric.View, in *fabric.Collection, p *pipedPart) {
-	upto := k.upto(p.Origin)
-	events, last, more := p.collect(k, v, in)
-	if more {
-		upto = 0
-	}
-	if len(events) == 0 && last == p.saved && p.run.Wait() == 0 {
+// step processes the messages of a partition, and commits the output.
+func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelinePart) {
+	noLimit := func(*fabric.Collection) (uint64, error) { return math.MaxUint64, nil } // a step is never durable before what it has read
+	if err := p.processor.Read(v, k.upto(p.Origin), noLimit); err != nil {
+		k.s.w.fail(check.Delivery, k.s, "reading the messages of the partition %s: %v", p.Name, err)
 		return
 	}
-	result := p.run.Do(&flow.Step{Events: events, Now: k.s.wall(), Random: k.rng.next, Upto: upto, Find: func(table, _ string, key value.Value, visit func(value.Value) bool) (bool, error) {
-		d, found, err := v.Get(table, key.Str()) // the program joins by the key
-		if found && err == nil {
-			visit(value.Lazy(d.AppendServed(nil)))
-		}
-		return true, err
-	}})
-	p.read = last
-	for _, f := range result.Faults {
-		k.s.w.fail(check.Delivery, k.s, "a message of the slice %s is a fault: %v", p.Name, f.Err)
+	if p.processor.Idle() {
+		return
 	}
-	if len(events)+len(result.Rows) == 0 && (last == p.saved || k.s.w.now-p.stored < positionPace) {
-		return // a position that only messages of other slices have passed can wait
+	events := p.processor.Pending()
+	out, _ := p.processor.Run(v, flow.Step{Now: k.s.wall(), Random: k.rng.next, Find: pipelinerunner.Tables{View: v}.Find}, events, k.monotonic())
+	if out == nil {
+		return
 	}
-	if k.s.w.mutant == "silent-late" {
-		p.run.Late = 0
+	for _, faults := range out.Messages() {
+		k.s.w.fail(check.Delivery, k.s, "the partition %s has faults: %q", p.Name, faults.Batch)
 	}
-	reached, next, err := p.tracker.Advance(v, in, &subscription.Position{Upto: subscription.ID{Number: last, Index: math.MaxUint32}})
+	checkpoint, err := p.processor.Checkpoint(v)
+	w, next := fabric.PartitionWrite{Key: fabric.PartitionKey(k.name, p.Name), Term: p.term, State: checkpoint.State}, p.tracker
+	if err == nil {
+		w.Checkpoint, next, err = p.tracker.Advance(v, coll, &checkpoint.Position)
+	}
+	if err == nil && k.s.w.mutant == "silent-late" {
+		w.State, err = k.withoutLate(w.State)
+	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "advancing the slice %s: %v", p.Name, err)
+		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
+		return
 	}
-	t := fabric.Transaction{}
-	for i := range result.Rows {
-		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, result.Rows[i].Into.Target, "", value.Lazy(result.Rows[i].Text)))
-	}
-	w := fabric.SliceWrite{Key: fabric.SliceKey(k.name, p.Name), Term: p.term, Reached: reached, State: p.run.State()}
-	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Slice: &w}}
-	k.store(p, t, func() {
-		p.tracker, p.saved, p.stored = next, last, k.s.w.now
-		k.s.w.count.Summed += uint64(len(events))
+	k.store(p, fabric.Transaction{Writes: out.Writes, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
+		p.tracker = next
+		p.processor.Committed(&checkpoint, k.monotonic())
+		k.s.w.count.Summed += uint64(events)
 	})
 }
 
-// store commits a step. What the slice has in memory is void if that fails. Now and then the location has no room.
-func (k *piping) store(p *pipedPart, t fabric.Transaction, stored func()) {
+func (k *simPipeline) monotonic() time.Duration { return time.Duration(k.s.w.now) * time.Microsecond }
+
+// withoutLate clears the count of late events in a state.
+func (k *simPipeline) withoutLate(state []byte) ([]byte, error) {
+	run, err := k.plan.Resume(state)
+	if err != nil {
+		return nil, err
+	}
+	run.Late = 0
+	return run.State(), nil
+}
+
+// store commits a step, and discards the processor if that fails. Some commits fail as if the location had no room.
+func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()) {
 	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {
 		rows := fabric.Transaction{Writes: t.Writes}
 		t.Writes = nil
@@ -224,9 +229,7 @@ func (k *piping) store(p *pipedPart, t fabric.Transaction, stored func()) {
 		switch p.busy = false; {
 		case ok:
 			stored()
-		case k.s.w.mutant == "kept-windows":
-			p.read = p.saved
-		default:
+		case k.s.w.mutant != "kept-windows":
 			delete(k.parts, p.Name)
 		}
 	}
@@ -237,44 +240,22 @@ func (k *piping) store(p *pipedPart, t fabric.Transaction, stored func()) {
 	k.commit(t, done)
 }
 
-// collect reads the messages of the slice after those that run has.
-func (p *pipedPart) collect(k *piping, v *fabric.View, in *fabric.Collection) (events []flow.Event, last uint64, more bool) {
-	last = p.read
-	err := v.Batches(in, p.read+1, func(b fabric.Batch) bool {
-		if more = len(events) >= stepMost; more {
-			return false
-		}
-		r, m := codec.ReadMessages(b.Data), codec.Message{}
-		for i := b.First; r.Next(&m); i++ {
-			if p.begun.Wanted(b.Stamp, i, m.Key) {
-				events = append(events, flow.Event{Origin: b.Stamp.Origin, At: b.Stamp.Time.Millis(), Time: m.EventTime, Payload: append([]byte(nil), m.Payload...)})
-			}
-		}
-		last = b.Number
-		return true
-	})
-	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading messages: %v", err)
-	}
-	return events, last, more
-}
-
-// judge compares the rows with a computation over the messages that the location has. In the end all windows are closed.
-func (k *piping) judge(v *fabric.View, in *fabric.Collection, end bool) {
-	books := check.NewSales(saleWindow, k.slices == 0, saleOld)
-	err := v.Batches(in, 0, func(b fabric.Batch) bool {
+// checkRows compares the rows with a computation over the messages that the location has. In the end all windows are closed.
+func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, end bool) {
+	model := check.NewSales(saleWindow, k.partitions == 0, saleOld)
+	err := v.Batches(coll, 0, func(b fabric.Batch) bool {
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for r.Next(&m) {
-			books.Sold(b.Stamp.Time.Millis(), string(m.Payload))
+			model.Sold(b.Stamp.Time.Millis(), string(m.Payload))
 		}
 		return true
 	})
 	if err == nil {
-		err = v.Each(k.name, "", false, func(d fabric.Document) bool { books.Row(string(d.Text)); return true })
+		err = v.Each(k.name, "", false, func(d fabric.Document) bool { model.Row(string(d.Text)); return true })
 	}
 	late := uint64(0)
-	for _, one := range k.all() {
-		if d, found, failed := v.Get(fabric.SlicesCollection, fabric.SliceKey(k.name, one.Name)); failed == nil && found {
+	for _, part := range k.all() {
+		if d, found, failed := v.Get(fabric.PartitionsCollection, fabric.PartitionKey(k.name, part.Name)); failed == nil && found {
 			doc, _ := d.Value()
 			state, _ := fabric.StateIn(doc)
 			late += flow.CountsIn(state).Late
@@ -285,19 +266,19 @@ func (k *piping) judge(v *fabric.View, in *fabric.Collection, end bool) {
 		return
 	}
 	k.s.w.report.Now = k.s.w.now
-	books.Judge(k.s.w.report, k.s.name, k.name, late, end)
+	model.Check(k.s.w.report, k.s.name, k.name, late, end)
 	if end {
 		k.s.w.count.Late = max(k.s.w.count.Late, late)
 	}
 }
 
-func (w *world) judgePipelines() {
-	for _, k := range w.pipings {
+func (w *world) checkPipelines() {
+	for _, k := range w.pipelines {
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
 			continue
 		}
-		if v, in, ok := k.open(); ok {
-			k.judge(v, in, true)
+		if v, coll, ok := k.open(); ok {
+			k.checkRows(v, coll, true)
 			_ = v.Close()
 		}
 	}

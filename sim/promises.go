@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Documents of one collection have a start and an end. Clients write one or both, at all locations at once. In the midst of
-// it a location declares that the end comes after the start, and when that holds another one takes it back, again and again.
+// In this workload, documents have a start and an end, and clients at all locations write one or both. During the writes a
+// location declares the check that the end is after the start. Once it is active another location withdraws it, and the
+// cycle repeats.
 
 const (
 	spansName  = "spans"
@@ -22,18 +23,18 @@ const (
 
 func checkName() string { return schema.NameOf(schema.Check, spansCheck) }
 
-// told is what a location had seen when it first met a declaration, for mutants.
-type told struct {
+// declarationVector is a location's vector when it first saw a declaration. Only mutants use it.
+type declarationVector struct {
 	declaration uint64
 	at          clock.Vector
 }
 
-// activate goes on with the activation of promises that this location owns.
+// activate continues the activation of the promises that this location owns.
 func (s *site) activate() {
 	for more := s.serves(); more; {
 		var change fabric.SchemaChange
 		var err error
-		if change, more, err = fabric.Activate(s.core); err != nil {
+		if change, more, err = s.core.Promises().Activate(); err != nil {
 			s.broke("activating", err)
 			return
 		}
@@ -44,7 +45,7 @@ func (s *site) activate() {
 	}
 }
 
-// compileCheck gives the core the language of checks.
+// compileCheck compiles the predicate of a check for the core.
 func (s *site) compileCheck(text string) (*fabric.Predicate, error) {
 	p, err := predicate.Compile(text)
 	if err != nil {
@@ -60,41 +61,41 @@ func (s *site) compileCheck(text string) (*fabric.Predicate, error) {
 	return out, nil
 }
 
-// knownEverywhere says whether every location knows the declaration, as far as this one can tell.
+// knownEverywhere reports whether this location knows that all others have seen the declaration.
 func (s *site) knownEverywhere() bool {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	in, ok := v.Collection(spansName)
-	if !ok || in.Promises.Empty() {
+	coll, ok := v.Collection(spansName)
+	if !ok || coll.Promises.Empty() {
 		return false
 	}
-	if number := in.Promises.Numbers[checkName()]; s.told.declaration != number {
-		s.told.declaration, s.told.at = number, v.Vector().Clone()
+	if number := coll.Promises.Numbers[checkName()]; s.sighting.declaration != number {
+		s.sighting.declaration, s.sighting.at = number, v.Vector().Clone()
 	}
-	return s.core.Stable().Dominates(s.told.at)
+	return s.core.Stable().Dominates(s.sighting.at)
 }
 
-// tamperActivation makes a check active as soon as no document here breaks it.
+// tamperActivation is a mutant that activates a check as soon as no local document violates it.
 func (s *site) tamperActivation(change fabric.SchemaChange) fabric.SchemaChange {
 	if s.w.mutant != "active-when-declared" {
 		return change
 	}
-	in, broken := s.spans()
-	if in == nil || in.Promises.Owner != s.self || in.Active(checkName()) || broken > 0 {
+	coll, broken := s.spans()
+	if coll == nil || coll.Promises.Owner != s.self || coll.Active(checkName()) || broken > 0 {
 		return change
 	}
-	active := schema.Activation{Active: in.Promises.Numbers}
+	active := schema.Activation{Active: coll.Promises.Numbers}
 	return fabric.SetProperties(spansName, fabric.Properties{Extra: map[string]string{schema.ExtraActive: active.Text()}})
 }
 
-// planSpans writes spans everywhere, declares the check, and looks what locations show.
+// planSpans schedules writes of spans, declarations of the check, and reads that verify it.
 func (w *world) planSpans() {
 	if !w.cfg.Checks {
 		return
 	}
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
@@ -103,13 +104,13 @@ func (w *world) planSpans() {
 			s.writeSpan(rng.split())
 			pick(&rng, list).spans()
 		}
-		w.after(rng.between(20_000, 150_000), again)
+		w.after(rng.between(20_000, 150_000), tick)
 	}
-	w.after(700_000, again)
+	w.after(700_000, tick)
 	w.after(500_000, func() { w.declareCheck(&rng) })
 }
 
-// declareCheck declares the check at some location, or takes it back when it is active.
+// declareCheck declares the check at some location, or withdraws it if it is active.
 func (w *world) declareCheck(rng *random) {
 	if w.healed {
 		return
@@ -120,19 +121,19 @@ func (w *world) declareCheck(rng *random) {
 		return
 	}
 	s := pick(rng, list)
-	in, _ := s.spans()
-	if in == nil {
+	coll, _ := s.spans()
+	if coll == nil {
 		s.submitSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: spansName, Type: fabric.DocumentCollection}, nil))
 		return
 	}
-	if !in.Promises.Empty() && !in.Active(checkName()) {
+	if !coll.Promises.Empty() && !coll.Active(checkName()) {
 		return
 	}
-	said := parse(`{"check":["` + spansCheck + `"]}`)
-	if !in.Promises.Empty() {
-		said = parse(`{"check":null}`)
+	declaration := parse(`{"check":["` + spansCheck + `"]}`)
+	if !coll.Promises.Empty() {
+		declaration = parse(`{"check":null}`)
 	}
-	d, err := schema.Declare(nil, &said)
+	d, err := schema.Declare(nil, &declaration)
 	if err == nil {
 		d.By, d.Number = s.self, rng.next()>>12|1
 		err = fabric.NameFields(&d, s.compileCheck)
@@ -143,12 +144,12 @@ func (w *world) declareCheck(rng *random) {
 	}
 	s.submitSchema(fabric.SetProperties(spansName, fabric.Properties{Declaration: &d}))
 	if len(list) > 3 && slices.Contains(w.cfg.faults(), "cut") && rng.chance(40) {
-		w.lateNews(rng, list)
+		w.delayDeclaration(rng, list)
 	}
 }
 
-// lateNews has one location go on without knowing of a declaration, while another one that knows it is cut off soon after.
-func (w *world) lateNews(rng *random, list []*site) {
+// delayDeclaration isolates one location before it learns of a declaration, and another one shortly after it has.
+func (w *world) delayDeclaration(rng *random, list []*site) {
 	a := rng.below(len(list))
 	late, early := list[a], list[(a+1)%len(list)]
 	w.isolate(late, rng.between(1_000_000, 2_000_000))
@@ -174,19 +175,19 @@ func (s *site) writeSpan(rng random) {
 	s.submit(c)
 }
 
-// spans gives the collection as this location has it, nil when it has none, and how many documents break the check. When the
-// location says that the check is active, none may.
-func (s *site) spans() (in *fabric.Collection, broken int) {
+// spans returns this location's collection, or nil, and the number of documents that violate the check. It reports each
+// violation if the check is active there.
+func (s *site) spans() (coll *fabric.Collection, broken int) {
 	if !s.up {
 		return nil, 0
 	}
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	in, ok := v.Collection(spansName)
+	coll, ok := v.Collection(spansName)
 	if !ok {
 		return nil, 0
 	}
-	active := in.Active(checkName()) && !in.Promises.Empty()
+	active := coll.Active(checkName()) && !coll.Promises.Empty()
 	if active {
 		s.w.count.Checked++
 	}
@@ -201,17 +202,17 @@ func (s *site) spans() (in *fabric.Collection, broken int) {
 	if err != nil {
 		s.w.fail(check.Invariants, s, "reading spans: %v", err)
 	}
-	return in, broken
+	return coll, broken
 }
 
-// judgeSpans wants the check active in the end, unless documents from before break it.
-func (w *world) judgeSpans() {
+// checkSpans requires the check to be active at the end, unless older documents violate it.
+func (w *world) checkSpans() {
 	for _, s := range w.live() {
-		in, broken := s.spans()
-		if in == nil || in.Promises.Empty() {
+		coll, broken := s.spans()
+		if coll == nil || coll.Promises.Empty() {
 			continue
 		}
-		if state := in.States()[0]; state.Active != (broken == 0) || state.Broken.Count != int64(broken) {
+		if state := coll.States()[0]; state.Active != (broken == 0) || state.Broken.Count != int64(broken) {
 			w.fail(check.Invariants, s, "%d documents break %s, and its state is %+v", broken, spansCheck, state)
 		}
 	}

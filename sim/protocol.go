@@ -19,16 +19,16 @@ var (
 	errBusy   = errors.New("the location cannot commit a change of the members now")
 )
 
-// next takes a step of a protocol.
-type next func(now int64, last cluster.Outcome) cluster.Effect
+// stepFunc takes a step of a protocol.
+type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
-// run does what a protocol wants done. A crash ends it, and then done is not called.
-func (s *site) run(next next, done func(body []byte, err error)) {
+// run performs the effects of a protocol. After a crash it stops without calling done.
+func (s *site) run(next stepFunc, done func(body []byte, err error)) {
 	s.runWithin(math.MaxInt64, next, done)
 }
 
-// runWithin is run for one that may neither sleep nor wait for answers after a moment.
-func (s *site) runWithin(until int64, next next, done func(body []byte, err error)) {
+// runWithin is run with a deadline for sleeps and calls.
+func (s *site) runWithin(until int64, next stepFunc, done func(body []byte, err error)) {
 	life, up := s.life, s.up
 	var step func(last cluster.Outcome)
 	step = func(last cluster.Outcome) {
@@ -65,7 +65,7 @@ func (s *site) runWithin(until int64, next next, done func(body []byte, err erro
 			s.salvage()
 			step(cluster.Outcome{})
 		case cluster.Retire:
-			step(cluster.Outcome{}) // it knows what it was
+			step(cluster.Outcome{}) // the simulated location needs no record of its former identity
 		case cluster.Drop, cluster.Empty:
 			s.emptied()
 			up = false
@@ -75,12 +75,12 @@ func (s *site) runWithin(until int64, next next, done func(body []byte, err erro
 	step(cluster.Outcome{})
 }
 
-// decides tells whether the location may commit a change of the members: also while it leaves.
-func (s *site) decides() bool {
+// canCommitMembers reports whether the location may commit a change of the members, which it may even while it leaves.
+func (s *site) canCommitMembers() bool {
 	return s.up && !s.state.needsSnapshot && s.state.rejected == 0 && !s.state.notice && s.self != 0 && s.core.Self() != 0 && !s.timing.bad
 }
 
-// commitMember commits a change of the members, and goes on when it is durable.
+// commitMember commits a change of the members, and calls then once it is durable.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
 		s.w.member.before = s.disk.Clone()
@@ -100,7 +100,7 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	s.settle()
 }
 
-// await goes on when an entry of another location is applied here.
+// await calls then once an entry of another location is applied here.
 func (s *site) await(entry clock.Stamp, then func(cluster.Outcome)) {
 	if (store{s}).Progress().Vector.At(entry.Origin) >= entry.Time {
 		then(cluster.Outcome{})
@@ -111,10 +111,10 @@ func (s *site) await(entry clock.Stamp, then func(cluster.Outcome)) {
 
 // call asks another location. The caller gets one outcome, also when messages are lost.
 func (n *network) call(from *site, c cluster.Call, then func(cluster.Outcome)) {
-	over, until := false, n.w.now+c.Timeout*1000
+	finished, until := false, n.w.now+c.Timeout*1000
 	end := func(o cluster.Outcome) {
-		if !over {
-			over = true
+		if !finished {
+			finished = true
 			then(o)
 		}
 	}
@@ -131,7 +131,8 @@ func (n *network) call(from *site, c cluster.Call, then func(cluster.Outcome)) {
 	})
 }
 
-// carry brings a call or its answer to the other side. Calls are few, so more of them are lost than of other messages.
+// carry delivers a call or its reply to the other side. Calls are rare, so they are lost at a higher rate than other
+// messages.
 func (n *network) carry(from, to *site, arrive func()) {
 	l := n.link(from.index, to.index)
 	if l.cut || n.rng.chance(10*n.loss) {
@@ -141,24 +142,24 @@ func (n *network) carry(from, to *site, arrive func()) {
 	n.w.after(l.delay+l.slow, arrive)
 }
 
-// answer answers a call of another location, which waits until a moment.
+// answer serves a call from another location, whose deadline is until.
 func (s *site) answer(c cluster.Call, until int64, reply func(body []byte, err error)) {
-	at := fabricView{s}
+	view := fabricView{s}
 	switch c.Method {
 	case cluster.MethodJoin:
-		a := &cluster.Admit{Fabric: at, Listed: true, Reply: cluster.JoinReply{Founding: s.founders(s.core.Members()) != nil}}
+		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: s.founders(s.core.Members()) != nil}}
 		s.answerWith(c.Body, &a.Request, until, a.Next, reply)
 	case cluster.MethodEvict:
-		e := &cluster.Evict{Fabric: at}
+		e := &cluster.Evict{Fabric: view}
 		s.answerWith(c.Body, &e.Request, until, e.Next, reply)
 	case cluster.MethodAnchor:
-		p := &cluster.PassAnchor{Fabric: at}
+		p := &cluster.PassAnchor{Fabric: view}
 		s.answerWith(c.Body, &p.Request, until, p.Next, reply)
 	}
 }
 
 // answerWith reads a request and runs the protocol that answers it.
-func (s *site) answerWith(body []byte, request any, until int64, next next, reply func(body []byte, err error)) {
+func (s *site) answerWith(body []byte, request any, until int64, next stepFunc, reply func(body []byte, err error)) {
 	if err := json.Unmarshal(body, request); err != nil {
 		reply(nil, err)
 		return
@@ -175,16 +176,16 @@ func (f fabricView) ID() string { return fabricName }
 // Title is the fabric's name for people.
 func (f fabricView) Title() string { return fabricName }
 
-// Members tells which member the location is, and who else there is.
+// Members returns the location's own origin and the member table.
 func (f fabricView) Members() (clock.Origin, member.Table) { return f.core.Self(), f.core.Members() }
 
-// Address is where a member is called: its name.
+// Address returns the name of a member, which is its address in the simulation.
 func (f fabricView) Address(m member.Member) string { return m.Name }
 
 // Remembered is the last admission of a location that was remembered here.
 func (f fabricView) Remembered(name string) (cluster.Admission, error) { return f.admitted[name], nil }
 
-// Up tells whether there is a connection to a location.
+// Up reports whether there is a connection to a location.
 func (f fabricView) Up(name string) bool {
 	other := f.w.siteNamed(name)
 	return other != nil && f.w.net.link(other.index, f.index).up

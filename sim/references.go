@@ -17,11 +17,11 @@ import (
 // Two chains of collections refer to one another, one by each rule for concurrent removals. Clients everywhere add and remove a few
 // documents of both.
 
-// links are the references of these collections. What others refer to comes first.
+// links returns the references between these collections, parents first.
 func links() []check.Link {
 	return []check.Link{
 		{From: "customers", Field: "region", To: "regions"}, {From: "orders", Field: "customer", To: "customers"},
-		{From: "guests", Field: "host", To: "hosts", ChildGoes: true}, {From: "visits", Field: "guest", To: "guests", ChildGoes: true},
+		{From: "guests", Field: "host", To: "hosts", HideChild: true}, {From: "visits", Field: "guest", To: "guests", HideChild: true},
 	}
 }
 
@@ -39,23 +39,23 @@ func (w *world) linkedCollections() (out []fabric.CollectionSpec) {
 	return out
 }
 
-// referring adds to what a collection promises.
-func referring(name string, p *schema.Promises) {
+// addReferences adds a collection's references to its promises.
+func addReferences(name string, p *schema.Promises) {
 	for _, link := range links() {
 		if link.From == name {
-			p.Reference = append(p.Reference, schema.Reference{Field: link.Field, Collection: link.To, ChildGoes: link.ChildGoes})
+			p.Reference = append(p.Reference, schema.Reference{Field: link.Field, Collection: link.To, HideChild: link.HideChild})
 		}
 	}
 }
 
-// planReferences has clients write documents that refer to others, and remove those that others refer to.
+// planReferences schedules writes of referring documents, and removals of referenced ones.
 func (w *world) planReferences() {
 	if !w.cfg.References {
 		return
 	}
 	rng := w.rng.split()
-	var again func()
-	again = func() {
+	var tick func()
+	tick = func() {
 		if w.healed {
 			return
 		}
@@ -66,15 +66,16 @@ func (w *world) planReferences() {
 				s.readLinked()
 			}
 		}
-		w.after(rng.between(50_000, 500_000), again)
+		w.after(rng.between(50_000, 500_000), tick)
 	}
-	w.after(900_000, again)
+	w.after(900_000, tick)
 	relay := rng.split()
 	w.after(relay.between(1_000_000, 3_000_000), func() { w.relay(&relay, 0) })
 }
 
-// relay lets one location remove a customer while another one takes an order for it, and then the only order while the other one
-// takes the next. So the customer has to come back though it was hidden, and all that was written to it is long known.
+// relay removes a customer at one location while another adds an order for it. It then repeatedly removes the only order while
+// the other location adds the next. The customer must reappear after being hidden, although all its own writes have long been
+// stable.
 func (w *world) relay(rng *random, step int) {
 	if w.healed {
 		return
@@ -86,11 +87,11 @@ func (w *world) relay(rng *random, step int) {
 		if step == 0 {
 			a.link(fabric.NewWrite(fabric.Upsert, "customers", "relay", parse(`{"n":1}`)))
 		} else {
-			gone := fabric.NewWrite(fabric.Remove, "orders", order(step-1), value.Value{})
+			removal := fabric.NewWrite(fabric.Remove, "orders", order(step-1), value.Value{})
 			if step == 1 {
-				gone.Collection, gone.Key = "customers", "relay"
+				removal.Collection, removal.Key = "customers", "relay"
 			}
-			a.link(gone)
+			a.link(removal)
 			b.link(fabric.NewWrite(fabric.Upsert, "orders", order(step), parse(`{"customer":"relay"}`)))
 		}
 	}
@@ -105,7 +106,7 @@ func (s *site) link(write fabric.Write) {
 	}})
 }
 
-// writeLinked writes or removes a document, and what it refers to now and then.
+// writeLinked writes or removes a document, and sometimes its parent.
 func (s *site) writeLinked(rng random) {
 	c := &commit{done: func(ok bool, stamp clock.Stamp) {
 		if ok && !stamp.IsZero() {
@@ -134,12 +135,12 @@ func (s *site) writeLinked(rng random) {
 	s.submit(c)
 }
 
-// disown removes the orphans that this location owes.
-func (s *site) disown() {
+// removeOrphans removes the orphans (documents hidden with their parent) that this location is responsible for.
+func (s *site) removeOrphans() {
 	if !s.serves() || s.timing.bad {
 		return
 	}
-	writes, _, err := fabric.Orphans(s.core)
+	writes, _, err := s.core.Promises().OrphanRemovals()
 	if err != nil {
 		s.broke("looking for orphans", err)
 		return
@@ -148,7 +149,7 @@ func (s *site) disown() {
 	s.remove(writes)
 }
 
-// remove commits removals that upkeep owes.
+// remove commits the removals that upkeep has found.
 func (s *site) remove(writes []fabric.Write) {
 	if len(writes) > 0 {
 		s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) {
@@ -157,7 +158,7 @@ func (s *site) remove(writes []fabric.Write) {
 	}
 }
 
-// readLinked compares all documents of these collections with what must be shown.
+// readLinked compares all documents of these collections with the ledger's model.
 func (s *site) readLinked() {
 	if !s.up || !s.w.cfg.References {
 		return // the write before may have broken its disk
@@ -179,7 +180,7 @@ func (s *site) readLinked() {
 	s.w.ledger.Linked(s.book(), links(), shown, s.w.ledger.Holding(v.Vector()))
 }
 
-// removalWins hides what is retained: the record says removed, whatever refers to it.
+// removalWins is a mutant that hides a retained document, ignoring the references to it.
 func removalWins(key, record []byte) ([]byte, bool) {
 	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) {
 		record = append([]byte(nil), record...)
@@ -188,7 +189,8 @@ func removalWins(key, record []byte) ([]byte, bool) {
 	return record, true
 }
 
-// forgetsParent says whether a mistaken location forgets a document: it is removed and hidden, and its own stamps are stable.
+// forgetsParent reports whether a mutant would fold a document too early: it is removed and hidden, and only its own stamps
+// are known to be stable.
 func (s *site) forgetsParent(record []byte, doc *crdt.Document) bool {
 	return codec.RecordHidden(record) && doc.Root().State == crdt.Absent && doc.Stable(s.core.Stable())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -293,7 +294,7 @@ func (c *company) log(p *place) []codec.Entry {
 // says that it shows.
 func TestSessionsOverFabrics(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range testsize.Of[uint64](1, 3) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			c := newCompany(t, seed, "fra", "syd", "tok")

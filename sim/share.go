@@ -2,94 +2,102 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/compute/slicing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// shared is a subscription of all locations. Its name is its id as well.
-type shared struct {
+// subscriptionSpec describes a global subscription. Its name is also its id.
+type subscriptionSpec struct {
 	stream, name string
-	slices       int // 0 for one of each origin
+	partitions   int // 0 for one partition per origin
 }
 
 func sharedStream(name string) fabric.CollectionSpec {
-	return fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: keepsShared}}
+	return fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: sharedRetention}}
 }
 
-// planShared gives a location a part in all shared subscriptions, if it has none.
+// planShared makes a location take part in all global subscriptions, unless it does already.
 func (w *world) planShared(s *site) {
-	if !w.cfg.Global || slices.ContainsFunc(w.crews, func(k *crew) bool { return k.s == s }) {
+	if !w.cfg.Global || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
 		return
 	}
 	w.planGlobal(s)
 	w.planPipelines(s)
 }
 
-// share is the part of one location in a shared subscription: it handles the slices that are here, and asks for those that wait elsewhere.
-type share struct {
-	shared
-	s         *site
-	rng       random
-	core      *fabric.Core // another one after a start, or after a snapshot
-	connected bool         // it has a consumer
-	claiming  bool
-	terms     int
-	stepped   clock.Time // when a slice was advanced here last
-	met       int64      // when it knew of all that made the fabric
+// subscriber is one location's part in a global subscription. It runs the step machines of package partition in virtual time.
+type subscriber struct {
+	subscriptionSpec
+	s               *site
+	rng             random
+	core            *fabric.Core // changes after a restart or a snapshot
+	connected       bool         // it has a consumer
+	declaring       bool
+	scheduler       partition.Scheduler
+	claims          partition.Claims
+	waiters         map[*partition.Claim][]func() // called when the claim has finished
+	terms           int                           // the number of terms (periods of ownership of a partition) that it has generated
+	won             map[string]int                // committed claims, by the key of the partition
+	lastCheckpoint  clock.Time                    // the time of the last checkpoint that was committed here
+	foundersKnownAt int64                         // when it first knew all founders of the fabric
 }
 
-// slicePart is a slice as its document has it.
-type slicePart struct {
-	slicing.Slice
-	term    string
-	reached fabric.Reached
-	doc     value.Value
+// storedPartition is the stored state of a partition.
+type storedPartition struct {
+	partition.Partition
+	term       string
+	checkpoint fabric.Checkpoint
+	state      []byte
 }
 
-// again tells whether the location has another core than at the last call. What was known of the old one is void then.
-func (k *share) again() bool {
+// resetIfRestarted reports whether the location has a new core since the last call, and then resets the step machines.
+func (k *subscriber) resetIfRestarted() bool {
 	if k.core == k.s.core {
 		return false
 	}
-	k.core, k.claiming = k.s.core, false
+	k.core, k.declaring = k.s.core, false
+	k.scheduler, k.claims, k.waiters, k.won = partition.Scheduler{}, partition.Claims{}, map[*partition.Claim][]func(){}, map[string]int{}
 	return true
 }
 
-// open gives the stream, once the subscription is declared. The caller closes the view.
-func (k *share) open() (v *fabric.View, in *fabric.Collection, ok bool) {
+// open returns the stream, once the subscription is declared. The caller closes the view.
+func (k *subscriber) open() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	v = k.core.NewView(k.s.wall())
-	in, ok = v.Collection(k.stream)
-	if _, some := v.Collection(fabric.SlicesCollection); !ok || !some {
+	coll, ok = v.Collection(k.stream)
+	if _, hasPartitions := v.Collection(fabric.PartitionsCollection); !ok || !hasPartitions {
 		_ = v.Close()
 		return nil, nil, false
 	}
-	if _, declared, err := v.Get(fabric.SlicesCollection, fabric.SubscriptionKey(in, k.name)); err != nil || !declared {
-		k.declare(in)
+	if _, declared, err := v.Get(fabric.PartitionsCollection, fabric.SubscriptionKey(coll, k.name)); err != nil || !declared {
+		k.declare(coll)
 		_ = v.Close()
 		return nil, nil, false
 	}
-	return v, in, true
+	return v, coll, true
 }
 
-// all lists the slices.
-func (k *share) all() []slicing.Slice {
+// all lists the partitions.
+func (k *subscriber) all() []partition.Partition {
 	var origins []clock.Origin
 	for _, m := range k.core.Members().Members() {
 		origins = append(origins, m.Origin)
 	}
-	return slicing.All(k.slices, origins)
+	return partition.All(k.partitions, origins)
 }
 
-func (k *share) commit(t fabric.Transaction, done func(ok bool)) {
+func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 	core := k.core
 	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(t, k.s.wall()) }, done: func(ok bool, stamp clock.Stamp) {
 		if len(t.Positions) > 0 {
-			k.stepped = max(k.stepped, stamp.Time)
+			k.lastCheckpoint = max(k.lastCheckpoint, stamp.Time)
 		}
 		if core == k.core && core == k.s.core {
 			done(ok)
@@ -97,99 +105,147 @@ func (k *share) commit(t fabric.Transaction, done func(ok bool)) {
 	}})
 }
 
-// declare makes the subscription once all that made the fabric are known here, and what they had made: its documents have one owner then.
-func (k *share) declare(in *fabric.Collection) {
-	if k.claiming || k.s.founders(k.core.Members()) != nil {
+// declare creates the subscription once the location knows all founders and their schema, so that its documents have one owner.
+func (k *subscriber) declare(coll *fabric.Collection) {
+	if k.declaring || k.s.founders(k.core.Members()) != nil {
 		return
 	}
-	if k.met == 0 {
-		k.met = k.s.w.now
+	if k.foundersKnownAt == 0 {
+		k.foundersKnownAt = k.s.w.now
 	}
-	if k.s.w.now-k.met < 1_000_000 {
+	if k.s.w.now-k.foundersKnownAt < 1_000_000 {
 		return
 	}
-	k.claiming = true
-	doc := value.Object(value.Member{Name: "id", Value: value.String(k.name)}, value.Member{Name: "slices", Value: value.Int(int64(k.slices))},
-		value.Member{Name: "start", Value: value.String(fabric.ReachedText(&fabric.Reached{}))})
-	w := fabric.NewWrite(fabric.Insert, fabric.SlicesCollection, fabric.SubscriptionKey(in, k.name), doc)
-	k.commit(fabric.Transaction{Writes: []fabric.Write{w}}, func(bool) { k.claiming = false })
+	k.declaring = true
+	doc := value.Object(value.Member{Name: "id", Value: value.String(k.name)}, value.Member{Name: "slices", Value: value.Int(int64(k.partitions))},
+		value.Member{Name: "start", Value: value.String(fabric.CheckpointText(&fabric.Checkpoint{}))})
+	w := fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, fabric.SubscriptionKey(coll, k.name), doc)
+	k.commit(fabric.Transaction{Writes: []fabric.Write{w}}, func(bool) { k.declaring = false })
 }
 
-// look reads a slice and tells whether this location handles it. It asks for one that waits elsewhere.
-func (k *share) look(v *fabric.View, in *fabric.Collection, one slicing.Slice) (p slicePart, here bool) {
-	key := fabric.SliceKey(k.name, one.Name)
-	d, _, err := v.Get(fabric.SlicesCollection, key)
-	home, failed := fabric.HomeOf(k.core, fabric.SlicesCollection, key)
-	p.Slice = one
-	if err == nil && d.Text != nil {
-		p.doc, err = d.Value()
+func (k *subscriber) subscription() *partition.Subscription {
+	return &partition.Subscription{Log: stream.Log{Core: k.core, Name: k.stream}, ID: k.name, Count: k.partitions}
+}
+
+func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out []partition.Status) {
+	for _, p := range list {
+		status, err := k.subscription().Status(v, p)
+		if err != nil {
+			k.s.w.fail(check.Delivery, k.s, "reading the partition %s: %v", p.Name, err)
+		}
+		out = append(out, status)
 	}
-	if err != nil || failed != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading the slice %s: %v, %v", one.Name, err, failed)
-		return p, false
+	return out
+}
+
+// poll claims what the scheduler selects, as partition.Set.Poll does.
+func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
+	now := time.Duration(k.s.mono()) * time.Millisecond
+	if !k.connected || k.core != k.s.core || !k.s.serves() || !k.scheduler.PollDue(now) {
+		return
 	}
-	term, _ := p.doc.Get("term")
-	p.term = term.Str()
-	if p.reached, _, err = fabric.ReachedIn(p.doc, "reached"); err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading the slice %s: %v", one.Name, err)
+	if err := k.scheduler.Observe(v, coll, k.core); err != nil {
+		k.s.w.fail(check.Delivery, k.s, "reading new messages: %v", err)
 	}
-	if home == k.s.self && p.term != "" {
-		return p, true
+	if wanted := k.scheduler.Select(now, k.s.self, k.statuses(v, k.all()...)); len(wanted) > 0 {
+		k.claim(k.statuses(v, wanted...), k.scheduler.ClaimFinished)
 	}
-	if k.connected && !k.claiming && (one.Origin == k.s.self || k.rng.chance(20)) && waits(v, in, one, &p.reached) {
-		k.claim(key, one)
+}
+
+// owned reads a partition and reports whether consumers may work on it, as partition.Set.Owns does.
+func (k *subscriber) owned(v *fabric.View, part partition.Partition) (p storedPartition, isOwned bool) {
+	status := k.statuses(v, part)[0]
+	record, err := k.subscription().Record(v, part)
+	if err != nil {
+		k.s.w.fail(check.Delivery, k.s, "reading the partition %s: %v", part.Name, err)
+	}
+	p = storedPartition{Partition: part, term: record.Term, checkpoint: record.Checkpoint, state: record.State}
+	if status.OwnedBy(k.s.self) {
+		return p, k.claims.InFlight(status.Key) == nil
+	}
+	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) {
+		k.claim([]partition.Status{status}, func() {})
 	}
 	return p, false
 }
 
-func waits(v *fabric.View, in *fabric.Collection, one slicing.Slice, r *fabric.Reached) (some bool) {
-	_ = fabric.EachStamp(v, in, func(s clock.Stamp, _ uint64) bool {
-		some = (one.Origin == 0 || s.Origin == one.Origin) && !r.HasAll(s)
-		return !some
-	})
-	return some
+// claim commits what partition.Claims admits, and calls finished after all claims that cover the partitions.
+func (k *subscriber) claim(wanted []partition.Status, finished func()) {
+	claims := &k.claims
+	if k.s.w.mutant == "concurrent-claims" {
+		claims = &partition.Claims{}
+	}
+	started, awaited := claims.Begin(k.s.self, wanted)
+	if started != nil {
+		awaited = append(awaited, started)
+	}
+	left := len(awaited)
+	for _, c := range awaited {
+		k.waiters[c] = append(k.waiters[c], func() {
+			if left--; left == 0 {
+				finished()
+			}
+		})
+	}
+	switch {
+	case started != nil:
+		k.commitClaim(started)
+	case left == 0:
+		finished()
+	}
 }
 
-// claim brings a slice here.
-func (k *share) claim(key string, one slicing.Slice) {
-	k.claiming = true
-	k.terms++
-	fabric.KeepHome(k.core, fabric.SlicesCollection, key, one.Origin, func() bool { return k.connected && !k.s.w.healed })
-	term := value.Object(value.Member{Name: "term", Value: value.String(fmt.Sprint(k.s.name, ".", k.s.life, ".", k.terms))})
-	k.commit(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, fabric.SlicesCollection, key, term)}}, func(ok bool) {
-		if k.claiming = false; ok {
+// commitClaim also checks that no other claim of this location wins a partition in the meantime: the later term would fence its consumers.
+func (k *subscriber) commitClaim(c *partition.Claim) {
+	before := maps.Clone(k.won)
+	for _, p := range c.Partitions {
+		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
+	}
+	newTerm := func() string { k.terms++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.terms) }
+	k.commit(c.Transaction(newTerm), func(ok bool) {
+		for i := 0; ok && i < len(c.Partitions); i++ {
+			key := c.Partitions[i].Key
+			if k.won[key] != before[key] {
+				k.s.w.fail(check.Delivery, k.s, "two concurrent claims have each begun a term of the partition %s", key)
+			}
+			k.won[key]++
 			k.s.w.count.Claimed++
 		}
+		k.claims.Finish(c)
+		for _, notify := range k.waiters[c] {
+			notify()
+		}
+		delete(k.waiters, c)
 	})
 }
 
-// lastStep lets a location that handles slices reach one other location only, and takes it out for good once that one has its last step:
-// the slices go on from there.
+// lastStep cuts an owner of partitions off from all locations but one, and evicts it once that location has its last step. The partitions
+// must continue from that step.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {
 		return
 	}
-	friend := pick(rng, slices.DeleteFunc(list, func(other *site) bool { return other == s }))
+	witness := pick(rng, slices.DeleteFunc(list, func(other *site) bool { return other == s }))
 	links := func(do func(a, b *site)) {
 		for _, other := range w.sites {
-			if other != s && other != friend {
+			if other != s && other != witness {
 				do(s, other)
 			}
 		}
 	}
 	w.lone = true
 	links(func(a, b *site) { w.net.cut(a, b, false) })
-	self, life, first, tries := s.self, s.life, w.stepped(s), 0
+	self, life, first, tries := s.self, s.life, w.lastCheckpoint(s), 0
 	var watch func()
 	watch = func() {
-		step, there := w.stepped(s), s.up && s.life == life
-		if there && step > first && friend.serves() && (store{friend}).Progress().Vector.At(self) >= step {
+		step, stillUp := w.lastCheckpoint(s), s.up && s.life == life
+		if stillUp && step > first && witness.serves() && (store{witness}).Progress().Vector.At(self) >= step {
 			s.stopped()
 			w.restart(s, rng.between(2_000_000, 8_000_000))
 			w.evict(s, self, func() {})
 			w.count.LastSteps++
-		} else if tries++; there && tries < 100 {
+		} else if tries++; stillUp && tries < 100 {
 			w.after(20_000, watch)
 			return
 		}
@@ -199,16 +255,16 @@ func (w *world) lastStep(rng *random) {
 	watch()
 }
 
-// stepped tells when a location has advanced a slice last.
-func (w *world) stepped(s *site) (last clock.Time) {
-	for _, k := range w.crews {
+// lastCheckpoint returns the time of the last checkpoint that a location has committed.
+func (w *world) lastCheckpoint(s *site) (last clock.Time) {
+	for _, k := range w.consumerGroups {
 		if k.s == s {
-			last = max(last, k.stepped)
+			last = max(last, k.lastCheckpoint)
 		}
 	}
-	for _, k := range w.pipings {
+	for _, k := range w.pipelines {
 		if k.s == s {
-			last = max(last, k.stepped)
+			last = max(last, k.lastCheckpoint)
 		}
 	}
 	return last

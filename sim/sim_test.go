@@ -8,13 +8,15 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // seeds is how many seeds the test of all faults runs: more in the long runs.
 func seeds(t *testing.T) uint64 {
 	text := os.Getenv("SELVEDGE_SIM_SEEDS")
 	if text == "" {
-		return 12
+		return testsize.Of[uint64](2, 12)
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == 0 {
@@ -85,7 +87,7 @@ func locations(t *testing.T) int {
 // TestReferencesHold removes documents while others are made to refer to them, at all locations and with all faults.
 func TestReferencesHold(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range testsize.Of[uint64](2, 4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r, err := Run(Config{Seed: seed, Locations: 5, Duration: 40 * time.Second, CommitsPerSecond: 0.5, References: true})
@@ -202,7 +204,7 @@ func TestMissingCounters(t *testing.T) {
 // them, and so do the others.
 func TestMessagesExpireWhileALocationIsAway(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range testsize.Of[uint64](1, 3) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r, err := Run(Config{Seed: seed, Locations: 4, Duration: 80 * time.Second, CommitsPerSecond: 1, Merging: true, Workers: true, Away: true, Faults: "loss,repeat,reorder,crash"})
@@ -222,7 +224,7 @@ func TestMessagesExpireWhileALocationIsAway(t *testing.T) {
 // TestWorkers has each message of a stream handled once at each location, through crashes, cuts and snapshots.
 func TestWorkers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range testsize.Of[uint64](2, 4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r, err := Run(Config{Seed: seed, Locations: 4, Duration: 40 * time.Second, CommitsPerSecond: 2, Merging: true, Workers: true})
@@ -261,7 +263,7 @@ func TestEventsOfCollections(t *testing.T) {
 // and locations are evicted.
 func TestGlobalSubscription(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{0, 1, 2, 4} { // seeds in which an eviction meets a last step
+	for _, seed := range []uint64{0, 1, 2, 4}[:testsize.Of(2, 4)] { // seeds in which an eviction meets a last step
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r, err := Run(Config{Seed: seed, Locations: 5, Duration: 40 * time.Second, CommitsPerSecond: 1, Merging: true, Global: true})

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -32,15 +33,15 @@ type site struct {
 	timing  timing
 	state   standing
 	writing
-	asking  asking
-	stepped bool
-	wake    int64                              // when the machine wants a tick, -1 for none planned
-	holdoff int64                              // no requests before this moment
-	heard   map[clock.Origin]clock.Vector      // for a mutant
-	claims  map[clock.Origin]replication.Claim // for a mutant
-	told    told
-	marks   marking
-	asked   uint16 // epoch of the anchor when it asked to join
+	pending  pendingWants
+	stepped  bool
+	wake     int64                              // when the machine wants a tick, -1 for none planned
+	holdoff  int64                              // no requests before this moment
+	heard    map[clock.Origin]clock.Vector      // for a mutant
+	claims   map[clock.Origin]replication.Claim // for a mutant
+	sighting declarationVector
+	marks    memberView
+	asked    uint16 // epoch of the anchor when it asked to join
 	// admitted says for which requests this location, as the anchor, has let others in. It is durable.
 	admitted map[string]cluster.Admission
 }
@@ -132,15 +133,15 @@ func (s *site) start() error {
 	s.w.restarted(s)
 	s.life++
 	s.writing, s.wake = writing{old: s.old}, -1
-	s.state, s.asking.wants = standing{notice: s.state.notice}, nil
+	s.state, s.pending.wants = standing{notice: s.state.notice}, nil
 	if o := s.timing.offset; o > clock.DefaultMaxOffset || o < -clock.DefaultMaxOffset {
 		// Whoever starts alone with a wrong clock believes it; an operator sets it right first.
 		s.timing.offset = s.rng.between(-200, 200)
 	}
 	s.timing.guard, s.timing.good, s.timing.bad = clock.NewGuard(0), s.timing.offset, false
-	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.rng.next(), Join: s.join, Feature: replication.EagerLevel}
-	if config.Plans = s.w.net.wires.plans; config.Plans != nil {
-		config.Feature, config.InboxBytes = replication.GeneratorsLevel, cmp.Or(s.w.cfg.inbox, inboxes/len(s.w.sites))
+	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.rng.next(), Join: s.join, Feature: feature.Eager}
+	if config.Plans = s.w.net.topology.plans; config.Plans != nil {
+		config.Feature, config.InboxBytes = feature.Generators, cmp.Or(s.w.cfg.inbox, inboxes/len(s.w.sites))
 	}
 	s.machine = replication.New(config, store{s}, s.instant())
 	s.w.event("start", s.index, uint64(s.life), uint64(s.self))
@@ -318,9 +319,9 @@ func (s *site) upkeep() {
 	s.renewCeiling()
 	s.settle()
 	s.activate()
-	s.disown()
-	s.lapse()
-	s.hand()
+	s.removeOrphans()
+	s.removeExpired()
+	s.grantOwnership()
 }
 
 // renewCeiling makes room for stamps to come.

@@ -12,10 +12,7 @@ import (
 
 // Read gives log entries.
 func (d store) Read(origin clock.Origin, after clock.Time, maxBytes int) ([]byte, clock.Time, error) {
-	batch, last, err := d.core.ReadLog(origin, after, maxBytes)
-	if errors.Is(err, fabric.ErrTrimmed) {
-		err = fmt.Errorf("%w: %w", replication.ErrTrimmed, err)
-	}
+	batch, last, err := replication.LogOf{Core: d.core}.Read(origin, after, maxBytes)
 	return d.w.tamperGenerators(d.site, origin, after, d.w.tamperRead(d.site, origin, after, batch)), last, err
 }
 

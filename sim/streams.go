@@ -15,7 +15,7 @@ const (
 	streamName      = "events"
 	latestName      = "latest" // a stream with compaction
 	messagesKeepMs  = 20_000
-	messagesSlackMs = 10_000 // clocks differ, and the time of what all others know may go on though that of a location does not
+	messagesSlackMs = 10_000 // allows for clock skew, and for a watermark that advances while a location's own clock does not
 )
 
 // streamSpec is the stream of the simulation.
@@ -29,8 +29,8 @@ func latestSpec() fabric.CollectionSpec {
 	return spec
 }
 
-// messages makes what a client publishes, one batch more each time that it writes: to the stream, and to the one with compaction some of the
-// keys.
+// messages generates the batches that a client publishes with each write: one for the plain stream, and one with some keys for the compacted
+// stream.
 func (g *content) messages(producer string, number int) []fabric.MessagesWrite {
 	n := 1 + g.rng.below(3)
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, n)
@@ -48,17 +48,17 @@ func (g *content) messages(producer string, number int) []fabric.MessagesWrite {
 	return []fabric.MessagesWrite{{Stream: streamName, Batch: batch}, {Stream: latestName, Batch: latest}}
 }
 
-// judgeLatest compares the state of all keys with what was published.
-func (s *site) judgeLatest(v *fabric.View) {
+// checkLatest compares the state of all keys with what was published.
+func (s *site) checkLatest(v *fabric.View) {
 	c, ok := v.Collection(latestName)
 	if !ok {
 		return
 	}
-	var shown []check.Keyed
+	var shown []check.KeyedMessage
 	err := v.Batches(c, 0, func(b fabric.Batch) bool {
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for i := b.First; r.Next(&m); i++ {
-			shown = append(shown, check.Keyed{Stamp: b.Stamp, Index: i, Key: string(m.Key), Payload: string(m.Payload)})
+			shown = append(shown, check.KeyedMessage{Stamp: b.Stamp, Index: i, Key: string(m.Key), Payload: string(m.Payload)})
 		}
 		return true
 	})
@@ -69,18 +69,18 @@ func (s *site) judgeLatest(v *fabric.View) {
 	check.LatestShown(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), shown)
 }
 
-// judgeMessages compares the streams with what was published.
-func (s *site) judgeMessages(v *fabric.View) {
-	s.judgeLatest(v)
+// checkMessages compares the streams with what was published.
+func (s *site) checkMessages(v *fabric.View) {
+	s.checkLatest(v)
 	c, ok := v.Collection(streamName)
 	if !ok {
 		return
 	}
 	s.w.report.Now = s.w.now
 	s.w.count.StreamReads++
-	var shown []check.Arrived
+	var shown []check.StreamBatch
 	err := v.Batches(c, 0, func(b fabric.Batch) bool {
-		a := check.Arrived{Stamp: b.Stamp}
+		a := check.StreamBatch{Stamp: b.Stamp}
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for r.Next(&m) {
 			a.Messages = append(a.Messages, string(m.Payload))
@@ -95,9 +95,9 @@ func (s *site) judgeMessages(v *fabric.View) {
 	check.MessagesShown(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messagesKeepMs+messagesSlackMs, shown)
 }
 
-// tornMessages makes mistakes with batches of messages on their way to the disk.
+// tornMessages applies the mutants that lose or duplicate batches on their way to the disk.
 func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
-	const letter = layout.PrefixLen + 5 // behind the collection
+	const letter = layout.PrefixLen + 5 // the offset after the collection's number
 	if len(key) <= letter || key[layout.PrefixLen] != layout.Messages || key[letter] != 'b' {
 		return data, true
 	}

@@ -9,67 +9,65 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// wires is between which locations there are links. In a full mesh there is no
-// plan, and they are between all.
-type wires struct {
-	plans *replication.Plans
-	laid  map[[2]int]int // who wants them; by index, the lower one first
+// topology records which pairs of locations have a link. A full mesh has no plans, and links between all pairs.
+type topology struct {
+	plans    *replication.Plans
+	wantedBy map[[2]int]int // by pair of indexes, the lower one first
 }
 
-// newWires makes plans for a run with many locations, or with few of which each
-// has few links.
-func newWires(cfg Config) wires {
+// newTopology uses plans for a run with many locations, or with sparse links.
+func newTopology(cfg Config) topology {
 	shape := plan.Default()
 	switch {
-	case cfg.Torn: // everybody follows everybody directly, and so gets what a location writes that is cut off from others
+	case cfg.Torn: // all locations follow each other directly, so each receives the writes of a partly isolated one
 		shape = plan.Shape{Near: cfg.Locations, Children: cfg.Locations}
 	case cfg.Sparse:
 		shape = plan.Shape{Near: 1, Directions: 2, Far: 1, Children: 2}
 	case cfg.Locations < shape.Mesh:
-		return wires{}
+		return topology{}
 	}
-	return wires{replication.NewPlans(shape), map[[2]int]int{}}
+	return topology{replication.NewPlans(shape), map[[2]int]int{}}
 }
 
-// linked tells whether two locations have a link.
+// linked reports whether two locations have a link.
 func (n *network) linked(a, b *site) bool {
-	return n.wires.plans == nil || n.wires.laid[[2]int{min(a.index, b.index), max(a.index, b.index)}] != 0
+	return n.topology.plans == nil || n.topology.wantedBy[[2]int{min(a.index, b.index), max(a.index, b.index)}] != 0
 }
 
-// Who wants a link, as bits of wires.laid: its ends, and the plan of all locations that there are.
+// These bits of topology.wantedBy record why a link exists: either end has dialled it, or the initial plan has it.
 const (
-	lower = 1 << iota
-	higher
-	first
+	byLower = 1 << iota
+	byHigher
+	byPlan
 )
 
-// dialled lays the links that a location asks for, and takes away those that neither end wants any more.
+// dialled creates the links that a location asks for, and removes those that neither end wants any more.
 func (n *network) dialled(s *site, names []string) {
 	for _, other := range n.w.sites {
 		if other == s {
 			continue
 		}
-		end := lower
+		end := byLower
 		if s.index > other.index {
-			end = higher
+			end = byHigher
 		}
-		n.lay(s, other, end, slices.Contains(names, other.name))
+		n.setLinkWanted(s, other, end, slices.Contains(names, other.name))
 	}
 }
 
-// lay notes who wants a link between two locations, and begins or ends its sessions.
-func (n *network) lay(a, b *site, who int, wants bool) {
+// setLinkWanted sets or clears one reason for a link between two locations, and starts or ends its sessions.
+func (n *network) setLinkWanted(a, b *site, reason int, wants bool) {
 	id := [2]int{min(a.index, b.index), max(a.index, b.index)}
-	had := n.wires.laid[id]
-	now := had &^ who
+	before := n.topology.wantedBy[id]
+	after := before &^ reason
 	if wants {
-		now |= who
+		after |= reason
 	}
-	n.wires.laid[id] = now
+	n.topology.wantedBy[id] = after
 	switch {
-	case had == 0 && now != 0 && !n.link(a.index, b.index).cut && !n.link(b.index, a.index).cut:
+	case before == 0 && after != 0 && !n.link(a.index, b.index).cut && !n.link(b.index, a.index).cut:
 		n.renew(a, b)
-	case had != 0 && now == 0:
+	case before != 0 && after == 0:
 		n.link(a.index, b.index).session++
 		n.link(b.index, a.index).session++
 		n.broken(a, b)
@@ -77,21 +75,20 @@ func (n *network) lay(a, b *site, who int, wants bool) {
 	}
 }
 
-// wire links all locations that there are as a fabric of all of them would be,
-// before they know of each other.
-func (w *world) wire() {
-	if w.net.wires.plans == nil {
+// linkByPlan links all locations as the plan of a fabric with all of them would, before they know of each other.
+func (w *world) linkByPlan() {
+	if w.net.topology.plans == nil {
 		return
 	}
 	var members []member.Member
 	for _, s := range w.sites {
 		members = append(members, member.Member{Origin: clock.Origin(s.index + 1), Name: s.name, Latitude: s.place.Latitude, Longitude: s.place.Longitude})
 	}
-	p := w.net.wires.plans.For(members)
+	p := w.net.topology.plans.For(members)
 	for i, a := range w.sites {
 		for _, b := range w.sites[i+1:] {
 			if p.Linked(clock.Origin(a.index+1), clock.Origin(b.index+1)) {
-				w.net.lay(a, b, first, true)
+				w.net.setLinkWanted(a, b, byPlan, true)
 			}
 		}
 	}

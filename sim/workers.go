@@ -7,22 +7,22 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/compute/subscription"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/stream/subscription"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// worker takes the messages that arrive at its location, and writes a document for each in the transaction that acknowledges it. So at any
-// time exactly the messages that the stored position has as done have a document.
+// worker consumes the messages at its location, and writes a document for each in the transaction that acknowledges it. At any time,
+// exactly the messages that are done in the stored position must have a document.
 type worker struct {
 	s       *site
 	rng     random
-	core    *fabric.Core // another one after a start, or after a snapshot
-	round   int          // a snapshot gives messages other numbers: then the subscription begins anew
+	core    *fabric.Core // changes after a restart or a snapshot
+	round   int          // a snapshot renumbers the messages, and the subscription then restarts
 	machine *subscription.Machine
 	busy    bool
-	slow    bool // it rests for longer than messages are kept
+	slow    bool // it pauses for longer than the retention
 }
 
 const (
@@ -30,7 +30,7 @@ const (
 	workerID    = 1 // of the only consumer
 )
 
-// planWorkers gives each location a worker.
+// planWorkers starts a worker at each location.
 func (w *world) planWorkers() {
 	if !w.cfg.Workers {
 		return
@@ -44,8 +44,8 @@ func (w *world) planWorkers() {
 
 func (k *worker) act() {
 	pause := k.rng.between(50_000, 500_000)
-	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.hasLeft() && k.rng.chance(50) {
-		k.s.w.after(30_000_000, k.act) // and is back before all is judged
+	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.hasPending() && k.rng.chance(50) {
+		k.s.w.after(30_000_000, k.act) // it resumes before the final check
 		return
 	}
 	defer k.s.w.after(pause, k.act)
@@ -58,17 +58,18 @@ func (k *worker) act() {
 	k.take()
 }
 
-// hasLeft tells whether the stored position has messages that were passed over. The judge can tell when these are gone.
-func (k *worker) hasLeft() bool {
+// hasPending reports whether the stored position has unacknowledged messages before its end. The checker can detect
+// when these are deleted.
+func (k *worker) hasPending() bool {
 	if !k.s.serves() {
 		return false
 	}
-	v, in, ok := k.view()
+	v, coll, ok := k.view()
 	if !ok {
 		return false
 	}
 	defer func() { _ = v.Close() }()
-	p, _, valid := k.stored(v, in)
+	p, _, valid := k.stored(v, coll)
 	return valid && len(p.Left) > 0
 }
 
@@ -78,27 +79,27 @@ func (k *worker) result(id subscription.ID) string {
 	return fmt.Sprintf("%s-%d-%d", k.name(), id.Number, id.Index)
 }
 
-// view gives the stream as the location shows it, if it has what a worker needs.
-func (k *worker) view() (v *fabric.View, in *fabric.Collection, ok bool) {
+// view returns a view and the stream, once the location has the worker's collections.
+func (k *worker) view() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	v = k.s.core.NewView(k.s.wall())
-	in, ok = v.Collection(streamName)
-	if _, there := v.Collection(resultsName); !there || !ok {
+	coll, ok = v.Collection(streamName)
+	if _, exists := v.Collection(resultsName); !exists || !ok {
 		_ = v.Close()
 		return nil, nil, false
 	}
-	return v, in, true
+	return v, coll, true
 }
 
-// stored gives the stored position. It is not valid when a snapshot has given messages other numbers.
-func (k *worker) stored(v *fabric.View, in *fabric.Collection) (p subscription.Position, at fabric.Position, valid bool) {
+// stored returns the stored position. It is invalid after a snapshot has renumbered the messages.
+func (k *worker) stored(v *fabric.View, coll *fabric.Collection) (p subscription.Position, at fabric.Position, valid bool) {
 	valid = true
-	err := v.Positions(in, func(one fabric.Position) bool {
-		if one.Name == k.name() {
+	err := v.Positions(coll, func(position fabric.Position) bool {
+		if position.Name == k.name() {
 			var err error
-			if p, err = subscription.DecodePosition(one.Data); err != nil {
+			if p, err = subscription.DecodePosition(position.Data); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.name(), err)
 			}
-			at, valid = one, one.Passed != 0
+			at, valid = position, position.Passed != 0
 		}
 		return true
 	})
@@ -108,35 +109,35 @@ func (k *worker) stored(v *fabric.View, in *fabric.Collection) (p subscription.P
 	return p, at, valid
 }
 
-// load begins where the stored position is.
+// load resumes from the stored position.
 func (k *worker) load() bool {
-	v, in, ok := k.view()
+	v, coll, ok := k.view()
 	if !ok {
 		return false
 	}
 	defer func() { _ = v.Close() }()
-	p, _, valid := k.stored(v, in)
+	p, _, valid := k.stored(v, coll)
 	if !valid {
 		k.round++
 		p = subscription.Position{}
 	}
 	k.core, k.busy = k.s.core, false
-	k.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, BackoffMost: time.Second, Window: 50}, p)
+	k.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Second, Window: 50}, p)
 	if err := k.machine.Join(workerID, 20); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "joining: %v", err)
 	}
 	return true
 }
 
-// take handles what there is.
+// take handles the available messages.
 func (k *worker) take() {
-	k.judge(false)
-	v, in, ok := k.view()
+	k.checkResults(false)
+	v, coll, ok := k.view()
 	if !ok {
 		return
 	}
 	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	k.offer(v, in)
+	k.offer(v, coll)
 	_ = v.Close()
 	var done []subscription.ID
 	failed := false
@@ -146,7 +147,7 @@ func (k *worker) take() {
 			if err := k.machine.Fail(d.ID, 0); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "failing %v: %v", d.ID, err)
 			}
-		} else if k.machine.Settle(workerID, d.ID) {
+		} else if k.machine.PrepareAck(workerID, d.ID) {
 			done = append(done, d.ID)
 		}
 	}
@@ -156,21 +157,21 @@ func (k *worker) take() {
 }
 
 // offer gives the machine the messages that it wants.
-func (k *worker) offer(v *fabric.View, in *fabric.Collection) {
-	these, after, most := k.machine.Wanted()
+func (k *worker) offer(v *fabric.View, coll *fabric.Collection) {
+	requested, after, limit := k.machine.Wanted()
 	from, wanted := after.Number, map[subscription.ID]bool{}
-	for _, id := range these {
+	for _, id := range requested {
 		from, wanted[id] = min(from, id.Number), true
 	}
 	var list []subscription.Message
-	err := v.Batches(in, from, func(b fabric.Batch) bool {
+	err := v.Batches(coll, from, func(b fabric.Batch) bool {
 		for i := range messagesOf(&b) {
 			id := subscription.ID{Number: b.Number, Index: uint32(i)}
-			if len(these) > 0 && wanted[id] || len(these) == 0 && after.Less(id) && len(list) < most {
+			if len(requested) > 0 && wanted[id] || len(requested) == 0 && after.Less(id) && len(list) < limit {
 				list = append(list, subscription.Message{ID: id})
 			}
 		}
-		return len(these) > 0 || len(list) < most
+		return len(requested) > 0 || len(list) < limit
 	})
 	if err != nil {
 		k.s.w.fail(check.Delivery, k.s, "reading messages: %v", err)
@@ -200,20 +201,20 @@ func (k *worker) commit(done []subscription.ID) {
 	}
 	core := k.core
 	k.busy = true
-	all := fabric.Transaction{Writes: writes, Positions: stored}
+	tx := fabric.Transaction{Writes: writes, Positions: stored}
 	switch {
 	case k.s.w.mutant == "early-position":
-		all.Writes = writes[:1]
+		tx.Writes = writes[:1]
 	case k.s.w.mutant == "late-position" && k.rng.chance(20):
-		all.Positions = nil
+		tx.Positions = nil
 	}
-	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(all, k.s.wall()) }, done: func(ok bool, _ clock.Stamp) {
+	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(tx, k.s.wall()) }, done: func(ok bool, _ clock.Stamp) {
 		if core != k.core || core != k.s.core {
 			return
 		}
 		k.busy = false
 		for _, id := range done {
-			k.machine.Settled(id, ok)
+			k.machine.FinishAck(id, ok)
 		}
 		if ok {
 			k.s.w.count.Handled += uint64(len(done))
@@ -222,33 +223,33 @@ func (k *worker) commit(done []subscription.ID) {
 	}})
 }
 
-// judge compares the results with the stored position. In the end every message has to be done.
-func (k *worker) judge(end bool) {
-	v, in, ok := k.view()
+// checkResults compares the results with the stored position. In the end every message has to be done.
+func (k *worker) checkResults(end bool) {
+	v, coll, ok := k.view()
 	if !ok {
 		return
 	}
 	defer func() { _ = v.Close() }()
 	k.s.w.report.Now = k.s.w.now
-	p, at, valid := k.stored(v, in)
+	p, at, valid := k.stored(v, coll)
 	if !valid {
-		return // it begins anew soon
+		return // the subscription is about to restart
 	}
 	left := map[subscription.ID]bool{}
 	for _, l := range p.Left {
 		left[l.ID] = true
 	}
-	first, _, err := v.Bounds(in)
+	first, _, err := v.Bounds(coll)
 	if len(p.Left) > 0 && p.Left[0].ID.Number < first && at.Skipped == 0 && k.s.w.count.Truncates == 0 {
 		k.s.w.fail(check.Delivery, k.s, "%v went before it was done, and nobody was told", p.Left[0].ID)
 	}
 	if err == nil {
-		err = v.Batches(in, 0, func(b fabric.Batch) bool {
+		err = v.Batches(coll, 0, func(b fabric.Batch) bool {
 			for i := range messagesOf(&b) {
 				id := subscription.ID{Number: b.Number, Index: uint32(i)}
 				done := !p.Upto.Less(id) && !left[id]
-				if _, has, _ := v.Get(resultsName, k.result(id)); has != done || end && !done {
-					k.s.w.fail(check.Delivery, k.s, "%v of %s: done %v, with a result %v", id, k.name(), done, has)
+				if _, hasResult, _ := v.Get(resultsName, k.result(id)); hasResult != done || end && !done {
+					k.s.w.fail(check.Delivery, k.s, "%v of %s: done %v, with a result %v", id, k.name(), done, hasResult)
 					return false
 				}
 			}
@@ -260,10 +261,10 @@ func (k *worker) judge(end bool) {
 	}
 }
 
-func (w *world) judgeWorkers() {
+func (w *world) checkWorkers() {
 	for _, k := range w.workers {
 		if k.s.serves() && k.core == k.s.core {
-			k.judge(true)
+			k.checkResults(true)
 		}
 	}
 }

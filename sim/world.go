@@ -15,31 +15,31 @@ import (
 // world is one run: the locations, what lies between them, their clients and the judges.
 type world struct {
 	schedule
-	cfg     Config
-	rng     random
-	hash    *xxhash.Digest
-	count   Counters
-	report  *check.Report
-	ledger  *check.Ledger
-	sites   []*site
-	named   map[string]*site
-	net     *network
-	clients []*client
-	copies  []*follower
-	workers []*worker
-	crews   []*crew
-	pipings []*piping
-	sent    []effect // requests that other servers got
-	lone    bool     // see lastStep
-	digests map[string]digested
-	newest  clock.Time // watermark of any location ever: below it some may have forgotten what others still show
-	healed  bool       // the liveness phase has begun
-	gone    []string   // incarnations that were given up, with their disks
-	mutant  string
-	member  membership
-	strong  check.Registers
-	order   order
-	meter   *meter // nil unless traffic is measured
+	cfg            Config
+	rng            random
+	hash           *xxhash.Digest
+	count          Counters
+	report         *check.Report
+	ledger         *check.Ledger
+	sites          []*site
+	named          map[string]*site
+	net            *network
+	clients        []*client
+	copies         []*follower
+	workers        []*worker
+	consumerGroups []*consumerGroup
+	pipelines      []*simPipeline
+	sent           []sentRequest // requests that other servers got
+	lone           bool          // see lastStep
+	digests        map[string]digested
+	newest         clock.Time // watermark of any location ever: below it some may have forgotten what others still show
+	healed         bool       // the liveness phase has begun
+	gone           []string   // incarnations that were given up, with their disks
+	mutant         string
+	member         membership
+	strong         check.Registers
+	order          globalOrder
+	meter          *meter // nil unless traffic is measured
 }
 
 const (
@@ -76,9 +76,9 @@ func Run(cfg Config) (Result, error) {
 	for _, s := range w.sites {
 		w.planShared(s)
 	}
-	defer w.leaveShared()
+	defer w.stopShared()
 	w.until(cfg.Duration.Microseconds(), w.stop)
-	w.count.Ordered = w.strong.Judge(w.report)
+	w.count.Ordered = w.strong.Check(w.report)
 	w.finish()
 	r := Result{Seed: cfg.Seed, Hash: w.hash.Sum64(), Lasted: time.Duration(w.now) * time.Microsecond, Violations: w.report.Violations, Count: w.report.Count}
 	w.total()
@@ -91,17 +91,17 @@ func Run(cfg Config) (Result, error) {
 
 func newWorld(cfg Config) *world {
 	if cfg.Mutant == "forgotten-dependencies" {
-		cfg.inbox = forgetful
+		cfg.inbox = smallInboxBytes
 	}
 	w := &world{cfg: cfg, rng: random{cfg.Seed*0x9e3779b97f4a7c15 + 1}, hash: xxhash.New(), report: &check.Report{},
 		digests: map[string]digested{}, mutant: cfg.Mutant, named: map[string]*site{}}
 	w.ledger = check.NewLedger(w.report)
 	w.ledger.Strong(vaultName)
-	w.ledger.Strong(fabric.SlicesCollection)
+	w.ledger.Strong(fabric.PartitionsCollection)
 	w.ledger.Unique(peopleName, "email")
-	check.Bounded(w.ledger, shopName, stockField, 0)
+	check.DeclareBound(w.ledger, shopName, stockField, 0)
 	w.net = newNetwork(w)
-	w.net.wires = newWires(cfg)
+	w.net.topology = newTopology(cfg)
 	return w
 }
 
@@ -114,7 +114,7 @@ func (w *world) stop() bool {
 	if w.count.Steps++; w.count.Steps%progressEvery == 0 && w.cfg.Progress != nil {
 		w.cfg.Progress(time.Duration(w.now) * time.Microsecond)
 	}
-	return w.report.Count >= 20
+	return w.report.Count >= 20 || w.cfg.failFast && w.report.Count > 0
 }
 
 // event puts something that happened into the trace hash, and into the trace when there is one.

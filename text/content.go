@@ -11,14 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Content is what a fulltext query asks of a text.
+// Content is the searchable form of a text, against which fulltext queries are matched.
 type Content struct {
 	words []string // sorted, each once; those that are too short are left out
 	runs  []string // stretches of scripts that put no spaces between words
 }
 
-// ContentOf reads what a field holds: a string, the strings in an array, or those that are members of an object. Whatever
-// else is there has no content.
+// ContentOf extracts the content of a field: a string, or the strings directly in an array or object. Other values have
+// no content.
 func ContentOf(v value.Value, minLength int) Content {
 	var c Content
 	c.add(v.Str(), minLength)
@@ -42,11 +42,11 @@ func (c *Content) add(s string, minLength int) {
 	c.words = append(c.words, compounds(s, minLength)...)
 }
 
-// compounds gives what is written without spaces from several words that are all too short for an index, such as AT&T: nothing
-// else of it would be found. Whatever stands between the words is a hyphen then.
+// compounds returns terms such as AT&T, whose words are all too short to be indexed and which could otherwise not be found. It
+// joins the words with hyphens.
 func compounds(s string, minLength int) (out []string) {
 	for chunk := range strings.FieldsSeq(s) {
-		if len(chunk) > utf8.UTFMax*MaxWord || !mayPart(chunk) {
+		if len(chunk) > utf8.UTFMax*MaxWord || !maySplit(chunk) {
 			continue
 		}
 		var words []string
@@ -56,31 +56,31 @@ func compounds(s string, minLength int) (out []string) {
 			words, short = append(words, word), short && utf8.RuneCountInString(word) < minLength
 		}, func(string) { short = false })
 		if short && len(words) > 1 {
-			out = append(out, beginning(strings.Join(words, "-"), MaxWord))
+			out = append(out, firstRunes(strings.Join(words, "-"), MaxWord))
 		}
 	}
 	return out
 }
 
-// mayPart tells quickly whether there may be something between two words.
-func mayPart(chunk string) bool {
+// maySplit is a fast test of whether chunk may contain a word separator.
+func maySplit(chunk string) bool {
 	for i := 1; i < len(chunk)-1; i++ {
 		if c := chunk[i]; c < utf8.RuneSelf && classOf(c) == other || c == 0xE2 || c >= 0xEF {
-			return true // marks between words that are not ASCII begin with these bytes, General Punctuation and wide forms
+			return true // non-ASCII separators (General Punctuation and wide forms) begin with these bytes
 		}
 	}
 	return false
 }
 
-// WordsOf gives the entries of a fulltext index for what a field holds, sorted: its words, and the fragments of its runs.
+// WordsOf returns the sorted entries of a fulltext index for a field: its words, and the fragments of its runs.
 func WordsOf(v value.Value, minLength int) []string {
 	c := ContentOf(v, minLength)
 	if len(c.runs) == 0 {
 		return c.words
 	}
-	parts := fragments(c.runs, fragment, "")
+	parts := fragments(c.runs, fragmentLength, "")
 	if len(parts) > maxFragments {
-		parts = fragments(c.runs, 1, anywhere)
+		parts = fragments(c.runs, 1, scanMark)
 	}
 	parts = append(parts, c.words...)
 	slices.Sort(parts)
@@ -88,22 +88,22 @@ func WordsOf(v value.Value, minLength int) []string {
 }
 
 const (
-	// fragment is the length of fragments in characters. Each character of a run begins one, shorter ones at the end of the
-	// run, so that a run of up to that length is found by one interval of entries.
-	fragment = 3
-	// maxFragments is how many different fragments a text may have. A longer text has its characters instead, each with the
-	// mark anywhere: they say that the text must be read.
+	// fragmentLength is the length of a fragment (an n-gram) in characters. A fragment begins at each character of a run
+	// and is shorter at the run's end, so one range of entries finds any run up to this length.
+	fragmentLength = 3
+	// maxFragments limits the distinct fragments of a text. A longer text is indexed by its single characters, each
+	// followed by scanMark, which makes a query read the text.
 	maxFragments = 50_000
-	anywhere     = "*"
+	scanMark     = "*"
 )
 
-// fragments gives the different fragments of runs, each with a mark behind it.
+// fragments returns the distinct fragments of runs, each followed by mark.
 func fragments(runs []string, length int, mark string) []string {
 	seen := map[string]bool{}
 	var out []string
 	for _, run := range runs {
 		for at := range run {
-			part := beginning(run[at:], length)
+			part := firstRunes(run[at:], length)
 			if !seen[part] {
 				seen[part] = true
 				out = append(out, part+mark)
@@ -113,8 +113,8 @@ func fragments(runs []string, length int, mark string) []string {
 	return out
 }
 
-// beginning gives the first characters of a text.
-func beginning(s string, length int) string {
+// firstRunes returns the first characters of a text.
+func firstRunes(s string, length int) string {
 	for at := range s {
 		if length == 0 {
 			return s[:at]
@@ -124,7 +124,7 @@ func beginning(s string, length int) string {
 	return s
 }
 
-// spaceless tells whether a character belongs to a script that puts no spaces between words.
+// spaceless reports whether a character belongs to a script that puts no spaces between words.
 func spaceless(r rune) bool {
 	const firstThai = 0x0E00
 	if r < firstThai {
@@ -138,13 +138,13 @@ func spaceless(r rune) bool {
 // longVowel lengthens a vowel in both Japanese syllabaries, and belongs to neither.
 const longVowel = 'ー'
 
-// eachPart gives the words of a text as they are written, and the runs of scripts without spaces, folded.
+// eachPart calls word for each word of a text as written, and run for each folded run of a script without spaces.
 func eachPart(s string, word, run func(part string)) {
 	if ascii(s) {
 		eachASCII(s, word)
 		return
 	}
-	s = width.Fold.String(s) // before parting: wide digits are none to the rules for words
+	s = width.Fold.String(s) // before splitting, because the word rules do not treat wide digits as digits
 	for {
 		start := strings.IndexFunc(s, spaceless)
 		if start < 0 {

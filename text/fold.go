@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Upper gives the capital form of a text, as Unicode defines it for all languages: ß becomes SS.
+// Upper returns a text in upper case, by Unicode's language-independent rules: ß becomes SS.
 func Upper(s string) string {
 	if ascii(s) {
 		return strings.ToUpper(s)
@@ -17,7 +17,7 @@ func Upper(s string) string {
 	return cases.Upper(language.Und).String(s)
 }
 
-// Lower gives the small form of a text, as Unicode defines it for all languages: Σ becomes ς at the end of a word.
+// Lower returns a text in lower case, by Unicode's language-independent rules: Σ becomes ς at the end of a word.
 func Lower(s string) string {
 	if ascii(s) {
 		return strings.ToLower(s)
@@ -25,10 +25,10 @@ func Lower(s string) string {
 	return cases.Lower(language.Und).String(s)
 }
 
-// Plain gives a text without capitals and accents, as the analyzers of languages compare words.
+// Plain returns a text without capitals and accents, the form in which language analyzers compare words.
 func Plain(s string) string { return plain(fold(s)) }
 
-// fold gives the form in which words are compared, so that spellings of one word are equal: full case folding (ß is ss,
+// fold returns the form in which words are compared, so that spellings of one word are equal: full case folding (ß is ss,
 // ς is σ), compatibility forms (the ligature ﬁ is fi), one i for the four of Turkish, and no invisible characters. Accents
 // stay. Folding a folded text changes nothing.
 func fold(s string) string {

@@ -263,9 +263,9 @@ func (t *Term) keys(x Index) (found []string, sure bool, err error) {
 // covering gives fragments that together have all characters of a run.
 func covering(run string) (out []string) {
 	runes := []rune(run)
-	for at := 0; at < len(runes); at += fragment {
-		at = max(0, min(at, len(runes)-fragment))
-		out = append(out, string(runes[at:min(at+fragment, len(runes))]))
+	for at := 0; at < len(runes); at += fragmentLength {
+		at = max(0, min(at, len(runes)-fragmentLength))
+		out = append(out, string(runes[at:min(at+fragmentLength, len(runes))]))
 	}
 	return out
 }
@@ -273,11 +273,11 @@ func covering(run string) (out []string) {
 // fragmentKeys gives the documents that may have a fragment; whole is false when some have but its first character.
 func fragmentKeys(x Index, part string) (keys []string, whole bool, err error) {
 	length := utf8.RuneCountInString(part)
-	keys, err = x.Keys(Bounds(part, length < fragment))
+	keys, err = x.Keys(Bounds(part, length < fragmentLength))
 	if err != nil || length == 1 {
 		return keys, true, err
 	}
-	long, err := x.Keys(Bounds(beginning(part, 1)+anywhere, false))
+	long, err := x.Keys(Bounds(firstRunes(part, 1)+scanMark, false))
 	return append(slices.Clip(keys), long...), len(long) == 0, err
 }
 

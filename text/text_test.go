@@ -389,7 +389,7 @@ func FuzzTokens(f *testing.F) {
 			compareWords(t, s)
 		}
 		for _, w := range words {
-			if q, err := Parse("complete:"+w, 2); err == nil && !strings.Contains(w, ",") && !strings.HasSuffix(w, anywhere) && !q.Match(value.String(s)) {
+			if q, err := Parse("complete:"+w, 2); err == nil && !strings.Contains(w, ",") && !strings.HasSuffix(w, scanMark) && !q.Match(value.String(s)) {
 				t.Fatalf("%q does not find itself in %q of %q", w, words, s)
 			}
 			if fold(w) != w {

@@ -10,7 +10,7 @@ const DefaultMinLength = 2
 
 // indexed is the form of a word in the index.
 func indexed(word string) string {
-	return beginning(fold(word), MaxWord)
+	return firstRunes(fold(word), MaxWord)
 }
 
 // class of an ASCII character, as the standard parts words.

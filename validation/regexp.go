@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	longestRegexp = 16 << 10
-	mostRegexp    = 20000 // instructions, about 1 MB
+	maxRegexpBytes        = 16 << 10
+	maxRegexpInstructions = 20000 // about 1 MB
 )
 
-// Regexp compiles a regular expression from outside, of RE2, unless it would take much memory.
+// Regexp compiles an untrusted RE2 expression, and refuses one that would need much memory.
 func Regexp(text string) (*regexp.Regexp, error) {
-	if len(text) > longestRegexp {
+	if len(text) > maxRegexpBytes {
 		return nil, errors.New("the regular expression is too long")
 	}
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	if regexpSize(tree) > mostRegexp {
+	if regexpSize(tree) > maxRegexpInstructions {
 		return nil, errors.New("the regular expression is too large once its repetitions are written out")
 	}
 	return regexp.Compile(text)
@@ -30,7 +30,7 @@ func Regexp(text string) (*regexp.Regexp, error) {
 func regexpSize(re *syntax.Regexp) int {
 	size := 1 + len(re.Rune)
 	for _, sub := range re.Sub {
-		if size += regexpSize(sub); size > mostRegexp {
+		if size += regexpSize(sub); size > maxRegexpInstructions {
 			return size
 		}
 	}

@@ -15,13 +15,13 @@ import (
 // Rule is a compiled JSON Schema. It belongs to one goroutine at a time, since it counts its steps.
 type Rule struct {
 	schema *jsonschema.Schema
-	steps  int // left for the check that runs
+	steps  int // remaining for the current check
 }
 
-// A check may take so many steps: parts of the rule that are applied, and members and elements that these look at. Rules that
-// refer to themselves several times can need exponentially many.
+// These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
+// rule that refers to itself several times can need exponentially many.
 const (
-	fewestSteps   = 100_000
+	baseSteps     = 100_000
 	stepsPerValue = 20 // of the document
 )
 
@@ -30,16 +30,16 @@ var errSteps = errors.New("checking takes too many steps; make the rule refer to
 // Compile prepares a JSON Schema.
 func Compile(rule value.Value) (*Rule, error) {
 	size := 0
-	text := plain(rule, &size)
+	text := toLibraryValue(rule, &size)
 	drafts := []*jsonschema.Draft{jsonschema.Draft2020, jsonschema.Draft2019, jsonschema.Draft4}
-	if _, said := rule.Get("$schema"); said {
+	if _, declared := rule.Get("$schema"); declared {
 		drafts = drafts[:1]
 	}
 	var first error
 	for _, draft := range drafts {
-		made, err := compile(text, draft)
+		compiled, err := compile(text, draft)
 		if err == nil {
-			return made, nil
+			return compiled, nil
 		}
 		if first == nil {
 			first = fmt.Errorf("rule is not a valid JSON Schema: %s", explain(err))
@@ -49,11 +49,11 @@ func Compile(rule value.Value) (*Rule, error) {
 }
 
 func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
-	const here = "urn:selvedge:rule"
+	const ruleURL = "urn:selvedge:rule"
 	r := &Rule{}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(draft)
-	c.UseLoader(refusing{})
+	c.UseLoader(noLoader{})
 	c.UseRegexpEngine(func(text string) (jsonschema.Regexp, error) {
 		re, err := Regexp(text)
 		if err != nil {
@@ -63,22 +63,23 @@ func compile(doc any, draft *jsonschema.Draft) (*Rule, error) {
 	})
 	c.AssertFormat()
 	c.AssertVocabs()
-	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "urn:selvedge:steps", Compile: r.count})
-	if err := c.AddResource(here, doc); err != nil {
+	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "urn:selvedge:steps", Compile: r.countSteps})
+	if err := c.AddResource(ruleURL, doc); err != nil {
 		return nil, err
 	}
 	var err error
-	r.schema, err = c.Compile(here)
+	r.schema, err = c.Compile(ruleURL)
 	return r, err
 }
 
-// count has each part of the schema count when it is applied. The library calls formats before anything that recurs.
-func (r *Rule) count(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
+// countSteps makes each subschema count steps when it is applied. It hooks into the format check, which the library
+// calls before it recurses.
+func (r *Rule) countSteps(c *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
 	part := c.Enqueue(nil)
 	inner := part.Format
 	outer := jsonschema.Format{Validate: func(v any) error {
 		if r.spend(v); r.steps < 0 {
-			return errSteps // ends this part; those that are left end as soon
+			return errSteps // the remaining subschemas fail in the same way
 		}
 		if inner == nil {
 			return nil
@@ -104,15 +105,15 @@ func (r *Rule) spend(v any) {
 	}
 }
 
-// refusing loads nothing.
-type refusing struct{}
+// noLoader refuses to load external schemas.
+type noLoader struct{}
 
 // Load implements jsonschema.URLLoader.
-func (refusing) Load(string) (any, error) {
+func (noLoader) Load(string) (any, error) {
 	return nil, errors.New("other documents are not loaded: put what is referred to under $defs")
 }
 
-// Check says how a document violates the rule; nil when it does not.
+// Check returns an error that describes how a document violates the rule, or nil.
 func (r *Rule) Check(doc value.Value) error {
 	for _, name := range [...]string{"_id", "_key", "_rev", "_from", "_to"} {
 		if _, ok := doc.Get(name); ok {
@@ -120,8 +121,8 @@ func (r *Rule) Check(doc value.Value) error {
 		}
 	}
 	size := 0
-	text := plain(doc, &size)
-	r.steps = fewestSteps + stepsPerValue*size
+	text := toLibraryValue(doc, &size)
+	r.steps = baseSteps + stepsPerValue*size
 	err := r.schema.Validate(text)
 	if r.steps < 0 {
 		return errSteps
@@ -132,16 +133,16 @@ func (r *Rule) Check(doc value.Value) error {
 	return nil
 }
 
-// shownBytes bounds a reason: it may hold parts of the document.
-const shownBytes = 300
+// maxReasonBytes bounds a reason, which may quote parts of the document.
+const maxReasonBytes = 300
 
-// explain gives the first reason that an error of the library has.
+// explain returns the first reason that an error of the library has.
 func explain(err error) string {
 	text := err.Error()
 	var invalid *jsonschema.ValidationError
-	var scheme *jsonschema.SchemaValidationError
-	if errors.As(err, &scheme) {
-		errors.As(scheme.Err, &invalid)
+	var schemaErr *jsonschema.SchemaValidationError
+	if errors.As(err, &schemaErr) {
+		errors.As(schemaErr.Err, &invalid)
 	} else {
 		errors.As(err, &invalid)
 	}
@@ -155,8 +156,8 @@ func explain(err error) string {
 			text = "at " + out.InstanceLocation + ": " + text
 		}
 	}
-	if len(text) > shownBytes {
-		end := shownBytes
+	if len(text) > maxReasonBytes {
+		end := maxReasonBytes
 		for !utf8.RuneStart(text[end]) {
 			end--
 		}
@@ -165,11 +166,11 @@ func explain(err error) string {
 	return text
 }
 
-// longNumber is the length from which a number is looked at as a double.
-const longNumber = 40
+// maxExactDigits is the length above which a number is validated as a float64.
+const maxExactDigits = 40
 
-// plain is a value as the library wants it. It counts the values in it.
-func plain(v value.Value, size *int) any {
+// toLibraryValue converts a value for the schema library, and adds the number of nested values to size.
+func toLibraryValue(v value.Value, size *int) any {
 	*size++
 	switch v.Kind() {
 	case value.KindBool:
@@ -178,20 +179,20 @@ func plain(v value.Value, size *int) any {
 		return v.Str()
 	case value.KindNumber:
 		// The library computes with fractions, which are huge for numbers like 1e-300000.
-		if digits := v.Digits(); len(digits) <= longNumber && !strings.ContainsAny(digits, "eE") {
+		if digits := v.Digits(); len(digits) <= maxExactDigits && !strings.ContainsAny(digits, "eE") {
 			return json.Number(digits)
 		}
 		return v.Float64()
 	case value.KindArray:
 		out := make([]any, v.Len())
 		for i, item := range v.Items() {
-			out[i] = plain(item, size)
+			out[i] = toLibraryValue(item, size)
 		}
 		return out
 	case value.KindObject:
 		out := make(map[string]any, v.Len())
 		for _, m := range v.Members() {
-			out[m.Name] = plain(m.Value, size)
+			out[m.Name] = toLibraryValue(m.Value, size)
 		}
 		return out
 	}

@@ -10,7 +10,7 @@
 //
 // Source: json-schema.org, drafts 4, 6, 7, 2019-09 and 2020-12. A rule without $schema is read as 2020-12; if it is not valid
 // there, as 2019-09 and then as draft 4, so that rules which were written for older drafts hold as they are. Formats are
-// checked, unknown ones are notes.
+// checked, unknown ones are ignored.
 package validation
 
 import (
@@ -24,17 +24,17 @@ import (
 // The limits of a definition.
 const (
 	MaxBytes = 64 << 10 // of its JSON text
-	MaxDepth = 32       // of objects and arrays in each other
+	MaxDepth = 32       // nesting of objects and arrays
 )
 
-// Level says which writes are checked.
+// Level selects the writes that are checked.
 type Level string
 
 // The levels.
 const (
 	None     Level = "none"     // no writes
 	New      Level = "new"      // inserted documents
-	Moderate Level = "moderate" // all, but for changes of documents that violated the rule before
+	Moderate Level = "moderate" // all, except changes to documents that already violated the rule
 	Strict   Level = "strict"   // all
 )
 
@@ -54,7 +54,7 @@ func Parse(v value.Value) (*Definition, error) {
 		return nil, fmt.Errorf(`want an object {"rule": ..., "level": ..., "message": ...}, or null for none, not %s`, v.Kind())
 	}
 	if depth(v) > MaxDepth {
-		return nil, fmt.Errorf("objects and arrays lie deeper than %d in each other; put parts under $defs and refer to them", MaxDepth)
+		return nil, fmt.Errorf("objects and arrays are nested deeper than %d levels; put parts under $defs and refer to them", MaxDepth)
 	}
 	if n := len(value.AppendJSON(nil, v)); n > MaxBytes {
 		return nil, fmt.Errorf("it has %d bytes as JSON, at most %d are allowed", n, MaxBytes)

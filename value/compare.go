@@ -26,10 +26,10 @@ func compare(a, b Value, doubles bool) int {
 			return 0
 		}
 		x, y := a.Float64(), b.Float64()
-		if x != y || doubles || !rounded(x) {
+		if x != y || doubles || !mayBeRounded(x) {
 			return cmp.Compare(x, y)
 		}
-		return cmp.Compare(offset(a.text, x), offset(b.text, y))
+		return cmp.Compare(roundingOffset(a.text, x), roundingOffset(b.text, y))
 	case KindString:
 		// UTF-8 keeps the order of code points in its bytes.
 		return strings.Compare(a.text, b.text)

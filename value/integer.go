@@ -7,14 +7,14 @@ import (
 	"strconv"
 )
 
-// Integer is a whole number from -2^63 to 2^64-1: any integer of 64 bits, with a sign or without. Its arithmetic is exact,
-// and says so where the result leaves the range. The zero Integer is 0.
+// Integer is a whole number from -2^63 to 2^64-1: any signed or unsigned 64-bit integer. Its arithmetic is exact, and
+// returns false on overflow. The zero Integer is 0.
 type Integer struct {
 	magnitude uint64
 	negative  bool
 }
 
-// IntegerOf gives an int64 as an Integer.
+// IntegerOf returns an int64 as an Integer.
 func IntegerOf(n int64) Integer {
 	if n < 0 {
 		return Integer{-uint64(n), true}
@@ -22,29 +22,29 @@ func IntegerOf(n int64) Integer {
 	return Integer{uint64(n), false}
 }
 
-// mostNegative is the magnitude of the least Integer.
-const mostNegative = 1 << 63
+// maxNegativeMagnitude is the magnitude of the least Integer.
+const maxNegativeMagnitude = 1 << 63
 
-// exactWhole is the least magnitude from which on not every integer has a double of its own.
-const exactWhole = 1 << 53
+// exactFloatLimit is the magnitude from which a float64 cannot represent every integer.
+const exactFloatLimit = 1 << 53
 
-// rounded says whether integers of 64 bits round to f that are not f.
-func rounded(f float64) bool {
-	return f >= exactWhole && f <= 1<<64 || f <= -exactWhole && f >= -mostNegative
+// mayBeRounded reports whether some 64-bit integer other than f rounds to f.
+func mayBeRounded(f float64) bool {
+	return f >= exactFloatLimit && f <= 1<<64 || f <= -exactFloatLimit && f >= -maxNegativeMagnitude
 }
 
-// Whole gives a number that is an Integer: one written with digits alone, or one whose double is whole.
+// Whole returns v as an Integer if it is written with digits only, or if its float64 value is whole.
 func (v Value) Whole() (Integer, bool) {
 	if v.kind != KindNumber {
 		return Integer{}, false
 	}
 	f := v.Float64()
-	if rounded(f) {
+	if mayBeRounded(f) {
 		if n, ok := plainWhole(v.text); ok {
 			return n, true
 		}
 	}
-	if f != math.Trunc(f) || f >= 1<<64 || f < -mostNegative {
+	if f != math.Trunc(f) || f >= 1<<64 || f < -maxNegativeMagnitude {
 		return Integer{}, false
 	}
 	return wholeOf(f), true
@@ -60,16 +60,17 @@ func plainWhole(text string) (Integer, bool) {
 		text = text[1:]
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
-	return Integer{n, negative && n != 0}, err == nil && (!negative || n <= mostNegative)
+	return Integer{n, negative && n != 0}, err == nil && (!negative || n <= maxNegativeMagnitude)
 }
 
-// offset is how far a number lies above f, the double that its text rounds to; only an Integer can. f must be rounded.
-func offset(text string, f float64) int {
+// roundingOffset returns the exact number in text minus f, the float64 that it rounds to. It is 0 unless the number is
+// an Integer. mayBeRounded(f) must hold.
+func roundingOffset(text string, f float64) int {
 	n, ok := plainWhole(text)
 	if !ok {
 		return 0
 	}
-	base := uint64(0) // of 2^64, from which the difference wraps to what is right
+	base := uint64(0) // represents 2^64: the subtraction wraps to the correct difference
 	if f < 1<<64 {
 		base = uint64(math.Abs(f))
 	}
@@ -83,7 +84,7 @@ func offset(text string, f float64) int {
 // Uint returns a whole number.
 func Uint(n uint64) Value { return Value{kind: KindNumber, text: strconv.FormatUint(n, 10)} }
 
-// Value makes a number of it.
+// Value returns n as a JSON number.
 func (n Integer) Value() Value {
 	if n.negative {
 		return Int(int64(-n.magnitude))
@@ -91,10 +92,10 @@ func (n Integer) Value() Value {
 	return Uint(n.magnitude)
 }
 
-// Negative says whether it is below 0.
+// Negative reports whether n is below 0.
 func (n Integer) Negative() bool { return n.negative }
 
-// Bits gives it in two's complement.
+// Bits returns n in two's complement.
 func (n Integer) Bits() uint64 {
 	if n.negative {
 		return -n.magnitude
@@ -116,7 +117,7 @@ func (n Integer) Compare(m Integer) int {
 	return cmp.Compare(n.magnitude, m.magnitude)
 }
 
-// Float64 gives the nearest double.
+// Float64 returns the nearest double.
 func (n Integer) Float64() float64 {
 	if n.negative {
 		return -float64(n.magnitude)
@@ -124,61 +125,61 @@ func (n Integer) Float64() float64 {
 	return float64(n.magnitude)
 }
 
-// Int64 gives it as an int64; false when it is too large for one.
+// Int64 returns n as an int64, or false if it does not fit.
 func (n Integer) Int64() (int64, bool) {
 	if n.negative {
 		return int64(-n.magnitude), true
 	}
-	return int64(n.magnitude), n.magnitude < mostNegative
+	return int64(n.magnitude), n.magnitude < maxNegativeMagnitude
 }
 
-// Negate gives -n.
-func (n Integer) Negate() (Integer, bool) { return made(n.magnitude, !n.negative) }
+// Negate returns -n.
+func (n Integer) Negate() (Integer, bool) { return newInteger(n.magnitude, !n.negative) }
 
-// made puts a result together; false when it is out of range.
-func made(magnitude uint64, negative bool) (Integer, bool) {
+// newInteger builds a result, and returns false if it is out of range.
+func newInteger(magnitude uint64, negative bool) (Integer, bool) {
 	negative = negative && magnitude != 0
-	return Integer{magnitude, negative}, !negative || magnitude <= mostNegative
+	return Integer{magnitude, negative}, !negative || magnitude <= maxNegativeMagnitude
 }
 
-// Add gives n + m.
+// Add returns n + m.
 func (n Integer) Add(m Integer) (Integer, bool) {
 	if n.negative == m.negative {
 		sum, carry := bits.Add64(n.magnitude, m.magnitude, 0)
-		out, ok := made(sum, n.negative)
+		out, ok := newInteger(sum, n.negative)
 		return out, ok && carry == 0
 	}
 	if n.magnitude < m.magnitude {
 		n, m = m, n
 	}
-	return made(n.magnitude-m.magnitude, n.negative)
+	return newInteger(n.magnitude-m.magnitude, n.negative)
 }
 
-// Subtract gives n - m.
+// Subtract returns n - m.
 func (n Integer) Subtract(m Integer) (Integer, bool) {
-	m.negative = !m.negative // out of range perhaps, which Add does not mind
+	m.negative = !m.negative // m may now be out of range, which Add accepts
 	return n.Add(m)
 }
 
-// Multiply gives n * m.
+// Multiply returns n * m.
 func (n Integer) Multiply(m Integer) (Integer, bool) {
 	high, low := bits.Mul64(n.magnitude, m.magnitude)
-	out, ok := made(low, n.negative != m.negative)
+	out, ok := newInteger(low, n.negative != m.negative)
 	return out, ok && high == 0
 }
 
-// Divide gives n / m where that is whole.
+// Divide returns n / m, or false if the quotient is not whole.
 func (n Integer) Divide(m Integer) (Integer, bool) {
 	if m.magnitude == 0 || n.magnitude%m.magnitude != 0 {
 		return Integer{}, false
 	}
-	return made(n.magnitude/m.magnitude, n.negative != m.negative)
+	return newInteger(n.magnitude/m.magnitude, n.negative != m.negative)
 }
 
-// Remainder gives what is left of n when it is divided by m, with the sign of n; false when m is 0.
+// Remainder returns n % m with the sign of n, or false if m is 0.
 func (n Integer) Remainder(m Integer) (Integer, bool) {
 	if m.magnitude == 0 {
 		return Integer{}, false
 	}
-	return made(n.magnitude%m.magnitude, n.negative)
+	return newInteger(n.magnitude%m.magnitude, n.negative)
 }

@@ -89,7 +89,7 @@ func TestDoublesKeepTheirValue(t *testing.T) {
 		if n, ok := v.Whole(); v.Float64() != f || ok && n.Float64() != f {
 			t.Fatalf("%v is written as %s", f, v.Digits())
 		}
-		if rounded(f) && offset(v.text, f) != 0 {
+		if mayBeRounded(f) && roundingOffset(v.text, f) != 0 {
 			t.Fatalf("%v is written as %s, which is another integer", f, v.Digits())
 		}
 	})

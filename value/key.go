@@ -63,8 +63,8 @@ func appendKey(dst []byte, v Value, form keyForm) []byte {
 	case KindNumber:
 		f := v.Float64()
 		dst = AppendKeyUint64(append(dst, tagNumber), sortableBits(f))
-		if rounded(f) && form != doubleKey {
-			dst = appendOffset(dst, offset(v.text, f), form)
+		if mayBeRounded(f) && form != doubleKey {
+			dst = appendOffset(dst, roundingOffset(v.text, f), form)
 		}
 		return dst
 	case KindString:
@@ -143,8 +143,8 @@ type KeyRange struct{ Lower, Upper []byte }
 func OffsetRanges() []KeyRange {
 	number := func(f float64, more uint64) []byte { return AppendKeyUint64([]byte{tagNumber}, sortableBits(f)+more) }
 	return []KeyRange{
-		{number(-mostNegative, 0), number(-exactWhole, 1)},
-		{number(exactWhole, 0), number(1<<64, 1)},
+		{number(-maxNegativeMagnitude, 0), number(-exactFloatLimit, 1)},
+		{number(exactFloatLimit, 0), number(1<<64, 1)},
 		{[]byte{tagArray}, []byte{tagObject + 1}},
 	}
 }
@@ -247,7 +247,7 @@ func SkipAnyKey(key []byte) (rest []byte, bare bool, err error) {
 				return nil, false, fmt.Errorf("%w: 8 bytes of a number expected, %d left", ErrKey, len(key))
 			}
 			f := ofSortable(binary.BigEndian.Uint64(key))
-			if key = key[8:]; rounded(f) {
+			if key = key[8:]; mayBeRounded(f) {
 				var ok bool
 				_, key, ok = cutOffset(key)
 				bare = bare || !ok
@@ -362,7 +362,7 @@ func decodeKeyNumber(key []byte, stable bool) (Value, []byte, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) || sortableBits(f) != n {
 		return Value{}, nil, fmt.Errorf("%w: 0x%016x is not the form of a finite number", ErrKey, n)
 	}
-	if !rounded(f) {
+	if !mayBeRounded(f) {
 		return Float(f), rest, nil
 	}
 	by, rest, ok := cutOffset(rest)

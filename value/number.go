@@ -151,7 +151,7 @@ func floatDigits(f float64) string {
 	if n := int64(f); float64(n) == f && n != math.MaxInt64 {
 		return strconv.FormatInt(n, 10)
 	}
-	if f >= mostNegative && f < 1<<64 {
+	if f >= maxNegativeMagnitude && f < 1<<64 {
 		return strconv.FormatUint(uint64(f), 10)
 	}
 	format := byte('f')

@@ -14,9 +14,9 @@ func (s *snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	if err := s.readable(c); err != nil {
 		return nil, err
 	}
-	p := s.of(c.Name)
-	if p.Nothing() {
-		return nothing{}, nil
+	p := s.rightsTo(c.Name)
+	if p.SeesNothing() {
+		return emptyCursor{}, nil
 	}
 	inner, err := s.inner.Documents(c, b)
 	if err != nil || s.All(c) {
@@ -25,7 +25,7 @@ func (s *snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	return &documents{Cursor: inner, s: s, p: p}, nil
 }
 
-// documents walks over those that are seen.
+// documents iterates over the visible documents.
 type documents struct {
 	rows.Cursor
 	s   *snapshot
@@ -47,98 +47,99 @@ func (d *documents) Next() bool {
 // Row implements rows.Cursor.
 func (d *documents) Row() *rows.Row { return &d.row }
 
-// nothing is a cursor without rows.
-type nothing struct{}
+// emptyCursor is a cursor without rows.
+type emptyCursor struct{}
 
 // Next implements rows.Cursor.
-func (nothing) Next() bool { return false }
+func (emptyCursor) Next() bool { return false }
 
 // Row implements rows.Cursor.
-func (nothing) Row() *rows.Row { return nil }
+func (emptyCursor) Row() *rows.Row { return nil }
 
 // Entry implements rows.EntryCursor.
-func (nothing) Entry() []byte { return nil }
+func (emptyCursor) Entry() []byte { return nil }
 
 // Key implements rows.EntryCursor.
-func (nothing) Key() []byte { return nil }
+func (emptyCursor) Key() []byte { return nil }
 
 // Err implements rows.Cursor.
-func (nothing) Err() error { return nil }
+func (emptyCursor) Err() error { return nil }
 
 // Close implements rows.Cursor.
-func (nothing) Close() error { return nil }
+func (emptyCursor) Close() error { return nil }
 
 // Entries implements rows.Reader.
 func (s *snapshot) Entries(c *rows.Collection, x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
 	if err := s.readable(c); err != nil {
 		return nil, err
 	}
-	p := s.of(c.Name)
-	if p.Nothing() || hides(p, x) {
-		return nothing{}, nil
+	p := s.rightsTo(c.Name)
+	if p.SeesNothing() || hides(p, x) {
+		return emptyCursor{}, nil
 	}
 	inner, err := s.inner.Entries(c, x, b)
-	if err != nil || s.every(c) {
+	if err != nil || s.seesEveryRow(c) {
 		return inner, err
 	}
-	return &entries{EntryCursor: inner, s: s, p: p, c: c, deciding: deciding(p, x)}, nil
+	return &entries{EntryCursor: inner, s: s, p: p, c: c, prefixLen: visibilityPrefix(p, x)}, nil
 }
 
-// entries walks over those of documents that are seen.
+// entries iterates over the index entries of visible documents.
 type entries struct {
 	rows.EntryCursor
 	s *snapshot
 	p *policy.Collection
 	c *rows.Collection
-	// deciding is with how many of its first values an entry decides whether its document is seen, 0 when it does not. Then
-	// entries that begin like the last one, with known, are like it.
-	deciding int
-	known    []byte
-	seen     bool
-	row      rows.Row // the document of the entry, when it was read
-	read     bool
-	err      error
+	// prefixLen is the number of leading values of an entry that decide its visibility, or 0.
+	// Entries that start with lastPrefix reuse the last verdict.
+	prefixLen  int
+	lastPrefix []byte
+	visible    bool
+	row        rows.Row // the entry's document, if it was read
+	read       bool
+	err        error
 }
 
-// deciding is how many of an index's first fields conditions ask for, 0 when they ask for others.
-func deciding(p *policy.Collection, x *rows.Index) int {
+// visibilityPrefix returns how many leading index fields cover all fields of the row
+// conditions, or 0 if the index lacks one.
+func visibilityPrefix(p *policy.Collection, x *rows.Index) int {
 	if x.Type != rows.Persistent && x.Type != rows.Hash && x.Type != rows.SkipList {
 		return 0
 	}
-	most := 0
-	for _, path := range p.Deciding() {
+	n := 0
+	for _, path := range p.ConditionFields() {
 		at := slices.IndexFunc(x.Fields, func(f rows.Field) bool { return f.Expand < 0 && f.Path.Equal(path) })
 		if at < 0 {
 			return 0
 		}
-		most = max(most, at+1)
+		n = max(n, at+1)
 	}
-	return most
+	return n
 }
 
 // Next implements rows.EntryCursor.
 func (e *entries) Next() bool {
 	for e.err == nil && e.EntryCursor.Next() {
 		e.read = false
-		if len(e.known) == 0 || !bytes.HasPrefix(e.Entry(), e.known) {
-			if e.seen, e.err = e.look(); e.err != nil {
+		if len(e.lastPrefix) == 0 || !bytes.HasPrefix(e.Entry(), e.lastPrefix) {
+			if e.visible, e.err = e.checkEntry(); e.err != nil {
 				return false
 			}
 		}
-		if e.seen {
+		if e.visible {
 			return true
 		}
 	}
 	return false
 }
 
-// look reads the document of an entry.
-func (e *entries) look() (seen bool, err error) {
+// checkEntry reads the document of the current entry and reports whether it is visible.
+func (e *entries) checkEntry() (seen bool, err error) {
 	e.row, seen, err = e.s.get(e.c, e.p, string(e.Key()))
 	e.read = seen
-	e.known = e.known[:0]
-	if n := begins(e.Entry(), e.deciding); n > 0 {
-		e.known = append(e.known, e.Entry()[:n]...)
+	e.lastPrefix = e.lastPrefix[:0]
+	if n := prefixBytes(e.Entry(), e.prefixLen); n > 0 {
+		e.lastPrefix = append(e.lastPrefix, e.Entry()[:n]...)
 	}
 	return seen, err
 }
@@ -151,12 +152,12 @@ func (e *entries) Document() (rows.Row, bool, error) {
 	case e.p.HidesFields():
 		return e.s.get(e.c, e.p, string(e.Key()))
 	}
-	return e.s.inner.Get(e.c, string(e.Key())) // which is seen, as Next has found
+	return e.s.inner.Get(e.c, string(e.Key())) // Next has checked its visibility
 }
 
-// begins gives the length of the first values of an entry, 0 when one of them is no text or truth value: of others an entry
-// may not tell all.
-func begins(entry []byte, values int) int {
+// prefixBytes returns the encoded length of an entry's first values. It returns 0 unless all
+// are strings or booleans, because the encoding of other types may be lossy.
+func prefixBytes(entry []byte, values int) int {
 	rest := entry
 	for range values {
 		v, next, err := value.DecodeKey(rest)

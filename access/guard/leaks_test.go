@@ -289,7 +289,7 @@ func TestTransactionsThatOthersBegan(t *testing.T) {
 		t.Errorf("removing what others have: %v", err)
 	}
 	_, err = tx.Write(rows.Write{Op: rows.Insert, Collection: c, Document: parsed(t, `{"owner":"bob"}`)})
-	var denied *policy.Denied
+	var denied *policy.DeniedError
 	if !errors.As(err, &denied) || !strings.Contains(err.Error(), "orders") {
 		t.Errorf("writing for others: %v", err)
 	}

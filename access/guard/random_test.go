@@ -177,7 +177,7 @@ func TestQueriesSeeWhatIsAllowed(t *testing.T) {
 			want := querytest.Naive(ctx, mine, q.Text, q.Bind)
 			got, plan, err := ask(ctx, e, guard.Store(other, who.rights), q)
 			what := ""
-			var denied *policy.Denied
+			var denied *policy.DeniedError
 			switch {
 			case errors.As(err, &denied) && q.Writes, q.Writes && strings.Contains(q.Text, "ignoreErrors"):
 				continue // a write that is not allowed there

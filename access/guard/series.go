@@ -8,24 +8,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// named gives the rights to a time series when they can be told by the fields that name one; nil for all of it.
-func (s *snapshot) named(c *rows.Collection) (*policy.Collection, error) {
+// seriesPolicy returns the policy that filters a time series by its key fields, or nil if
+// all of it is visible. It refuses any other restriction.
+func (s *snapshot) seriesPolicy(c *rows.Collection) (*policy.Collection, error) {
 	if err := s.readable(c); err != nil {
 		return nil, err
 	}
-	p := s.of(c.Name)
+	p := s.rightsTo(c.Name)
 	if p.SeesAll() || c.Series == nil {
 		return nil, nil
 	}
-	other := slices.ContainsFunc(p.Deciding(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(c.Series.Keys, path[0]) })
+	other := slices.ContainsFunc(p.ConditionFields(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(c.Series.Keys, path[0]) })
 	if other || p.HidesFields() {
-		return nil, &policy.Denied{Text: "the time series " + c.Name + " cannot be shown in part: conditions on its rows may name only the fields that name a series, and no field can be hidden"}
+		return nil, &policy.DeniedError{Text: "the time series " + c.Name + " cannot be shown in part: conditions on its rows may name only the fields that name a series, and no field can be hidden"}
 	}
 	return p, nil
 }
 
-// sees tells whether a series is seen.
-func sees(p *policy.Collection, c *rows.Collection, keys []value.Value) bool {
+// seriesVisible reports whether the caller sees the series with these keys.
+func seriesVisible(p *policy.Collection, c *rows.Collection, keys []value.Value) bool {
 	doc := value.Object()
 	for i, name := range c.Series.Keys {
 		if i < len(keys) {
@@ -38,7 +39,7 @@ func sees(p *policy.Collection, c *rows.Collection, keys []value.Value) bool {
 
 // Series implements rows.Points.
 func (s *snapshot) Series(c *rows.Collection, q rows.SeriesQuery) (rows.PointCursor, error) {
-	p, err := s.named(c)
+	p, err := s.seriesPolicy(c)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func (s *snapshot) Series(c *rows.Collection, q rows.SeriesQuery) (rows.PointCur
 	return &points{inner, p, c}, nil
 }
 
-// points walks over the series that are seen.
+// points iterates over the visible series.
 type points struct {
 	rows.PointCursor
 	p *policy.Collection
@@ -59,7 +60,7 @@ type points struct {
 // Next implements rows.PointCursor.
 func (x *points) Next() bool {
 	for x.PointCursor.Next() {
-		if sees(x.p, x.c, x.Keys()) {
+		if seriesVisible(x.p, x.c, x.Keys()) {
 			return true
 		}
 	}
@@ -68,7 +69,7 @@ func (x *points) Next() bool {
 
 // Rollups implements rows.Points.
 func (s *snapshot) Rollups(c *rows.Collection, q rows.SeriesQuery, bucket int64) (rows.RollupCursor, bool, error) {
-	p, err := s.named(c)
+	p, err := s.seriesPolicy(c)
 	if err != nil {
 		return nil, false, err
 	}
@@ -88,7 +89,7 @@ type rollups struct {
 // Next implements rows.RollupCursor.
 func (x *rollups) Next() bool {
 	for x.RollupCursor.Next() {
-		if sees(x.p, x.c, x.Keys()) {
+		if seriesVisible(x.p, x.c, x.Keys()) {
 			return true
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// snapshot is one state as a caller sees it.
+// snapshot filters a snapshot by a caller's rights.
 type snapshot struct {
-	inner  rows.Snapshot
-	rights *policy.Rights
-	mu     sync.Mutex
-	parts  map[*rows.Collection]*rows.Collection // without the indexes that the caller does not see
+	inner    rows.Snapshot
+	rights   *policy.Rights
+	mu       sync.Mutex
+	redacted map[*rows.Collection]*rows.Collection // collections without the indexes of hidden fields
 }
 
 var _ query.Limited = (*snapshot)(nil)
@@ -40,43 +40,44 @@ func (s *snapshot) Conditions(c *rows.Collection) [][]predicate.Part {
 	return s.rights.Collection(c.Name).Filters()
 }
 
-// The system's collections of which a caller sees documents about what it may see.
+// The system collections whose documents are filtered by the rights to what they describe.
 const (
 	collectionsListed = "_collections"
 	graphsListed      = "_graphs"
-	workersListed     = "_restql"
+	workersListed     = "_restql" // saved queries
 )
 
-// of gives the rights to a collection. The list of collections may be read by everybody, as it shows what they see.
-func (s *snapshot) of(name string) *policy.Collection {
+// rightsTo returns the rights to a collection. Every caller may read the list of collections,
+// because it is filtered.
+func (s *snapshot) rightsTo(name string) *policy.Collection {
 	if name == collectionsListed {
 		return (*policy.Rights)(nil).Collection(name)
 	}
 	return s.rights.Collection(name)
 }
 
-// exists tells whether a collection is there for the caller.
-func (s *snapshot) exists(name string) bool { return s.of(name).Right() != 0 }
+// exists reports whether the caller has any right to a collection.
+func (s *snapshot) exists(name string) bool { return s.rightsTo(name).Right() != 0 }
 
-// All implements query.Limited: it tells whether the caller sees all of a collection.
+// All implements query.Limited. It reports whether the caller sees all of a collection.
 func (s *snapshot) All(c *rows.Collection) bool {
-	return !strings.HasPrefix(c.Name, "_") && s.of(c.Name).SeesAll()
+	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesAll()
 }
 
-// every tells whether the caller sees something of every document of a collection.
-func (s *snapshot) every(c *rows.Collection) bool {
-	return !strings.HasPrefix(c.Name, "_") && s.of(c.Name).SeesRows()
+// seesEveryRow reports whether the caller sees at least part of every document.
+func (s *snapshot) seesEveryRow(c *rows.Collection) bool {
+	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesRows()
 }
 
-// readable fails when nothing of a collection may be read.
+// readable fails if the caller lacks the right to read a collection.
 func (s *snapshot) readable(c *rows.Collection) error {
-	if !s.of(c.Name).Right().Has(policy.Read) {
+	if !s.rightsTo(c.Name).Right().Has(policy.Read) {
 		return policy.Missing(policy.Read, c.Name)
 	}
 	return nil
 }
 
-// show gives a document as the caller sees it, false when it does not.
+// show returns a document without its hidden fields, or false if it is not visible.
 func (s *snapshot) show(p *policy.Collection, doc *rows.Row) (rows.Row, bool) {
 	switch doc.Collection.Name {
 	case collectionsListed:
@@ -100,7 +101,7 @@ func (s *snapshot) Collection(name string) (*rows.Collection, bool) {
 	if !ok || !s.exists(name) {
 		return nil, false
 	}
-	return s.part(c), true
+	return s.redact(c), true
 }
 
 // Collections implements rows.Reader.
@@ -108,52 +109,53 @@ func (s *snapshot) Collections() []*rows.Collection {
 	var out []*rows.Collection
 	for _, c := range s.inner.Collections() {
 		if s.exists(c.Name) {
-			out = append(out, s.part(c))
+			out = append(out, s.redact(c))
 		}
 	}
 	return out
 }
 
-// part gives a collection without what would tell of hidden fields: their indexes, and the schema.
-func (s *snapshot) part(c *rows.Collection) *rows.Collection {
-	p := s.of(c.Name)
+// redact returns a collection without the metadata that would reveal hidden fields: their
+// indexes and the schema.
+func (s *snapshot) redact(c *rows.Collection) *rows.Collection {
+	p := s.rightsTo(c.Name)
 	if !p.HidesFields() {
 		return c
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if made, ok := s.parts[c]; ok {
-		return made
+	if redacted, ok := s.redacted[c]; ok {
+		return redacted
 	}
 	hidden := func(x *rows.Index) bool { return hides(p, x) }
-	made := *c
-	made.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), hidden)
-	made.Building = slices.DeleteFunc(slices.Clone(c.Building), hidden)
-	made.Schema = ""
-	if s.parts == nil {
-		s.parts = map[*rows.Collection]*rows.Collection{}
+	redacted := *c
+	redacted.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), hidden)
+	redacted.Building = slices.DeleteFunc(slices.Clone(c.Building), hidden)
+	redacted.Schema = ""
+	if s.redacted == nil {
+		s.redacted = map[*rows.Collection]*rows.Collection{}
 	}
-	s.parts[c] = &made
-	return &made
+	s.redacted[c] = &redacted
+	return &redacted
 }
 
-// hides tells whether an index has a hidden field.
+// hides reports whether an index includes a hidden field.
 func hides(p *policy.Collection, x *rows.Index) bool {
 	return slices.ContainsFunc(x.Fields, func(f rows.Field) bool { return p.Hides(f.Path) })
 }
 
-// Graph implements rows.Reader: a graph has those of its collections that exist for the caller.
+// Graph implements rows.Reader. It omits the collections that do not exist for the caller. Orphans are the vertex collections that are in no edge definition.
 func (s *snapshot) Graph(name string) (*rows.Graph, bool, error) {
 	g, ok, err := s.inner.Graph(name)
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	gone := func(name string) bool { return !s.exists(name) }
-	out := &rows.Graph{Name: g.Name, Orphans: slices.DeleteFunc(slices.Clone(g.Orphans), gone)}
+	invisible := func(name string) bool { return !s.exists(name) }
+	out := &rows.Graph{Name: g.Name, Orphans: slices.DeleteFunc(slices.Clone(g.Orphans), invisible)}
 	for _, e := range g.Edges {
-		if !gone(e.Collection) {
+		if !invisible(e.Collection) {
 			out.Edges = append(out.Edges, rows.EdgeDefinition{Collection: e.Collection,
-				From: slices.DeleteFunc(slices.Clone(e.From), gone), To: slices.DeleteFunc(slices.Clone(e.To), gone)})
+				From: slices.DeleteFunc(slices.Clone(e.From), invisible), To: slices.DeleteFunc(slices.Clone(e.To), invisible)})
 		}
 	}
 	return out, len(out.Edges)+len(out.Orphans) > 0 || len(g.Edges)+len(g.Orphans) == 0, nil
@@ -167,7 +169,7 @@ func (s *snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
 	if s.All(c) {
 		return s.inner.Get(c, key)
 	}
-	return s.get(c, s.of(c.Name), key)
+	return s.get(c, s.rightsTo(c.Name), key)
 }
 
 func (s *snapshot) get(c *rows.Collection, p *policy.Collection, key string) (rows.Row, bool, error) {

@@ -7,12 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Count implements rows.Statistics: it counts what is seen.
+// Count implements rows.Statistics. It counts only visible documents.
 func (s *snapshot) Count(c *rows.Collection) (int64, error) {
 	if err := s.readable(c); err != nil {
 		return 0, err
 	}
-	if s.every(c) {
+	if s.seesEveryRow(c) {
 		return s.inner.Count(c)
 	}
 	if c.Series != nil {
@@ -27,13 +27,13 @@ func (s *snapshot) Count(c *rows.Collection) (int64, error) {
 		n++
 	}
 	if err := cursor.Err(); err != nil {
-		_ = cursor.Close() // the first error counts
+		_ = cursor.Close() // the first error is reported
 		return 0, err
 	}
 	return n, cursor.Close()
 }
 
-// points counts those of a time series.
+// points counts the visible points of a time series.
 func (s *snapshot) points(c *rows.Collection) (int64, error) {
 	cursor, err := s.Series(c, rows.SeriesQuery{Keys: make([]*value.Value, len(c.Series.Keys)), From: math.MinInt64, To: math.MaxInt64})
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *snapshot) points(c *rows.Collection) (int64, error) {
 		n += int64(len(cursor.Times()))
 	}
 	if err := cursor.Err(); err != nil {
-		_ = cursor.Close() // the first error counts
+		_ = cursor.Close() // the first error is reported
 		return 0, err
 	}
 	return n, cursor.Close()
@@ -67,13 +67,14 @@ func (s *snapshot) Within(c *rows.Collection, x *rows.Index, b rows.Bounds, limi
 		n++
 	}
 	if err := cursor.Err(); err != nil {
-		_ = cursor.Close() // the first error counts
+		_ = cursor.Close() // the first error is reported
 		return 0, err
 	}
 	return n, cursor.Close()
 }
 
-// Distinct implements rows.Statistics. Of a collection that is seen in part it tells nothing: one value each.
+// Distinct implements rows.Statistics. For a partly visible collection it returns a
+// constant, which reveals nothing.
 func (s *snapshot) Distinct(c *rows.Collection, x *rows.Index) ([]float64, error) {
 	if s.All(c) {
 		return s.inner.Distinct(c, x)
@@ -85,7 +86,8 @@ func (s *snapshot) Distinct(c *rows.Collection, x *rows.Index) ([]float64, error
 	return out, nil
 }
 
-// Split implements rows.Statistics. Its keys may be those of documents that are not seen: they cut, and are shown to nobody.
+// Split implements rows.Statistics. The keys may belong to hidden documents, but they only
+// partition a scan and never reach the caller.
 func (s *snapshot) Split(c *rows.Collection, parts int) ([][]byte, error) {
 	if err := s.readable(c); err != nil {
 		return nil, err
@@ -93,7 +95,7 @@ func (s *snapshot) Split(c *rows.Collection, parts int) ([][]byte, error) {
 	return s.inner.Split(c, parts)
 }
 
-// Estimates are for planners, and tell of all there is.
+// Estimates returns unfiltered statistics, for planners only.
 func (s *snapshot) Estimates() rows.Statistics {
 	if inner, ok := s.inner.(interface{ Estimates() rows.Statistics }); ok {
 		return inner.Estimates()

@@ -1,22 +1,22 @@
-// Package guard shows a store to queries as one caller may see it.
+// Package guard wraps a store so that queries see only what one caller may see.
 //
-// Guarantees: through a guarded store nothing is read, found, counted or written that the caller's rights (package
-// access/policy) do not allow, whatever asks for it and however it was planned.
+// Guarantees: no query reads, finds, counts or writes anything through a guarded store that the caller's rights
+// (package access/policy) forbid, regardless of its plan.
 //
 //   - A collection without any right does not exist: it is in no list, no graph and no error.
 //   - A document that is not seen does not exist either. Of the others the hidden fields are left out, and the hash in
 //     their revisions is one of what is shown, as the real one would let somebody find out what is hidden by trying.
 //   - An index that has a hidden field does not exist. An entry of another one is there when its document is seen.
 //   - Count and Within count what is seen. Estimates are about all there is: they are for planners alone, and plans made
-//     with them are shown without figures.
+//     with them are shown without estimates.
 //   - Time series are shown when conditions name the fields that name a series, and nothing is hidden; else not at all.
 //   - What is written is a document that is seen, and stays one that the caller may write. Fields that it does not see keep
 //     their values.
 //
-// Not guaranteed: that nobody can learn of a key, or of a value of a unique index, by writing the same one and being
-// refused; nor by how long something takes.
+// Not guaranteed: a caller may learn that a key or a unique value exists from a refused
+// write, or from timing.
 //
-// Errors: *policy.Denied for what is not allowed; else those of the store, without what they tell of what is hidden.
+// Errors: forbidden actions fail with *policy.DeniedError. Errors of the store are redacted.
 package guard
 
 import (
@@ -26,7 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Store shows a store to a caller. Without limits it is the store itself.
+// Store returns a store that enforces r. With nil rights it returns inner.
 func Store(inner rows.Store, r *policy.Rights) rows.Store {
 	if r == nil {
 		return inner
@@ -34,12 +34,12 @@ func Store(inner rows.Store, r *policy.Rights) rows.Store {
 	return &store{inner: inner, rights: r}
 }
 
-// Transaction shows a transaction that somebody has begun.
+// Transaction wraps an open transaction so that it enforces r.
 func Transaction(inner rows.Transaction, r *policy.Rights) rows.Transaction {
 	if r == nil {
 		return inner
 	}
-	return begun(inner, r)
+	return newTransaction(inner, r)
 }
 
 type store struct {
@@ -62,5 +62,5 @@ func (s *store) Begin(ctx context.Context) (rows.Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return begun(inner, s.rights), nil
+	return newTransaction(inner, s.rights), nil
 }

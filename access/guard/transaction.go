@@ -11,22 +11,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// transaction is one as a caller sees it.
+// transaction checks reads and writes against a caller's rights.
 type transaction struct {
 	snapshot
 	inner rows.Transaction
 }
 
-func begun(inner rows.Transaction, r *policy.Rights) *transaction {
+func newTransaction(inner rows.Transaction, r *policy.Rights) *transaction {
 	return &transaction{snapshot: snapshot{inner: inner, rights: r}, inner: inner}
 }
 
-// Unwrap is the transaction that is shown.
+// Unwrap returns the unguarded transaction.
 func (t *transaction) Unwrap() rows.Transaction { return t.inner }
 
 // Commit implements rows.Transaction.
 func (t *transaction) Commit(ctx context.Context, c rows.CommitOptions) error {
-	return t.told(t.inner.Commit(ctx, c))
+	return t.redactError(t.inner.Commit(ctx, c))
 }
 
 // Revise implements rows.Transaction.
@@ -38,35 +38,36 @@ func (t *transaction) Again(ctx context.Context) (rows.Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return begun(inner, t.rights), nil
+	return newTransaction(inner, t.rights), nil
 }
 
 // Write implements rows.Transaction.
 func (t *transaction) Write(w rows.Write) (rows.Written, error) {
-	p := t.of(w.Collection.Name)
+	p := t.rightsTo(w.Collection.Name)
 	if !p.Right().Has(policy.Write) {
 		return rows.Written{}, policy.Missing(policy.Write, w.Collection.Name)
 	}
 	if p.Whole() || w.Collection.Stream && p.WritesAll() {
-		done, err := t.inner.Write(w)
-		return done, t.told(err)
+		written, err := t.inner.Write(w)
+		return written, t.redactError(err)
 	}
 	if w.Collection.Stream {
-		return rows.Written{}, &policy.Denied{Missing: policy.Write, Text: "publishing needs the right to write all of the stream " + w.Collection.Name}
+		return rows.Written{}, &policy.DeniedError{Missing: policy.Write, Text: "publishing needs the right to write all of the stream " + w.Collection.Name}
 	}
-	w, err := t.allowed(p, w)
+	w, err := t.checkWrite(p, w)
 	if err != nil {
-		return rows.Written{}, about(err, w.Collection)
+		return rows.Written{}, withCollection(err, w.Collection)
 	}
-	done, err := t.inner.Write(w)
+	written, err := t.inner.Write(w)
 	if err != nil || w.Untold {
-		return rows.Written{Key: done.Key}, t.told(err)
+		return rows.Written{Key: written.Key}, t.redactError(err)
 	}
-	return rows.Written{Key: done.Key, Old: shown(p, done.Old), New: shown(p, done.New)}, nil
+	return rows.Written{Key: written.Key, Old: replyDocument(p, written.Old), New: replyDocument(p, written.New)}, nil
 }
 
-// shown is what a reply has of a document: of one that the caller does not see, what it is called.
-func shown(p *policy.Collection, doc value.Value) value.Value {
+// replyDocument returns what a write's reply may show of a document. Of a hidden document
+// that is only its identity.
+func replyDocument(p *policy.Collection, doc value.Value) value.Value {
 	if doc.IsNull() {
 		return doc
 	}
@@ -82,28 +83,29 @@ func shown(p *policy.Collection, doc value.Value) value.Value {
 	return out
 }
 
-// about names the collection in an error of the rights.
-func about(err error, c *rows.Collection) error {
-	var d *policy.Denied
+// withCollection adds the collection's name to a denial.
+func withCollection(err error, c *rows.Collection) error {
+	var d *policy.DeniedError
 	if errors.As(err, &d) {
-		return &policy.Denied{Missing: d.Missing, Text: d.Text + " (collection " + c.Name + ")"}
+		return &policy.DeniedError{Missing: d.Missing, Text: d.Text + " (collection " + c.Name + ")"}
 	}
 	return err
 }
 
-// allowed checks a write and gives the one to do: the whole document that is to be there, so that this is what was checked.
-func (t *transaction) allowed(p *policy.Collection, w rows.Write) (rows.Write, error) {
+// checkWrite authorises a write and returns the write to perform. Updates become full
+// replacements, so that the stored document is the one that was checked.
+func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write, error) {
 	key := w.Key
 	if key == "" {
-		named, _ := w.Document.Get("_key")
-		key = named.Str()
+		keyField, _ := w.Document.Get("_key")
+		key = keyField.Str()
 	}
 	if w.Op == rows.Insert || key == "" {
-		return w, p.Change(value.Null(), identified(w.Document, w.Collection, key))
+		return w, p.Change(value.Null(), withIdentity(w.Document, w.Collection, key))
 	}
 	upsert := w.Op == rows.Overwrite || w.Op == rows.Merge
 	if !upsert && !p.Right().Has(policy.Read) {
-		return w, &policy.Denied{Missing: policy.Read, Text: "without the right to read, documents can only be inserted"}
+		return w, &policy.DeniedError{Missing: policy.Read, Text: "without the right to read, documents can only be inserted"}
 	}
 	t.inner.Target(w.Collection, key)
 	row, found, err := t.inner.Get(w.Collection, key)
@@ -111,7 +113,7 @@ func (t *transaction) allowed(p *policy.Collection, w rows.Write) (rows.Write, e
 		return w, err
 	}
 	if !found && upsert {
-		return w, p.Change(value.Null(), identified(w.Document, w.Collection, key))
+		return w, p.Change(value.Null(), withIdentity(w.Document, w.Collection, key))
 	}
 	seen := row
 	if found {
@@ -131,15 +133,15 @@ func (t *transaction) allowed(p *policy.Collection, w rows.Write) (rows.Write, e
 			return w, &fabric.Error{Code: fabric.RevConflict, Index: -1, Collection: w.Collection.Name, Key: key, Rev: rev,
 				Message: fmt.Sprintf("the document has revision %s, not %s", rev, w.IfRev)}
 		}
-		w.IfRev = "" // the transaction notes what it has read
+		w.IfRev = "" // the transaction tracks the read and detects conflicts
 	}
 	w.Key = key
-	return replaced(p, w, &row, &seen)
+	return checkExisting(p, w, &row, &seen)
 }
 
-// replaced checks a write of a document that is there and seen.
-func replaced(p *policy.Collection, w rows.Write, row, seen *rows.Row) (rows.Write, error) {
-	old := identified(value.Lazy(row.Text), w.Collection, w.Key)
+// checkExisting authorises a write to an existing, visible document.
+func checkExisting(p *policy.Collection, w rows.Write, row, seen *rows.Row) (rows.Write, error) {
+	old := withIdentity(value.Lazy(row.Text), w.Collection, w.Key)
 	if w.Op == rows.Remove {
 		return w, p.Change(old, value.Null())
 	}
@@ -147,42 +149,42 @@ func replaced(p *policy.Collection, w rows.Write, row, seen *rows.Row) (rows.Wri
 	if w.Op == rows.Update || w.Op == rows.Merge {
 		next = value.MergePatch(value.Lazy(seen.Text), next, w.KeepNull, w.MergeObjects)
 	}
-	next, err := p.Keep(old, next)
+	next, err := p.KeepHidden(old, next)
 	if err != nil {
 		return w, err
 	}
 	w.Op, w.Document = rows.Replace, next
-	return w, p.Change(old, identified(next, w.Collection, w.Key))
+	return w, p.Change(old, withIdentity(next, w.Collection, w.Key))
 }
 
-// identified is a document with its _id and _key, where it has one.
-func identified(doc value.Value, c *rows.Collection, key string) value.Value {
+// withIdentity adds _id and _key to a document if it has a key.
+func withIdentity(doc value.Value, c *rows.Collection, key string) value.Value {
 	if key == "" {
 		return doc
 	}
 	return doc.With("_key", value.String(key)).With("_id", value.String(c.Name+"/"+key))
 }
 
-// told is an error of the store without what it says of documents that the caller may not see.
-func (t *transaction) told(err error) error {
+// redactError redacts an error of the store unless the caller sees every collection in full.
+func (t *transaction) redactError(err error) error {
 	if err == nil {
 		return nil
 	}
 	for _, c := range t.inner.Collections() {
 		if !t.rights.Collection(c.Name).SeesAll() {
-			return Untold(err)
+			return RedactError(err)
 		}
 	}
 	return err
 }
 
-// Untold is an error of a fabric without what it says of documents and declarations.
-func Untold(err error) error {
+// RedactError redacts an error of a fabric: it removes details of documents and declarations.
+func RedactError(err error) error {
 	var e *fabric.Error
 	if !errors.As(err, &e) {
 		return err
 	}
-	if e.Code == fabric.RightsUnreachable { // the copy keeps the cause, which says whether an outage is known
+	if e.Code == fabric.RightsUnreachable { // the copy keeps the cause, which tells whether a location is known to be unreachable
 		out := *e
 		out.Message = "nothing was written: a location that decides about a counter did not answer"
 		return &out
@@ -200,7 +202,7 @@ func Untold(err error) error {
 	switch {
 	case text == "":
 		return err
-	case e.Code == fabric.Conflict: // it would name what was read, which may be a document that the caller does not see
+	case e.Code == fabric.Conflict: // the original names a document that was read, which may be hidden
 		return &fabric.Error{Code: e.Code, Message: text, Index: e.Index}
 	}
 	return &fabric.Error{Code: e.Code, Message: text, Index: e.Index, Collection: e.Collection, Key: e.Key}

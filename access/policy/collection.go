@@ -11,54 +11,56 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Collection is what a caller may do with one collection.
+// Collection holds a caller's rights to one collection.
 type Collection struct {
 	right         Right
-	reads, writes []*grant // of roles whose conditions can hold
+	reads, writes []*grant // from the roles whose conditions can hold
 	seesAll       bool     // every document, with every field
 	changesAll    bool
-	ever          *mask // what is hidden of some document
-	// seesDocument, unless nil, hides documents by their keys or content, whatever the roles say of the collection.
+	everHidden    *mask // fields that are hidden in at least some documents
+	// seesDocument, if set, also hides documents by their key or content.
 	seesDocument func(key string, doc value.Value) bool
 }
 
-// Denied is an error that says what is not allowed.
-type Denied struct {
-	Missing Right // that would allow it; 0 when a condition or a field is in the way
+// DeniedError is the error of a forbidden action.
+type DeniedError struct {
+	Missing Right // the right that would allow it; 0 if a condition or a field forbids it
 	Text    string
 }
 
 // Error implements error.
-func (d *Denied) Error() string { return d.Text }
+func (d *DeniedError) Error() string { return d.Text }
 
-func deny(format string, args ...any) error { return &Denied{Text: fmt.Sprintf(format, args...)} }
+func deny(format string, args ...any) error { return &DeniedError{Text: fmt.Sprintf(format, args...)} }
 
-// Missing is the error for a right to a collection that is not there.
+// Missing returns the error for a missing right to a collection.
 func Missing(right Right, collection string) error {
-	return &Denied{Missing: right, Text: fmt.Sprintf("the right to %s the collection %q is missing", right, collection)}
+	return &DeniedError{Missing: right, Text: fmt.Sprintf("the right to %s the collection %q is missing", right, collection)}
 }
 
-// Right is the right to the collection; without any, the collection does not exist for the caller.
+// Right returns the rights to the collection. Without any, the collection does not exist for
+// the caller.
 func (c *Collection) Right() Right { return c.right }
 
-// Whole says that no condition and no hidden or fixed field limits the rights that there are.
+// Whole reports whether the caller sees everything, and no condition or field restricts its writes.
 func (c *Collection) Whole() bool {
 	return c.SeesAll() && (c.changesAll || !c.right.Has(Write))
 }
 
-// SeesAll says that every document is seen, with every field.
+// SeesAll reports whether every field of every document is visible.
 func (c *Collection) SeesAll() bool { return c.right.Has(Read) && c.seesAll }
 
-// SeesRows says that something of every document is seen.
+// SeesRows reports whether at least part of every document is visible.
 func (c *Collection) SeesRows() bool {
 	return c.right.Has(Read) && c.seesDocument == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil }))
 }
 
-// Nothing says that no document can be seen.
-func (c *Collection) Nothing() bool { return !c.right.Has(Read) || !c.seesAll && len(c.reads) == 0 }
+// SeesNothing reports whether no document can be visible.
+func (c *Collection) SeesNothing() bool { return !c.right.Has(Read) || !c.seesAll && len(c.reads) == 0 }
 
-// everHidden finds what is hidden of some document: roles without a condition always take part.
-func (c *Collection) everHidden() {
+// computeEverHidden finds the fields that are hidden in some document. Roles without a
+// condition apply to every document.
+func (c *Collection) computeEverHidden() {
 	if c.seesAll {
 		return
 	}
@@ -67,23 +69,23 @@ func (c *Collection) everHidden() {
 		switch {
 		case g.when != nil:
 			if !always {
-				c.ever = either(c.ever, g.hidden)
+				c.everHidden = union(c.everHidden, g.hidden)
 			}
 		case always:
-			c.ever = both(c.ever, g.hidden)
+			c.everHidden = intersect(c.everHidden, g.hidden)
 		default:
-			c.ever, always = g.hidden, true
+			c.everHidden, always = g.hidden, true
 		}
 	}
 }
 
-// Hides says whether a field, something in it or what it stands in is hidden of some document.
-func (c *Collection) Hides(path value.Path) bool { return c.ever.touches(path) }
+// Hides reports whether a field, or a field above or below it, is hidden in some document.
+func (c *Collection) Hides(path value.Path) bool { return c.everHidden.touches(path) }
 
-// HidesFields says whether fields are hidden of some document.
-func (c *Collection) HidesFields() bool { return c.ever != nil }
+// HidesFields reports whether any field is hidden in some document.
+func (c *Collection) HidesFields() bool { return c.everHidden != nil }
 
-// Show gives a document as the caller sees it; false when it does not see it.
+// Show returns a document without its hidden fields, or false if it is not visible.
 func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	if c.seesDocument != nil {
 		if key, _ := doc.Get("_key"); !c.seesDocument(key.Str(), doc) {
@@ -94,10 +96,10 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	switch {
 	case !ok:
 		return value.Null(), false
-	case hidden.within(doc, value.Path{}) == nil:
+	case hidden.findIn(doc, value.Path{}) == nil:
 		return doc, true
 	}
-	doc = hidden.take(doc)
+	doc = hidden.strip(doc)
 	if rev, ok := doc.Get("_rev"); ok && len(rev.Str()) == rows.RevLen {
 		content := value.AppendJSON(nil, doc.Without("_id").Without("_key").Without("_rev"))
 		hash := rows.FormatRev(clock.Stamp{}, hashOf(content))[rows.StampLen:]
@@ -106,8 +108,8 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	return doc, true
 }
 
-// ShowStored is Show for a document as it is stored: without its system attributes, and nothing is copied when nothing is
-// hidden of it.
+// ShowStored is Show for a stored row, which has no system attributes. It copies only if it
+// hides a field.
 func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	hidden, ok := c.sees(func(b *predicate.Bound) bool { return b.HoldsOf(doc.Text, doc.Collection.Name, doc.Key) })
 	ok = ok && (c.seesDocument == nil || c.seesDocument(string(doc.Key), value.Lazy(doc.Text)))
@@ -115,17 +117,17 @@ func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	if !ok || hidden == nil {
 		return out, ok
 	}
-	if v := value.Lazy(doc.Text); hidden.within(v, value.Path{}) != nil {
-		out.Text = value.AppendJSON(make([]byte, 0, len(doc.Text)), hidden.take(v))
+	if v := value.Lazy(doc.Text); hidden.findIn(v, value.Path{}) != nil {
+		out.Text = value.AppendJSON(make([]byte, 0, len(doc.Text)), hidden.strip(v))
 		out.Hash = hashOf(out.Text)
 	}
 	return out, true
 }
 
-// hashOf stands in a revision for the hash of the whole content, which would let one find out what is hidden by trying.
+// hashOf replaces the content hash in a revision, which would let a caller guess hidden values.
 func hashOf(shown []byte) uint32 { return crc32.ChecksumIEEE(shown) }
 
-// sees tells whether a document is seen, and what of it is hidden.
+// sees reports whether a document is visible, and which of its fields are hidden.
 func (c *Collection) sees(holds func(*predicate.Bound) bool) (hidden *mask, ok bool) {
 	if c.seesAll {
 		return nil, true
@@ -135,7 +137,7 @@ func (c *Collection) sees(holds func(*predicate.Bound) bool) (hidden *mask, ok b
 		case g.when != nil && !holds(g.when):
 			continue
 		case ok:
-			hidden = both(hidden, g.hidden)
+			hidden = intersect(hidden, g.hidden)
 		default:
 			hidden, ok = g.hidden, true
 		}
@@ -146,14 +148,14 @@ func (c *Collection) sees(holds func(*predicate.Bound) bool) (hidden *mask, ok b
 	return hidden, ok
 }
 
-// Keep gives what is to replace a document with those of its fields that the caller does not see. It fails when that has a
-// value for one of them.
-func (c *Collection) Keep(old, next value.Value) (value.Value, error) {
+// KeepHidden copies the hidden fields of a document into its replacement. It fails if the
+// replacement sets one of them.
+func (c *Collection) KeepHidden(old, next value.Value) (value.Value, error) {
 	hidden, _ := c.sees(func(b *predicate.Bound) bool { return b.Holds(old) })
 	if hidden == nil {
 		return next, nil
 	}
-	if path := hidden.within(next, value.Path{}); path != nil {
+	if path := hidden.findIn(next, value.Path{}); path != nil {
 		return next, deny("the field %q may not be written", path)
 	}
 	kept, path := hidden.restore(old, next, value.Path{})
@@ -163,29 +165,30 @@ func (c *Collection) Keep(old, next value.Value) (value.Value, error) {
 	return kept, nil
 }
 
-// Change says whether the caller may turn a document into another one: both whole, and null for none.
+// Change checks that the caller may turn old into next. Both are complete documents, or null
+// if absent.
 func (c *Collection) Change(old, next value.Value) error {
 	if !c.right.Has(Write) {
-		return &Denied{Missing: Write, Text: "the right to write is missing"}
+		return &DeniedError{Missing: Write, Text: "the right to write is missing"}
 	}
 	if c.changesAll {
 		return nil
 	}
-	var holding []*grant
-	at := old
+	var matching []*grant
+	subject := old
 	if old.IsNull() {
-		at = next
+		subject = next
 	}
 	for _, g := range c.writes {
-		if g.when == nil || g.when.Holds(at) {
-			holding = append(holding, g)
+		if g.when == nil || g.when.Holds(subject) {
+			matching = append(matching, g)
 		}
 	}
-	if len(holding) == 0 {
+	if len(matching) == 0 {
 		return deny("documents like this one may not be written")
 	}
 	if next.IsNull() {
-		if !slices.ContainsFunc(holding, func(g *grant) bool { return g.change == nil }) {
+		if !slices.ContainsFunc(matching, func(g *grant) bool { return g.change == nil }) {
 			return deny("the document may not be removed, as only some of its fields may be written")
 		}
 		return nil
@@ -193,32 +196,32 @@ func (c *Collection) Change(old, next value.Value) error {
 	if !slices.ContainsFunc(c.writes, func(g *grant) bool { return g.when == nil || g.when.Holds(next) }) {
 		return deny("the document would become one that may not be written")
 	}
-	if path := changed(holding, old, next, nil); path != nil {
+	if path := forbiddenChange(matching, old, next, nil); path != nil {
 		return deny("the field %q may not be written", path)
 	}
 	return nil
 }
 
-// changed finds the first field that differs and that no grant allows to write.
-func changed(by []*grant, old, next value.Value, path value.Path) value.Path {
+// forbiddenChange returns the first field that differs and that no grant may write.
+func forbiddenChange(grants []*grant, old, next value.Value, path value.Path) value.Path {
 	if value.Identical(old, next) {
 		return nil
 	}
-	if slices.ContainsFunc(by, func(g *grant) bool { return g.allows(path) }) {
+	if slices.ContainsFunc(grants, func(g *grant) bool { return g.allows(path) }) {
 		return nil
 	}
-	if !members(old) || !members(next) || old.Len()+next.Len() == 0 {
+	if !objectOrNull(old) || !objectOrNull(next) || old.Len()+next.Len() == 0 {
 		return path
 	}
 	for _, m := range next.Members() {
-		was, _ := old.Get(m.Name)
-		if found := member(by, was, m.Value, path, m.Name); found != nil {
+		oldValue, _ := old.Get(m.Name)
+		if found := forbiddenMemberChange(grants, oldValue, m.Value, path, m.Name); found != nil {
 			return found
 		}
 	}
 	for _, m := range old.Members() {
 		if _, ok := next.Get(m.Name); !ok {
-			if found := member(by, m.Value, value.Null(), path, m.Name); found != nil {
+			if found := forbiddenMemberChange(grants, m.Value, value.Null(), path, m.Name); found != nil {
 				return found
 			}
 		}
@@ -226,23 +229,24 @@ func changed(by []*grant, old, next value.Value, path value.Path) value.Path {
 	return nil
 }
 
-// members tells whether a value can be gone through by members: what is missing has none.
-func members(v value.Value) bool { return v.IsNull() || v.Kind() == value.KindObject }
+// objectOrNull reports whether a value can be compared member by member. Null has no members.
+func objectOrNull(v value.Value) bool { return v.IsNull() || v.Kind() == value.KindObject }
 
-func member(by []*grant, old, next value.Value, path value.Path, name string) value.Path {
+func forbiddenMemberChange(grants []*grant, old, next value.Value, path value.Path, name string) value.Path {
 	if len(path) == 0 && (name == "_key" || name == "_id" || name == "_rev") {
 		return nil
 	}
-	return changed(by, old, next, path.With(name))
+	return forbiddenChange(grants, old, next, path.With(name))
 }
 
-// allows tells whether all of a field may be written.
+// allows reports whether all of a field may be written.
 func (g *grant) allows(path value.Path) bool {
 	return len(path) > 0 && !g.hidden.touches(path) && (g.change == nil || slices.ContainsFunc(g.change, path.HasPrefix))
 }
 
-// Deciding are the fields that decide whether a document is seen; an empty path is all of it.
-func (c *Collection) Deciding() []value.Path {
+// ConditionFields returns the fields that decide whether a document is visible. An empty path means
+// the whole document.
+func (c *Collection) ConditionFields() []value.Path {
 	var list []value.Path
 	for _, g := range c.reads {
 		if g.when != nil {
@@ -252,8 +256,8 @@ func (c *Collection) Deciding() []value.Path {
 	return list
 }
 
-// Filters are conditions that every document fulfils of which the caller sees something: one of the lists, and of that
-// everything. They name no field that is hidden, and are nil when there is nothing to ask.
+// Filters returns a disjunction of conjunctions that every visible document satisfies. The
+// filters name no hidden field, and are nil if they would exclude nothing.
 func (c *Collection) Filters() [][]predicate.Part {
 	if c.seesAll {
 		return nil
@@ -265,7 +269,7 @@ func (c *Collection) Filters() [][]predicate.Part {
 		}
 		var list []predicate.Part
 		for _, part := range g.when.Condition().Parts() {
-			if !slices.ContainsFunc(part.Fields, c.ever.touches) {
+			if !slices.ContainsFunc(part.Fields, c.everHidden.touches) {
 				list = append(list, part)
 			}
 		}

@@ -9,8 +9,9 @@ import (
 // graphs is the system collection that holds the definition of each named graph.
 const graphs = "_graphs"
 
-// hideGraphs hides, on every read path, the definitions of graphs that name a collection which does not exist for the caller. A role that
-// names the collection grants it as it is.
+// hideGraphs hides, on every read path, the definitions of graphs that name a
+// collection which does not exist for the caller. If a role names the
+// collection _graphs, its rights apply unfiltered.
 func (r *Rights) hideGraphs() {
 	hidesSome := r.other.right == 0
 	for _, c := range r.collections {
@@ -27,8 +28,8 @@ func (r *Rights) hideGraphs() {
 // SeesGraph reports whether every collection that the definition of a graph names exists for the caller.
 func (r *Rights) SeesGraph(doc value.Value) bool {
 	hidden := func(name value.Value) bool { return r.Collection(name.Str()).Right() == 0 }
-	namesHidden := func(of value.Value, field string) bool {
-		list, _ := of.Get(field)
+	namesHidden := func(object value.Value, field string) bool {
+		list, _ := object.Get(field)
 		return slices.ContainsFunc(list.Items(), hidden)
 	}
 	definitions, _ := doc.Get("edgeDefinitions")

@@ -1,21 +1,22 @@
 package policy
 
-// Limit takes rights away for reasons that lie in the data, and so can change while a request lasts. Its functions may be called from many goroutines.
+// Limit withdraws rights for reasons that depend on the data, and so can change during a
+// request. Its functions must be safe for concurrent use.
 type Limit struct {
-	// Withdrawn gives the rights to a collection that the caller does not get, whatever its roles say.
+	// Withdrawn returns the rights to a collection that the caller loses regardless of its roles.
 	Withdrawn func(collection string) Right
-	// Tightened tells whether Withdrawn takes a right now that it has left before.
+	// Tightened reports whether Withdrawn now withdraws a right that it allowed earlier.
 	Tightened func() bool
 }
 
-// Limited gives the same rights under a limit. r is not nil.
+// Limited returns the same rights under a limit. r must not be nil.
 func (r *Rights) Limited(l *Limit) *Rights {
 	out := *r
 	out.limit = l
 	return &out
 }
 
-// apply gives what is left of the rights to a collection. A nil limit leaves all.
+// apply returns the remaining rights to a collection. A nil limit withdraws nothing.
 func (l *Limit) apply(name string, c *Collection) *Collection {
 	if l == nil || c.right == 0 {
 		return c
@@ -26,12 +27,12 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	}
 	out := *c
 	if out.right &^= withdrawn; withdrawn.Has(Read) {
-		out.reads, out.seesAll, out.ever = nil, false, nil
+		out.reads, out.seesAll, out.everHidden = nil, false, nil
 	}
 	return &out
 }
 
-// SeesEverything says that every document and field is seen of all collections that users can make.
+// SeesEverything reports whether the caller sees all documents and fields of all user collections.
 func (r *Rights) SeesEverything() bool {
 	if r == nil {
 		return true
@@ -44,7 +45,8 @@ func (r *Rights) SeesEverything() bool {
 	return r.other.SeesAll() && r.streams.SeesEverything()
 }
 
-// ReadsAllWorkers says that the text of every saved query, function and pipeline may be read.
+// ReadsAllWorkers reports whether the caller may read the text of every saved query,
+// function and pipeline.
 func (r *Rights) ReadsAllWorkers() bool {
 	if r == nil {
 		return true

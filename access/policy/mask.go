@@ -7,11 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// mask is a set of fields, as a tree of their names. Nil is none.
+// mask is a set of fields, stored as a tree of names. Nil is the empty set.
 type mask struct {
-	name  string
-	whole bool    // with all below it
-	below []*mask // sorted by name
+	name     string
+	whole    bool    // includes all nested fields
+	children []*mask // sorted by name
 }
 
 func maskOf(paths []value.Path) *mask {
@@ -24,9 +24,9 @@ func maskOf(paths []value.Path) *mask {
 		for _, name := range path {
 			i, ok := at.find(name)
 			if !ok {
-				at.below = slices.Insert(at.below, i, &mask{name: name})
+				at.children = slices.Insert(at.children, i, &mask{name: name})
 			}
-			at = at.below[i]
+			at = at.children[i]
 		}
 		at.whole = true
 	}
@@ -34,21 +34,21 @@ func maskOf(paths []value.Path) *mask {
 }
 
 func (m *mask) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(m.below, name, func(b *mask, name string) int { return strings.Compare(b.name, name) })
+	return slices.BinarySearchFunc(m.children, name, func(b *mask, name string) int { return strings.Compare(b.name, name) })
 }
 
-// at gives what the mask has of a member, nil for nothing.
+// at returns the mask of a member, or nil.
 func (m *mask) at(name string) *mask {
 	if m == nil || m.whole {
 		return m
 	}
 	if i, ok := m.find(name); ok {
-		return m.below[i]
+		return m.children[i]
 	}
 	return nil
 }
 
-// touches tells whether a path, something above or something below it is in the mask.
+// touches reports whether the mask includes a path, or a field above or below it.
 func (m *mask) touches(path value.Path) bool {
 	for _, name := range path {
 		if m = m.at(name); m == nil || m.whole {
@@ -58,8 +58,8 @@ func (m *mask) touches(path value.Path) bool {
 	return m != nil
 }
 
-// both is what is in two masks.
-func both(a, b *mask) *mask {
+// intersect returns the fields that are in both masks.
+func intersect(a, b *mask) *mask {
 	switch {
 	case a == nil || b == nil:
 		return nil
@@ -69,21 +69,21 @@ func both(a, b *mask) *mask {
 		return a
 	}
 	out := &mask{name: a.name}
-	for _, x := range a.below {
+	for _, x := range a.children {
 		if i, ok := b.find(x.name); ok {
-			if m := both(x, b.below[i]); m != nil {
-				out.below = append(out.below, m)
+			if m := intersect(x, b.children[i]); m != nil {
+				out.children = append(out.children, m)
 			}
 		}
 	}
-	if out.below == nil {
+	if out.children == nil {
 		return nil
 	}
 	return out
 }
 
-// either is what is in one of two masks.
-func either(a, b *mask) *mask {
+// union returns the fields that are in either mask.
+func union(a, b *mask) *mask {
 	switch {
 	case a == nil:
 		return b
@@ -92,19 +92,19 @@ func either(a, b *mask) *mask {
 	case b.whole:
 		return b
 	}
-	out := &mask{name: a.name, below: slices.Clone(a.below)}
-	for _, x := range b.below {
+	out := &mask{name: a.name, children: slices.Clone(a.children)}
+	for _, x := range b.children {
 		if i, ok := out.find(x.name); ok {
-			out.below[i] = either(out.below[i], x)
+			out.children[i] = union(out.children[i], x)
 		} else {
-			out.below = slices.Insert(out.below, i, x)
+			out.children = slices.Insert(out.children, i, x)
 		}
 	}
 	return out
 }
 
-// take leaves out what is in the mask. Arrays are gone through.
-func (m *mask) take(v value.Value) value.Value {
+// strip removes the masked fields from a value, including within arrays.
+func (m *mask) strip(v value.Value) value.Value {
 	if m == nil {
 		return v
 	}
@@ -113,15 +113,15 @@ func (m *mask) take(v value.Value) value.Value {
 		items := v.Items()
 		out := make([]value.Value, len(items))
 		for i, item := range items {
-			out[i] = m.take(item)
+			out[i] = m.strip(item)
 		}
 		return value.OwnItems(out)
 	case value.KindObject:
 		members := v.Members()
 		out := make([]value.Member, 0, len(members))
-		for _, one := range members {
-			if of := m.at(one.Name); of == nil || !of.whole {
-				out = append(out, value.Member{Name: one.Name, Value: of.take(one.Value)})
+		for _, member := range members {
+			if child := m.at(member.Name); child == nil || !child.whole {
+				out = append(out, value.Member{Name: member.Name, Value: child.strip(member.Value)})
 			}
 		}
 		return value.OwnMembers(out)
@@ -129,8 +129,8 @@ func (m *mask) take(v value.Value) value.Value {
 	return v
 }
 
-// within tells whether a value holds something that is in the mask, and names it.
-func (m *mask) within(v value.Value, path value.Path) value.Path {
+// findIn returns the path of a masked field that a value contains, or nil.
+func (m *mask) findIn(v value.Value, path value.Path) value.Path {
 	if m == nil {
 		return nil
 	}
@@ -138,13 +138,13 @@ func (m *mask) within(v value.Value, path value.Path) value.Path {
 		return path
 	}
 	for _, item := range v.Items() {
-		if found := m.within(item, path); found != nil {
+		if found := m.findIn(item, path); found != nil {
 			return found
 		}
 	}
-	for _, below := range m.below {
-		if one, ok := v.Get(below.name); ok {
-			if found := below.within(one, path.With(below.name)); found != nil {
+	for _, child := range m.children {
+		if member, ok := v.Get(child.name); ok {
+			if found := child.findIn(member, path.With(child.name)); found != nil {
 				return found
 			}
 		}
@@ -152,32 +152,32 @@ func (m *mask) within(v value.Value, path value.Path) value.Path {
 	return nil
 }
 
-// restore puts what the mask has of a document into the one that is to replace it: who does not see a field cannot change
-// it. It fails with the path where that is not possible.
+// restore copies the masked fields of old into next, so that a caller cannot change what it
+// cannot see. It returns the offending path if that is impossible.
 func (m *mask) restore(old, next value.Value, path value.Path) (value.Value, value.Path) {
-	if m == nil || m.within(old, value.Path{}) == nil {
+	if m == nil || m.findIn(old, value.Path{}) == nil {
 		return next, nil
 	}
 	if m.whole {
 		return old, nil
 	}
-	if value.Identical(m.take(old), next) {
+	if value.Identical(m.strip(old), next) {
 		return old, nil
 	}
 	if old.Kind() != value.KindObject || !next.IsNull() && next.Kind() != value.KindObject {
 		return next, path
 	}
-	for _, below := range m.below {
-		was, ok := old.Get(below.name)
-		if !ok || below.within(was, value.Path{}) == nil {
+	for _, child := range m.children {
+		oldValue, ok := old.Get(child.name)
+		if !ok || child.findIn(oldValue, value.Path{}) == nil {
 			continue
 		}
-		now, _ := next.Get(below.name)
-		kept, fault := below.restore(was, now, path.With(below.name))
-		if fault != nil {
-			return next, fault
+		newValue, _ := next.Get(child.name)
+		kept, offending := child.restore(oldValue, newValue, path.With(child.name))
+		if offending != nil {
+			return next, offending
 		}
-		next = next.With(below.name, kept)
+		next = next.With(child.name, kept)
 	}
 	return next, nil
 }

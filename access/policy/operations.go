@@ -8,11 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-// Operations has for each operation of the public interface the operations that denying it denies: itself and its other forms.
-// The list is empty for one that needs no credential. A nil map leaves names as they are.
+// Operations maps each public operation to the operations that a role denies by
+// naming it: the operation itself and its variants. The list is empty for an
+// operation that needs no credential. A nil map expands nothing.
 type Operations map[string][]string
 
-// Expand returns the role with all operations denied that its entries stand for.
+// Expand returns the role with the variants of its denied operations denied
+// too.
 func (o Operations) Expand(r Role) Role {
 	named := r.deny
 	for _, name := range named {

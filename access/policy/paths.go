@@ -12,7 +12,7 @@ import (
 // subscripts matches the brackets at the end of a name, as in addresses[*] and addresses[0].
 var subscripts = regexp.MustCompile(`(\[[^\[\]]*\])+$`)
 
-// fieldPath is what the text of a field in a role stands for.
+// fieldPath is the interpretation of a field name in a role.
 type fieldPath struct {
 	path     value.Path // without brackets, and cut before a wildcard
 	expands  bool       // it has [*] or []
@@ -41,12 +41,13 @@ func readFieldPath(text string, literal value.Path) fieldPath {
 	return f
 }
 
-// hidden reads the fields of "hide". Paths lead through arrays, so [*] is dropped, also from the stored text: earlier versions
-// then hide the field as well. A path that cannot be honoured is a defect, and hides more than it says.
-// The literal paths go into f; those derived from brackets and wildcards are returned.
+// hidden parses the fields of "hide". Paths pass through arrays, so it drops [*], also from
+// the stored text, which lets earlier versions hide the field too. A path that cannot be
+// honoured is a defect and hides more than it names. The literal paths go into f, and the
+// paths derived from brackets and wildcards are returned.
 func (p *parser) hidden(v value.Value, f *fields) (derived []value.Path, stored value.Value) {
-	own := []string{"_key", "_id", "_rev", "_from", "_to"}
-	literals, v := p.paths(v, own...)
+	systemFields := []string{"_key", "_id", "_rev", "_from", "_to"}
+	literals, v := p.paths(v, systemFields...)
 	texts := slices.Clone(v.Items())
 	for i, literal := range literals {
 		text := texts[i].Str()
@@ -57,8 +58,8 @@ func (p *parser) hidden(v value.Value, f *fields) (derived []value.Path, stored 
 			f.defect(p, "%q has a wildcard, which a role cannot match; name each field, or the object that holds them", text)
 		case read.selects:
 			f.defect(p, "%q picks elements of an array, but a field is hidden in all of them or in none; write %q", text, read.path.String())
-		case read.expands && slices.Contains(own, read.path[0]):
-			f.defect(p, "%q belongs to the document itself and cannot stand here", read.path[0])
+		case read.expands && slices.Contains(systemFields, read.path[0]):
+			f.defect(p, "%q belongs to the document itself and is not allowed here", read.path[0])
 		case read.expands:
 			texts[i] = value.String(read.path.String())
 		}
@@ -84,5 +85,5 @@ func (p *parser) changeable(v value.Value, f *fields) value.Value {
 }
 
 func (f *fields) defect(p *parser, format string, args ...any) {
-	f.defects = append(f.defects, p.place+": "+fmt.Sprintf(format, args...))
+	f.defects = append(f.defects, p.path+": "+fmt.Sprintf(format, args...))
 }

@@ -63,8 +63,8 @@ func TestRolesThatAreRefused(t *testing.T) {
 		`{"colections":{}}`:                              `colections: this member is not known; did you mean "collections"?`,
 		`{"zzz":1}`:                                      `there is "fabric"`,
 		`{"collections":["orders"]}`:                     `collections: an object such as {"orders": ["read"]} is wanted, not an array`,
-		`{"collections":{"o":["reed"]}}`:                 `collections.o: "reed" is no right here; did you mean "read"?`,
-		`{"collections":{"o":["run"]}}`:                  `"run" is no right here`,
+		`{"collections":{"o":["reed"]}}`:                 `collections.o: "reed" is not a valid right here; did you mean "read"?`,
+		`{"collections":{"o":["run"]}}`:                  `"run" is not a valid right here`,
 		`{"collections":{"":["read"]}}`:                  "a name is empty",
 		`{"workers":{"o":3}}`:                            "workers.o: an array of rights",
 		`{"fields":{"o":{"hid":["a"]}}}`:                 `fields.o.hid: this member is not known; did you mean "hide"?`,
@@ -188,7 +188,7 @@ func TestHiddenFieldsAreKept(t *testing.T) {
 		`{"items":[]}`:                `"items" may not be replaced`,
 		`{}`:                          `"items" may not be replaced`,
 	} {
-		got, err := c.Keep(old, parsed(t, next))
+		got, err := c.KeepHidden(old, parsed(t, next))
 		if want[0] == '{' {
 			if err != nil || !value.Identical(got, parsed(t, want)) {
 				t.Errorf("%s became %s, %v", next, got, err)

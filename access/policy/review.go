@@ -12,10 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Catalog is what a fabric holds, as far as the review of a role needs it.
+// Catalog describes the contents of a fabric for the review of a role.
 type Catalog struct {
-	Collections []string // with streams
-	Workers     []string // query workers, functions and pipelines
+	Collections  []string // includes streams
+	Workers      []string // query workers, functions and pipelines
+	TopicsStream string   // has the MQTT topics whose first level names no other stream
 	// MissingFields returns those of the paths that no document of a sample has, and the size of the sample.
 	MissingFields func(collection string, paths []value.Path) (missing []value.Path, sample int)
 	Operations    Operations
@@ -32,21 +33,22 @@ type Review struct {
 }
 
 // Review compares a role with the fabric.
-func (r *Role) Review(in Catalog) Review {
+func (r *Role) Review(catalog Catalog) Review {
 	var out Review
-	for _, name := range r.of() {
+	for _, name := range r.namedCollections() {
 		out.Defects = append(out.Defects, r.fields[name].defects...)
-		r.reviewCollection(&out, name, in)
+		r.reviewCollection(&out, name, catalog)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.workers)) {
-		if name != others && !slices.Contains(in.Workers, name) {
-			out.warn("workers.%s: the fabric has no query worker, function or pipeline of this name%s", name, suggestion(name, in.Workers))
+		if name != wildcard && !slices.Contains(catalog.Workers, name) {
+			out.warn("workers.%s: the fabric has no query worker, function or pipeline of this name%s", name, suggestion(name, catalog.Workers))
 		}
 		if r.fabric.Has(Admin) && r.workers[name] != all {
 			out.warn(`workers.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
 		}
 	}
-	in.Operations.review(&out, r.deny)
+	r.reviewTopics(&out, catalog.TopicsStream)
+	catalog.Operations.review(&out, r.deny)
 	return out
 }
 
@@ -65,7 +67,7 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// place names the member of the role that mentions a collection.
+// place returns the member of the role that mentions a collection.
 func (r *Role) place(collection string) string {
 	if r.rows[collection] != nil {
 		return "rows." + collection
@@ -76,7 +78,7 @@ func (r *Role) place(collection string) string {
 	return "collections." + collection
 }
 
-func (r *Role) reviewCollection(out *Review, name string, in Catalog) {
+func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	place := r.place(name)
 	right, named := r.collections[name]
 	if publisher, ok := rows.PublisherOf(name); ok {
@@ -94,45 +96,45 @@ func (r *Role) reviewCollection(out *Review, name string, in Catalog) {
 	if named && r.fabric.Has(Admin) && right != all {
 		out.warn(`collections.%s: this restricts nothing, because the right "admin" to the fabric covers everything in it`, name)
 	}
-	if name == others {
+	if name == wildcard {
 		return
 	}
 	r.reviewOverride(out, name)
-	if slices.Contains(in.Collections, name) {
-		r.reviewFields(out, name, in)
-	} else if meant := r.meant(name, in.Collections); meant != "" {
-		out.defect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, place, meant, name)
+	if slices.Contains(catalog.Collections, name) {
+		r.reviewFields(out, name, catalog)
+	} else if intended := r.intended(name, catalog.Collections); intended != "" {
+		out.defect(`%s: the fabric has no such collection, and this would leave %q unrestricted; did you mean %[2]q? If not, name %q under "collections" too`, place, intended, name)
 	} else if !system(name) {
-		out.warn("%s: the fabric has no collection or stream of this name%s", place, suggestion(name, in.Collections))
+		out.warn("%s: the fabric has no collection or stream of this name%s", place, suggestion(name, catalog.Collections))
 	}
 }
 
 func described(collection string) string {
-	if collection == others {
+	if collection == wildcard {
 		return "all collections"
 	}
 	return fmt.Sprintf("%q", collection)
 }
 
-// implies tells whether a collection may be read only because "fields" or "rows" name it.
+// implies reports whether a collection is readable only because "fields" or "rows" names it.
 func (r *Role) implies(collection string) bool {
 	_, fabric := r.text.Get("fabric")
 	_, named := r.collections[collection]
-	_, rest := r.collections[others]
-	return r.mayBeRead(collection) && !fabric && !named && (!rest || system(collection))
+	_, hasWildcard := r.collections[wildcard]
+	return r.mayBeRead(collection) && !fabric && !named && (!hasWildcard || system(collection))
 }
 
 // reviewOverride warns when the entry of a collection shows fields that the entry "*" hides.
 func (r *Role) reviewOverride(out *Review, name string) {
 	own, ok := r.fields[name]
-	for _, path := range r.fields[others].hide {
+	for _, path := range r.fields[wildcard].hide {
 		if ok && !system(name) && !slices.ContainsFunc(own.hide, path.HasPrefix) {
 			out.warn(`fields.%s: this entry replaces that of "*", so %q is not hidden here; add it to "hide"`, name, path.String())
 		}
 	}
 }
 
-func (r *Role) reviewFields(out *Review, name string, in Catalog) {
+func (r *Role) reviewFields(out *Review, name string, catalog Catalog) {
 	var deciding []value.Path
 	if c := r.rows[name]; c != nil {
 		deciding = c.Fields()
@@ -148,31 +150,32 @@ func (r *Role) reviewFields(out *Review, name string, in Catalog) {
 		if len(paths) == 0 {
 			continue
 		}
-		missing, sample := in.MissingFields(name, paths)
+		missing, sample := catalog.MissingFields(name, paths)
 		for _, path := range missing {
 			out.warn("%s: no document has the field %q (%d checked); check its spelling", part.place, path.String(), sample)
 		}
 	}
 }
 
-// meant returns the collection that a restriction was probably written for: one with nearly the same name, which the role
+// intended returns the collection that a restriction was probably written for: one with nearly the same name, which the role
 // allows without such a restriction. Naming a collection under "collections" confirms its spelling.
-func (r *Role) meant(name string, existing []string) string {
+func (r *Role) intended(name string, existing []string) string {
 	if _, confirmed := r.collections[name]; confirmed {
 		return ""
 	}
 	_, hasFields := r.fields[name]
 	for _, other := range slices.Concat(slices.Sorted(maps.Keys(r.collections)), existing) {
 		_, otherFields := r.fields[other]
-		open := hasFields && !otherFields || r.rows[name] != nil && r.rows[other] == nil
-		if open && r.right(other) != 0 && similar(name, other) {
+		unrestricted := hasFields && !otherFields || r.rows[name] != nil && r.rows[other] == nil
+		if unrestricted && r.right(other) != 0 && similar(name, other) {
 			return other
 		}
 	}
 	return ""
 }
 
-// similar tells whether one name looks like a typing error for another. Names that differ in digits alone are a series.
+// similar reports whether one name looks like a typo of another. Names that differ only in
+// digits count as distinct.
 func similar(a, b string) bool {
 	letters := func(r rune) rune {
 		if unicode.IsDigit(r) {
@@ -186,27 +189,28 @@ func similar(a, b string) bool {
 
 // unconfirmed lists the collections that a role restricts without naming them under "collections".
 func (r *Role) unconfirmed() []string {
-	return slices.DeleteFunc(r.of(), func(name string) bool {
+	return slices.DeleteFunc(r.namedCollections(), func(name string) bool {
 		_, named := r.collections[name]
-		return named || name == others
+		return named || name == wildcard
 	})
 }
 
-// NeedsSchema tells whether WithoutMisspelt can make a difference.
+// NeedsSchema reports whether WithoutMisspelt can have an effect.
 func (r *Rights) NeedsSchema() bool { return r != nil && len(r.unconfirmed) > 0 }
 
-// WithoutMisspelt closes the collections whose restriction a stored role misspells. New roles with that defect are refused.
+// WithoutMisspelt withdraws the rights to each collection that a stored role
+// meant to restrict but misspelt. New roles with that defect are refused.
 func (r *Rights) WithoutMisspelt(exists func(collection string) bool, collections func() []string) *Rights {
-	var closed []string
+	var withdrawn []string
 	for _, u := range r.unconfirmed {
 		if exists(u.collection) {
 			continue
 		}
-		if meant := u.role.meant(u.collection, collections()); meant != "" {
-			closed = append(closed, meant)
+		if intended := u.role.intended(u.collection, collections()); intended != "" {
+			withdrawn = append(withdrawn, intended)
 		}
 	}
-	return r.Without(closed)
+	return r.Without(withdrawn)
 }
 
 // restriction is an entry of "fields" or "rows" in a role.

@@ -10,34 +10,36 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rights are what a caller may do in one fabric. Nil may do everything.
+// Rights holds what a caller may do in one fabric. Nil allows everything.
 type Rights struct {
-	fabric      Right
-	collections map[string]*Collection
-	other       *Collection // without a word of its own
-	system      *Collection // the same, of the system
-	workers     map[string]Right
-	worker      Right
-	denied      map[string]bool
-	unconfirmed []restriction // whose collection may be misspelt
-	attributes  value.Value
-	parameters  value.Value // the same for plans
-	shape       string
-	fingerprint string
-	limit       *Limit                 // nil for none
-	streams     *Rights                // nil if streams have the rights of collections
-	isStream    func(name string) bool // nil without streams
+	fabric       Right
+	collections  map[string]*Collection
+	other        *Collection // user collections that no role names
+	system       *Collection // system collections that no role names
+	workers      map[string]Right
+	worker       Right
+	denied       map[string]bool
+	unconfirmed  []restriction // restrictions whose collection may be misspelt
+	attributes   value.Value
+	parameters   value.Value // the attributes under their names as bind parameters
+	shape        string
+	fingerprint  string
+	limit        *Limit                 // may be nil
+	streams      *Rights                // nil if streams have the rights of collections
+	isStream     func(name string) bool // nil without streams
+	topics       []topicGrant
+	topicStreams *topicStreams // nil unless the caller is an MQTT client with patterns
 }
 
-// Make puts the roles of a caller together. Attributes are an object of what conditions may ask of the caller.
+// Make combines a caller's roles. attributes is the object that row conditions read.
 func Make(roles []Role, attributes value.Value) (*Rights, error) {
 	r := &Rights{collections: map[string]*Collection{}, workers: map[string]Right{}, denied: map[string]bool{}}
-	asked := map[string]bool{}
+	usedAttributes := map[string]bool{}
 	for i := range roles {
 		role := &roles[i]
 		r.fabric |= role.fabric
-		r.worker |= role.worker(others)
-		for _, name := range role.of() {
+		r.worker |= role.worker(wildcard)
+		for _, name := range role.namedCollections() {
 			r.collections[name] = nil
 		}
 		for _, name := range role.unconfirmed() {
@@ -51,12 +53,12 @@ func Make(roles []Role, attributes value.Value) (*Rights, error) {
 		}
 		for _, c := range role.rows {
 			for _, name := range c.Attributes() {
-				asked[name] = true
+				usedAttributes[name] = true
 			}
 		}
 	}
 	var kept []value.Member
-	for name := range asked {
+	for name := range usedAttributes {
 		if v, ok := attributes.Get(name); ok && !v.IsNull() {
 			kept = append(kept, value.Member{Name: name, Value: v.Clone()})
 		}
@@ -66,24 +68,25 @@ func Make(roles []Role, attributes value.Value) (*Rights, error) {
 		kept[i].Name = predicate.Parameter(kept[i].Name)
 	}
 	r.parameters = value.Object(kept...)
-	delete(r.collections, others)
+	delete(r.collections, wildcard)
 	for name := range r.collections {
-		r.collections[name] = join(roles, name, r.attributes)
+		r.collections[name] = combine(roles, name, r.attributes)
 	}
-	r.other, r.system = join(roles, others, r.attributes), join(roles, "_", r.attributes)
+	r.other, r.system = combine(roles, wildcard, r.attributes), combine(roles, "_", r.attributes)
 	for name := range r.workers {
 		for i := range roles {
 			r.workers[name] |= roles[i].worker(name)
 		}
 	}
+	r.topics = bindTopics(roles, attributes)
 	r.hideSavedQueries()
 	r.hideGraphs()
-	r.print(roles)
+	r.computeDigests(roles)
 	return r, nil
 }
 
-// print names the rights.
-func (r *Rights) print(roles []Role) {
+// computeDigests sets the shape and the fingerprint.
+func (r *Rights) computeDigests(roles []Role) {
 	var texts []string
 	for i := range roles {
 		texts = append(texts, roles[i].text.String())
@@ -98,10 +101,11 @@ func (r *Rights) print(roles []Role) {
 	}
 	r.shape = hex.EncodeToString(digest.Sum(nil))
 	digest.Write(value.AppendJSON(nil, r.attributes))
+	digestTopics(digest, r.topics)
 	r.fingerprint = hex.EncodeToString(digest.Sum(nil))
 }
 
-// Fabric is the right to the fabric itself.
+// Fabric returns the rights to the fabric itself.
 func (r *Rights) Fabric() Right {
 	if r == nil {
 		return all
@@ -109,14 +113,23 @@ func (r *Rights) Fabric() Right {
 	return r.fabric
 }
 
-// everything may be done with any collection.
-var everything = &Collection{right: all, seesAll: true, changesAll: true}
+// unrestricted allows every action on a collection.
+var unrestricted = &Collection{right: all, seesAll: true, changesAll: true}
 
-// Collection is what may be done with a collection, or with the stream of its changes: they show what the documents do. It is never nil.
+// Collection returns the rights to a collection, and is never nil. A stream of changes has
+// the rights of its collection, because it shows the same documents.
 func (r *Rights) Collection(name string) *Collection {
 	if r == nil {
-		return everything
+		return unrestricted
 	}
+	if r.topicStreams != nil {
+		return r.addTopics(name, r.byName(name))
+	}
+	return r.byName(name)
+}
+
+// byName returns the rights to a collection without those from topic patterns.
+func (r *Rights) byName(name string) *Collection {
 	isStream := r.isStream != nil && r.isStream(name)
 	if publisher, ok := rows.PublisherOf(name); ok {
 		if isStream && !r.streams.granted(name).right.Has(Read) {
@@ -132,7 +145,7 @@ func (r *Rights) Collection(name string) *Collection {
 	return r.limit.apply(name, r.granted(name))
 }
 
-// Worker is the right to a query worker.
+// Worker returns the rights to a query worker.
 func (r *Rights) Worker(name string) Right {
 	if r == nil {
 		return all
@@ -143,10 +156,10 @@ func (r *Rights) Worker(name string) Right {
 	return r.worker
 }
 
-// Operation says whether no role denies an operation of the public interface.
+// Operation reports whether a public operation is allowed, that is, no role denies it.
 func (r *Rights) Operation(id string) bool { return r == nil || !r.denied[id] }
 
-// Parameters are the attributes of the caller that conditions ask for, called as in Filters.
+// Parameters returns the caller's attributes that conditions use, named as in Filters.
 func (r *Rights) Parameters() value.Value {
 	if r == nil {
 		return value.Object()
@@ -159,13 +172,14 @@ func (r *Rights) Fingerprint() string {
 	if r == nil {
 		return ""
 	}
-	if r.limit != nil && r.limit.Tightened() { // what was opened with these rights has to end
+	if r.limit != nil && r.limit.Tightened() { // feeds that were opened with these rights must end
 		return r.fingerprint + "-tightened"
 	}
 	return r.fingerprint
 }
 
-// Shape is equal for rights that differ in the values of attributes at most: a plan fits all of them, a result does not.
+// Shape is equal for rights that differ only in the values of attributes. Such rights can
+// share a plan but not a result.
 func (r *Rights) Shape() string {
 	if r == nil {
 		return ""
@@ -173,7 +187,7 @@ func (r *Rights) Shape() string {
 	return r.shape
 }
 
-// worker is the right that a role gives to a query worker.
+// worker returns the rights that a role gives to a query worker.
 func (r *Role) worker(name string) Right {
 	if r.fabric.Has(Admin) {
 		return all
@@ -181,7 +195,7 @@ func (r *Role) worker(name string) Right {
 	if right, ok := r.workers[name]; ok {
 		return right
 	}
-	if right, ok := r.workers[others]; ok {
+	if right, ok := r.workers[wildcard]; ok {
 		return right
 	}
 	if r.fabric.Has(Read) {
@@ -190,8 +204,8 @@ func (r *Role) worker(name string) Right {
 	return r.fabric
 }
 
-// join puts together what roles say of a collection.
-func join(roles []Role, name string, attributes value.Value) *Collection {
+// combine merges the roles' rights to one collection.
+func combine(roles []Role, name string, attributes value.Value) *Collection {
 	c := &Collection{}
 	for i := range roles {
 		right := roles[i].right(name)
@@ -200,14 +214,14 @@ func join(roles []Role, name string, attributes value.Value) *Collection {
 			continue
 		}
 		g := &grant{}
-		if condition := said(roles[i].rows, name); condition != nil {
+		if condition := entryFor(roles[i].rows, name); condition != nil {
 			bound, ok := condition.Bind(attributes)
 			if !ok {
 				continue
 			}
 			g.when = bound
 		}
-		f := said(roles[i].fields, name)
+		f := entryFor(roles[i].fields, name)
 		if f.hidesAll {
 			continue
 		}
@@ -221,13 +235,13 @@ func join(roles []Role, name string, attributes value.Value) *Collection {
 	}
 	c.seesAll = slices.ContainsFunc(c.reads, func(g *grant) bool { return g.when == nil && g.hidden == nil })
 	c.changesAll = slices.ContainsFunc(c.writes, func(g *grant) bool { return g.when == nil && g.hidden == nil && g.change == nil })
-	c.everHidden()
+	c.computeEverHidden()
 	return c
 }
 
-// grant is what one role gives of a collection.
+// grant is one role's access to a collection.
 type grant struct {
-	when   *predicate.Bound // nil: always
-	hidden *mask            // nil: nothing
-	change []value.Path     // nil: all
+	when   *predicate.Bound // nil matches every document
+	hidden *mask            // nil hides nothing
+	change []value.Path     // nil allows every field
 }

@@ -13,7 +13,7 @@ import (
 // Right is a set of rights to a fabric, a collection or a query worker.
 type Right uint8
 
-// The rights. Admin comes with all others, the others each alone.
+// The rights. Admin implies all others, which are independent.
 const (
 	Read Right = 1 << iota
 	Write
@@ -22,16 +22,16 @@ const (
 	all = Read | Write | Admin | Run
 )
 
-// Has says whether all of some rights are there.
-func (r Right) Has(some Right) bool { return r&some == some }
+// Has reports whether r includes all the given rights.
+func (r Right) Has(want Right) bool { return r&want == want }
 
-// names of rights, in the order of their bits.
-func names() []string { return []string{"read", "write", "admin", "run"} }
+// rightNames returns the names of the rights in the order of their bits.
+func rightNames() []string { return []string{"read", "write", "admin", "run"} }
 
-// String is the name of the right, as messages have it.
+// String names the rights for messages.
 func (r Right) String() string {
 	var list []string
-	for i, name := range names() {
+	for i, name := range rightNames() {
 		if r.Has(1 << i) {
 			list = append(list, name)
 		}
@@ -39,29 +39,31 @@ func (r Right) String() string {
 	return strings.Join(list, " and ")
 }
 
-// others is the name that stands for all that have no word of their own.
-const others = "*"
+// wildcard matches every name that has no entry of its own.
+const wildcard = "*"
 
 // Role is one role of a fabric.
 type Role struct {
-	text                 value.Value // as Value gives it
+	text                 value.Value // the canonical form that Value returns
 	fabric               Right
 	collections, workers map[string]Right
 	fields               map[string]fields
 	rows                 map[string]*predicate.Condition
-	deny                 []string // operations
+	topics               []topicRule
+	deny                 []string // the IDs of denied operations
 }
 
-// fields are what a role says of the fields of a collection.
+// fields holds a role's restrictions on the fields of a collection.
 type fields struct {
 	hide   []value.Path
-	change []value.Path // nil: all
-	// defects describe paths that cannot work as written. Stored roles may have them.
+	change []value.Path // nil allows every field
+	// defects describe paths that cannot work as written. They are not parse errors, because
+	// roles that are already stored must still load.
 	defects  []string
 	hidesAll bool // a defective path may mean any field, so the role shows no document
 }
 
-// Builtin gives a role that every fabric has: "read", "write" or "admin" of all that is in it.
+// Builtin returns the built-in role "read", "write" or "admin", which covers the whole fabric.
 func Builtin(name string) (Role, bool) {
 	rights := map[string]string{"read": `["read"]`, "write": `["read","write"]`, "admin": `["admin"]`}[name]
 	if rights == "" {
@@ -71,31 +73,34 @@ func Builtin(name string) (Role, bool) {
 	return r, err == nil
 }
 
-// Value is the role as ParseRole reads it.
+// Value returns the role in the form that ParseRole reads.
 func (r Role) Value() value.Value { return r.text }
 
-// Denials is a role that denies the same operations and allows nothing; false when the role denies none.
+// Denials returns a role that denies the same operations and allows nothing, or false if r
+// denies none.
 func (r Role) Denials() (Role, bool) {
 	operations, _ := r.text.Get("operations")
 	return Role{text: value.Object(value.Member{Name: "operations", Value: operations}), deny: r.deny}, len(r.deny) > 0
 }
 
-// ParseRole reads a role.
+// ParseRole parses and validates a role.
 func ParseRole(v value.Value) (Role, error) {
 	var r Role
-	p := parser{place: "the role"}
+	p := parser{path: "the role"}
 	r.text = p.object(v, "an object with \"collections\", \"rows\" and others", func(p parser, name string, v value.Value) value.Value {
 		switch name {
 		case "fabric":
-			r.fabric, v = p.rights(v, names()[:3])
+			r.fabric, v = p.rights(v, rightNames()[:3])
 		case "collections":
-			r.collections, v = p.rightsOf(v, names()[:3])
+			r.collections, v = p.rightsOf(v, rightNames()[:3])
 		case "workers":
-			r.workers, v = p.rightsOf(v, names())
+			r.workers, v = p.rightsOf(v, rightNames())
 		case "fields":
 			r.fields, v = p.fields(v)
 		case "rows":
 			r.rows, v = p.rows(v)
+		case "topics":
+			r.topics, v = p.topics(v)
 		case "operations":
 			v = p.object(v, `an object such as {"deny": ["exportCollection"]}`, func(p parser, name string, v value.Value) value.Value {
 				if name != "deny" {
@@ -105,7 +110,7 @@ func ParseRole(v value.Value) (Role, error) {
 				return v
 			})
 		default:
-			return p.unknown(name, []string{"fabric", "collections", "workers", "fields", "rows", "operations"})
+			return p.unknown(name, []string{"fabric", "collections", "workers", "fields", "rows", "topics", "operations"})
 		}
 		return v
 	})
@@ -115,16 +120,18 @@ func ParseRole(v value.Value) (Role, error) {
 	return r, nil
 }
 
-// mayBeRead tells whether a role only says of a collection what of it is shown.
+// mayBeRead reports whether the role restricts a collection's fields or rows, which implies
+// read access by default.
 func (r *Role) mayBeRead(collection string) bool {
-	_, some := r.fields[collection]
-	return some || r.rows[collection] != nil
+	_, hasFieldRules := r.fields[collection]
+	return hasFieldRules || r.rows[collection] != nil
 }
 
-// system tells whether a collection is one of the system's.
+// system reports whether a collection is a system collection.
 func system(collection string) bool { return strings.HasPrefix(collection, "_") }
 
-// right is that to a collection; the name "_" is any of the system's that is not named.
+// right returns the role's rights to a collection. Callers pass "_" to ask about the system
+// collections that the role does not name.
 func (r *Role) right(collection string) Right {
 	if r.fabric.Has(Admin) {
 		return all
@@ -132,7 +139,7 @@ func (r *Role) right(collection string) Right {
 	if right, ok := r.collections[collection]; ok {
 		return right
 	}
-	if right, ok := r.collections[others]; ok && !system(collection) {
+	if right, ok := r.collections[wildcard]; ok && !system(collection) {
 		return right
 	}
 	if _, ok := r.text.Get("fabric"); ok {
@@ -141,23 +148,24 @@ func (r *Role) right(collection string) Right {
 		}
 		return r.fabric
 	}
-	if r.mayBeRead(collection) || !system(collection) && r.mayBeRead(others) {
+	if r.mayBeRead(collection) || !system(collection) && r.mayBeRead(wildcard) {
 		return Read
 	}
 	return 0
 }
 
-// said is what a role says of a collection, or of those without a word of their own.
-func said[T any](of map[string]T, collection string) T {
-	what, ok := of[collection]
+// entryFor returns a role's entry for a collection, and falls back to the wildcard's. The
+// wildcard does not match system collections.
+func entryFor[T any](entries map[string]T, collection string) T {
+	entry, ok := entries[collection]
 	if !ok && !system(collection) {
-		return of[others]
+		return entries[wildcard]
 	}
-	return what
+	return entry
 }
 
-// of names the collections that a role has something to say about.
-func (r *Role) of() []string {
+// namedCollections returns the collections that the role mentions, sorted.
+func (r *Role) namedCollections() []string {
 	var list []string
 	for name := range r.collections {
 		list = append(list, name)
@@ -172,22 +180,22 @@ func (r *Role) of() []string {
 	return slices.Compact(list)
 }
 
-// parser reads the parts of a role and knows where it is. The first fault is kept.
+// parser tracks the position within a role and keeps the first error.
 type parser struct {
-	place string
-	fault *error
+	path     string
+	firstErr *error // shared with the parsers of nested members
 }
 
 func (p *parser) err() error {
-	if p.fault == nil {
+	if p.firstErr == nil {
 		return nil
 	}
-	return *p.fault
+	return *p.firstErr
 }
 
 func (p *parser) fail(format string, args ...any) value.Value {
-	if *p.fault == nil {
-		*p.fault = fmt.Errorf("%s: %s", p.place, fmt.Sprintf(format, args...))
+	if *p.firstErr == nil {
+		*p.firstErr = fmt.Errorf("%s: %s", p.path, fmt.Sprintf(format, args...))
 	}
 	return value.Null()
 }
@@ -199,27 +207,27 @@ func (p *parser) unknown(name string, known []string) value.Value {
 	return p.fail("this member is not known; there is %s", `"`+strings.Join(known, `", "`)+`"`)
 }
 
-// object reads each member of an object with its place, and gives the object anew.
+// object parses each member of an object and returns the object in canonical form.
 func (p *parser) object(v value.Value, want string, member func(p parser, name string, v value.Value) value.Value) value.Value {
-	if p.fault == nil {
-		p.fault = new(error)
+	if p.firstErr == nil {
+		p.firstErr = new(error)
 	}
 	if v.Kind() != value.KindObject {
 		return p.fail("%s is wanted, not %s", want, kind(v))
 	}
 	out := make([]value.Member, 0, v.Len())
 	for _, m := range v.Members() {
-		if *p.fault != nil {
+		if *p.firstErr != nil {
 			break
 		}
-		within := parser{place: m.Name, fault: p.fault}
-		if p.place != "the role" {
-			within.place = p.place + "." + m.Name
+		nested := parser{path: m.Name, firstErr: p.firstErr}
+		if p.path != "the role" {
+			nested.path = p.path + "." + m.Name
 		}
 		if m.Name == "" {
 			return p.fail("a name is empty")
 		}
-		out = append(out, value.Member{Name: m.Name, Value: member(within, m.Name, m.Value)})
+		out = append(out, value.Member{Name: m.Name, Value: member(nested, m.Name, m.Value)})
 	}
 	return value.Object(out...)
 }
@@ -234,7 +242,7 @@ func kind(v value.Value) string {
 	return "a " + v.Kind().String()
 }
 
-// texts reads an array of texts, or one text for an array of it alone.
+// texts parses an array of strings. A single string counts as an array of one.
 func (p *parser) texts(v value.Value, want string) ([]string, value.Value) {
 	items := []value.Value{v}
 	if v.Kind() == value.KindArray {
@@ -260,11 +268,11 @@ func (p *parser) rights(v value.Value, known []string) (Right, value.Value) {
 	for _, name := range list {
 		at := slices.Index(known, name)
 		if at < 0 {
-			cure := `there is "` + strings.Join(known, `", "`) + `"`
+			hint := `there is "` + strings.Join(known, `", "`) + `"`
 			if near := parse.Nearest(name, known); near != "" {
-				cure = fmt.Sprintf("did you mean %q?", near)
+				hint = fmt.Sprintf("did you mean %q?", near)
 			}
-			return 0, p.fail("%q is no right here; %s", name, cure)
+			return 0, p.fail("%q is not a valid right here; %s", name, hint)
 		}
 		r |= 1 << at
 	}
@@ -328,8 +336,8 @@ func (p *parser) fields(v value.Value) (map[string]fields, value.Value) {
 	})
 }
 
-// paths reads fields, none of which may be one of the system's.
-func (p *parser) paths(v value.Value, not ...string) ([]value.Path, value.Value) {
+// paths parses field paths, and refuses those that start with a reserved name.
+func (p *parser) paths(v value.Value, reserved ...string) ([]value.Path, value.Value) {
 	list, v := p.texts(v, `an array of fields such as ["address.street"]`)
 	out := make([]value.Path, 0, len(list))
 	for _, text := range list {
@@ -337,8 +345,8 @@ func (p *parser) paths(v value.Value, not ...string) ([]value.Path, value.Value)
 		if err != nil {
 			return nil, p.fail("%v", err)
 		}
-		if slices.Contains(not, path[0]) {
-			return nil, p.fail("%q belongs to the document itself and cannot stand here", path[0])
+		if slices.Contains(reserved, path[0]) {
+			return nil, p.fail("%q belongs to the document itself and is not allowed here", path[0])
 		}
 		out = append(out, path)
 	}

@@ -5,8 +5,9 @@ import "github.com/selvedge-db/selvedge/value"
 // savedQueries is the system collection that holds each query worker under its name.
 const savedQueries = "_restql"
 
-// hideSavedQueries makes the documents of query workers as readable as the workers are, on every read path. A role that names
-// the collection grants it as it is.
+// hideSavedQueries makes the documents of query workers as readable as the
+// workers are, on every read path. If a role names the collection _restql, its
+// rights apply unfiltered.
 func (r *Rights) hideSavedQueries() {
 	if _, named := r.collections[savedQueries]; named || !r.system.right.Has(Read) || r.ReadsAllWorkers() {
 		return

@@ -1,7 +1,8 @@
 package policy
 
-// WithStreams gives the same rights to collections, and those of another set to streams. The access levels of the reference
-// system tell the two apart; roles do not. r is not nil.
+// WithStreams returns rights that apply r to collections and the argument to
+// streams. Access levels distinguish the two, but roles do not. r must not be
+// nil.
 func (r *Rights) WithStreams(streams *Rights) *Rights {
 	out := *r
 	out.streams = streams
@@ -9,7 +10,8 @@ func (r *Rights) WithStreams(streams *Rights) *Rights {
 	return &out
 }
 
-// KnowingStreams lets rights tell streams from collections, which share one space of names. Without it every name counts as a collection.
+// KnowingStreams lets the rights distinguish streams from collections, which share a
+// namespace. Without it, every name counts as a collection.
 func (r *Rights) KnowingStreams(isStream func(name string) bool) *Rights {
 	if r == nil || r.streams == nil {
 		return r
@@ -19,7 +21,7 @@ func (r *Rights) KnowingStreams(isStream func(name string) bool) *Rights {
 	return &out
 }
 
-// granted is what the roles give of a name, before limits.
+// granted returns the roles' rights to a name, before limits.
 func (r *Rights) granted(name string) *Collection {
 	if c, named := r.collections[name]; named {
 		return c

@@ -9,12 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Without gives the same rights but none to some collections, which then do not exist for the caller.
+// Without returns the same rights except to some collections, which then do not exist for the caller.
 func (r *Rights) Without(collections []string) *Rights {
 	if len(collections) == 0 {
 		return r
 	}
-	out := Rights{fabric: all, other: everything, system: everything, worker: all, attributes: value.Object(), parameters: value.Object()}
+	out := Rights{fabric: all, other: unrestricted, system: unrestricted, worker: all, attributes: value.Object(), parameters: value.Object()}
 	if r != nil {
 		out = *r
 	}

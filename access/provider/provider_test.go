@@ -64,13 +64,13 @@ func TestSignIn(t *testing.T) {
 	if err != nil || got.Name != "ana@example.org" || got.DisplayName != "Ana" || !slices.Equal(got.Groups, []string{"everybody", "makers"}) {
 		t.Errorf("%+v %v", got, err)
 	}
-	at.Says(map[string]any{"email": nil, "email_verified": nil, "groups": nil})
-	at.Tells(map[string]any{"sub": "1", "email": "ana@example.com", "groups": "makers"})
+	at.SetTokenClaims(map[string]any{"email": nil, "email_verified": nil, "groups": nil})
+	at.SetUserInfo(map[string]any{"sub": "1", "email": "ana@example.com", "groups": "makers"})
 	got, err = signIn(t, client(at, nil), nil)
 	if err != nil || got.Name != "ana@example.com" || !slices.Equal(got.Groups, []string{"makers"}) {
 		t.Errorf("with claims that only the bearer is told: %+v %v", got, err)
 	}
-	at.Tells(map[string]any{"sub": "2", "email": "ana@example.com"})
+	at.SetUserInfo(map[string]any{"sub": "2", "email": "ana@example.com"})
 	if got, err = signIn(t, client(at, nil), nil); err == nil {
 		t.Errorf("with claims of somebody else: %+v", got)
 	}
@@ -93,11 +93,11 @@ func TestRefusals(t *testing.T) {
 		{"expired", map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}, nil, "token ended at"},
 		{"foreign issuer", map[string]any{"iss": "https://evil.example"}, nil, "different provider"},
 		{"another client", map[string]any{"aud": "other"}, nil, "audience"},
-		{"missing claim", map[string]any{"email": nil}, nil, `does not tell the claim "email"`},
+		{"missing claim", map[string]any{"email": nil}, nil, `did not send the claim "email"`},
 		{"not verified", map[string]any{"email_verified": false}, nil, "has not verified the e-mail address ana@example.org"},
 	} {
-		at.Says(tt.says)
-		at.Tells(map[string]any{"sub": "1"})
+		at.SetTokenClaims(tt.says)
+		at.SetUserInfo(map[string]any{"sub": "1"})
 		got, err := signIn(t, client(at, nil), tt.change)
 		if !errors.Is(err, provider.ErrRefused) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %+v %v, want %q", tt.name, got, err, tt.want)
@@ -123,11 +123,11 @@ func TestProviderComesBack(t *testing.T) {
 		return err
 	}
 	at.Fail(true)
-	if err := begin(); !errors.Is(err, provider.ErrAway) {
+	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("a provider that is down: %v", err)
 	}
 	at.Fail(false)
-	if err := begin(); !errors.Is(err, provider.ErrAway) {
+	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("asked again at once: %v", err)
 	}
 	clock.by = time.Minute

@@ -2,28 +2,32 @@ package audit
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Collection holds the entries, in the fabric _system of each tenant.
-const Collection = "_audit"
+const Collection = reserved.Audit
 
-// Entry is something that somebody did or was refused. Empty fields are left out.
+// Entry records one operation or refusal. Empty fields are not stored.
 type Entry struct {
 	Tenant, User, Key string
 	Ticket            bool
+	Subject           string // the device, if the credential names one
 	Operation         string
-	Of                string // the tenant that it was about, when that is not the caller's
+	Of                string // the tenant that was acted on, if it is not the caller's
 	Fabric            string
 	Collection        string
-	Name              string // of what it was about besides: a user, a key, a location
-	Status            int    // of HTTP
+	Name              string // the user, key, location or other definition that was acted on
+	Status            int    // the HTTP status
 	Address           string
-	Together          bool // counted with others like it, as refusals always are
+	Coalesce          bool // identical entries of one minute become one with a count; always true for refusals
 }
 
 func (e *Entry) refused() bool { return e.Status == 401 || e.Status == 403 }
@@ -38,22 +42,22 @@ func (e *Entry) outcome() string {
 	return "done"
 }
 
-// home is the tenant whose log has the entry.
-func (e *Entry) home() string {
+// logTenant is the tenant whose log has the entry.
+func (e *Entry) logTenant() string {
 	if e.Of != "" {
 		return e.Of
 	}
 	return e.Tenant
 }
 
-// longest is how much is kept of a text that callers choose.
-const longest = 200
+// maxTextBytes limits the texts that callers can choose.
+const maxTextBytes = 200
 
-// trimmed is the entry with no text longer than that.
-func (e Entry) trimmed() Entry {
-	for _, text := range []*string{&e.Tenant, &e.User, &e.Key, &e.Of, &e.Fabric, &e.Collection, &e.Name, &e.Address} {
-		if len(*text) > longest {
-			*text = (*text)[:longest]
+// truncated returns the entry with each text cut to maxTextBytes.
+func (e Entry) truncated() Entry {
+	for _, text := range []*string{&e.Tenant, &e.User, &e.Key, &e.Subject, &e.Of, &e.Fabric, &e.Collection, &e.Name, &e.Address} {
+		if len(*text) > maxTextBytes {
+			*text = (*text)[:maxTextBytes]
 		}
 	}
 	return e
@@ -65,7 +69,7 @@ func iso(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T1
 func (r *record) document(location string, keep time.Duration) value.Value {
 	members := []value.Member{{Name: "time", Value: value.String(iso(r.at))}, {Name: "location", Value: value.String(location)}}
 	for _, m := range []struct{ name, text string }{{"operation", r.Operation}, {"outcome", r.outcome()}, {"tenant", r.Tenant}, {"user", r.User}, {"key", r.Key},
-		{"of", r.Of}, {"fabric", r.Fabric}, {"collection", r.Collection}, {"name", r.Name}, {"address", r.Address}} {
+		{"subject", r.Subject}, {"of", r.Of}, {"fabric", r.Fabric}, {"collection", r.Collection}, {"name", r.Name}, {"address", r.Address}} {
 		if m.text != "" {
 			members = append(members, value.Member{Name: m.name, Value: value.String(m.text)})
 		}
@@ -80,24 +84,43 @@ func (r *record) document(location string, keep time.Duration) value.Value {
 	return value.Object(append(members, value.Member{Name: "expireAt", Value: value.Int(r.last/1000 + int64(keep/time.Second))})...)
 }
 
-// Query says which entries to read. Empty fields match all.
+// Query selects entries. Empty fields match all.
 type Query struct {
-	Since, Until    string // a time as Place gives it, or the key of an entry; Until itself is left out
+	Since, Until    string // a KeyPrefix or the key of an entry; Until is exclusive
 	User, Operation string
 	Limit           int
 }
 
-// Place is a time in the order of the entries.
-func Place(at time.Time) string { return fmt.Sprintf("%013d", max(at.UnixMilli(), 0)) }
+// KeyPrefix returns the prefix of the keys of entries at a time.
+func KeyPrefix(at time.Time) string { return fmt.Sprintf("%013d", max(at.UnixMilli(), 0)) }
 
-// IsKey tells whether a text looks like the key of an entry.
-func IsKey(text string) bool {
+// isKey reports whether a text looks like the key of an entry.
+func isKey(text string) bool {
 	at, rest, _ := strings.Cut(text, "-")
 	return len(at) == 13 && strings.Trim(at, "0123456789") == "" && strings.Count(rest, "-") >= 2
 }
 
-// Read gives the newest entries that match, the older ones first. A tenant of which nothing was noted has none. It ends with
-// an error of stop.
+// ParseBound converts the parameter name of a request to a bound of a Query. now is in Unix milliseconds.
+func ParseBound(name, text string, now int64) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return KeyPrefix(time.UnixMilli(ms)), nil
+	}
+	if at, err := time.Parse(time.RFC3339, text); err == nil {
+		return KeyPrefix(at), nil
+	}
+	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
+		return KeyPrefix(time.UnixMilli(now).Add(-ago)), nil
+	}
+	if isKey(text) {
+		return text, nil
+	}
+	return "", errcode.Fail(errcode.BadParameter, "%s=%s: want a time as 2026-01-31T12:00:00Z, Unix milliseconds, a span before now as 24h, or the _key of an entry", name, errcode.Quote(text))
+}
+
+// Read returns the newest entries that match, oldest first. It calls stop before each entry and ends if that returns an error.
 func Read(v *fabric.View, q Query, stop func() error) ([]value.Value, error) {
 	var out []value.Value
 	var failed error

@@ -10,129 +10,130 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Bounds of the log.
 const (
-	Burst      = 1000             // entries of different refusals at once
-	Refill     = 10               // and for each minute after that
-	waiting    = 10_000           // entries in memory
-	batch      = 256              // entries of one commit
-	again      = 5 * time.Second  // after a failure
-	writeTime  = 10 * time.Second // of one commit
-	closeTime  = 2 * time.Second  // for what is left at the end
-	minute     = int64(60_000)
-	writeRetry = 2 // a commit that finds no collection makes it and is done once more
+	Burst         = 1000             // distinct refusals that are logged at once
+	Refill        = 10               // further ones per minute
+	maxQueued     = 10_000           // entries in memory
+	maxBatch      = 256              // entries per commit
+	retryDelay    = 5 * time.Second  // after a failed commit
+	writeTimeout  = 10 * time.Second // per commit
+	closeTimeout  = 2 * time.Second  // for the entries that are queued at Close
+	minute        = int64(60_000)
+	writeAttempts = 2 // the first attempt may have to create the collection
 )
 
-// Config is what a log needs.
+// Config holds the dependencies of a Log.
 type Config struct {
-	Clock    env.Clock
-	Location string
-	Keep     time.Duration // of an entry
+	Clock     env.Clock
+	Location  string
+	Retention time.Duration // the retention of entries
 	// System finds the fabric that has the log of a tenant.
 	System func(tenant string) (*fabric.Fabric, error)
-	// Report says that entries cannot be written, and how many were lost.
+	// Report is called when entries cannot be written or were lost.
 	Report func(lost uint64, err error)
 }
 
-// Counters say what became of the entries.
+// Counters are the metrics of a Log.
 type Counters struct {
 	Written, Lost uint64 // entries
-	Failed        uint64 // tries to write some
-	Commits       uint64 // of the log to its fabrics
+	Failed        uint64 // failed commits
+	Commits       uint64 // successful commits
 }
 
-// Log takes entries and writes them. It may be used from many goroutines.
+// Log queues entries and writes them in the background. It is safe for concurrent use.
 type Log struct {
 	cfg                   Config
-	start                 string // tells the keys of this process from those of others
+	start                 string // makes the keys of this process unique
 	written, failed, lost atomic.Uint64
 	commits               atomic.Uint64
 
-	mu        sync.Mutex
-	queue     []*record         // to be written
-	open      map[Entry]*record // that more of this minute may be counted in
-	minute    int64             // of those
-	refusal   int               // entries that there may still be of different refusals
-	number    uint64
-	running   bool
-	closed    bool
-	away      map[string]time.Duration // tenants whose entries cannot be written now, and when that is tried again
-	aside     int                      // entries of theirs in the queue: the others have room of their own
-	unwritten chan struct{}            // closed when the queue is empty; nil while it is
-	wake      chan struct{}
-	closing   chan struct{}
-	ctx       context.Context // of the commits
-	cancel    context.CancelFunc
-	writer    sync.WaitGroup
+	mu            sync.Mutex
+	queue         []*record         // not written yet
+	counting      map[Entry]*record // entries of this minute in which repeats are counted
+	minute        int64             // the minute of those entries
+	refusalBudget int               // how many more distinct refusals may be logged
+	number        uint64
+	running       bool
+	closed        bool
+	failing       map[string]time.Duration // tenants whose last commit failed, with the time of the retry
+	failingQueued int                      // queued entries of those tenants, which have a limit of their own
+	unwritten     chan struct{}            // closed when the queue becomes empty; nil while it is empty
+	wake          chan struct{}
+	closing       chan struct{}
+	ctx           context.Context // ends the commits
+	cancel        context.CancelFunc
+	writer        sync.WaitGroup
 
-	told       uint64 // lost entries that were reported; the writer's
-	toldMinute int64
+	reported       uint64 // lost entries that were reported; only the writer uses it
+	reportedMinute int64
 }
 
-// record is an entry with what its document has besides.
+// record is an entry with its key, times and count.
 type record struct {
 	Entry
 	key      string
 	at, last int64 // Unix milliseconds
 	count    int64
-	stale    bool // more was counted in since it was queued
+	stale    bool // the count has grown since the record was queued
 }
 
 // New makes a log. Close ends it.
 func New(cfg Config) *Log {
-	l := &Log{cfg: cfg, start: strconv.FormatInt(cfg.Clock.WallMs(), 36), open: map[Entry]*record{}, away: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / minute, refusal: Burst,
+	l := &Log{cfg: cfg, start: strconv.FormatInt(cfg.Clock.WallMs(), 36), counting: map[Entry]*record{}, failing: map[string]time.Duration{}, minute: cfg.Clock.WallMs() / minute, refusalBudget: Burst,
 		wake: make(chan struct{}, 1), closing: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
-// Counters tells what became of the entries so far.
+// Counters returns the current metrics.
 func (l *Log) Counters() Counters {
 	return Counters{Written: l.written.Load(), Failed: l.failed.Load(), Lost: l.lost.Load(), Commits: l.commits.Load()}
 }
 
-// Note takes an entry.
-func (l *Log) Note(e Entry) {
+// Record queues an entry. It does not wait for the disk.
+func (l *Log) Record(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.cfg.Clock.WallMs()
-	l.turn(now)
-	e = e.trimmed()
-	e.Together = e.Together || e.refused()
-	if r := l.open[e]; e.Together && r != nil {
+	l.advanceMinute(now)
+	e = e.truncated()
+	e.Coalesce = e.Coalesce || e.refused()
+	if r := l.counting[e]; e.Coalesce && r != nil {
 		r.count, r.last, r.stale = r.count+1, now, true
 		return
 	}
-	if e.refused() && l.refusal <= 0 {
-		e = Entry{Status: e.Status, Together: true}
-		if r := l.open[e]; r != nil {
+	if e.refused() && l.refusalBudget <= 0 {
+		e = Entry{Status: e.Status, Coalesce: true}
+		if r := l.counting[e]; r != nil {
 			r.count, r.last, r.stale = r.count+1, now, true
 			return
 		}
 	} else if e.refused() {
-		l.refusal--
+		l.refusalBudget--
 	}
-	_, away := l.away[e.home()]
-	if l.closed || away && l.aside >= waiting || !away && len(l.queue)-l.aside >= waiting {
+	_, failing := l.failing[e.logTenant()]
+	if l.closed || failing && l.failingQueued >= maxQueued || !failing && len(l.queue)-l.failingQueued >= maxQueued {
 		l.lost.Add(1)
 		return
 	}
-	if away {
-		l.aside++
+	if failing {
+		l.failingQueued++
 	}
 	l.number++
 	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", now, l.cfg.Location, l.start, l.number), at: now, last: now, count: 1}
-	if l.queue = append(l.queue, r); e.Together {
-		l.open[e] = r
+	if l.queue = append(l.queue, r); e.Coalesce {
+		l.counting[e] = r
 	}
-	l.work()
+	l.wakeWriter()
 }
 
-// work sees to it that the queue is written.
-func (l *Log) work() {
+// wakeWriter starts or wakes the writer if the queue is not empty.
+func (l *Log) wakeWriter() {
 	if len(l.queue) == 0 {
 		return
 	}
@@ -149,11 +150,11 @@ func (l *Log) work() {
 	}
 }
 
-// Flush waits until all that was noted is written, with the counts of now, or the context ends.
+// Flush waits until all entries are written with their current counts, or until the context ends.
 func (l *Log) Flush(ctx context.Context) {
 	l.mu.Lock()
-	l.settle()
-	l.work()
+	l.queueStale()
+	l.wakeWriter()
 	wait := l.unwritten
 	l.mu.Unlock()
 	if wait != nil {
@@ -164,21 +165,21 @@ func (l *Log) Flush(ctx context.Context) {
 	}
 }
 
-// turn ends the counting of a minute that is over: what was counted is written.
-func (l *Log) turn(now int64) {
+// advanceMinute starts a new minute if the current one is over, and queues the final counts of the old one.
+func (l *Log) advanceMinute(now int64) {
 	if now/minute == l.minute {
 		return
 	}
 	passed := min(max(now/minute-l.minute, 0), Burst)
-	l.refusal = min(Burst, l.refusal+int(passed)*Refill)
+	l.refusalBudget = min(Burst, l.refusalBudget+int(passed)*Refill)
 	l.minute = now / minute
-	l.settle()
-	clear(l.open)
+	l.queueStale()
+	clear(l.counting)
 }
 
-// settle queues the entries in which more was counted since they were written.
-func (l *Log) settle() {
-	for _, r := range l.open {
+// queueStale queues the records whose count has grown since they were written.
+func (l *Log) queueStale() {
+	for _, r := range l.counting {
 		if r.stale {
 			r.stale = false
 			l.queue = append(l.queue, r)
@@ -186,7 +187,7 @@ func (l *Log) settle() {
 	}
 }
 
-// Close writes what is left, for as long as closeTime. What comes later is lost, and counted.
+// Close writes the queued entries, for at most closeTimeout. Later entries are counted as lost.
 func (l *Log) Close() {
 	l.mu.Lock()
 	if l.closed {
@@ -195,40 +196,40 @@ func (l *Log) Close() {
 	}
 	l.closed = true
 	close(l.closing)
-	l.settle()
-	l.work()
+	l.queueStale()
+	l.wakeWriter()
 	l.mu.Unlock()
 	ended := make(chan struct{})
 	go func() { l.writer.Wait(); close(ended) }()
-	late := l.cfg.Clock.Timer(closeTime)
-	defer late.Stop()
+	timeout := l.cfg.Clock.Timer(closeTimeout)
+	defer timeout.Stop()
 	select {
 	case <-ended:
-	case <-late.C():
+	case <-timeout.C():
 	}
 	l.cancel()
 	<-ended
 }
 
-// write writes entries until there are none, and none that may be counted in.
+// write is the writer's goroutine. It ends when the queue is empty and no count can grow.
 func (l *Log) write() {
 	for {
 		list, wait := l.next()
 		if len(list) == 0 && wait == 0 {
-			l.tell(nil, true)
+			l.report(nil, true)
 			return
 		}
 		if len(list) > 0 {
 			err := l.store(list)
 			if err == nil {
 				l.written.Add(uint64(len(list)))
-				l.back(list[0].home())
-				l.tell(nil, false)
+				l.markRecovered(list[0].logTenant())
+				l.report(nil, false)
 				continue
 			}
 			l.failed.Add(1)
-			l.giveBack(list)
-			l.tell(err, false)
+			l.requeue(list)
+			l.report(err, false)
 			continue
 		}
 		timer := l.cfg.Clock.Timer(wait)
@@ -241,41 +242,41 @@ func (l *Log) write() {
 	}
 }
 
-// tell reports that entries cannot be written, or that some were lost: once a minute, and at the end.
-func (l *Log) tell(err error, end bool) {
+// report reports failed commits and lost entries, at most once a minute and at the end.
+func (l *Log) report(err error, end bool) {
 	lost, now := l.lost.Load(), l.cfg.Clock.WallMs()/minute
-	if err == nil && lost == l.told || now == l.toldMinute && !end {
+	if err == nil && lost == l.reported || now == l.reportedMinute && !end {
 		return
 	}
 	l.cfg.Report(lost, err)
-	l.told, l.toldMinute = lost, now
+	l.reported, l.reportedMinute = lost, now
 }
 
-// next takes the entries of the next commit, all of one tenant. Without any it says how long to wait: for the end of the present
-// minute, or until a fabric that is away is tried again. It ends the writer when there is nothing to wait for.
+// next takes the entries of the next commit, which all belong to one tenant. If there are none, it returns how long to wait: until the minute
+// ends or a retry is due. A wait of zero ends the writer.
 func (l *Log) next() (list []record, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, mono := l.cfg.Clock.WallMs(), l.cfg.Clock.Monotonic()
-	l.turn(now)
-	if len(l.open) > 0 && !l.closed {
+	l.advanceMinute(now)
+	if len(l.counting) > 0 && !l.closed {
 		wait = time.Duration(minute-now%minute) * time.Millisecond
 	}
 	l.queue = slices.DeleteFunc(l.queue, func(r *record) bool {
-		if rest := l.away[r.home()] - mono; rest > 0 && !l.closed {
+		if rest := l.failing[r.logTenant()] - mono; rest > 0 && !l.closed {
 			if wait == 0 || rest < wait {
 				wait = rest
 			}
 			return false
 		}
-		if len(list) == batch || len(list) > 0 && r.home() != list[0].home() {
+		if len(list) == maxBatch || len(list) > 0 && r.logTenant() != list[0].logTenant() {
 			return false
 		}
 		r.stale = false
 		list = append(list, *r)
 		return true
 	})
-	l.count()
+	l.countFailing()
 	if len(list) > 0 {
 		return list, 0
 	}
@@ -287,15 +288,14 @@ func (l *Log) next() (list []record, wait time.Duration) {
 	return nil, wait
 }
 
-// giveBack puts entries that could not be written in front of the others, to be tried again later. At the end, when that is no use,
-// all of their tenant are lost.
-func (l *Log) giveBack(list []record) {
+// requeue puts the entries of a failed commit at the front of the queue. After Close it counts all entries of their tenant as lost instead.
+func (l *Log) requeue(list []record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	home := list[0].home()
+	tenant := list[0].logTenant()
 	if l.closed {
 		before := len(l.queue)
-		l.queue = slices.DeleteFunc(l.queue, func(r *record) bool { return r.home() == home })
+		l.queue = slices.DeleteFunc(l.queue, func(r *record) bool { return r.logTenant() == tenant })
 		l.lost.Add(uint64(len(list) + before - len(l.queue)))
 		return
 	}
@@ -304,39 +304,39 @@ func (l *Log) giveBack(list []record) {
 		front[i] = &list[i]
 	}
 	l.queue = append(front, l.queue...)
-	l.away[home] = l.cfg.Clock.Monotonic() + again
-	l.count()
+	l.failing[tenant] = l.cfg.Clock.Monotonic() + retryDelay
+	l.countFailing()
 }
 
-// count finds out how many entries are aside.
-func (l *Log) count() {
-	l.aside = 0
-	for i := 0; i < len(l.queue) && len(l.away) > 0; i++ {
-		if _, away := l.away[l.queue[i].home()]; away {
-			l.aside++
+// countFailing recounts the queued entries of failing tenants.
+func (l *Log) countFailing() {
+	l.failingQueued = 0
+	for i := 0; i < len(l.queue) && len(l.failing) > 0; i++ {
+		if _, failing := l.failing[l.queue[i].logTenant()]; failing {
+			l.failingQueued++
 		}
 	}
 }
 
-// back notes that the entries of a tenant can be written.
-func (l *Log) back(home string) {
+// markRecovered records that a tenant's commit has succeeded.
+func (l *Log) markRecovered(tenant string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.away, home)
+	delete(l.failing, tenant)
 }
 
 // store commits entries.
 func (l *Log) store(list []record) error {
-	f, err := l.cfg.System(list[0].home())
+	f, err := l.cfg.System(list[0].logTenant())
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, writeTime)
+	ctx, cancel := context.WithTimeout(l.ctx, writeTimeout)
 	defer cancel()
 	writes := make([]fabric.Write, len(list))
-	for range writeRetry {
+	for range writeAttempts {
 		for i := range list {
-			writes[i] = fabric.NewWrite(fabric.Upsert, Collection, list[i].key, list[i].document(l.cfg.Location, l.cfg.Keep))
+			writes[i] = fabric.NewWrite(fabric.Upsert, Collection, list[i].key, list[i].document(l.cfg.Location, l.cfg.Retention))
 		}
 		if _, err = f.Commit(ctx, fabric.Transaction{Writes: writes}); err == nil {
 			l.commits.Add(1)
@@ -344,13 +344,10 @@ func (l *Log) store(list []record) error {
 		if fabric.CodeOf(err) != fabric.CollectionNotFound {
 			return err
 		}
-		_, err = f.CreateCollection(ctx, fabric.CollectionSpec{Name: Collection, Type: fabric.DocumentCollection, Model: "DOC", System: true, Expires: true}, nil)
-		if err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+		if err = reserved.Ensure(ctx, f, Collection); err != nil {
 			return fmt.Errorf("collection %s: %w", Collection, err)
 		}
-		if err == nil {
-			l.commits.Add(1)
-		}
+		l.commits.Add(1)
 	}
 	return err
 }

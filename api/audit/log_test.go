@@ -36,7 +36,7 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	w := &world{fabric: f}
-	w.Log = New(Config{Clock: e.Clock, Location: "fra", Keep: time.Hour, Report: func(uint64, error) { w.reports.Add(1) }, System: func(string) (*fabric.Fabric, error) {
+	w.Log = New(Config{Clock: e.Clock, Location: "fra", Retention: time.Hour, Report: func(uint64, error) { w.reports.Add(1) }, System: func(string) (*fabric.Fabric, error) {
 		if w.away.Load() {
 			return nil, errAway
 		}
@@ -79,7 +79,7 @@ func TestFlood(t *testing.T) {
 		const minutes, each = 5, 3000
 		for range minutes {
 			for i := range each {
-				w.Note(Entry{Status: 401, Operation: "getDocument", Address: fmt.Sprintf("10.0.%d.%d", i/250, i%250)})
+				w.Record(Entry{Status: 401, Operation: "getDocument", Address: fmt.Sprintf("10.0.%d.%d", i/250, i%250)})
 			}
 			w.Flush(t.Context())
 			time.Sleep(time.Minute)
@@ -101,21 +101,21 @@ func TestUnwritten(t *testing.T) {
 		w := newWorld(t)
 		defer w.end(t)
 		w.away.Store(true)
-		for i := range waiting + 300 {
-			w.Note(Entry{Status: 200, Operation: "createUser", Name: fmt.Sprint(i)})
+		for i := range maxQueued + 300 {
+			w.Record(Entry{Status: 200, Operation: "createUser", Name: fmt.Sprint(i)})
 		}
 		time.Sleep(30 * time.Minute)
 		if n := w.reports.Load(); n < 25 || n > 32 {
 			t.Errorf("%d reports in half an hour", n)
 		}
 		w.away.Store(false)
-		time.Sleep(again)
+		time.Sleep(retryDelay)
 		list, c := w.read(t), w.Counters()
-		if uint64(len(list)) != c.Written || c.Lost == 0 || c.Failed == 0 || len(list)+int(c.Lost) != waiting+300 {
+		if uint64(len(list)) != c.Written || c.Lost == 0 || c.Failed == 0 || len(list)+int(c.Lost) != maxQueued+300 {
 			t.Errorf("%d entries, %+v", len(list), c)
 		}
 		for i, e := range list {
-			if name, _ := e.Get("name"); name.Str() != fmt.Sprint(i) && i < waiting {
+			if name, _ := e.Get("name"); name.Str() != fmt.Sprint(i) && i < maxQueued {
 				t.Fatalf("entry %d is %s", i, e)
 			}
 		}
@@ -128,20 +128,20 @@ func TestClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for range 5 {
-			w.Note(Entry{Status: 403, User: "ann"})
+			w.Record(Entry{Status: 403, User: "ann"})
 		}
 		w.Close()
 		if list := w.read(t); len(list) != 1 || count(list[0]) != 5 {
 			t.Errorf("left: %v", list)
 		}
-		w.Note(Entry{Status: 200})
+		w.Record(Entry{Status: 200})
 		if c := w.Counters(); c.Lost != 1 {
 			t.Errorf("after the end: %+v", c)
 		}
 		w.end(t)
 		w = newWorld(t)
 		w.away.Store(true)
-		w.Note(Entry{Status: 200})
+		w.Record(Entry{Status: 200})
 		w.end(t)
 		if c := w.Counters(); c.Lost != 1 || w.reports.Load() == 0 {
 			t.Errorf("away at the end: %+v, %d reports", c, w.reports.Load())
@@ -158,7 +158,7 @@ func TestAge(t *testing.T) {
 		if list := w.read(t); len(list) != 0 {
 			t.Errorf("at first: %v", list)
 		}
-		w.Note(Entry{Status: 200, Operation: "signIn", Together: true})
+		w.Record(Entry{Status: 200, Operation: "signIn", Coalesce: true})
 		if list := w.read(t); len(list) != 1 {
 			t.Errorf("after one: %v", list)
 		}
@@ -188,20 +188,20 @@ func TestOneTenantAway(t *testing.T) {
 			}
 			return find(tenant)
 		}
-		for range waiting {
-			w.Note(Entry{Tenant: "full", Status: 200})
+		for range maxQueued {
+			w.Record(Entry{Tenant: "full", Status: 200})
 		}
 		time.Sleep(time.Second)
-		for range waiting {
-			w.Note(Entry{Tenant: "full", Status: 200})
+		for range maxQueued {
+			w.Record(Entry{Tenant: "full", Status: 200})
 		}
-		w.Note(Entry{Tenant: "other", Status: 200, Operation: "createUser"})
+		w.Record(Entry{Tenant: "other", Status: 200, Operation: "createUser"})
 		time.Sleep(time.Second)
 		if c := w.Counters(); c.Written != 1 {
 			t.Errorf("while one tenant is away: %+v", c)
 		}
-		w.Note(Entry{Tenant: "full", Status: 200})
-		w.Note(Entry{Tenant: "other", Status: 200, Operation: "removeUser"})
+		w.Record(Entry{Tenant: "full", Status: 200})
+		w.Record(Entry{Tenant: "other", Status: 200, Operation: "removeUser"})
 		w.Close()
 		if c := w.Counters(); c.Written != 2 {
 			t.Errorf("at the end: %+v", c)

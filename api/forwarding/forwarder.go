@@ -17,24 +17,28 @@ import (
 )
 
 const (
-	// grace is how long after the start of a copy requests wait for it. A small fabric arrives in that time, and nothing is forwarded.
+	// grace is how long requests wait for a copy after it starts. A small fabric
+	// arrives in that time, so nothing is forwarded.
 	grace = 2 * time.Second
-	// switchLag is how far the local copy may be behind the forwarded replies at the switch. Under steady writes it never has them all.
+	// switchLag is how far the local copy may lag behind the forwarded replies
+	// when it takes over. Under steady writes it never catches up completely.
 	switchLag = time.Second
 
-	keyLife   = 10 * time.Minute // as long as a holder remembers an idempotency key
+	keyTTL    = 10 * time.Minute // as long as a holder remembers an idempotency key
 	leaseLife = time.Hour        // the default limit for cursors and transactions
 	maxPins   = 1 << 20
 )
 
-// Config is what the node gives.
+// Config holds the dependencies of a Forwarder.
 type Config struct {
 	ID             string // of the fabric
 	Fabric, System *fabric.Fabric
 	Clock          env.Clock
-	// Holders lists the fabric's other locations that are up, the nearest first.
+	// Holders lists the other locations that have the fabric and are up, nearest
+	// first.
 	Holders func() []mesh.Peer
-	// Call makes a call of Method. An error that wraps mesh.ErrUnsent says that the holder has not received it.
+	// Call invokes Method at a holder. An error that wraps mesh.ErrUnsent means
+	// that the holder did not receive the call.
 	Call func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error)
 	// Go runs work in the background.
 	Go func(work func(context.Context))
@@ -46,11 +50,11 @@ type Forwarder struct {
 	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
 
 	mu        sync.Mutex
-	began     time.Duration // monotonic, as all times here
+	began     time.Duration // monotonic, like all times here
 	installed chan struct{} // closed when the snapshot is in place
-	local     bool          // the switch has happened
-	answered  clock.Vector  // covers all forwarded replies; nil once the local copy does
-	mark      clock.Vector  // answered as it was at markedAt
+	local     bool          // requests have switched to the local copy
+	answered  clock.Vector  // covers all forwarded replies; nil once the local copy covers them
+	mark      clock.Vector  // the value of answered at markedAt
 	markedAt  time.Duration
 	pins      map[uint64]pin // by the hash of a lease or an idempotency key
 	sweptAt   time.Duration
@@ -83,7 +87,8 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// Restart tells that a new copy of the fabric begins now. What holders have answered so far still binds later requests.
+// Restart records that a new copy of the fabric begins. Later requests must
+// still see what holders have returned so far.
 func (f *Forwarder) Restart() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,7 +100,7 @@ func (f *Forwarder) Restart() {
 	f.idle.Store(false)
 }
 
-// Installed tells that the snapshot is in place, and the fabric takes writes.
+// Installed records that the snapshot is in place and the fabric accepts writes.
 func (f *Forwarder) Installed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -104,10 +109,10 @@ func (f *Forwarder) Installed() {
 	}
 }
 
-// Idle says that every request runs here without waiting. It is cheap, and true for a nil f.
+// Idle reports whether every request runs here without waiting. It is cheap, and true for a nil f.
 func (f *Forwarder) Idle() bool { return f == nil || f.idle.Load() }
 
-// Local says that the local copy serves new requests. It is true for a nil f.
+// Local reports whether the local copy serves new requests. It is true for a nil f.
 func (f *Forwarder) Local() bool {
 	if f.Idle() {
 		return true
@@ -117,13 +122,13 @@ func (f *Forwarder) Local() bool {
 	return f.trySwitch()
 }
 
-// Remote says whether a request has to run at a holder. Early in the copy it waits for the copy, until ctx ends at most.
+// Remote reports whether a request must run at a holder. Early in the copy it first waits for the copy, at most until ctx ends.
 func (f *Forwarder) Remote(ctx context.Context, a Affinity) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if left, installed := f.began+grace-f.cfg.Clock.Monotonic(), f.installed; left > 0 && !f.isInstalled() {
+	if remaining, installed := f.began+grace-f.cfg.Clock.Monotonic(), f.installed; remaining > 0 && !f.isInstalled() {
 		f.mu.Unlock()
-		timer := f.cfg.Clock.Timer(left)
+		timer := f.cfg.Clock.Timer(remaining)
 		select {
 		case <-installed:
 		case <-timer.C():
@@ -137,7 +142,7 @@ func (f *Forwarder) Remote(ctx context.Context, a Affinity) bool {
 	return !local || pinned
 }
 
-// AwaitAnswered waits until the local copy has all that forwarded replies have shown. A request does so before it runs here.
+// AwaitAnswered waits until the local copy has everything that forwarded replies have shown. A request calls it before it runs here.
 func (f *Forwarder) AwaitAnswered(ctx context.Context) error {
 	f.mu.Lock()
 	answered := f.answered
@@ -145,7 +150,7 @@ func (f *Forwarder) AwaitAnswered(ctx context.Context) error {
 	return f.cfg.Fabric.Await(ctx, answered)
 }
 
-// trySwitch switches to the local copy when that has caught up, and tells whether it serves. It needs the lock.
+// trySwitch switches to the local copy if that has caught up, and reports whether it serves. The caller holds the lock.
 func (f *Forwarder) trySwitch() bool {
 	now := f.cfg.Clock.Monotonic()
 	if now-f.sweptAt > time.Minute {
@@ -169,7 +174,7 @@ func (f *Forwarder) trySwitch() bool {
 	return f.local
 }
 
-// isInstalled says that the snapshot is in place. It needs the lock.
+// isInstalled reports whether the snapshot is in place. The caller holds the lock.
 func (f *Forwarder) isInstalled() bool {
 	select {
 	case <-f.installed:
@@ -179,14 +184,14 @@ func (f *Forwarder) isInstalled() bool {
 	}
 }
 
-// covers is Await without the wait. Unlike a comparison of vectors it passes over entries that were lost with an evicted location.
+// covers is Await without the wait. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
 func (f *Forwarder) covers(v clock.Vector) bool {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	return f.cfg.Fabric.Await(ended, v) == nil
 }
 
-// pinned finds the holder that a request is bound to. It needs the lock.
+// pinned finds the holder that a request is bound to. The caller holds the lock.
 func (f *Forwarder) pinned(a Affinity) (mesh.Peer, bool) {
 	if p, ok := f.pins[leaseHash(a.Lease)]; ok && a.Lease != "" {
 		return p.holder, true
@@ -195,7 +200,7 @@ func (f *Forwarder) pinned(a Affinity) (mesh.Peer, bool) {
 	return p.holder, ok && a.Key != ""
 }
 
-// pin binds a hash to a holder. It needs the lock.
+// pin binds a hash to a holder. The caller holds the lock.
 func (f *Forwarder) pin(hash uint64, holder mesh.Peer, life time.Duration) {
 	f.pins[hash] = pin{holder: holder, until: f.cfg.Clock.Monotonic() + life}
 	f.idle.Store(false)
@@ -203,10 +208,9 @@ func (f *Forwarder) pin(hash uint64, holder mesh.Peer, life time.Duration) {
 
 var errPinsFull = errors.New("too many idempotency keys were forwarded in the last ten minutes")
 
-// claim binds the idempotency key of a request to a holder before it is sent, so that a concurrent repeat goes the same way. It gives the
-// holder that the request is bound to, and whether that was so before. After the switch an unbound request gets ErrLocal, because its
-// repeat may already have run here.
-func (f *Forwarder) claim(a Affinity, wanted mesh.Peer) (holder mesh.Peer, before bool, err error) {
+// bindKey binds the idempotency key of a request to a holder before it is sent, so that a concurrent retry goes to the same one. It returns the
+// holder and whether the key was bound before. After the switch an unbound request gets ErrLocal, because its retry may already have run here.
+func (f *Forwarder) bindKey(a Affinity, wanted mesh.Peer) (holder mesh.Peer, wasBound bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p, ok := f.pins[keyHash(a.Key)]; ok {
@@ -223,13 +227,13 @@ func (f *Forwarder) claim(a Affinity, wanted mesh.Peer) (holder mesh.Peer, befor
 		return wanted, false, errPinsFull
 	}
 	if a.Key != "" {
-		f.pin(keyHash(a.Key), wanted, keyLife)
+		f.pin(keyHash(a.Key), wanted, keyTTL)
 	}
 	return wanted, false, nil
 }
 
-// release drops the claim on a request that the holder did not run. It returns false if the holder may have run a retry of it.
-func (f *Forwarder) release(a Affinity) bool {
+// unbindKey unbinds the key of a request that the holder did not run. It returns false if the holder may have run a retry of it.
+func (f *Forwarder) unbindKey(a Affinity) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.pins[keyHash(a.Key)].repeated {
@@ -239,22 +243,23 @@ func (f *Forwarder) release(a Affinity) bool {
 	return true
 }
 
-// keepKey renews the claim of a request that a holder may have run: the holder remembers the key from the commit on.
-func (f *Forwarder) keepKey(a Affinity, holder mesh.Peer) {
+// renewKey extends the binding of a request that a holder may have run, because
+// the holder's memory of the key starts at the commit.
+func (f *Forwarder) renewKey(a Affinity, holder mesh.Peer) {
 	if a.Key == "" {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if p, ok := f.pins[keyHash(a.Key)]; ok {
-		p.until = f.cfg.Clock.Monotonic() + keyLife
+		p.until = f.cfg.Clock.Monotonic() + keyTTL
 		f.pins[keyHash(a.Key)] = p
-	} else if a.Lease == "" { // the claim has expired while the request ran
-		f.pin(keyHash(a.Key), holder, keyLife)
+	} else if a.Lease == "" { // the binding expired while the request ran
+		f.pin(keyHash(a.Key), holder, keyTTL)
 	}
 }
 
-// record notes what a reply has shown and opened, before the client gets it.
+// record stores what a reply has shown and opened, before the client gets it.
 func (f *Forwarder) record(holder mesh.Peer, a Affinity, reply *Reply) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

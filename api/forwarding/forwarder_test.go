@@ -109,7 +109,7 @@ func TestWriteInDoubtStaysWithItsHolder(t *testing.T) {
 	if asked, err := r.send(a, false); asked != "near" || err == nil || errors.Is(err, ErrLocal) {
 		t.Errorf("the repeat went to %q: %v", asked, err)
 	}
-	r.clock.now += keyLife + time.Minute
+	r.clock.now += keyTTL + time.Minute
 	if r.Remote(t.Context(), Affinity{}) || !r.Idle() {
 		t.Error("the key is never forgotten")
 	}
@@ -242,7 +242,7 @@ func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
 	}
 	r.Installed()
 	r.fails["near"] = mesh.ErrUnsent
-	r.clock.now += keyLife - time.Minute
+	r.clock.now += keyTTL - time.Minute
 	if _, err := r.send(a, false); err == nil || errors.Is(err, ErrLocal) {
 		t.Fatalf("a repeat within the key's life: %v", err)
 	}
@@ -259,14 +259,14 @@ func TestKeyOfASlowWriteLastsFromItsReply(t *testing.T) {
 		r, a := newRig(t), Affinity{Key: "k"}
 		r.fails["near"] = failure
 		r.cfg.Call = func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
-			r.clock.now += keyLife / 2
+			r.clock.now += keyTTL / 2
 			return r.call(ctx, to, body)
 		}
 		if _, err := r.send(a, false); err != nil && !errors.Is(err, ErrInDoubt) {
 			t.Fatal(err)
 		}
 		r.Installed()
-		r.clock.now += keyLife - time.Minute
+		r.clock.now += keyTTL - time.Minute
 		if r.Local(); !r.Remote(t.Context(), a) {
 			t.Errorf("after %v: the repeat runs here, while the holder remembers the key", failure)
 		}

@@ -9,20 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Codes of refusals that say that the holder has not run the request.
+// These error codes mean that the holder has not run the request.
 const (
 	codeDeclined = "declined"
-	codeUnknown  = "unknown-method" // of earlier versions
+	codeUnknown  = "unknown-method" // sent by earlier versions
 )
 
-// holderWait is how long a holder waits for entries that the caller has seen, before it lets the caller try another holder.
+// holderWait is how long a holder (a location that has the fabric) waits for
+// entries that the caller has seen, before it lets the caller try another
+// holder.
 const holderWait = 2 * time.Second
 
-// Holder is a location as it answers forwarded requests.
+// Holder answers forwarded requests at a location that has the fabric.
 type Holder struct {
-	// Find gives a fabric that this location serves from its own copy, and the system fabric; nil for any other.
-	Find func(id string) (held, system *fabric.Fabric)
-	// Serve runs a request. It gives nil, and has done nothing, when the location is shutting down.
+	// Find returns a fabric that this location serves from its own copy, and the system fabric. It returns nil for any other.
+	Find func(id string) (local, system *fabric.Fabric)
+	// Serve runs a request. It returns nil without effect when the location is shutting down.
 	Serve func(context.Context, *Request) *Reply
 }
 
@@ -32,30 +34,30 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	if err := decode(body, &c); err != nil {
 		return nil, decline("the call is malformed: %v", err)
 	}
-	held, system := h.Find(c.Fabric)
-	if held == nil {
+	local, system := h.Find(c.Fabric)
+	if local == nil {
 		return nil, decline("it has no complete copy")
 	}
-	within, cancel := context.WithTimeout(ctx, holderWait)
+	waitCtx, cancel := context.WithTimeout(ctx, holderWait)
 	defer cancel()
-	if system.Await(within, c.System) != nil || held.Await(within, c.Seen) != nil {
+	if system.Await(waitCtx, c.System) != nil || local.Await(waitCtx, c.Seen) != nil {
 		return nil, decline("it lacks entries that %s has seen", from)
 	}
-	_, members := held.Known()
+	_, members := local.Known()
 	if _, member := members.ByName(from); !member {
 		return nil, decline("it does not know %s as a member", from)
 	}
 	if c.Request == nil {
 		return encode(&Reply{})
 	}
-	if !c.Request.ReadOnly && held.WritesRefused() != nil {
+	if !c.Request.ReadOnly && local.WritesRefused() != nil {
 		return nil, decline("it takes no writes")
 	}
 	reply := h.Serve(ctx, c.Request)
 	if reply == nil {
 		return nil, decline("it is shutting down")
 	}
-	reply.Seen = reply.Seen.Max(held.Seen())
+	reply.Seen = reply.Seen.Max(local.Seen())
 	return encode(reply)
 }
 

@@ -7,25 +7,25 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Method names the call between locations. Earlier versions refuse it as unknown.
+// Method is the name of the mesh call that carries a forwarded request. Earlier versions refuse it as unknown.
 const Method = "forward"
 
 // Limits of bodies in bytes. Both ends keep a body in memory whole.
 const (
 	MaxRequest = 16 << 20
-	MaxReply   = 32 << 20 // a batch of a cursor fits
+	MaxReply   = 32 << 20 // large enough for one batch of a query cursor
 )
 
 // Request is an HTTP request as the client sent it.
 type Request struct {
 	Method, Target string
-	Host, Remote   string // the name that the client has called, and its address
+	Host, Remote   string // the Host header, and the client's address
 	Header         map[string][]string
 	Body           []byte
 	ReadOnly       bool // it changes nothing, so a second holder may run it again
 }
 
-// Reply is the holder's answer.
+// Reply is the answer of the holder, the member with a complete copy that ran the request.
 type Reply struct {
 	Status int
 	Header map[string][]string
@@ -36,10 +36,10 @@ type Reply struct {
 
 // call is what a holder receives.
 type call struct {
-	Fabric  string       // its id
+	Fabric  string       // the fabric's id
 	Request *Request     // nil only asks whether the holder would serve
-	Seen    clock.Vector // what the holder must have applied of the fabric
-	System  clock.Vector // and of the system fabric: users and rights that were changed at the caller
+	Seen    clock.Vector // the holder must have applied the fabric up to this vector
+	System  clock.Vector // likewise for the system fabric, so that the holder knows of changes to users and rights
 }
 
 // Messages are in gob, which keeps text that is not UTF-8 and skips fields that a later version adds.

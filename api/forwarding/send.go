@@ -8,20 +8,22 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
 const (
-	listLife     = time.Second // of the cached list of holders; one that has failed is not asked again for as long
+	listLife     = time.Second // how long the list of holders is cached, and a failed holder is skipped
 	probeTimeout = 5 * time.Second
 )
 
-// Errors of Forward. Any other one says that no holder has run the request.
+// Errors of Forward. Any other error means that no holder (a location that has
+// the whole fabric) has run the request.
 var (
-	// ErrInDoubt says that a holder may have run a request that changes something.
+	// ErrInDoubt means that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
-	// ErrLocal says that the request is to run here after all: the switch has happened, or the snapshot is in place and no holder answers.
+	// ErrLocal means that the request must run at this location after all:
+	// requests have switched to the local copy, or the snapshot is in place and
+	// no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
 )
 
@@ -36,20 +38,20 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (*Reply
 	}
 	failure := errors.New("no other location that holds it answers")
 	for _, wanted := range holders {
-		holder, pinned, err := f.claim(a, wanted)
+		holder, pinned, err := f.bindKey(a, wanted)
 		if err != nil {
 			return nil, err
 		}
-		reply, err := f.ask(ctx, holder, r)
+		reply, err := f.callHolder(ctx, holder, r)
 		switch {
 		case err == nil:
-			f.keepKey(a, holder)
+			f.renewKey(a, holder)
 			f.record(holder, a, reply)
 			return reply, nil
 		case !r.ReadOnly && !unserved(err):
-			f.keepKey(a, holder)
+			f.renewKey(a, holder)
 			return nil, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
-		case pinned || !f.release(a):
+		case pinned || !f.unbindKey(a):
 			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, reason(err))
 		}
 		failure = fmt.Errorf("%s was asked instead, but %s", holder.Name, reason(err))
@@ -66,13 +68,13 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (*Reply
 	return nil, ErrLocal
 }
 
-// unserved says that the holder has certainly not run the request.
+// unserved reports whether the holder has certainly not run the request.
 func unserved(err error) bool {
 	var refused *mesh.CallError
 	return errors.Is(err, mesh.ErrUnsent) || errors.As(err, &refused) && (refused.Code == codeDeclined || refused.Code == codeUnknown)
 }
 
-// reason tells a client why a holder has not served. It leaves out the addresses of the mesh.
+// reason explains to a client why a holder has not served it. It omits the addresses of the mesh.
 func reason(err error) string {
 	var refused *mesh.CallError
 	switch {
@@ -84,10 +86,10 @@ func reason(err error) string {
 	return "it does not answer"
 }
 
-// ask makes one call, and notes whether the holder serves.
-func (f *Forwarder) ask(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
+// callHolder makes one call and records whether the holder serves.
+func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
 	c := call{Fabric: f.cfg.ID, Request: r}
-	if self, _ := fabric.Standing(f.cfg.System); f.cfg.System.Seen().At(self) != 0 {
+	if self, _ := f.cfg.System.Membership(); f.cfg.System.Seen().At(self) != 0 {
 		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})
 	}
 	f.mu.Lock()
@@ -119,7 +121,8 @@ func (f *Forwarder) ask(ctx context.Context, holder mesh.Peer, r *Request) (*Rep
 	return nil, err
 }
 
-// candidates lists the holders in the order in which they are asked: the one that answered last has all that was answered, so it is first.
+// candidates lists the holders in the order in which they are tried. The one that answered last comes first, because it has everything that
+// was answered.
 func (f *Forwarder) candidates() []mesh.Peer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +140,7 @@ func (f *Forwarder) candidates() []mesh.Peer {
 	return out
 }
 
-// Serving says whether requests are answered, here or by a holder. While no holder is known to, it looks for one in the background.
+// Serving reports whether this location or a holder answers requests. While no holder is known to, it probes for one in the background.
 func (f *Forwarder) Serving() bool {
 	if f.Idle() {
 		return true
@@ -158,11 +161,11 @@ func (f *Forwarder) Serving() bool {
 	return f.current != mesh.Peer{}
 }
 
-// probe asks holders until one would serve.
+// probe tries the holders until one is ready to serve.
 func (f *Forwarder) probe(ctx context.Context, holders []mesh.Peer) {
 	for _, holder := range holders {
-		within, cancel := context.WithTimeout(ctx, probeTimeout)
-		_, err := f.ask(within, holder, nil)
+		waitCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err := f.callHolder(waitCtx, holder, nil)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			break

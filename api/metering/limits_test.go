@@ -36,8 +36,8 @@ func TestLimits(t *testing.T) {
 		h.now = h.now.Truncate(time.Second)
 		for range 2 { // what is refused does not count
 			var w Work
-			var e *Exceeded
-			if err := b.Begin(t.Context(), &w, "one", test.class); !errors.As(err, &e) || e.Error() != test.want || e.Again != test.again {
+			var e *LimitError
+			if err := b.Begin(t.Context(), &w, "one", test.class); !errors.As(err, &e) || e.Error() != test.want || e.RetryAfter != test.again {
 				t.Errorf("%v %+v, want %s", err, e, test.want)
 			}
 			b.End(&w)
@@ -74,16 +74,16 @@ func TestDaysAreThoseOfTheClock(t *testing.T) {
 	}
 	defer b.End(&stream)
 	stream.Tenant.Sent(40)
-	if err := stream.GoOn(); err != nil {
+	if err := stream.CheckEgress(); err != nil {
 		t.Error(err)
 	}
 	stream.Tenant.SentBefore(60)
-	var e *Exceeded
-	if err := stream.GoOn(); !errors.As(err, &e) || e.Error() != "egress-per-day: 100 of 100 bytes are used" || e.Again != time.Hour {
+	var e *LimitError
+	if err := stream.CheckEgress(); !errors.As(err, &e) || e.Error() != "egress-per-day: 100 of 100 bytes are used" || e.RetryAfter != time.Hour {
 		t.Errorf("%v %+v", err, e)
 	}
 	h.now += time.Hour
-	if err := stream.GoOn(); err != nil {
+	if err := stream.CheckEgress(); err != nil {
 		t.Errorf("after midnight: %v", err)
 	}
 }
@@ -100,11 +100,11 @@ func TestStoredBytesRefuseWhatGrows(t *testing.T) {
 	if err := b.Begin(t.Context(), &w, "one", Writes); err != nil {
 		t.Error(err)
 	}
-	if err := w.Grow(); err == nil || err.Error() != "stored-bytes: 100 of 100 bytes are used" {
+	if err := w.CheckStorage(); err == nil || err.Error() != "stored-bytes: 100 of 100 bytes are used" {
 		t.Error(err)
 	}
 	b.Measure(func(string) int64 { return 99 })
-	if err := w.Grow(); err != nil {
+	if err := w.CheckStorage(); err != nil {
 		t.Error(err)
 	}
 	b.Measure(func(string) int64 { t.Error("measured again though nothing was written"); return 0 })
@@ -130,7 +130,7 @@ func TestAPlanIsAskedForOnceATurn(t *testing.T) {
 	t.Parallel()
 	h := &hand{now: time.Hour}
 	turn, asked, plan := uint64(1), 0, &Limits{RequestsPerMinute: 2}
-	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, PlanTurn: func() uint64 { return turn },
+	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, PlanVersion: func() uint64 { return turn },
 		Plan: func(string) *Limits { asked++; return plan }, Limits: func(string) *Limits { return &Limits{RequestsPerMinute: 4} }})
 	let := func() (n int) {
 		for range 10 {

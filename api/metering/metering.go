@@ -2,16 +2,16 @@
 //
 // # Guarantees
 //
-// To count a request allocates nothing and takes less than 100 ns. A tenant that did nothing for a while, and has nothing
-// open, is forgotten. While one tenant is at work alone, or the processor is not busy, nobody waits. Otherwise requests work
-// in turn, first those of the tenant that used least: see turns.
+// Counting a request allocates nothing and takes less than 100 ns. A tenant that is idle and has nothing open is forgotten. While only one
+// tenant is active, or the processor is not busy, no request waits. Otherwise requests take turns, and the tenant that has used least goes
+// first: see scheduler.
 //
-// # What it does not give
+// # Limits
 //
-// Processor time is an estimate: the time that goroutines spend on requests of the tenant, without what they are known to
-// wait for, and scaled down when all together claim more than the cores can have done.
+// Processor time is an estimate: the time that goroutines spend on a tenant's requests, minus known waits, and scaled down when more requests
+// run than there are cores.
 //
-// The package starts no goroutine and asks no machine: time comes from Config.
+// The package starts no goroutine, and reads time only through Config.
 package metering
 
 import (
@@ -32,7 +32,7 @@ const (
 	Reads
 	Writes
 	Queries
-	Streams // as long as their reader wants
+	Streams // open until the client ends them
 	Classes = iota
 )
 
@@ -41,149 +41,148 @@ func (c Class) String() string {
 	return [Classes]string{"calls", "reads", "writes", "queries", "streams"}[c]
 }
 
-// Config is what a Book is made of.
+// Config holds the dependencies of a Meter.
 type Config struct {
-	Cores int                  // that the process may use
+	Cores int                  // the cores that the process may use
 	Now   func() time.Duration // monotonic
 	Timer func(time.Duration) env.Timer
-	// UnixMs is the time of day, from which minutes and days are counted; nil to count them from the zero of Now.
+	// UnixMs is the wall clock, from which minutes and days are counted. If it is nil, they count from the zero of Now.
 	UnixMs func() int64
-	// Plan gives the limits of a tenant by its plan, nil without one. What it gives is kept until PlanTurn gives another
-	// number. Both may be nil.
-	Plan     func(tenant string) *Limits
-	PlanTurn func() uint64
-	// Limits gives those of a tenant without a plan, nil for none. It is called for each request. The field may be nil.
+	// Plan returns the limits of a tenant's plan, or nil without a plan. The result is cached until PlanVersion changes. Both fields may be nil.
+	Plan        func(tenant string) *Limits
+	PlanVersion func() uint64
+	// Limits returns the limits of a tenant without a plan, or nil. It is called for each request. The field may be nil.
 	Limits func(tenant string) *Limits
 }
 
-// Book has the tenants of a location that are at work.
-type Book struct {
+// Meter meters the active tenants of a location.
+type Meter struct {
 	Config
-	turns
+	scheduler
 	byName atomic.Pointer[map[string]*Tenant]
 	epoch  atomic.Int64 // Unix time at the zero of Now, in nanoseconds
-	change sync.Mutex   // of byName
+	change sync.Mutex   // serialises the replacements of byName
 }
 
-// New makes a book.
-func New(c Config) *Book {
-	b := &Book{Config: c}
-	b.byName.Store(&map[string]*Tenant{})
-	b.setEpoch()
-	return b
+// New makes a meter.
+func New(c Config) *Meter {
+	m := &Meter{Config: c}
+	m.byName.Store(&map[string]*Tenant{})
+	m.setEpoch()
+	return m
 }
 
-// Tenant is what one tenant uses. Its counters only grow.
+// Tenant holds the usage of one tenant. Its counters only grow.
 type Tenant struct {
-	Name      string
-	requests  [Classes]atomic.Uint64
-	worked    atomic.Int64
-	in, out   atomic.Uint64
-	streams   atomic.Int64
-	under     atomic.Int64  // requests under way; below zero once the tenant is forgotten
-	stored    atomic.Int64  // bytes, as they were measured last
-	measured  atomic.Uint64 // writes until then
-	restUntil time.Duration // before it is not measured again; Measure alone uses it
-	plan      atomic.Pointer[planned]
-	before    uint64        // requests at the last Forget
-	seen      time.Duration // when Forget found others
+	Name            string
+	requests        [Classes]atomic.Uint64
+	processorTime   atomic.Int64
+	in, out         atomic.Uint64
+	streams         atomic.Int64
+	inProgress      atomic.Int64  // requests in progress; negative once the tenant is forgotten
+	stored          atomic.Int64  // bytes at the last measurement
+	measured        atomic.Uint64 // writes at the last measurement
+	nextMeasurement time.Duration // the earliest time of the next measurement; only Measure uses it
+	plan            atomic.Pointer[cachedPlan]
+	before          uint64        // requests at the last Forget
+	seen            time.Duration // when Forget last saw new requests
 	periods
-	share
-	book *Book
+	tenantState
+	meter *Meter
 }
 
-// forgotten is what under is set to: no number of requests brings it above zero.
+// forgotten is a value of inProgress that no number of requests brings above zero.
 const forgotten = -1 << 62
 
-// Used is what a tenant has used since it was last forgotten.
-type Used struct {
+// Counters is what a tenant has used since it was last forgotten.
+type Counters struct {
 	Requests  [Classes]uint64
 	Processor time.Duration
 	In, Out   uint64 // bytes of bodies
 	Streams   int64  // open now
-	Stored    int64  // bytes, as they were measured last
+	Stored    int64  // bytes at the last measurement
 }
 
 // Used reads the counters.
-func (t *Tenant) Used() (u Used) {
+func (t *Tenant) Used() (u Counters) {
 	for i := range t.requests {
 		u.Requests[i] = t.requests[i].Load()
 	}
-	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.worked.Load()), t.in.Load(), t.out.Load(), t.streams.Load()
+	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.processorTime.Load()), t.in.Load(), t.out.Load(), t.streams.Load()
 	u.Stored = t.stored.Load()
 	return u
 }
 
-// Received and Sent count bytes of bodies.
+// Received counts bytes of a request.
 func (t *Tenant) Received(bytes int) { t.in.Add(uint64(bytes)) }
 
-// Sent is explained above.
+// Sent counts bytes of a reply.
 func (t *Tenant) Sent(bytes int) { t.out.Add(uint64(bytes)) }
 
 // Each calls f for every tenant that is known.
-func (b *Book) Each(f func(*Tenant)) {
-	for _, t := range *b.byName.Load() {
+func (m *Meter) Each(f func(*Tenant)) {
+	for _, t := range *m.byName.Load() {
 		f(t)
 	}
 }
 
-// enter notes a request of a tenant as under way.
-func (b *Book) enter(name string) *Tenant {
+// enter counts a request of a tenant as in progress.
+func (m *Meter) enter(name string) *Tenant {
 	for {
-		t := (*b.byName.Load())[name]
+		t := (*m.byName.Load())[name]
 		if t == nil {
-			t = b.add(name)
+			t = m.add(name)
 		}
-		if t.under.Add(1) > 0 {
+		if t.inProgress.Add(1) > 0 {
 			return t
 		}
 	}
 }
 
-func (b *Book) add(name string) *Tenant {
-	b.change.Lock()
-	defer b.change.Unlock()
-	old := *b.byName.Load()
+func (m *Meter) add(name string) *Tenant {
+	m.change.Lock()
+	defer m.change.Unlock()
+	old := *m.byName.Load()
 	if t := old[name]; t != nil {
 		return t
 	}
-	t := &Tenant{Name: name, book: b}
+	t := &Tenant{Name: name, meter: m}
 	all := map[string]*Tenant{name: t}
 	for _, other := range old {
 		all[other.Name] = other
 	}
-	b.byName.Store(&all)
+	m.byName.Store(&all)
 	return t
 }
 
-// Forget drops the tenants that did nothing for a time and have nothing open.
-func (b *Book) Forget(idle time.Duration) {
-	now := b.Now()
-	b.change.Lock()
-	defer b.change.Unlock()
-	left := map[string]*Tenant{}
-	for name, t := range *b.byName.Load() {
-		if n := t.entered(); n != t.before {
+// Forget drops the tenants that have been idle for a time and have nothing open.
+func (m *Meter) Forget(idle time.Duration) {
+	now := m.Now()
+	m.change.Lock()
+	defer m.change.Unlock()
+	kept := map[string]*Tenant{}
+	for name, t := range *m.byName.Load() {
+		if n := t.totalRequests(); n != t.before {
 			t.before, t.seen = n, now
 		}
-		if now-t.seen < idle || !t.under.CompareAndSwap(0, forgotten) {
-			left[name] = t
+		if now-t.seen < idle || !t.inProgress.CompareAndSwap(0, forgotten) {
+			kept[name] = t
 		}
 	}
-	b.byName.Store(&left)
+	m.byName.Store(&kept)
 }
 
-// Drop forgets a tenant that was removed: another one of its name begins anew. What the old one has open goes on.
-func (b *Book) Drop(name string) {
-	b.change.Lock()
-	defer b.change.Unlock()
-	left := maps.Clone(*b.byName.Load())
-	delete(left, name)
-	b.byName.Store(&left)
+// Drop forgets a removed tenant, so that a new one with its name starts at zero. Open requests of the old one continue.
+func (m *Meter) Drop(name string) {
+	m.change.Lock()
+	defer m.change.Unlock()
+	kept := maps.Clone(*m.byName.Load())
+	delete(kept, name)
+	m.byName.Store(&kept)
 }
 
-// entered counts the requests so far.
-func (t *Tenant) entered() (n uint64) {
+// totalRequests returns the number of requests so far.
+func (t *Tenant) totalRequests() (n uint64) {
 	for i := range t.requests {
 		n += t.requests[i].Load()
 	}

@@ -11,11 +11,11 @@ import (
 // hand is a clock that is set by hand.
 type hand struct{ now time.Duration }
 
-func (h *hand) book(cores int) *Book {
+func (h *hand) book(cores int) *Meter {
 	return New(Config{Cores: cores, Now: func() time.Duration { return h.now }, Timer: env.RealClock().Timer})
 }
 
-func (h *hand) request(t *testing.T, b *Book, tenant string, class Class, took time.Duration) {
+func (h *hand) request(t *testing.T, b *Meter, tenant string, class Class, took time.Duration) {
 	t.Helper()
 	var w Work
 	if err := b.Begin(t.Context(), &w, tenant, class); err != nil {
@@ -43,7 +43,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	waiting.Resume(t.Context(), paused, time.Millisecond)
 	two := waiting.Tenant
 	b.End(&waiting)
-	want := Used{Requests: [Classes]uint64{Reads: 1, Writes: 1, Streams: 1}, Processor: 3 * time.Millisecond, In: 5, Out: 10, Streams: 1}
+	want := Counters{Requests: [Classes]uint64{Reads: 1, Writes: 1, Streams: 1}, Processor: 3 * time.Millisecond, In: 5, Out: 10, Streams: 1}
 	if got := stream.Tenant.Used(); got != want {
 		t.Errorf("used %+v, want %+v", got, want)
 	}
@@ -85,7 +85,7 @@ func BenchmarkRequest(b *testing.B) {
 	all := &Limits{StoredBytes: 1 << 40, RequestsPerMinute: 1 << 40, ProcessorPerMinute: 1 << 40, EgressPerDay: 1 << 40}
 	for name, limits := range map[string]*Limits{"unlimited": nil, "limited": all} {
 		b.Run(name, func(b *testing.B) {
-			book := New(Config{Cores: 2, Now: func() time.Duration { return time.Since(start) }, PlanTurn: func() uint64 { return 1 }, Plan: func(string) *Limits { return limits }})
+			book := New(Config{Cores: 2, Now: func() time.Duration { return time.Since(start) }, PlanVersion: func() uint64 { return 1 }, Plan: func(string) *Limits { return limits }})
 			b.ReportAllocs()
 			for b.Loop() {
 				var w Work

@@ -8,152 +8,153 @@ import (
 	"time"
 )
 
-// How the processor is shared. All are guesses that `selvedge bench tenants` confirmed.
+// These values tune the sharing of the processor. They are estimates that `selvedge bench tenants` confirmed.
 const (
-	absent  = 2 * time.Second        // after which a tenant without requests is not at work any more
-	slice   = 500 * time.Microsecond // of work, after which a request lets others have its turn
-	credit  = 5 * time.Millisecond   // how far a tenant that used little is at most ahead of the others
-	stretch = 2 * time.Millisecond   // of work, after which a core is idle for a moment, so that the network is polled
-	polling = 50 * time.Microsecond  // for that
-	stalled = 50 * time.Millisecond  // without a change of turns, after which all that are taken count as unused
-	unused  = time.Second            // for this long
+	inactiveAfter  = 2 * time.Second        // a tenant without requests for this long is inactive
+	timeSlice      = 500 * time.Microsecond // a request yields its turn after this much work
+	maxCredit      = 5 * time.Millisecond   // the largest head start of a tenant that has used little
+	pollAfter      = 2 * time.Millisecond   // after this much work without a break, a core idles so that the network is polled
+	pollPause      = 50 * time.Microsecond  // the length of that pause
+	stallTimeout   = 50 * time.Millisecond  // if no turn changes hands for this long, the held ones count as stalled
+	extraTurnsLife = time.Second            // how long extra turns replace the stalled ones
 )
 
-// turns lets the requests of several tenants work in turn: as many at once as there are cores, and first those of the tenant
-// that used least. What would run at once beyond that would wait for a core all the same, but in no order.
-type turns struct {
-	several  several
-	running  atomic.Int64 // requests that have a turn; one that waits for something else has none
-	queued   atomic.Int64 // requests that wait for one
-	unbroken atomic.Int64 // work since a core had nothing to do
+// scheduler lets as many requests run at once as there are cores, and prefers
+// the tenant that has used least. The permission to run is called a turn.
+// Further requests would wait for a core anyway, but in no useful order.
+type scheduler struct {
+	contention contention
+	running    atomic.Int64 // requests that have a turn; a request that waits for something else has none
+	queued     atomic.Int64 // requests that wait for one
+	busyTime   atomic.Int64 // work since a core was last idle
 
-	mu      sync.Mutex // of what follows, and of the queues of tenants
-	waiting []*Tenant  // that have a queue
-	used    int64      // by the tenant that was let in last
-	changes int        // of turns
-	more    int64      // turns beyond the number of cores, as so many are not used
-	until   time.Duration
+	mu         sync.Mutex // guards the fields below and the queues of tenants
+	waiting    []*Tenant  // tenants with queued requests
+	used       int64      // the usage of the tenant that was admitted last
+	changes    int        // counts the turns that have changed hands
+	extraTurns int64      // extra turns that replace stalled ones
+	extraUntil time.Duration
 }
 
-// several tells whether more than one tenant is at work.
-type several struct {
-	last  atomic.Pointer[Tenant]
-	since atomic.Int64 // when another tenant than before began a request
+// contention detects whether more than one tenant is active.
+type contention struct {
+	last       atomic.Pointer[Tenant]
+	lastSwitch atomic.Int64 // when a request last came from a different tenant than the previous one
 }
 
-func (s *several) now(t *Tenant, now time.Duration) bool {
+func (s *contention) observe(t *Tenant, now time.Duration) bool {
 	if s.last.Load() == nil {
 		s.last.CompareAndSwap(nil, t)
 	}
 	if s.last.Load() != t {
-		s.since.Store(int64(now)) // first, because the next request of t looks no further than last
+		s.lastSwitch.Store(int64(now)) // stored first, because the next request of t checks only last
 		s.last.Store(t)
 	}
-	since := s.since.Load()
-	return since != 0 && int64(now)-since < int64(absent)
+	lastSwitch := s.lastSwitch.Load()
+	return lastSwitch != 0 && int64(now)-lastSwitch < int64(inactiveAfter)
 }
 
-// share is what a tenant has of the processor.
-type share struct {
-	used  atomic.Int64    // as turns compare it
-	queue []chan struct{} // guarded by turns.mu
+// tenantState is a tenant's state in the scheduler.
+type tenantState struct {
+	used  atomic.Int64    // the processor time that the scheduler compares
+	queue []chan struct{} // guarded by scheduler.mu
 }
 
-// take waits for a turn. After an error the caller has one, too, so that it can end.
-func (b *Book) take(ctx context.Context, t *Tenant, now time.Duration) (waited bool, err error) {
-	alone := !b.several.now(t, now)
+// acquire waits for a turn. The caller has one even after an error, so that every caller can release it in the same way.
+func (m *Meter) acquire(ctx context.Context, t *Tenant, now time.Duration) (waited bool, err error) {
+	alone := !m.contention.observe(t, now)
 	if alone {
-		b.running.Add(1)
+		m.running.Add(1)
 	}
-	if alone || b.queued.Load() == 0 && b.reserve(int64(b.Cores)) {
-		if b.unbroken.Load() != 0 {
-			b.unbroken.Store(0)
+	if alone || m.queued.Load() == 0 && m.reserve(int64(m.Cores)) {
+		if m.busyTime.Load() != 0 {
+			m.busyTime.Store(0)
 		}
 		return false, nil
 	}
 	turn := make(chan struct{})
-	b.mu.Lock()
+	m.mu.Lock()
 	if len(t.queue) == 0 {
-		t.used.Store(max(t.used.Load(), b.turns.used-int64(credit)))
-		b.waiting = append(b.waiting, t)
+		t.used.Store(max(t.used.Load(), m.scheduler.used-int64(maxCredit)))
+		m.waiting = append(m.waiting, t)
 	}
 	t.queue = append(t.queue, turn)
-	b.queued.Add(1)
-	b.next()
-	seen := b.changes
-	b.mu.Unlock()
-	timer := b.Timer(stalled)
+	m.queued.Add(1)
+	m.dispatch()
+	seen := m.changes
+	m.mu.Unlock()
+	timer := m.Timer(stallTimeout)
 	defer timer.Stop()
 	for {
 		select {
 		case <-turn:
 			return true, nil
 		case <-ctx.Done():
-			b.mu.Lock()
-			if b.dequeue(t, turn) {
-				b.running.Add(1)
+			m.mu.Lock()
+			if m.dequeue(t, turn) {
+				m.running.Add(1)
 			}
-			b.mu.Unlock()
+			m.mu.Unlock()
 			return true, ctx.Err()
 		case <-timer.C():
-			b.mu.Lock()
-			if seen == b.changes {
-				b.more, b.until = b.running.Load(), b.Now()+unused
-				b.next()
+			m.mu.Lock()
+			if seen == m.changes {
+				m.extraTurns, m.extraUntil = m.running.Load(), m.Now()+extraTurnsLife
+				m.dispatch()
 			}
-			seen = b.changes
-			b.mu.Unlock()
-			timer.Reset(stalled)
+			seen = m.changes
+			m.mu.Unlock()
+			timer.Reset(stallTimeout)
 		}
 	}
 }
 
-// reserve takes a turn if fewer than most are taken.
-func (b *Book) reserve(most int64) bool {
-	for n := b.running.Load(); n < most; n = b.running.Load() {
-		if b.running.CompareAndSwap(n, n+1) {
+// reserve takes a turn if fewer than limit are taken.
+func (m *Meter) reserve(limit int64) bool {
+	for n := m.running.Load(); n < limit; n = m.running.Load() {
+		if m.running.CompareAndSwap(n, n+1) {
 			return true
 		}
 	}
 	return false
 }
 
-// give ends a turn.
-func (b *Book) give() {
-	b.running.Add(-1)
-	if b.queued.Load() > 0 {
-		b.mu.Lock()
-		b.next()
-		b.mu.Unlock()
+// release releases a turn.
+func (m *Meter) release() {
+	m.running.Add(-1)
+	if m.queued.Load() > 0 {
+		m.mu.Lock()
+		m.dispatch()
+		m.mu.Unlock()
 	}
 }
 
-// next gives turns to those who wait as long as there are cores for them.
-func (b *Book) next() {
-	if b.more > 0 && b.Now() > b.until {
-		b.more = 0
+// dispatch hands out turns to queued requests while cores are free.
+func (m *Meter) dispatch() {
+	if m.extraTurns > 0 && m.Now() > m.extraUntil {
+		m.extraTurns = 0
 	}
-	for len(b.waiting) > 0 && b.reserve(int64(b.Cores)+b.more) {
-		b.admitNext()
+	for len(m.waiting) > 0 && m.reserve(int64(m.Cores)+m.extraTurns) {
+		m.admitNext()
 	}
 }
 
-// admitNext gives a reserved turn to who waited longest of the tenant that used least.
-func (b *Book) admitNext() {
-	t := b.waiting[0]
-	for _, other := range b.waiting[1:] {
+// admitNext gives a reserved turn to the oldest request of the tenant that has used least.
+func (m *Meter) admitNext() {
+	t := m.waiting[0]
+	for _, other := range m.waiting[1:] {
 		if other.used.Load() < t.used.Load() {
 			t = other
 		}
 	}
-	b.turns.used = t.used.Load()
+	m.scheduler.used = t.used.Load()
 	turn := t.queue[0]
-	b.dequeue(t, turn)
+	m.dequeue(t, turn)
 	close(turn)
 }
 
-// dequeue takes a request out of the queue, and tells whether it was there. Otherwise it has a turn already.
-func (b *Book) dequeue(t *Tenant, turn chan struct{}) bool {
+// dequeue removes a request from the queue and reports whether it was there. If not, the request has a turn already.
+func (m *Meter) dequeue(t *Tenant, turn chan struct{}) bool {
 	at := slices.Index(t.queue, turn)
 	switch {
 	case at < 0:
@@ -165,21 +166,21 @@ func (b *Book) dequeue(t *Tenant, turn chan struct{}) bool {
 	}
 	if len(t.queue) == 0 {
 		t.queue = nil
-		b.waiting = slices.DeleteFunc(b.waiting, func(other *Tenant) bool { return other == t })
+		m.waiting = slices.DeleteFunc(m.waiting, func(other *Tenant) bool { return other == t })
 	}
-	b.queued.Add(-1)
-	b.changes++
+	m.queued.Add(-1)
+	m.changes++
 	return true
 }
 
-// pollNetwork leaves a core idle for a moment when it has worked without a break: while all cores are busy, the Go runtime looks
-// for what has arrived over the network only every 10 ms.
-func (b *Book) pollNetwork(ctx context.Context) error {
-	if b.unbroken.Load() < int64(stretch) {
+// pollNetwork idles a core for a moment after it has worked without a break. While all cores are busy, the Go runtime polls the network only
+// every 10 ms.
+func (m *Meter) pollNetwork(ctx context.Context) error {
+	if m.busyTime.Load() < int64(pollAfter) {
 		return nil
 	}
-	b.unbroken.Store(0)
-	timer := b.Timer(polling)
+	m.busyTime.Store(0)
+	timer := m.Timer(pollPause)
 	defer timer.Stop()
 	select {
 	case <-timer.C():
@@ -189,16 +190,16 @@ func (b *Book) pollNetwork(ctx context.Context) error {
 	}
 }
 
-// charge counts work of a tenant.
-func (b *Book) charge(t *Tenant, work time.Duration) {
+// charge adds processor time to a tenant.
+func (m *Meter) charge(t *Tenant, work time.Duration) {
 	if work <= 0 {
 		return
 	}
-	b.unbroken.Add(int64(work))
-	// What runs beside more requests than there are cores has waited for one in between.
-	if running := b.running.Load(); running > int64(b.Cores) {
-		work = work * time.Duration(b.Cores) / time.Duration(running)
+	m.busyTime.Add(int64(work))
+	// With more requests than cores, each has spent a part of its time waiting for one.
+	if running := m.running.Load(); running > int64(m.Cores) {
+		work = work * time.Duration(m.Cores) / time.Duration(running)
 	}
-	t.worked.Add(int64(work))
+	t.processorTime.Add(int64(work))
 	t.used.Add(int64(work))
 }

@@ -15,14 +15,14 @@ import (
 // shop is a book in virtual time. A request works by letting time pass.
 type shop struct {
 	*testing.T
-	*Book
+	*Meter
 	over atomic.Bool
 	all  sync.WaitGroup
 }
 
 func (s *shop) open(cores int) {
 	clock := env.RealClock()
-	s.Book = New(Config{Cores: cores, Now: clock.Monotonic, Timer: clock.Timer})
+	s.Meter = New(Config{Cores: cores, Now: clock.Monotonic, Timer: clock.Timer})
 	time.Sleep(time.Second) // the zero of the clock is special
 }
 
@@ -54,8 +54,8 @@ func (c *clients) ask(s *shop, tenant string, work time.Duration) {
 	for waited := int64(s.Now() - began); waited > c.longest.Load(); {
 		c.longest.Store(waited) // of two at once either will do
 	}
-	for left := work; left > 0; left -= slice {
-		time.Sleep(min(left, slice))
+	for left := work; left > 0; left -= timeSlice {
+		time.Sleep(min(left, timeSlice))
 		w.GiveWay(s.Context())
 	}
 	s.End(&w)
@@ -96,7 +96,7 @@ func TestShortRequestsPassLongWork(t *testing.T) {
 				time.Sleep(50 * time.Millisecond) // from here on there are two
 				heavy := s.clients("heavy", 64, 20*time.Millisecond, 0)
 				s.close(5 * time.Second)
-				if longest := time.Duration(light.longest.Load()); longest > 2*slice {
+				if longest := time.Duration(light.longest.Load()); longest > 2*timeSlice {
 					t.Errorf("a short request waited %v", longest)
 				}
 				if part := time.Duration(heavy.worked.Load()).Seconds() / 5 / float64(cores); part < 0.8 {
@@ -191,10 +191,10 @@ func request(s *shop, tenant string, random env.Rand, work func(env.Rand)) {
 	for range random.Uint64() % 6 {
 		switch random.Uint64() % 4 {
 		case 0:
-			w.Rest(ctx, func() { time.Sleep(time.Millisecond) })
+			w.Wait(ctx, func() { time.Sleep(time.Millisecond) })
 		case 1:
-			w.Rest(ctx, func() {
-				end := w.Beside(ctx, &part)
+			w.Wait(ctx, func() {
+				end := w.BeginPart(ctx, &part)
 				if ctx.Err() == nil {
 					work(random)
 				}

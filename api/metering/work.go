@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// Work is one request under way, as its tenant is charged for it. The zero value is that of nobody.
+// Work meters one request in progress. The zero value belongs to no tenant and meters nothing.
 type Work struct {
 	Tenant *Tenant
 	class  Class
-	since  time.Duration // from here on it is to be charged
-	turn   bool          // it has one
+	since  time.Duration // the start of the time that is not charged yet
+	turn   bool          // the request holds a turn, the scheduler's permission to run
 }
 
-// Begin counts a request and waits for its turn. It fails with Exceeded when that would go beyond a limit. End must be called
-// whatever it returns.
-func (b *Book) Begin(ctx context.Context, w *Work, name string, class Class) error {
-	t := b.enter(name)
-	w.Tenant, w.class, w.since = t, class, b.Now()
+// Begin counts a request and waits for its turn. It fails with *LimitError if the request would exceed a limit. The caller
+// must call End even after an error.
+func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) error {
+	t := m.enter(name)
+	w.Tenant, w.class, w.since = t, class, m.Now()
 	if class == Streams {
 		t.streams.Add(1)
 	}
 	if l := t.limits(); l != nil {
-		if err := t.within(class, w.since, l); err != nil {
+		if err := t.checkLimits(class, w.since, l); err != nil {
 			return err
 		}
 	}
@@ -30,21 +30,21 @@ func (b *Book) Begin(ctx context.Context, w *Work, name string, class Class) err
 	if class == Streams {
 		return nil
 	}
-	err := w.take(ctx)
-	if class == Calls { // which may wait for other locations
-		w.drop()
+	err := w.takeTurn(ctx)
+	if class == Calls { // these may wait for other locations
+		w.releaseTurn()
 	}
 	return err
 }
 
-// Aside begins work that no request asked for, and waits for its turn. The tenant is charged for it, and no limit refuses it.
-func (b *Book) Aside(ctx context.Context, w *Work, name string) {
-	*w = Work{Tenant: b.enter(name), since: b.Now()}
-	_ = w.take(ctx) // the caller checks the context
+// BeginBackground starts background work and waits for its turn. The tenant is charged for it, and no limit refuses it.
+func (m *Meter) BeginBackground(ctx context.Context, w *Work, name string) {
+	*w = Work{Tenant: m.enter(name), since: m.Now()}
+	_ = w.takeTurn(ctx) // the caller checks the context
 }
 
 // End charges the tenant for the rest of a request. It may be called twice.
-func (b *Book) End(w *Work) {
+func (m *Meter) End(w *Work) {
 	t := w.Tenant
 	if t == nil {
 		return
@@ -52,117 +52,114 @@ func (b *Book) End(w *Work) {
 	if w.class == Streams {
 		t.streams.Add(-1)
 	} else {
-		b.charge(t, b.Now()-w.since)
+		m.charge(t, m.Now()-w.since)
 	}
-	w.drop()
-	t.under.Add(-1)
+	w.releaseTurn()
+	t.inProgress.Add(-1)
 	*w = Work{}
 }
 
-func (w *Work) take(ctx context.Context) error {
-	b := w.Tenant.book
-	waited, err := b.take(ctx, w.Tenant, w.since)
+func (w *Work) takeTurn(ctx context.Context) error {
+	m := w.Tenant.meter
+	waited, err := m.acquire(ctx, w.Tenant, w.since)
 	if w.turn = true; waited {
-		w.since = b.Now()
+		w.since = m.Now()
 	}
 	return err
 }
 
-func (w *Work) drop() {
+func (w *Work) releaseTurn() {
 	if w.turn {
 		w.turn = false
-		w.Tenant.book.give()
+		w.Tenant.meter.release()
 	}
 }
 
-// Beside begins a part of the request on another goroutine, which waits for a turn of its own. The caller ends it by what it
-// gives.
-func (w *Work) Beside(ctx context.Context, part *Work) (end func()) {
+// BeginPart starts a part of the request on another goroutine, and waits for a turn for it. The returned function ends the part.
+func (w *Work) BeginPart(ctx context.Context, part *Work) (end func()) {
 	if w.Tenant == nil {
 		return func() {}
 	}
-	b := w.Tenant.book
-	*part = Work{Tenant: w.Tenant, since: b.Now()}
-	_ = part.take(ctx) // the caller checks the context
+	m := w.Tenant.meter
+	*part = Work{Tenant: w.Tenant, since: m.Now()}
+	_ = part.takeTurn(ctx) // the caller checks the context
 	return func() {
-		b.charge(part.Tenant, b.Now()-part.since)
-		part.drop()
+		m.charge(part.Tenant, m.Now()-part.since)
+		part.releaseTurn()
 		*part = Work{}
 	}
 }
 
-// Now is the time by which the request is charged.
+// Now returns the time on the clock that meters the request.
 func (w *Work) Now() time.Duration {
 	if w.Tenant == nil {
 		return 0
 	}
-	return w.Tenant.book.Now()
+	return w.Tenant.meter.Now()
 }
 
-// Pause begins a time in which the request mostly waits, and Resume ends it: the tenant is charged for the work in it at
-// most.
+// Pause releases the turn while the request waits. It returns the time to pass to Resume.
 func (w *Work) Pause() time.Duration {
 	if w.Tenant == nil {
 		return 0
 	}
 	if w.turn {
-		w.Tenant.book.give()
+		w.Tenant.meter.release()
 	}
-	return w.Tenant.book.Now()
+	return w.Tenant.meter.Now()
 }
 
-// Resume is explained above.
+// Resume waits for a turn after Pause. Of the time since then, the tenant is charged for at most work.
 func (w *Work) Resume(ctx context.Context, paused, work time.Duration) {
 	if w.Tenant == nil {
 		return
 	}
-	b := w.Tenant.book
-	now := b.Now()
+	m := w.Tenant.meter
+	now := m.Now()
 	if w.turn {
-		if waited, _ := b.take(ctx, w.Tenant, now); waited { // the caller checks the context
-			now = b.Now()
+		if waited, _ := m.acquire(ctx, w.Tenant, now); waited { // the caller checks the context
+			now = m.Now()
 		}
 	}
-	w.Settled(now - paused - work)
+	w.Exclude(now - paused - work)
 }
 
-// Rest does something that only waits.
-func (w *Work) Rest(ctx context.Context, f func()) {
+// Wait runs a function that only waits, without holding a turn.
+func (w *Work) Wait(ctx context.Context, f func()) {
 	paused := w.Pause()
 	f()
 	w.Resume(ctx, paused, 0)
 }
 
-// Settled takes time out of what is to be charged, as it was waited or charged for otherwise.
-func (w *Work) Settled(d time.Duration) { w.since += max(d, 0) }
+// Exclude excludes time from the charge, because the request waited or was charged elsewhere.
+func (w *Work) Exclude(d time.Duration) { w.since += max(d, 0) }
 
-// Pause gives back the turn of a request while it waits, and Resume waits for another one. Whoever charges for the request
-// takes the time out.
-func (t *Tenant) Pause() { t.book.give() }
+// Pause releases the turn of a request while it waits. The caller must exclude the wait from the charge.
+func (t *Tenant) Pause() { t.meter.release() }
 
-// Resume is explained above.
-func (t *Tenant) Resume(ctx context.Context) { _, _ = t.book.take(ctx, t, t.book.Now()) }
+// Resume waits for a turn after Pause.
+func (t *Tenant) Resume(ctx context.Context) { _, _ = t.meter.acquire(ctx, t, t.meter.Now()) }
 
-// GiveWay is for long work: it charges for what was done since the last call, and lets others have a turn.
+// GiveWay is called during long work. It charges the time since the last call and lets other tenants have a turn.
 func (w *Work) GiveWay(ctx context.Context) {
 	if w.Tenant != nil {
 		w.since = w.Tenant.GiveWay(ctx, w.since)
 	}
 }
 
-// GiveWay is the same for work that began at a time. It gives the time from which on the next call is to charge.
+// GiveWay is Work.GiveWay for work that began at since. It returns the since of the next call.
 func (t *Tenant) GiveWay(ctx context.Context, since time.Duration) time.Duration {
-	b := t.book
-	now := b.Now()
-	if now-since < slice {
+	m := t.meter
+	now := m.Now()
+	if now-since < timeSlice {
 		return since
 	}
-	b.charge(t, now-since)
-	if !b.several.now(t, now) {
+	m.charge(t, now-since)
+	if !m.contention.observe(t, now) {
 		return now
 	}
-	_ = b.pollNetwork(ctx) // the caller checks the context
-	b.give()
-	_, _ = b.take(ctx, t, now)
-	return b.Now()
+	_ = m.pollNetwork(ctx) // the caller checks the context
+	m.release()
+	_, _ = m.acquire(ctx, t, now)
+	return m.Now()
 }

@@ -1,17 +1,17 @@
-// Package signup lets people make a tenant of their own: it sends a link to their e-mail address, and what the link says is
-// asked for again when they choose a password.
+// Package signup lets people create a tenant of their own. It sends a link to their e-mail address, and they present the link when they choose
+// a password.
 //
 // # Guarantees
 //
-//   - Ask gives the same answer, at once, whoever has an account: the mail is written behind it. Nothing is stored until the
-//     link is used.
+//   - Request returns at once and in the same way whether or not the address has an account; the mail is sent in the background. Nothing
+//     is stored until the link is used.
 //   - An address gets at most PerAddress mails an hour, and a caller causes at most PerCaller.
-//   - What people enter stands in no header of a mail but as an address that Plausible has checked.
-//   - Mails go over TLS where the server offers it, and a password for the server never goes without.
+//   - The only user input in the headers of a mail is an address that Plausible has checked.
+//   - Mails use TLS if the server offers it. The password for the server is never sent without TLS.
 //
 // # Not guaranteed
 //
-// That a mail arrives: a server that does not take it is noted in the log, and the person asks again.
+// A mail may not arrive. If the server refuses it, the error is logged and the person has to ask again.
 //
 // Sources: RFC 5321 (SMTP), RFC 5322 (the form of mails), RFC 3207 (STARTTLS).
 package signup
@@ -34,23 +34,23 @@ import (
 
 // Limits of mails.
 const (
-	PerAddress = 3  // an hour
-	PerCaller  = 20 // an hour
-	keptMost   = 10_000
-	atOnce     = 4  // mails under way; further ones wait
-	waitMost   = 64 // mails that wait; beyond, people have to ask again
-	patience   = 30 * time.Second
+	PerAddress    = 3  // per hour
+	PerCaller     = 20 // per hour
+	maxCounters   = 10_000
+	maxConcurrent = 4  // mails that are sent at once
+	maxQueued     = 64 // mails that are queued or being sent; further requests are dropped
+	sendTimeout   = 30 * time.Second
 )
 
-// Config says how mails are sent.
+// Config specifies how mails are sent.
 type Config struct {
 	Server         string // HOST:PORT of the mail server
-	User, Password string // for the server; none without a user
+	User, Password string // for the mail server; an empty user skips authentication
 	From           string // address of the sender
 	Domains        []string
-	// Link gives the address in the mail; empty when the person has an account already.
+	// Link returns the URL for the mail, or "" if the person already has an account.
 	Link func(email string) (string, error)
-	// SignIn is where people with an account sign in.
+	// SignIn is the URL at which people with an account sign in.
 	SignIn string
 	Env    env.Env
 	Log    *slog.Logger
@@ -58,7 +58,7 @@ type Config struct {
 	TLS *tls.Config
 }
 
-// Mailer answers who asks for an account. It is safe for concurrent use.
+// Mailer sends the sign-up mails. It is safe for concurrent use.
 type Mailer struct {
 	cfg     Config
 	ctx     context.Context
@@ -67,33 +67,32 @@ type Mailer struct {
 	slots   chan struct{}
 	waiting chan struct{}
 	mu      sync.Mutex
-	counts  map[string]int // in the hour that began at began
+	counts  map[string]int // mails by address and by caller in the hour since began
 	began   time.Duration
 }
 
 // New makes a Mailer. Close ends it.
 func New(cfg Config) *Mailer {
-	m := &Mailer{cfg: cfg, slots: make(chan struct{}, atOnce), waiting: make(chan struct{}, waitMost), counts: map[string]int{}}
+	m := &Mailer{cfg: cfg, slots: make(chan struct{}, maxConcurrent), waiting: make(chan struct{}, maxQueued), counts: map[string]int{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	return m
 }
 
-// Close gives up mails that are under way.
+// Close abandons the mails that are being sent.
 func (m *Mailer) Close() {
 	m.stop()
 	m.work.Wait()
 }
 
-// Plausible tells whether a text can be an e-mail address. What it accepts has no character with a meaning in the header of a
-// mail or in a command to a mail server.
+// Plausible reports whether a text can be an e-mail address. It accepts no character that has a meaning in a mail header or an SMTP command.
 func Plausible(email string) bool {
 	name, domain, ok := strings.Cut(email, "@")
-	odd := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"'(),:;<>@[\]`, r) }
-	return ok && name != "" && domain != "" && strings.Trim(domain, ".-") == domain && len(email) <= 254 && !strings.ContainsFunc(name+domain, odd)
+	forbidden := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"'(),:;<>@[\]`, r) }
+	return ok && name != "" && domain != "" && strings.Trim(domain, ".-") == domain && len(email) <= 254 && !strings.ContainsFunc(name+domain, forbidden)
 }
 
-// Ask sends a link to an address, behind its return. It tells nothing of what became of that.
-func (m *Mailer) Ask(email, caller string) {
+// Request sends a link to an address in the background. It reports nothing, so that callers cannot probe for accounts.
+func (m *Mailer) Request(email, caller string) {
 	email = strings.ToLower(email)
 	if !m.allowed(email) || !m.count("address "+email, "caller "+caller) {
 		return
@@ -112,7 +111,7 @@ func (m *Mailer) Ask(email, caller string) {
 		case <-m.ctx.Done():
 			return
 		}
-		ctx, cancel := context.WithTimeout(m.ctx, patience)
+		ctx, cancel := context.WithTimeout(m.ctx, sendTimeout)
 		defer cancel()
 		if err := m.write(ctx, email); err != nil {
 			m.failed(err)
@@ -131,15 +130,15 @@ func (m *Mailer) allowed(email string) bool {
 	return Plausible(email) && (len(m.cfg.Domains) == 0 || slices.ContainsFunc(m.cfg.Domains, func(d string) bool { return strings.EqualFold(d, domain) }))
 }
 
-// count notes a mail, unless the address has had the most in this hour, or the caller has caused the most. Who is refused takes
-// no room: one caller alone cannot fill it for all.
+// count counts a mail, unless the address or the caller is at its hourly limit. A refused request adds no entry, so one caller cannot fill the
+// map.
 func (m *Mailer) count(address, caller string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := m.cfg.Env.Clock.Monotonic(); now-m.began >= time.Hour {
 		m.began, m.counts = now, map[string]int{}
 	}
-	if m.counts[address] >= PerAddress || m.counts[caller] >= PerCaller || len(m.counts) >= keptMost {
+	if m.counts[address] >= PerAddress || m.counts[caller] >= PerCaller || len(m.counts) >= maxCounters {
 		return false
 	}
 	m.counts[address]++
@@ -176,14 +175,14 @@ func (m *Mailer) send(ctx context.Context, to string, mail []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // ends what waits for the server
-	secure := &tls.Config{}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // interrupts a wait for the server
+	tlsConfig := &tls.Config{}
 	if m.cfg.TLS != nil {
-		secure = m.cfg.TLS.Clone()
+		tlsConfig = m.cfg.TLS.Clone()
 	}
-	secure.ServerName, secure.MinVersion = host, tls.VersionTLS12
+	tlsConfig.ServerName, tlsConfig.MinVersion = host, tls.VersionTLS12
 	if port == "465" {
-		conn = tls.Client(conn, secure)
+		conn = tls.Client(conn, tlsConfig)
 	}
 	c, err := smtp.NewClient(conn, host)
 	if err != nil {
@@ -191,12 +190,12 @@ func (m *Mailer) send(ctx context.Context, to string, mail []byte) (err error) {
 	}
 	defer func() { _ = c.Close() }() // after Quit it is closed already
 	if offered, _ := c.Extension("STARTTLS"); offered {
-		if err := c.StartTLS(secure); err != nil {
+		if err := c.StartTLS(tlsConfig); err != nil {
 			return err
 		}
 	}
 	if m.cfg.User != "" {
-		if err := c.Auth(smtp.PlainAuth("", m.cfg.User, m.cfg.Password, host)); err != nil { // refuses to go without TLS
+		if err := c.Auth(smtp.PlainAuth("", m.cfg.User, m.cfg.Password, host)); err != nil { // PlainAuth refuses a connection without TLS
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 func mailer(t *testing.T, change func(*Config)) (*Mailer, <-chan string) {
 	t.Helper()
-	address, mails := signuptest.Post(t)
+	address, mails := signuptest.StartServer(t)
 	cfg := Config{Server: address, From: "accounts@planet.example", Env: env.Real(), SignIn: "https://planet.example/console/",
 		Link: func(email string) (string, error) { return "https://planet.example/#" + email, nil }}
 	if change != nil {
@@ -39,7 +39,7 @@ func next(t *testing.T, mails <-chan string) string {
 func TestAMailHasTheLink(t *testing.T) {
 	t.Parallel()
 	m, mails := mailer(t, nil)
-	m.Ask("Kim@acme.example", "192.0.2.1")
+	m.Request("Kim@acme.example", "192.0.2.1")
 	mail := next(t, mails)
 	for _, want := range []string{"MAIL FROM:<accounts@planet.example>", "RCPT TO:<kim@acme.example>", "\nTo: <kim@acme.example>\n", "\nhttps://planet.example/#kim@acme.example\n"} {
 		if !strings.Contains(mail, want) {
@@ -51,7 +51,7 @@ func TestAMailHasTheLink(t *testing.T) {
 func TestWhoHasAnAccountIsToldByMailAlone(t *testing.T) {
 	t.Parallel()
 	m, mails := mailer(t, func(c *Config) { c.Link = func(string) (string, error) { return "", nil } })
-	m.Ask("kim@acme.example", "192.0.2.1")
+	m.Request("kim@acme.example", "192.0.2.1")
 	if mail := next(t, mails); !strings.Contains(mail, "There is one already") || !strings.Contains(mail, "https://planet.example/console/") {
 		t.Error(mail)
 	}
@@ -65,11 +65,11 @@ func TestMailsAreLimited(t *testing.T) {
 		c.Link = func(email string) (string, error) { asked <- email; return "", errors.New("not sent") }
 	})
 	for range 10 {
-		m.Ask("kim@acme.example", "192.0.2.1")
-		m.Ask("kim@other.example", "192.0.2.1")
+		m.Request("kim@acme.example", "192.0.2.1")
+		m.Request("kim@other.example", "192.0.2.1")
 	}
 	for i := range 100 {
-		m.Ask(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
+		m.Request(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
 	}
 	m.work.Wait()
 	close(asked)
@@ -93,8 +93,8 @@ func TestMailsThatFindNoRoomAreInTheLog(t *testing.T) {
 		c.Link = func(string) (string, error) { <-blocked; return "", errors.New("not sent") }
 		c.Log = slog.New(slog.NewTextHandler(&log, nil)) // which writes one line at a time
 	})
-	for i := range waitMost + 1 {
-		m.Ask(fmt.Sprintf("a%d@acme.example", i), fmt.Sprint(i))
+	for i := range maxQueued + 1 {
+		m.Request(fmt.Sprintf("a%d@acme.example", i), fmt.Sprint(i))
 	}
 	close(blocked)
 	m.work.Wait()
@@ -110,11 +110,11 @@ func TestOneCallerDoesNotStopOthers(t *testing.T) {
 	m, _ := mailer(t, func(c *Config) {
 		c.Link = func(email string) (string, error) { asked <- email; return "", errors.New("not sent") }
 	})
-	for i := range keptMost {
-		m.Ask(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
+	for i := range maxCounters {
+		m.Request(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
 	}
 	m.work.Wait()
-	m.Ask("kim@acme.example", "192.0.2.2")
+	m.Request("kim@acme.example", "192.0.2.2")
 	m.work.Wait()
 	close(asked)
 	last := ""

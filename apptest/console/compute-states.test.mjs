@@ -1,6 +1,8 @@
 // The Compute page: the states and errors of functions and pipelines agree with what they do, and the form of a function is readable.
 
 import assert from 'node:assert/strict'
+import http from 'node:http'
+import { after } from 'node:test'
 import { start, test, until } from './harness.mjs'
 
 const { api } = await start({ locations: 'fra,syd,tok' })
@@ -35,6 +37,31 @@ test('errors count the faults that no counter has', async ({ page, open, shot })
   await figure(page, 'pipeline calls', 'errors').getByText('1', { exact: true }).waitFor()
   await figure(page, 'function enrol', 'errors').getByText('1', { exact: true }).waitFor()
   await shot(page, 'compute-errors')
+})
+
+let status = 404
+const receiver = http.createServer((_, response) => response.writeHead(status, { connection: 'close' }).end())
+after(() => receiver.close())
+
+test('a refused request is retried with the button, and both deliveries are shown without their address', async ({ page, open, shot, axe }) => {
+  await new Promise((resolve) => receiver.listen(0, '127.0.0.1', () => resolve(null)))
+  const host = `127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (receiver.address()).port}`
+  await api('PUT', '/functions/hook', { code: `export default (event, db) => { db.request('http://${host}/token', {body: event}) }`, hosts: [host] })
+  await api('POST', '/functions/hook/call', { order: 17 })
+  await until(async () => (await api('GET', '/streams/hook-faults/messages?after=earliest', undefined, { fail: false })).result?.length > 0, 'the fault', 30_000)
+  status = 204
+  await open('compute/functions/hook?tab=log')
+  await page.getByTestId('compute-retry').click()
+  await page.getByTestId('confirm-action').click()
+  await page.getByText('1 retried, 0 failed again, 0 skipped').waitFor()
+  await shot(page, 'compute-retry')
+  await page.getByTestId('compute-tab-deliveries').click()
+  const table = page.getByTestId('compute-deliveries')
+  await table.getByText('204', { exact: true }).waitFor()
+  await table.getByText('404', { exact: true }).waitFor()
+  assert.doesNotMatch(await table.textContent(), /token/)
+  await shot(page, 'compute-deliveries')
+  await axe(page)
 })
 
 test('a pipeline that is stalled at another location is waiting, and runs again when it can', async ({ page, open, shot }) => {

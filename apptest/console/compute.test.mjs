@@ -76,6 +76,18 @@ test('a mistake is shown at its line as people type, and versions come back', as
   await until(async () => (await api('GET', '/functions/greet', undefined, { fail: false })).code === 404, 'the function is gone')
 })
 
+plain('a deployment asks before it drops waiting messages', async () => {
+  const functions = [{ name: 'f', stream: 'orders', figures: { backlog: 3 } }]
+  const answer = async (method, path) => ({ result: method === 'PUT' ? 'deployed' : path === '/collection' ? [{ name: 'orders' }] : functions })
+  const asked = []
+  const deployOn = (trigger, agrees) => deploy({ call: answer }, { kind: 'function', name: 'f', code: '', needs: [], trigger }, undefined, async (why) => asked.push(why) && agrees)
+  assert.equal(await deployOn({ on: 'stream', of: 'orders' }, false), 'deployed')
+  assert.equal(await deployOn({ on: 'call' }, false), null)
+  assert.equal(await deployOn({ on: 'call' }, true), 'deployed')
+  assert.equal(asked.length, 2)
+  assert.match(asked[0], /orders that are waiting \(3\)/)
+})
+
 const received = []
 const server = http.createServer((request, response) => {
   let body = ''

@@ -6,6 +6,8 @@ import { launch, start, test, until } from './harness.mjs'
 const { api } = await start({ locations: 10 })
 
 const minutes = 60_000
+// Drawing the traffic of a whole sale in software is costly. The short sales keep it, and so do pictures.
+const reducedMotion = process.env.SHOTS ? 'no-preference' : 'reduce'
 const cuts = async () => (await api('GET', '/mesh')).links.filter((one) => one.state === 'cut').length
 const collections = async () => (await api('GET', '/collection')).result.map((one) => one.name).filter((name) => name.startsWith('concert'))
 const cell = (page, name, location) => page.getByTestId(`planet-concert-${name}-${location}`)
@@ -23,7 +25,7 @@ async function numbers(page, name) {
 
 const sum = (all) => all.reduce((a, b) => a + b, 0)
 
-test('ten locations sell exactly 1,000 seats, one of them cut off for a while', { timeout: 5 * minutes }, async ({ page, open, axe, shot }) => {
+test('ten locations sell exactly 1,000 seats, one of them cut off for a while', { reducedMotion, timeout: 5 * minutes }, async ({ page, open, axe, shot }) => {
   await open()
   await begin(page)
   const verdict = page.getByTestId('planet-concert-verdict')
@@ -70,7 +72,7 @@ test('a sale that fails says so and cleans up', { timeout: 2 * minutes }, async 
   await page.getByTestId('planet-concert-start').waitFor()
 })
 
-test('three locations are enough, in the dark and on a narrow screen', { colorScheme: 'dark', viewport: { width: 390, height: 780 }, timeout: 5 * minutes }, async ({ page, axe, shot, planet }) => {
+test('three locations are enough, in the dark and on a narrow screen', { colorScheme: 'dark', viewport: { width: 390, height: 780 }, reducedMotion, timeout: 5 * minutes }, async ({ page, axe, shot, planet }) => {
   const small = await launch({ locations: 3 })
   try {
     await page.goto(`${small.url()}/console/planet#apikey=${planet.key}`)

@@ -5,7 +5,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test as plain } from 'node:test'
-import { guess, guessDelimiter, rowReader } from '../../console/pages/data/files.js'
 import { literal, queryFrom, queryText } from '../../console/pages/data/filter.js'
 import { ElementStream, elements, members } from '../../console/pages/data/scan.js'
 import { canonical, differences, merged, parsePath, pathText, put, read, write } from '../../console/pages/data/tree.js'
@@ -18,59 +17,11 @@ after(() => rmSync(folder, { recursive: true, force: true }))
 before(async () => {
   for (const name of ['places', 'many', 'empty']) await api('POST', '/collection', { name })
   await api('POST', '/document/places', '{"_key":"fra","name":"Frankfurt","at":{"lat":50.110},"long":12345678901234567890}')
-  await api('POST', '/document/places', { _key: 'odd', name: 'a "quoted", text', tags: ['x'] })
-  await api('POST', '/document/many', Array.from({ length: 1200 }, (_, n) => (n < 1100 ? { _key: `k${String(n).padStart(4, '0')}`, n } : { _key: `k${n}`, n, late: true })))
+  await api('POST', '/document/places', { _key: 'odd', name: 'a "quoted", text', tags: ['x'], '=sum': '-1+2', below: -3 })
+  await api('POST', '/document/many', Array.from({ length: 1200 }, (_, n) => (n < 1100 ? { _key: `k${String(n).padStart(4, '0')}`, n } : { _key: `k${n}`, n, late: '12E4' })))
 })
 
 const id = (page, name) => page.getByTestId(name)
-
-// inPieces reads a text as rows, in pieces of each of these sizes: where a piece ends makes no difference.
-function inPieces(options, text) {
-  const all = [1, 2, 3, 7, 10_000].map((size) => {
-    const reader = rowReader(options)
-    const rows = []
-    for (let at = 0; at < text.length; at += size) rows.push(...reader.push(text.slice(at, at + size)))
-    return [...rows, ...reader.end()]
-  })
-  for (const rows of all) assert.deepEqual(rows, all[0])
-  return all[0]
-}
-
-plain('CSV is read as the command line reads it: digits as they are, short and long rows refused', () => {
-  const options = { format: 'csv', delimiter: ',', header: true }
-  const rows = inPieces({ ...options, types: { a: 'text', b: 'text', 'c d': 'number' } }, '\uFEFFa,b,"c d"\r\n1,"x ""y"" z",\r\n01,"1\n2",1.50\n\n"",true,12345678901234567890\n1,2,3,4\n1,2\n"1"2,"3\nnull, 1,"7"')
-  assert.deepEqual(rows, [
-    { number: 1, text: '{"a":"1","b":"x \\"y\\" z","c d":null}' },
-    { number: 2, text: '{"a":"01","b":"1\\n2","c d":1.50}' },
-    { number: 3, text: '{"a":"","b":"true","c d":12345678901234567890}' },
-    { number: 4, error: '4 values for 3 columns' },
-    { number: 5, error: '2 values for 3 columns' },
-    { number: 6, error: 'text after a closing quote; write a quote within quotes twice' },
-    { number: 7, text: '{"a":"null","b":" 1","c d":7}' },
-  ])
-  assert.deepEqual(inPieces({ ...options, types: { a: 'boolean', b: 'number' }, empty: 'leave', nullText: 'NA' }, 'a,b,c,d\ntrue, 1,,"NA"\nNA,x,"",NA\nno,2,,').map((row) => row.text ?? row.error),
-    ['{"a":true,"b":1,"d":"NA"}', 'b is "x", not a number; choose "text" for this column', 'a is "no", not true or false; choose "text" for this column'])
-  assert.deepEqual(inPieces({ ...options, header: false, empty: 'null' }, '1,,"x"').map((row) => row.text), ['{"column1":"1","column2":null,"column3":"x"}'])
-  assert.deepEqual(inPieces(options, '_key,,n\n7,8,9').map((row) => row.text), ['{"_key":"7","n":"9"}'])
-  assert.deepEqual(inPieces(options, 'a\n1\n\n2\n').map((row) => row.text), ['{"a":"1"}', '{"a":""}', '{"a":"2"}'])
-  assert.throws(() => inPieces(options, 'a,a\n1,2'), /same name/)
-  assert.throws(() => inPieces(options, 'a\n"never closed'), /within quotes/)
-})
-
-plain('JSON lines and arrays are read row by row, and what is wrong has its number', () => {
-  assert.deepEqual(inPieces({ format: 'lines' }, '{"a":1.10}\n\n{"a":\n[1]\n {"b":"\\"}"} ').map((row) => row.text ?? row.number), ['{"a":1.10}', 3, 4, '{"b":"\\"}"}'])
-  assert.deepEqual(inPieces({ format: 'array' }, ' [ {"a":"x,]\\"}"},\n {"b":[1,{"c":2}]} , {}, 7 ] ').map((row) => row.text ?? row.error), ['{"a":"x,]\\"}"}', '{"b":[1,{"c":2}]}', '{}', 'a number, not an object'])
-  assert.throws(() => inPieces({ format: 'array' }, '[{"a":1},'), /before the array/)
-  assert.throws(() => inPieces({ format: 'array' }, '{"a":1}'), /array was expected/)
-})
-
-plain('what a file is, is guessed from its name and its beginning', () => {
-  assert.equal(guess('x.csv', 'a,b'), 'csv')
-  assert.equal(guess('x.txt', ' [\n{"a":1}'), 'array')
-  assert.equal(guess('x.json', '{"a":1}\n{"a":2}'), 'lines')
-  assert.equal(guess('x', 'a;b'), 'csv')
-  assert.equal(guessDelimiter('a;b;c,d\n,,,,,'), ';')
-})
 
 plain('an answer that breaks off is not taken for the whole', () => {
   const stream = new ElementStream('result')
@@ -108,48 +59,45 @@ plain('a filter is a query in which values are literals', () => {
   assert.deepEqual(['7', '"7"', 'x"y', '', '01', 'null'].map(literal), ['7', '"7"', '"x\\"y"', '""', '"01"', 'null'])
 })
 
-test('a file is looked at, imported in chunks, and what is refused is reported', async ({ page, open, axe }) => {
+test('a file is previewed and imported, and rejected rows are listed by line', async ({ page, open, axe }) => {
   const file = join(folder, 'cities.csv')
   const lines = ['code,name,people,empty', 'HND,"Tokyo, ""Haneda""",14000000,', 'GRU,São Paulo,12300000.50,', '"a b",bad key,1,', 'HND,again,2,', 'LIS,007,3,', 'OPO,short']
   writeFileSync(file, lines.join('\r\n'))
   await open('data/empty?tab=import')
   await id(page, 'data-import-file').setInputFiles(file)
   await id(page, 'data-import-preview').getByText('Tokyo, "Haneda"').waitFor()
-  assert.equal(await id(page, 'data-import-format').inputValue(), 'csv')
+  await id(page, 'data-import-detected').getByText('Read as CSV, UTF-8, delimiter comma').waitFor()
   await id(page, 'data-import-key').selectOption('code')
-  await id(page, 'data-import-rows').fill('2')
   await axe()
   await id(page, 'data-import-start').click()
   await id(page, 'data-import-done').waitFor()
   await id(page, 'data-import-line').getByText('6 rows: 3 new, 0 changed, 0 skipped, 3 rejected').waitFor()
   const failed = id(page, 'data-import-failed')
-  await failed.getByText(/Row 3: /).waitFor()
-  await failed.getByText(/Row 4: /).waitFor()
-  await failed.getByText('Row 6: 2 values for 4 columns').waitFor()
+  await failed.getByText(/Line 4: /).waitFor()
+  await failed.getByText(/Line 5: /).waitFor()
+  await failed.getByText(/Line 7: /).waitFor()
+  const [report] = await Promise.all([page.waitForEvent('download'), id(page, 'data-import-report').click()])
+  assert.match(readFileSync(await report.path(), 'utf8'), /^\{"document":\{"code":"a b".*"line":4\}\n/)
   const text = await api('GET', '/document/empty/GRU', undefined, { raw: true })
   assert.match(text, /"people":12300000\.50/)
   assert.match(text, /"empty":""/)
   assert.equal((await api('GET', '/document/empty/LIS')).name, '007')
 })
 
-test('an import can be cancelled, and what was written is told', async ({ page, open }) => {
-  const file = join(folder, 'rows.jsonl')
-  writeFileSync(file, Array.from({ length: 3000 }, (_, i) => `{"_key":"x${i}","n":${i}}`).join('\n'))
-  await open('data/empty?tab=import')
-  await id(page, 'data-import-file').setInputFiles(file)
-  await id(page, 'data-import-rows').fill('100')
+test('an import waits for an overloaded location, and can be cancelled', async ({ page, open }) => {
+  await api('POST', '/collection', { name: 'cancelled' })
+  await open('data/cancelled?tab=import')
+  await id(page, 'data-import-file').setInputFiles({ name: 'rows.jsonl', mimeType: 'text/plain', buffer: Buffer.from('{"_key":"x"}\n') })
+  await id(page, 'data-import-preview').waitFor()
   let sent = 0
-  await page.route(/\/import/, async (route) => {
+  await page.route(/\/import\?/, async (route) => {
     sent += 1
-    if (sent === 2) await route.fulfill({ status: 503, headers: { 'Retry-After': '1' }, contentType: 'application/json', body: '{"error":true,"code":503,"errorNum":30001,"errorMessage":"overloaded","errorCode":"overloaded"}' })
-    else if (sent === 5) await id(page, 'data-import-cancel').click()
-    else await route.continue()
+    if (sent === 1) await route.fulfill({ status: 503, headers: { 'Retry-After': '1' }, contentType: 'application/json', body: '{"error":true,"code":503,"errorNum":30001,"errorMessage":"overloaded","errorCode":"overloaded"}' })
+    else await id(page, 'data-import-cancel').click()
   })
   await id(page, 'data-import-start').click()
-  await id(page, 'data-import-cancelled').getByText('Cancelled after 300 rows').waitFor()
-  await page.unroute(/\/import/)
-  assert.equal((await api('GET', '/document/empty/x299')).n, 299)
-  assert.equal((await api('GET', '/document/empty/x300', undefined, { fail: false })).errorNum, 1202)
+  await id(page, 'data-import-cancelled').getByText('Rows that were written stay').waitFor()
+  assert.equal(sent, 2)
 })
 
 test('an export is a file with all digits, and a filter exports what it finds', async ({ page, open }) => {
@@ -166,6 +114,9 @@ test('an export is a file with all digits, and a filter exports what it finds', 
   const table = await exported()
   assert.match(table, /^_key,/)
   assert.match(table, /"a ""quoted"", text"/)
+  for (const cell of ["'=sum", "'-1+2", '-3']) assert.ok(table.split(/,|\r\n/).includes(cell), `${cell} in ${table}`)
+  await id(page, 'data-export-formulas').uncheck()
+  assert.doesNotMatch(await exported(), /'/)
   await id(page, 'data-export-what').selectOption('query')
   await id(page, 'data-export-query').fill('FOR d IN many FILTER d.n < 3 SORT d.n RETURN d')
   await id(page, 'data-export-format').selectOption('array')
@@ -175,12 +126,12 @@ test('an export is a file with all digits, and a filter exports what it finds', 
   await id(page, 'data-error').waitFor()
 })
 
-test('columns that come late in an export are named', async ({ page, open }) => {
+test('columns that come late in an export are in the table, and their texts stay texts', async ({ page, open }) => {
   await open('data/many?tab=export')
   await id(page, 'data-export-format').selectOption('csv')
   const [download] = await Promise.all([page.waitForEvent('download'), id(page, 'data-export-start').click()])
-  await page.getByText(/Fields that first appear after .*: late\./).waitFor()
-  assert.equal(readFileSync(await download.path(), 'utf8').trim().split('\r\n').length, 1201)
+  const lines = readFileSync(await download.path(), 'utf8').trim().split('\r\n')
+  assert.deepEqual([lines.length, lines[0], lines[1], lines.at(-1)], [1201, '_key,n,late', 'k0000,0,', 'k1199,1199,"12E4"'])
 })
 
 test('what was typed and not saved is offered again after other pages, and the browser warns', async ({ page, open }) => {

@@ -1,11 +1,7 @@
 // Files as people have them, imported on the Data page by a newcomer.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { test as plain } from 'node:test'
-import { foreign } from '../../console/pages/data/foreign.js'
-import { fileRows, guessDelimiter, headOf, rowReader, tallyOf } from '../../console/pages/data/files.js'
-import { titles } from '../../console/pages/data/titles.js'
+import { gzipSync } from 'node:zlib'
 import { start, test, until } from './harness.mjs'
 
 const { api } = await start({ locations: 'fra' })
@@ -23,50 +19,54 @@ async function choose(page, open, collection, chosen, type = 2) {
   await id(page, 'data-import-file').setInputFiles(chosen)
 }
 
-plain('each column has one type, by the rule of the command line', async () => {
-  const cases = JSON.parse(readFileSync(new URL('../../cmd/selvedge/rowsource/testdata/types.json', import.meta.url), 'utf8'))
-  assert.ok(cases.length > 5)
-  for (const one of cases) {
-    const options = { format: 'csv', delimiter: guessDelimiter(one.csv), header: true }
-    const types = (await tallyOf(new File([one.csv], 'x.csv'), options)).types()
-    const rows = []
-    for await (const part of fileRows(new File([one.csv], 'x.csv'), { ...options, types })) rows.push(...part.rows.map((row) => row.text ?? null))
-    assert.deepEqual({ types, rows }, { types: one.types, rows: one.rows }, one.name)
+test('files as people have them become the right documents', async ({ page, open }) => {
+  const two = [{ n: 1, town: 'Ulm' }, { n: 2, town: 'Hof' }]
+  const feature = { type: 'Feature', properties: { town: 'Zürich' }, geometry: { type: 'Point', coordinates: [8.5, 47.4] } }
+  /** @type {[string, string | Buffer, any[]][]} */
+  const cases = [
+    ['array.jsonl', '[{"n":1,"town":"Ulm"},\n{"n":2,"town":"Hof"}]', two],
+    ['mark.json', '\uFEFF{"n":1,"town":"Ulm"}\n{"n":2,"town":"Hof"}\n', two],
+    ['texts.jsonl', '{"code":"3E5","n":null}', [{ code: '3E5', n: null }]],
+    ['towns.geojson', JSON.stringify({ type: 'FeatureCollection', features: [feature] }, null, 1), [feature]],
+    ['mongo.json', '{"_id":"p1","n":1}\n', [{ _key: 'p1', n: 1 }]],
+    ['towns.csv.gz', gzipSync('n,town\n1,Ulm\n2,Hof\n'), two],
+    ['orte.csv', Buffer.from('Ort;PLZ;Preis\nGörlitz;02826;7,50\nUlm;89073;12\n', 'latin1'), [{ Ort: 'Görlitz', PLZ: '02826', Preis: 7.5 }, { Ort: 'Ulm', PLZ: '89073', Preis: 12 }]],
+    ['empty-rows.csv', 'n,town\r1,Ulm\r  \r2,Hof\r,\r', two],
+    ['quoted.csv', 'sep=;\r\n"n";"town"\r\n"1";"Ulm"\r\n"2";"Hof"\r\n', two],
+    ['spaces.csv', 'n, town\n1, Ulm\n2, Hof\n', two],
+    ['wide.txt', Buffer.from('\uFEFFn\ttown\r\n1\tUlm\r\n2\tHof\r\n', 'utf16le'), two],
+  ]
+  await api('POST', '/collection', { name: 'cases' })
+  await open('data/cases?tab=import')
+  for (const [name, content, want] of cases) {
+    await api('PUT', '/collection/cases/truncate')
+    await id(page, 'data-import-file').setInputFiles(file(name, content))
+    await page.getByRole('heading', { name }).waitFor()
+    await id(page, 'data-import-start').click()
+    await id(page, 'data-import-done').waitFor()
+    const { result } = await api('GET', '/export/cases')
+    assert.deepEqual(result.map(({ _key, ...rest }) => (want[0]._key ? { _key, ...rest } : rest)), want, name)
   }
+  await id(page, 'data-import-file').setInputFiles(file('unnamed.csv', 'n,town,\n1,Ulm,old\n2,Hof,\n'))
+  await id(page, 'data-import').getByText(/column 3/).first().waitFor()
 })
 
-plain('titles above the column names are recognized by the rule of the command line', async () => {
-  const cases = JSON.parse(readFileSync(new URL('../../cmd/selvedge/rowsource/testdata/titles.json', import.meta.url), 'utf8'))
-  assert.ok(cases.length > 5)
-  for (const one of cases) assert.equal(titles(one.csv, one.delimiter), one.lines, one.name)
-  const table = 'Sales, all shops\r\n\r\nNo;City;Sales\r\n1;Bonn;1.189,82\r\n'
-  const options = { format: 'csv', delimiter: guessDelimiter(table), header: true, above: 2 }
-  const types = (await tallyOf(new File([table], 'x.csv'), options)).types()
-  for (const size of [1, 7, 100]) {
-    const reader = rowReader({ ...options, types })
-    const rows = []
-    for (let at = 0; at < table.length; at += size) rows.push(...reader.push(table.slice(at, at + size)))
-    assert.deepEqual([...rows, ...reader.end()], [{ number: 1, text: '{"No":1,"City":"Bonn","Sales":1189.82}' }])
-  }
-})
-
-plain('texts of spreadsheets in UTF-16 are read', async () => {
-  const text = new File([Buffer.from('\uFEFFname\tn\r\nZoë\t1\r\n', 'utf16le')], 'x.txt')
-  assert.equal((await headOf(text, 100)).text.slice(0, 4), 'name')
-  const rows = []
-  for await (const part of fileRows(text, { format: 'csv', delimiter: '\t', header: true })) rows.push(...part.rows)
-  assert.deepEqual(rows, [{ number: 1, text: '{"name":"Zoë","n":"1"}' }])
-})
-
-plain('files that are no tables have a name', () => {
-  const said = (name, text) => foreign(name, Buffer.from(text, 'latin1'))?.message
-  assert.match(said('a.csv', '\n<!DOCTYPE html><p>a,b'), /a\.csv is a web page/)
-  assert.match(said('a.xlsx', 'PK\x03\x04\x14'), /spreadsheet/)
-  assert.match(said('a.csv', 'PK\x03\x04\x14...[Content_Types].xml'), /Office/)
-  assert.match(said('a.zip', 'PK\x03\x04\x14'), /zip archive/)
-  assert.match(said('a.pdf', '%PDF-1.7'), /PDF/)
-  assert.equal(said('a.csv', 'a,<html>\n1,2'), undefined)
-  assert.equal(said('a.json', '[{}]'), undefined)
+test('what was detected can be overridden', async ({ page, open, axe }) => {
+  await choose(page, open, 'overridden', file('stock.csv', 'note|of|the|day\n7|1.500|03/04/2025|NA\n8||04/04/2025|Zoë\n'))
+  await id(page, 'data-import-preview').waitFor()
+  await page.getByText('Change how the file is read').click()
+  await id(page, 'data-import-delimiter').selectOption('|')
+  await id(page, 'data-import-encoding').selectOption('windows-1252')
+  await id(page, 'data-import-decimal').selectOption(',')
+  await id(page, 'data-import-empty').selectOption('omit')
+  await id(page, 'data-import-header').uncheck()
+  await id(page, 'data-import-preview').getByText('column4').waitFor()
+  await axe()
+  for (const [name, text] of [['above', '1'], ['null', 'NA'], ['dates', 'DD/MM/YYYY'], ['columns', 'n,sum,day,who']]) await id(page, `data-import-${name}`).fill(text)
+  await id(page, 'data-import-start').click()
+  await id(page, 'data-import-done').waitFor()
+  const { result } = await api('POST', '/cursor', { query: 'FOR d IN overridden SORT d.n RETURN UNSET(d, "_key", "_id", "_rev")' })
+  assert.deepEqual(result, [{ n: 7, sum: 1500, day: '2025-04-03' }, { n: 8, day: '2025-04-04', who: 'ZoÃ«' }])
 })
 
 test('the preview shows the type of each column, and a filter finds what was imported', async ({ page, open, axe, narrow }) => {
@@ -78,7 +78,7 @@ test('the preview shows the type of each column, and a filter finds what was imp
   await type('qty').selectOption('text')
   await until(() => type('qty').evaluate((node) => node === document.activeElement && node.value === 'text'), 'the choice stays, and the keyboard with it')
   await type('order').selectOption('number')
-  await page.getByText('Row 1: order is "A1", not a number; choose "text" for this column').waitFor()
+  await page.getByText(/^Line 2: .*"A1"/).waitFor()
   await type('order').selectOption('text')
   await id(page, 'data-import-key').selectOption('order')
   await id(page, 'data-import-start').click()
@@ -102,12 +102,12 @@ test('the preview shows the type of each column, and a filter finds what was imp
 })
 
 test('a value behind the preview decides on the type of its column, too', async ({ page, open }) => {
-  const rows = Array.from({ length: 4000 }, (_, n) => `${n},${10000 + n},${'x'.repeat(1200)}`)
+  const rows = Array.from({ length: 400 }, (_, n) => `${n},${10000 + n},${'x'.repeat(12_000)}`)
   await choose(page, open, 'late', file('late.csv', ['id,zip,pad', ...rows, 'last,01234,x'].join('\n')))
   await id(page, 'data-import-type-zip').waitFor()
   assert.equal(await id(page, 'data-import-type-zip').inputValue(), 'number')
   await id(page, 'data-import-start').click()
-  await id(page, 'data-import-turned').getByText('zip is text in all rows, because row 4,001 has "01234"').waitFor()
+  await id(page, 'data-import-turned').getByText('zip is text in all rows, because of values behind the preview').waitFor()
   assert.equal((await api('GET', '/document/late/7')).zip, '10007')
   await id(page, 'data-import-show').click()
   await page.locator('[data-row="0"]').waitFor()
@@ -115,15 +115,13 @@ test('a value behind the preview decides on the type of its column, too', async 
 
 test('a file that is no table is refused by name', async ({ page, open, axe }) => {
   await choose(page, open, 'pages', file('page.csv', '<!doctype html>\n<p>a, b</p>'))
-  await id(page, 'data-error').getByText('page.csv is a web page (HTML), not a table or JSON.').waitFor()
-  assert.equal(await id(page, 'data-import-start').count(), 0)
+  await id(page, 'data-error').getByText('a web page (HTML)').waitFor()
+  assert.ok(await id(page, 'data-import-start').isDisabled())
   await axe()
   await id(page, 'data-import-file').setInputFiles({ name: 'pic.png', mimeType: 'image/png', buffer: Buffer.from('89504e470d0a1a0a', 'hex') })
-  await id(page, 'data-error').getByText('pic.png is a picture (PNG)').waitFor()
-  await id(page, 'data-import-file').setInputFiles({ name: 'old.csv', mimeType: 'text/csv', buffer: Buffer.from('name\nM\xfcller\n', 'latin1') })
-  await id(page, 'data-error').getByText('"CSV UTF-8" in Excel').waitFor()
+  await id(page, 'data-error').getByText('a picture (PNG)').waitFor()
   await id(page, 'data-import-file').setInputFiles(file('good.csv', orders))
-  await id(page, 'data-import-start').waitFor()
+  await id(page, 'data-import-preview').waitFor()
 })
 
 test('rows without a key are not added to others without a question', async ({ page, open }) => {
@@ -142,8 +140,9 @@ test('rows without a key are not added to others without a question', async ({ p
   await id(page, 'confirm-action').click()
   await id(page, 'data-import-done').waitFor()
   assert.equal(await counted('twice'), 6)
-  await id(page, 'data-import-format').selectOption('array')
-  await id(page, 'data-error').getByText('The file does not match the format').waitFor()
+  await page.getByText('Change how the file is read').click()
+  await id(page, 'data-import-format').selectOption('json')
+  await id(page, 'data-error').getByText('the file cannot be imported').waitFor()
   assert.equal(await id(page, 'data-import-done').count(), 0, 'nothing says done above an error')
 })
 
@@ -153,7 +152,7 @@ test('a double click imports a file once, and no other file is taken while it ru
   await id(page, 'data-import-start').dblclick()
   await id(page, 'data-import-done').waitFor()
   assert.equal(await counted('once'), 3)
-  await page.route('**/collection/once/truncate', async (route) => {
+  await page.route(/overwrite=true/, async (route) => {
     await id(page, 'data-import-file').setInputFiles(file('other.csv', 'a;b\n1;2\n'))
     await route.continue()
   })
@@ -201,7 +200,7 @@ test('a table with a title, semicolons and decimal commas is imported as it is',
   const rows = Array.from({ length: 200 }, (_, i) => `${i + 1};Köln;1.${String(i).padStart(3, '0')},50`)
   await choose(page, open, 'umsatz', file('umsatz.csv', ['Umsatz 2025;;', 'Nr;Ort;Umsatz', ...rows].join('\r\n')))
   await id(page, 'data-import-preview').getByText('1000.50').waitFor()
-  assert.equal(await id(page, 'data-import-above').inputValue(), '1')
+  await id(page, 'data-import-detected').getByText('delimiter semicolon, decimal comma, column names in line 2').waitFor()
   await id(page, 'data-import-start').click()
   await id(page, 'data-import-done').waitFor()
   const { result } = await api('POST', '/cursor', { query: 'RETURN SUM(FOR u IN umsatz RETURN u.Umsatz)' })

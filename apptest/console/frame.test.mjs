@@ -337,6 +337,7 @@ test('what one user wrote in the query editor is not shown to the next', async (
 })
 
 test('bad news end with their page, good news stay for their time', async ({ page, open }) => {
+  await page.clock.install()
   await open('system')
   await page.evaluate(async () => {
     const { toast } = await import('/console/app/toast.js')
@@ -346,6 +347,7 @@ test('bad news end with their page, good news stay for their time', async ({ pag
   await page.getByTestId('nav-data').click()
   await page.getByTestId('page-data').waitFor()
   assert.deepEqual(await page.getByTestId('toast').allInnerTexts(), ['it was made'])
+  await page.clock.fastForward(6000)
   await page.getByTestId('toast').waitFor({ state: 'detached' })
 })
 
@@ -431,11 +433,13 @@ test('a location that says nothing any more is told', { timeout: 90_000 }, async
   expect.errors(/ERR_ABORTED|ERR_CONNECTION|ERR_INCOMPLETE|ERR_EMPTY|network/i)
   try {
     await planet.api('POST', '/database', { name: 'shop', options: { dcList: '' } })
+    await page.clock.install()
     await page.goto(`${planet.url()}/console/planet`)
     await page.getByTestId('page-planet').waitFor()
     await until(() => page.getByTestId('location').getAttribute('data-state').then((state) => state === 'open'), 'open')
     planet.process.kill('SIGSTOP') // the connection stays, as behind a link that broke without a word
     const banner = page.getByTestId('banner')
+    await page.clock.fastForward(10_000)
     await banner.getByText('does not answer').waitFor({ timeout: 30_000 })
     planet.process.kill('SIGCONT')
     await banner.waitFor({ state: 'hidden' })
@@ -443,6 +447,7 @@ test('a location that says nothing any more is told', { timeout: 90_000 }, async
     planet.process.kill('SIGSTOP') // and what begins then gets no answer at all
     await page.getByTestId('fabric-picker').selectOption('shop')
     await until(() => page.getByTestId('location').getAttribute('data-state').then((state) => state === 'none'), 'nothing is known of it yet')
+    await page.clock.fastForward(10_000)
     await banner.getByText('does not answer').waitFor({ timeout: 30_000 })
     planet.process.kill('SIGCONT')
     await banner.waitFor({ state: 'hidden' })
@@ -460,6 +465,7 @@ test('a tab in the background keeps no stream', { timeout: 60_000 }, async ({ pa
   const ended = []
   page.on('request', (request) => request.url().includes('/mesh/live') && streams.push(request))
   page.on('requestfailed', (request) => streams.includes(request) && ended.push(request))
+  await page.clock.install()
   await open('system')
   await until(() => page.getByTestId('location').getAttribute('data-state').then((state) => state === 'open'), 'open')
   const before = streams.length
@@ -468,6 +474,7 @@ test('a tab in the background keeps no stream', { timeout: 60_000 }, async ({ pa
     document.dispatchEvent(new Event('visibilitychange'))
   }, hidden)
   await hide(true)
+  await page.clock.fastForward(5000)
   await until(() => ended.length === before, 'the stream is given up')
   assert.equal(await page.getByTestId('banner').isVisible(), false)
   await hide(false)

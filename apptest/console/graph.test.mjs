@@ -17,7 +17,8 @@ const lines = [
   ['cologne', 'frankfurt', 190], ['frankfurt', 'munich', 400], ['frankfurt', 'zurich', 413], ['munich', 'vienna', 435], ['munich', 'zurich', 313],
 ]
 
-const { planet } = await start({ locations: 2, args: ['--wan', '5'] })
+// Large layouts need the optimizing compiler, which the shared browser has turned off.
+const { planet } = await start({ locations: 2, args: ['--wan', '5'], browserArgs: [] })
 await planet.api('POST', '/graph', { name: 'railway', edgeDefinitions: [{ collection: 'lines', from: ['stations'], to: ['stations'] }] })
 await planet.api('POST', '/document/stations', stations.map((key) => ({ _key: key, name: key[0].toUpperCase() + key.slice(1), lat: places[key][0], lon: places[key][1], country: key === 'zurich' ? 'CH' : key === 'vienna' ? 'AT' : 'DE' })))
 await planet.api('POST', '/document/lines', lines.map(([from, to, km]) => ({ _key: `${from}-${to}`, _from: `stations/${from}`, _to: `stations/${to}`, km })))

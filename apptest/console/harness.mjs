@@ -4,35 +4,33 @@
 //	const planet = await start({ locations: 5 })
 //	test('what it shows', async ({ page, url, api, axe, shot }) => { ... })
 //
-// start begins `selvedge dev` on free ports with a folder of its own, and a
-// browser; both end with the file. Each test gets a page in a fresh
-// context. A test fails with any error in the page, a breach of the content
+// start begins `selvedge dev` on free ports with a folder of its own, which ends
+// with the file, and a browser unless the process shares one. Each test gets a clean
+// tab (tabs.mjs). A test fails with any error in the page, a breach of the content
 // security policy, or a message of the browser's console that is an error, unless
 // it said `expect.errors(/pattern/)` before.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import readline from 'node:readline'
 import { after, test as nodeTest } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { chromium } from 'playwright-core'
-import { browserPath } from './browser.mjs'
+import { axe } from './axe.mjs'
+import { launchBrowser, openTab } from './tabs.mjs'
 
 const here = dirname(fileURLToPath(import.meta.url))
-const require = createRequire(import.meta.url)
 export const binary = process.env.SELVEDGE_BINARY || join(here, '..', '..', 'bin', 'selvedge')
 const images = join(here, '..', '..', 'docs', 'images')
-const files = join(here, '..', '..') // with $FILES the browser gets the console of this folder, and the binary need not be built for each change
 
 // long is how a slow machine may take; nothing waits that long when all is well.
 export const long = 20_000
 
 let current = null
+let sharedBrowser = null
 
 // freePorts gives a port with n free ones from it on, of a block of 40 whose first port, which nobody is given, is
 // listened on as long as this process lives: files that run at the same time never get the same ones. For 40 ports or
@@ -83,7 +81,8 @@ class Planet {
     this.port ??= await freePorts(typeof this.locations === 'number' ? this.locations : this.locations.split(',').length)
     const args = ['dev', '--locations', String(this.locations), '--port', String(this.port), '--data', this.folder, '--root-password', this.password]
     if (this.key) args.push('--api-key', this.key)
-    const started = spawn(binary, [...args, ...this.args], { stdio: ['ignore', 'pipe', 'pipe'] })
+    // The heap of a test's planet is small, so the default setting would collect it very often.
+    const started = spawn(binary, [...args, ...this.args], { stdio: ['ignore', 'pipe', 'pipe'], env: { GOGC: '400', ...process.env } })
     this.process = started
     running.add(started)
     started.once('close', () => running.delete(started))
@@ -139,47 +138,46 @@ export async function launch(options) {
   return new Planet(options).open()
 }
 
-// start begins the planet and the browser of a file.
+// shareBrowser starts one browser for all files that this process runs from here on. The caller closes it.
+export async function shareBrowser() {
+  sharedBrowser = await launchBrowser()
+  return sharedBrowser
+}
+
+// start begins the planet of a file. With browserArgs the file has a browser of its own.
 export async function start(options = {}) {
-  const browser = await chromium.launch({
-    executablePath: browserPath(), env: { ...process.env, FONTCONFIG_FILE: join(here, 'fonts.conf') },
-    args: ['--no-sandbox', '--disable-dev-shm-usage', '--force-color-profile=srgb', '--font-render-hinting=none', ...(options.browserArgs ?? [])],
-  })
+  const own = options.browserArgs || !sharedBrowser ? await launchBrowser(options.browserArgs) : null
   const planet = new Planet(options)
   try {
     await planet.open()
   } catch (error) {
-    await browser.close()
+    await own?.close()
     throw error
   }
-  current = { planet, browser, api: (...args) => planet.api(...args) }
+  current = { planet, browser: own ?? sharedBrowser, api: (...args) => planet.api(...args) }
   after(async () => {
-    await browser.close()
+    await own?.close()
     await planet.close()
   })
   return current
 }
 
-// test runs one with a page. options: colorScheme, viewport, timeout,
-// reducedMotion, and signedIn (false: the API key is not given to the page).
+// test runs one with a page. options: timeout, and those of a tab (tabs.mjs). A test that changes
+// the browser context takes it as `context`, not from page.context(), so that no later test gets it.
 export function test(name, options, run) {
   if (typeof options === 'function') return test(name, {}, options)
   return nodeTest(name, { timeout: options.timeout ?? 90_000 }, async () => {
     const { planet, browser } = current
-    const context = await browser.newContext({
-      viewport: options.viewport ?? { width: 1280, height: 800 }, colorScheme: options.colorScheme ?? 'light',
-      reducedMotion: options.reducedMotion ?? 'no-preference', locale: 'en-GB', timezoneId: 'UTC', acceptDownloads: true,
-    })
-    context.setDefaultTimeout(long)
-    if (process.env.FILES) {
-      await context.route(/\/console\/.+\.\w+$/, (route) => route.fulfill({ path: join(files, new URL(route.request().url()).pathname) }))
-    }
+    const tab = await openTab(browser, planet.url(), options)
+    const { page } = tab
+    page.context().setDefaultTimeout(long)
     const watch = new Watch()
+    let passed = false
     try {
-      const page = await context.newPage()
       await watch.page(page)
       const given = {
-        page, context, browser, planet, expect: watch,
+        page, browser, planet, expect: watch,
+        get context() { return tab.ownContext() },
         url: planet.url(),
         api: (...args) => planet.api(...args),
         // open goes to an address of the console and waits until its page stands.
@@ -190,8 +188,9 @@ export function test(name, options, run) {
       }
       await run(given)
       await watch.verdict(page)
+      passed = true
     } finally {
-      await context.close()
+      await tab.close(passed)
     }
   })
 }
@@ -241,20 +240,6 @@ class Watch {
   }
 }
 
-const axeSource = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8')
-
-// axe fails with what keeps people out, of serious or critical weight.
-async function axe(page) {
-  // evaluate goes round the policy of the page, a script element would not.
-  await page.evaluate(axeSource)
-  const found = await page.evaluate(async () => {
-    const result = await window.axe.run(document, { resultTypes: ['violations'] })
-    return result.violations.filter((one) => one.impact === 'serious' || one.impact === 'critical')
-      .map((one) => ({ id: one.id, help: one.help, nodes: one.nodes.slice(0, 5).map((node) => `${node.target.flat().join(' ')}: ${node.failureSummary}`) }))
-  })
-  assert.deepEqual(found, [], 'axe found what keeps people out')
-}
-
 // shot takes a picture when pictures are wanted: those that the documentation has are taken again, and all of them go to the
 // folder $SHOTS if it names one.
 async function shot(page, name, { clip } = {}) {
@@ -263,9 +248,9 @@ async function shot(page, name, { clip } = {}) {
   await page.screenshot({ path: join(SHOTS === '1' ? images : SHOTS, `${name}.jpg`), type: 'jpeg', quality: 80, clip, animations: 'disabled' })
 }
 
-// until asks again until the answer is true, by default for at most ten seconds: for what is
+// until asks again until the answer is true, by default for as long as playwright does: for what is
 // outside of the page (playwright waits for what is in it).
-export async function until(ask, what, patience = 10_000) {
+export async function until(ask, what, patience = long) {
   const end = Date.now() + patience
   for (;;) {
     const answer = await ask()

@@ -17,8 +17,8 @@ await until(async () => (await links()).every((one) => one.state === 'up' && one
 // large is a test that has more time on a larger planet. The page is without motion, which costs the planet its processor.
 function large(name, run) {
   test(name, { timeout: 6 * patience, reducedMotion: 'reduce' }, async (given) => {
-    given.context.setDefaultTimeout(patience)
-    await given.context.addInitScript(() => localStorage.setItem('selvedge.planet.hint', 'seen'))
+    given.page.setDefaultTimeout(patience)
+    await given.page.addInitScript(() => localStorage.setItem('selvedge.planet.hint', 'seen'))
     try {
       await run(given)
     } finally {

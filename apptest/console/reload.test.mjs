@@ -70,7 +70,7 @@ test('the browser warns before a running import goes with the page', async ({ pa
   await signIn(page, url, 'data/rows?tab=import')
   let go
   const free = new Promise((resolve) => { go = resolve })
-  await page.route('**/import?*', async (route) => { await free; await route.continue() })
+  await page.route(/\/import\?(?!.*dryRun)/, async (route) => { await free; await route.continue() })
   await id(page, 'data-import-file').setInputFiles({ name: 'rows.jsonl', mimeType: 'application/json', buffer: Buffer.from('{"a":1}\n{"a":2}\n') })
   assert.equal(await warns(page), false)
   await id(page, 'data-import-start').click()

@@ -165,3 +165,15 @@ test('who has a role sees what it allows, and no errors for the rest', async ({ 
     await axe()
   }
 })
+
+test('the editor keeps the topic patterns of a role', async ({ page, url }) => {
+  const topics = { 'vehicles/@device/#': ['publish', 'subscribe'] }
+  await api('PUT', '/role/vehicle', { topics })
+  await signIn(page, url, 'access/roles')
+  await id(page, 'access-role-vehicle').getByText('Publishes and subscribes to the MQTT topics vehicles/@device/#').waitFor()
+  await id(page, 'access-role-change-vehicle').click()
+  await id(page, 'access-collection-add').selectOption('prices')
+  await id(page, 'access-role-save').click()
+  await id(page, 'access-role-vehicle').getByText('Reads prices').waitFor()
+  assert.deepEqual((await api('GET', '/role/vehicle')).topics, topics)
+})

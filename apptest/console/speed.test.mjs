@@ -11,7 +11,7 @@ import { play, recording } from './recording.mjs'
 const { FIGURES } = process.env
 const seconds = FIGURES ? 30 : 4
 
-await start({ locations: 1 })
+await start({ locations: 1, browserArgs: [] }) // a browser with the optimizing compiler, as users have it
 
 function figure(what, values) {
   const line = JSON.stringify({ what, ...values })
@@ -49,7 +49,7 @@ test('the load event of the first view', async ({ page, url, browser }) => {
   assert.ok(loads.every((ms) => ms > 0), String(loads))
 })
 
-test('the first view is few requests, and makes no formatters', async ({ page, url }) => {
+test('the first view is few requests, and makes no formatters', { cold: true }, async ({ page, url }) => {
   await page.addInitScript(() => {
     window.formatters = []
     for (const name of ['NumberFormat', 'DateTimeFormat']) {
@@ -75,7 +75,7 @@ test('the first view is few requests, and makes no formatters', async ({ page, u
 })
 
 for (const locations of [10, 200]) {
-  test(`the planet page at 500 moves a second, ${locations} locations`, { timeout: 180_000 }, async ({ page, url, browser }) => {
+  test(`the planet page at 500 moves a second, ${locations} locations`, { timeout: 180_000, cold: true }, async ({ page, url, browser }) => {
     const show = await play(recording({ locations, rate: 500, seconds: seconds + 20, url }), url)
     try {
       await page.goto(`${show.url}/console/planet`)

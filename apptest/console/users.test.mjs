@@ -43,7 +43,11 @@ test('a dialog ends with its user, by a sign-in anew', async ({ page, url }) => 
   const { key } = await api('POST', '/_api/key', { keyid: 'guest' })
   await signIn(page, url, 'data/notes', key)
   await write(page, '{"secret": "of root"}')
-  await api('DELETE', '/_api/key/guest')
+  // The key ends while the write is under way. If it ended before the click, the page could notice and cover the button with its sign-in.
+  await page.route(/\/document\/notes(\?|$)/, async (route) => {
+    await api('DELETE', '/_api/key/guest')
+    await route.continue()
+  }, { times: 1 })
   await id(page, 'data-insert-dialog-do').click()
   await id(page, 'signin-key').fill(ada)
   await id(page, 'signin-submit').click()

@@ -11,7 +11,8 @@ var (
 	helpFlag    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(?: (\S+))?  .*?(\(default [^ ]*\))?$`)
 )
 
-// Commands gives the commands and flags of a program, from the help that it prints for each path of commands.
+// Commands returns the commands and flags of a program, from the help that it
+// prints for each subcommand.
 func Commands(help func(path []string) string) Facts {
 	facts := Facts{}
 	facts.command(nil, help)
@@ -32,8 +33,8 @@ func (f Facts) command(path []string, help func([]string) string) {
 		case "Flags", "Global Flags":
 			f.flags(subject, lines)
 		default:
-			for _, below := range helpCommand.FindAllStringSubmatch(lines, -1) {
-				f.command(append(path[:len(path):len(path)], below[1]), help)
+			for _, subcommand := range helpCommand.FindAllStringSubmatch(lines, -1) {
+				f.command(append(path[:len(path):len(path)], subcommand[1]), help)
 			}
 		}
 	}
@@ -41,8 +42,8 @@ func (f Facts) command(path []string, help func([]string) string) {
 
 func (f Facts) flags(subject, lines string) {
 	for _, flag := range helpFlag.FindAllStringSubmatch(lines, -1) {
-		short, name, kind, fallback := flag[1], flag[2], flag[3], flag[4]
-		f.add(subject, strings.Join(strings.Fields(name+" "+kind+" "+fallback), " "))
+		short, name, kind, defaultValue := flag[1], flag[2], flag[3], flag[4]
+		f.add(subject, strings.Join(strings.Fields(name+" "+kind+" "+defaultValue), " "))
 		if short != "" {
 			f.add(subject, short+" is "+name)
 		}

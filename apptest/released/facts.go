@@ -19,7 +19,7 @@ import (
 // Facts has the statements about each subject.
 type Facts map[string]map[string]bool
 
-// requirement begins the facts that say what a caller must supply.
+// requirement is the prefix of the facts that say what a caller must supply.
 const requirement = "requires "
 
 func (f Facts) add(subject, fact string) {
@@ -53,8 +53,9 @@ func Breaks(recorded, today Facts) (breaks []string) {
 	return breaks
 }
 
-// Check compares one surface with its recording in the folder of each release, and lists the breaks that corrections.txt there does
-// not name. observe gives today's facts for a release.
+// Check compares one surface with its recording in the folder of each release,
+// and lists the breaks that corrections.txt there does not name. observe
+// returns the current facts for a release.
 func Check(releases fs.FS, file string, observe func(release string) (Facts, error)) (breaks []string, err error) {
 	folders, err := fs.ReadDir(releases, ".")
 	if err != nil {
@@ -81,7 +82,8 @@ func Check(releases fs.FS, file string, observe func(release string) (Facts, err
 	return breaks, nil
 }
 
-// untyped ends the fact about a member that was null. The recording cannot know its type, so the member only has to be present.
+// untyped is the suffix of the fact about a member that was null. The recording
+// cannot know its type, so the member only has to be present.
 const untyped = " present"
 
 func holds(fact string, today map[string]bool) bool {
@@ -95,7 +97,8 @@ func holds(fact string, today map[string]bool) bool {
 	return today[fact]
 }
 
-// String gives the text of a recording: blocks of subjects, each followed by the indented facts that they share.
+// String returns the text of a recording: blocks of subjects, each followed by
+// the indented facts that they share.
 func (f Facts) String() string {
 	subjects := map[string][]string{}
 	var blocks []string

@@ -17,8 +17,9 @@ type goPackage struct {
 	methods map[string][]*ast.FuncDecl
 }
 
-// GoAPI gives the exported declarations of the package in a folder. Names of parameters do not matter, and members of embedded
-// types count as those of the outer type.
+// GoAPI returns the exported declarations of the package in a folder. Names of
+// parameters do not matter, and members of embedded types count as those of the
+// outer type.
 func GoAPI(folder fs.FS) (Facts, error) {
 	p := goPackage{facts: Facts{}, types: map[string]*ast.TypeSpec{}, methods: map[string][]*ast.FuncDecl{}}
 	names, err := fs.Glob(folder, "*.go")
@@ -109,7 +110,7 @@ func (p *goPackage) members(subject, name string) {
 				fact = method.Names[0].Name + " " + fact
 			}
 			p.facts.add(subject, fact)
-			p.facts.require(subject, fact) // of the types that programs have written for it
+			p.facts.require(subject, fact) // a new method would break the types that implement the interface
 		}
 	default:
 		p.facts.add(subject, goType(t))
@@ -147,13 +148,14 @@ func jsonName(field *ast.Field) string {
 	return " as " + name
 }
 
-// typeName gives Cursor for *Cursor[T].
+// typeName returns Cursor for *Cursor[T].
 func typeName(e ast.Expr) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(e), "*"), "[")
 	return name
 }
 
-// goType leaves out the names of parameters, and the fields of a struct without a name, which have facts of their own.
+// goType formats a type. It omits the names of parameters, and the fields of an
+// anonymous struct, which have their own facts.
 func goType(e ast.Expr) string {
 	if f, ok := e.(*ast.FuncType); ok {
 		return "func" + signature(f)

@@ -17,8 +17,8 @@ type document struct {
 	open  map[string]bool // references that are being followed, to end cycles
 }
 
-// OpenAPI gives the operations of a document with their parameters, bodies and replies. It follows references, so the names of
-// components do not matter.
+// OpenAPI returns the operations of a document with their parameters, bodies
+// and replies. It follows references, so the names of components do not matter.
 func OpenAPI(text []byte) (Facts, error) {
 	d := document{facts: Facts{}, open: map[string]bool{}}
 	if err := json.Unmarshal(text, &d.root); err != nil {
@@ -39,7 +39,8 @@ func list(v any) []any {
 	return items
 }
 
-// object gives the object that a value is or refers to, nil for other values.
+// object returns the object that a value is or refers to, and nil for other
+// values.
 func (d *document) object(v any) object {
 	o, _ := v.(object)
 	ref, ok := o["$ref"].(string)

@@ -31,32 +31,33 @@ var (
 	scriptName = regexp.MustCompile(`\$[A-Z]+`)
 )
 
-// Replay sends the requests of a script in order, and gives the status, the headers and the types of the members of each reply.
+// Replay sends the requests of a script in order, and returns the status, the
+// headers and the types of the members of each reply.
 func Replay(script string, send func(Request) Reply) (Facts, error) {
-	facts, kept := Facts{}, map[string]string{}
+	facts, variables := Facts{}, map[string]string{}
 	for i, line := range strings.Split(script, "\n") {
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		written := scriptLine.FindStringSubmatch(line)
-		if written == nil {
+		match := scriptLine.FindStringSubmatch(line)
+		if match == nil {
 			return nil, fmt.Errorf("line %d of the script is no request: %s", i+1, line)
 		}
 		fill := func(text string) string {
-			return scriptName.ReplaceAllStringFunc(text, func(name string) string { return kept[name[1:]] })
+			return scriptName.ReplaceAllStringFunc(text, func(name string) string { return variables[name[1:]] })
 		}
-		request := Request{Method: written[1], Path: fill(written[2]), Body: fill(written[4]), Headers: map[string]string{}}
-		for header := range strings.FieldsSeq(fill(written[3])) {
+		request := Request{Method: match[1], Path: fill(match[2]), Body: fill(match[4]), Headers: map[string]string{}}
+		for header := range strings.FieldsSeq(fill(match[3])) {
 			name, text, _ := strings.Cut(header, "=")
 			request.Headers[name] = text
 		}
-		body := facts.reply(fmt.Sprintf("%03d %s %s", i+1, written[1], written[2]), send(request), written[5] == "shallow")
-		if name, path, ok := strings.Cut(written[5], "=."); ok {
+		body := facts.reply(fmt.Sprintf("%03d %s %s", i+1, match[1], match[2]), send(request), match[5] == "shallow")
+		if name, path, ok := strings.Cut(match[5], "=."); ok {
 			for member := range strings.SplitSeq(path, ".") {
 				members, _ := body.(object)
 				body = members[member]
 			}
-			kept[name] = fmt.Sprint(body)
+			variables[name] = fmt.Sprint(body)
 		}
 	}
 	return facts, nil

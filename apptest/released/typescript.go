@@ -21,7 +21,8 @@ var (
 	tsInput    = regexp.MustCompile(`(Options|Credentials|Levels|Events)$`) // interfaces that programs fill in
 )
 
-// TypeScriptAPI gives the declarations that the entry files of a folder export, themselves or from other files.
+// TypeScriptAPI returns the declarations that the entry files of a folder
+// export or re-export.
 func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
 	facts := Facts{}
 	for _, entry := range entries {
@@ -126,7 +127,8 @@ func (f Facts) class(subject, body string) {
 	}
 }
 
-// declaredType gives the type in ": T = x", and the initial value in " = x", which the compiler takes the type from.
+// declaredType returns the type in ": T = x". For " = x" it describes the
+// initial value, from which the compiler infers the type.
 func declaredType(text string) string {
 	declared, initial := cutOutside(strings.TrimPrefix(text, "?"), " = ")
 	if declared == "" {
@@ -169,7 +171,8 @@ func (f Facts) callable(subject, text string) {
 	}
 }
 
-// typed adds the facts of a type. Unions may gain alternatives, and objects members; those of an input must be optional.
+// typed adds the facts of a type. Unions may gain alternatives and objects may
+// gain members, but new members of an input must be optional.
 func (f Facts) typed(subject, path, text string, input bool) {
 	for _, alternative := range split(text, "|") {
 		for _, part := range split(alternative, "&") {
@@ -213,7 +216,7 @@ func depthChange(text string, i int) int {
 	return 0
 }
 
-// closing gives the position after the bracket that closes the first one.
+// closing returns the position after the bracket that closes the first one.
 func closing(text string) int {
 	depth := 0
 	for i := range len(text) {

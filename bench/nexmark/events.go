@@ -30,7 +30,7 @@ type Event struct {
 	Name     string
 	Seller   int64 // of an auction
 	Category int64 // likewise
-	Auction  int64 // of a bid, as all that follow
+	Auction  int64 // this and the following fields belong to a bid
 	Bidder   int64
 	Price    int64
 }
@@ -44,12 +44,12 @@ const (
 	categories  = 5
 )
 
-// Who and what is popular.
+// These constants skew the events towards popular persons and auctions.
 const (
-	active     = 1000 // persons who sell and bid
-	open       = 100  // auctions that get bids
-	popularOf  = 100  // one of so many persons or auctions is popular
-	lengthName = 12
+	activePersons = 1000 // persons who sell and bid
+	openAuctions  = 100  // auctions that get bids
+	popularOneIn  = 100  // one in this many persons or auctions is popular
+	nameLength    = 12
 )
 
 // Bytes of an event as JSON, on average.
@@ -57,46 +57,48 @@ var sizes = map[Stream]int{Persons: 200, Auctions: 500, Bids: 100}
 
 // Generator makes events.
 type Generator struct {
-	random *rand.Rand
-	start  int64 // Unix milliseconds
-	rate   int   // events a second
-	made   int64
+	random    *rand.Rand
+	start     int64 // Unix milliseconds
+	rate      int   // events a second
+	generated int64
 }
 
-// New makes a generator of so many events a second.
+// New returns a generator with a given rate of events per second.
 func New(seed uint64, start int64, rate int) *Generator {
 	return &Generator{random: rand.New(rand.NewPCG(seed, 0)), start: start, rate: rate}
 }
 
 // Next makes an event.
 func (g *Generator) Next() Event {
-	n, at := g.made/round, g.made%round
-	e := Event{Time: g.start + g.made*1000/int64(g.rate)}
-	g.made++
-	persons, auctions := n*newPersons+min(at, newPersons), n*newAuctions+min(max(at-newPersons, 0), newAuctions)
+	n, slot := g.generated/round, g.generated%round
+	e := Event{Time: g.start + g.generated*1000/int64(g.rate)}
+	g.generated++
+	persons, auctions := n*newPersons+min(slot, newPersons), n*newAuctions+min(max(slot-newPersons, 0), newAuctions)
 	switch {
-	case at < newPersons:
+	case slot < newPersons:
 		e.Stream, e.ID, e.Name = Persons, firstID+persons, g.name()
-	case at < newPersons+newAuctions:
+	case slot < newPersons+newAuctions:
 		e.Stream, e.ID, e.Name, e.Category = Auctions, firstID+auctions, g.name(), 10+g.random.Int64N(categories)
-		e.Seller = g.pick(persons, active, 4, 0)
+		e.Seller = g.pick(persons, activePersons, 4, 0)
 	default:
 		e.Stream, e.Price = Bids, int64(math.Round(math.Pow(10, g.random.Float64()*6)*100))
-		e.Auction, e.Bidder = g.pick(auctions, open, 2, 0), g.pick(persons, active, 4, 1)
+		e.Auction, e.Bidder = g.pick(auctions, openAuctions, 2, 0), g.pick(persons, activePersons, 4, 1)
 	}
 	return e
 }
 
-// pick gives the id of one of the last that there are, or in all but one of `in` cases a popular one. Sellers and bidders differ in which one that is.
-func (g *Generator) pick(made, last, in, which int64) int64 {
-	if g.random.Int64N(in) > 0 {
-		return firstID + min((made-1)/popularOf*popularOf+which, made-1)
+// pick returns the id of a person or auction. In one of `oneIn` cases it is a
+// random one of the most recent `newest`, and otherwise a popular one. `popularOffset` gives
+// sellers and bidders different popular ids.
+func (g *Generator) pick(generated, newest, oneIn, popularOffset int64) int64 {
+	if g.random.Int64N(oneIn) > 0 {
+		return firstID + min((generated-1)/popularOneIn*popularOneIn+popularOffset, generated-1)
 	}
-	return firstID + made - 1 - g.random.Int64N(min(made, last))
+	return firstID + generated - 1 - g.random.Int64N(min(generated, newest))
 }
 
 func (g *Generator) name() string {
-	b := make([]byte, lengthName)
+	b := make([]byte, nameLength)
 	for i := range b {
 		b[i] = byte('a' + g.random.IntN(26))
 	}

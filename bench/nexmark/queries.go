@@ -1,27 +1,29 @@
 package nexmark
 
-// Query is one of the benchmark, as a pipeline that writes the stream results.
+// Query is a Nexmark query, written as a pipeline that writes the stream
+// "results".
 type Query struct {
 	Name, Short string
 	Text        string
 }
 
-// Streams as queries declare them: with the fields that they use.
+// These declare the streams, each with only the fields that a query uses.
 const (
-	bids     = "CREATE STREAM bids (auction LONG, bidder LONG, price LONG, dateTime LONG, extra STRING);\n"
-	offers   = "CREATE STREAM bids (auction LONG, bidder LONG, price LONG, dateTime LONG);\n"
-	visits   = "CREATE STREAM bids (auction LONG);\n"
-	persons  = "CREATE STREAM persons (id LONG, name STRING);\n"
-	auctions = "CREATE STREAM auctions (seller LONG);\n"
+	bids             = "CREATE STREAM bids (auction LONG, bidder LONG, price LONG, dateTime LONG, extra STRING);\n"
+	bidsWithoutExtra = "CREATE STREAM bids (auction LONG, bidder LONG, price LONG, dateTime LONG);\n"
+	bidsAuctionOnly  = "CREATE STREAM bids (auction LONG);\n"
+	persons          = "CREATE STREAM persons (id LONG, name STRING);\n"
+	auctions         = "CREATE STREAM auctions (seller LONG);\n"
 )
 
-// Queries lists them. The language has no windows that hop: q5 adds up the windows of 2 seconds that a window of 10 seconds consists of.
+// Queries lists the queries. The language has no hopping windows, so q5 adds up
+// the 2-second windows that make up each 10-second window.
 func Queries() []Query {
 	return []Query{
 		{"q0", "all bids as they are", bids + `INSERT INTO results SELECT auction, bidder, price, dateTime, extra FROM bids;`},
 		{"q1", "prices in another currency", bids + `INSERT INTO results SELECT auction, bidder, 0.908 * price AS price, dateTime, extra FROM bids;`},
 		{"q2", "bids for some auctions", bids + `INSERT INTO results SELECT auction, price FROM bids[auction % 123 == 0];`},
-		{"q5", "auctions with the most bids of the last 10 seconds, every 2 seconds", visits + `
+		{"q5", "auctions with the most bids of the last 10 seconds, every 2 seconds", bidsAuctionOnly + `
 INSERT INTO parts SELECT auction, count() AS n FROM bids WINDOW TUMBLING_TIME(2 sec) GROUP BY auction;
 INSERT INTO ends SELECT windowStart() + 2000 AS until FROM bids WINDOW TUMBLING_TIME(2 sec);
 INSERT INTO recent SELECT until, auction, n FROM parts WINDOW SLIDING_TIME(10 sec) AS p JOIN ends AS e ON true;
@@ -29,7 +31,7 @@ INSERT INTO counts SELECT until, auction, sum(n) AS n FROM recent WINDOW TUMBLIN
 INSERT INTO highest SELECT until, max(n) AS n FROM counts WINDOW TUMBLING_TIME(2 sec) GROUP BY until;
 INSERT INTO results SELECT c.until AS until, c.auction AS auction, c.n AS n
 FROM counts WINDOW SLIDING_TIME(1 sec) AS c JOIN highest AS h ON c.until == h.until AND c.n == h.n;`},
-		{"q7", "the highest bids of each 10 seconds", offers + `
+		{"q7", "the highest bids of each 10 seconds", bidsWithoutExtra + `
 INSERT INTO highest SELECT max(price) AS price, windowStart() AS start FROM bids WINDOW TUMBLING_TIME(10 sec);
 INSERT INTO results SELECT b.auction AS auction, b.bidder AS bidder, b.price AS price, b.dateTime AS dateTime
 FROM bids WINDOW SLIDING_TIME(10 sec) AS b JOIN highest AS h ON b.price == h.price AND b.dateTime >= h.start;`},

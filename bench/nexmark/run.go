@@ -19,7 +19,7 @@ func (q *Query) Compile() (*flow.Plan, error) {
 	return nil, fmt.Errorf("%s: %w", q.Name, err)
 }
 
-// Inputs gives the events of the streams that a pipeline reads.
+// Inputs returns the events of the streams that a pipeline reads.
 func Inputs(plan *flow.Plan, events []Event) (out []flow.Event) {
 	number := map[Stream]int{}
 	for i, s := range plan.Inputs {

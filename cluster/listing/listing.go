@@ -1,4 +1,4 @@
-// Package listing is the entry of one fabric in the directory that all locations share.
+// Package listing reads and writes a fabric's entry in the directory that all locations share.
 //
 // # Shape
 //
@@ -6,21 +6,23 @@
 //
 //	{tenant, name, id, anchor, metadata, locations: {NAME: true, ...}, founders: {ORIGIN: NAME, ...}, dropped: {ORIGIN: true, ...}}
 //
-// Its key is the fabric's id. The number is the fabric's generation: a fabric that is created after one of that name was
-// dropped everywhere gets the next. Locations that create one name at the same time therefore write one document, each
-// its own founder into it, and the merged document names all of them. A drop adds the founders that it has seen to
-// dropped: a creation that it has not seen survives it.
+// The key is the fabric's id. The number is its generation, which grows when a name is
+// reused after the fabric was dropped everywhere. Locations that create one name
+// concurrently therefore write the same document. Each adds itself as a founder, and the
+// merged document names them all. A drop adds the founders that it has seen to dropped, so a
+// concurrent creation survives it.
 //
-// Earlier versions wrote _fabrics/TENANT:NAME, with a random id and without founders; those fabrics live on as they are.
+// Earlier versions wrote _fabrics/TENANT:NAME with a random id and no founders. Those
+// fabrics keep that form.
 //
 // # Guarantees
 //
-// Merging documents of concurrent creations and drops never loses a founder that was not dropped. Identities that Identity
-// gives are never given twice within a fabric.
+// Merging concurrent creations and drops never loses a founder that was not dropped.
+// [Identity] never returns the same origin twice within a fabric.
 //
 // # Not guaranteed
 //
-// That an identity can be had: see Identity.
+// [Identity] may find no free origin.
 package listing
 
 import (
@@ -34,25 +36,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Listing is what the directory says of a fabric.
+// Listing is a fabric's entry in the directory.
 type Listing struct {
-	Key              string // of the document
-	Rev              string // of the document
+	Key              string // the document's key
+	Rev              string // the document's revision
 	Stamp            clock.Stamp
 	Tenant, Name, ID string
-	Anchor           string
+	Anchor           string // the location that decides on membership
 	Locations        map[string]bool
-	Founders         map[clock.Origin]string // who created it, with the name of the location; none in old documents
+	Founders         map[clock.Origin]string // location names by origin; empty in old documents
 	Dropped          map[clock.Origin]bool   // founders whose creation was dropped
 	Metadata         value.Value
 }
 
-// Key is the key of the document, and the id, of a generation of a fabric.
+// Key returns the document key, which is also the id, of one generation of a fabric.
 func Key(tenant, name string, generation uint64) string {
 	return fmt.Sprintf("%s:%s:g%d", tenant, name, generation)
 }
 
-// Generation is the number of the fabric among those of its name; zero for one of an earlier version.
+// Generation numbers the fabric among those with its name. It is zero if an earlier version
+// created the fabric.
 func (l Listing) Generation() uint64 {
 	n, err := strconv.ParseUint(strings.TrimPrefix(l.Key, l.Tenant+":"+l.Name+":g"), 10, 64)
 	if err != nil {
@@ -61,11 +64,11 @@ func (l Listing) Generation() uint64 {
 	return n
 }
 
-// Document is the content of the document.
+// Document encodes the listing.
 func (l Listing) Document() value.Value {
 	locations := make([]value.Member, 0, len(l.Locations))
-	for name, in := range l.Locations {
-		if in {
+	for name, listed := range l.Locations {
+		if listed {
 			locations = append(locations, value.Member{Name: name, Value: value.Bool(true)})
 		}
 	}
@@ -84,7 +87,7 @@ func (l Listing) Document() value.Value {
 	)
 }
 
-// Of reads a document.
+// Of decodes a listing.
 func Of(key string, doc value.Value) Listing {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	l := Listing{Key: key, Tenant: text("tenant"), Name: text("name"), ID: text("id"), Anchor: text("anchor"),
@@ -122,13 +125,13 @@ func origin(text string) (clock.Origin, bool) {
 	return clock.Origin(n), err == nil
 }
 
-// Lives tells whether the fabric exists: a creation of it was not dropped.
+// Lives reports whether the fabric exists, that is, whether any creation was not dropped.
 func (l Listing) Lives() bool {
-	return l.ID != "" && (len(l.Standing()) > 0 || len(l.Founders) == 0 && len(l.Dropped) == 0)
+	return l.ID != "" && (len(l.LiveFounders()) > 0 || len(l.Founders) == 0 && len(l.Dropped) == 0)
 }
 
-// Standing lists the founders that were not dropped, in order.
-func (l Listing) Standing() []clock.Origin {
+// LiveFounders returns the founders that were not dropped, sorted.
+func (l Listing) LiveFounders() []clock.Origin {
 	out := []clock.Origin{}
 	for o := range l.Founders {
 		if !l.Dropped[o] {
@@ -139,7 +142,8 @@ func (l Listing) Standing() []clock.Origin {
 	return out
 }
 
-// Drop is the patch that drops all creations that this listing names. Earlier versions know a fabric by its id.
+// Drop returns the patch that drops all creations in this listing. It also clears the id, by
+// which earlier versions recognise a fabric.
 func (l Listing) Drop() value.Value {
 	founders := l.Founders
 	if len(founders) == 0 {
@@ -152,7 +156,8 @@ func (l Listing) Drop() value.Value {
 	return value.Object(value.Member{Name: "id", Value: value.Null()}, value.Member{Name: "dropped", Value: value.Object(dropped...)})
 }
 
-// Newer compares two listings of one name: the one that counts is the greater.
+// Newer compares two listings of one name, like cmp.Compare. A live listing is greater than
+// a dropped one; otherwise the later generation is greater.
 func Newer(a, b Listing) int {
 	if a.Lives() != b.Lives() {
 		if a.Lives() {
@@ -163,21 +168,25 @@ func Newer(a, b Listing) int {
 	return cmp.Compare(a.Generation(), b.Generation())
 }
 
-// again is what the epoch of an identity grows by when a location takes another one.
-const again = 0x100
+// epochStride is added to the epoch each time a location takes a new identity.
+const epochStride = 0x100
 
-// Identity is the origin that a location proposes for itself in a fabric that several anchors may be letting members
-// into: the one that it has in the system fabric, which is unique on the planet, and later ones made from it. last is
-// the one that it had in the fabric before, zero for none. It is zero when there is none that is certainly free: after
-// 255 of them, or when the planet's anchor has moved 255 times. An anchor that decides alone then gives one.
+// Identity returns the origin that a location proposes for itself when it enters a fabric.
+// Several anchors may be admitting members at once, so the origin must be unique without
+// their agreement. It therefore derives from system, the location's origin in the system
+// fabric, which is unique on the planet. last is the location's previous origin in this
+// fabric, or zero.
+//
+// Identity returns zero if no origin is certainly free: after 255 identities, or after the
+// planet's anchor has moved 255 times. A sole anchor then assigns one.
 func Identity(system, last clock.Origin) clock.Origin {
 	switch {
 	case last == 0:
 		return system
-	case system.Epoch() >= again || last.Epoch() >= 0xff00:
+	case system.Epoch() >= epochStride || last.Epoch() >= 0xff00:
 		return 0
-	case last.Ordinal() != system.Ordinal() || last.Epoch()%again != system.Epoch():
-		return system // an anchor gave it, or it is of an earlier incarnation
+	case last.Ordinal() != system.Ordinal() || last.Epoch()%epochStride != system.Epoch():
+		return system // last was assigned by an anchor, or belongs to an earlier incarnation
 	}
-	return clock.OriginOf(last.Epoch()+again, last.Ordinal())
+	return clock.OriginOf(last.Epoch()+epochStride, last.Ordinal())
 }

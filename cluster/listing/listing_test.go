@@ -41,7 +41,7 @@ func TestDropLeavesWhatItHasNotSeen(t *testing.T) {
 		t.Errorf("after the drop: %+v", l)
 	}
 	both := listing.Of(key, value.MergePatch(dropped, syd.Document(), false, true))
-	if got := both.Standing(); !both.Lives() || len(got) != 1 || got[0] != 2 || !both.Locations["syd"] {
+	if got := both.LiveFounders(); !both.Lives() || len(got) != 1 || got[0] != 2 || !both.Locations["syd"] {
 		t.Errorf("with the other creation: %+v", both)
 	}
 	if l := listing.Of("demo:shop", value.Object(value.Member{Name: "tenant", Value: value.String("demo")}, value.Member{Name: "name", Value: value.String("shop")},

@@ -13,7 +13,7 @@ import (
 type attributeFlags struct{ texts, values []string }
 
 func (f *attributeFlags) bind(c *cobra.Command, example string) {
-	c.Flags().StringArrayVar(&f.texts, "attribute", nil, "NAME=TEXT that conditions of roles ask for, such as "+example)
+	c.Flags().StringArrayVar(&f.texts, "attribute", nil, "NAME=TEXT for the conditions of roles, such as "+example)
 	c.Flags().StringArrayVar(&f.values, "attribute-json", nil, "NAME=JSON for a number, a boolean or an array, such as clearance=1")
 }
 
@@ -31,7 +31,7 @@ func (f *attributeFlags) read() (map[string]any, error) {
 		if name == "" || !json.Valid([]byte(text)) {
 			return nil, usagef("--attribute-json %s: want NAME=JSON, as in clearance=1; a text goes into --attribute", flag)
 		}
-		if _, twice := out[name]; twice {
+		if _, duplicate := out[name]; duplicate {
 			return nil, usagef("the attribute %s is given twice", name)
 		}
 		out[name] = json.RawMessage(text)
@@ -45,8 +45,8 @@ type assignmentFlags struct {
 	attributes attributeFlags
 }
 
-func (f *assignmentFlags) bind(c *cobra.Command, without string) {
-	c.Flags().StringSliceVar(&f.roles, "role", nil, "roles in the fabric, with commas; only root may give them (default: "+without+")")
+func (f *assignmentFlags) bind(c *cobra.Command, defaultText string) {
+	c.Flags().StringSliceVar(&f.roles, "role", nil, "roles in the fabric, with commas; only root may give them (default: "+defaultText+")")
 	f.attributes.bind(c, "region=eu")
 }
 

@@ -20,8 +20,8 @@ func (a *app) auditCommand() *cobra.Command {
 		Use:   "audit",
 		Short: "Show who changed rights and structure, and who was refused",
 		Long: "Show the newest entries of the tenant's audit log, the newest last: changes of users, keys, roles, fabrics, collections,\n" +
-			"members and links, sign-ins, and what was refused. It is for root and for who administers the fabric _system. With\n" +
-			"--follow it goes on with what comes, until it is interrupted. With --output json each entry is one object in a line.",
+			"members and links, sign-ins, and refused requests. It needs root, or an administrator of the fabric _system. With\n" +
+			"--follow it prints new entries until it is interrupted. With --output json each entry is one object in a line.",
 		Example: "  selvedge audit\n  selvedge audit --since 24h --operation createUser --output json\n  selvedge audit --by root --limit 20",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -38,16 +38,17 @@ func (a *app) auditCommand() *cobra.Command {
 			return nil
 		},
 	})
-	c.Flags().StringVar(&q.Since, "since", "", "only from this time on: 2026-01-31T12:00:00Z, or a span before now as 24h")
+	c.Flags().StringVar(&q.Since, "since", "", "only from this time on: 2026-01-31T12:00:00Z, or a duration before now such as 24h")
 	c.Flags().StringVar(&q.Until, "until", "", "only before this time")
 	c.Flags().StringVar(&q.User, "by", "", "only what this user did or was refused")
 	c.Flags().StringVar(&q.Operation, "operation", "", "only this operation, by its id in docs/reference/operations.md")
-	c.Flags().IntVar(&q.Limit, "limit", 100, "how many, the newest")
-	c.Flags().BoolVar(&follow, "follow", false, "go on with what comes")
+	c.Flags().IntVar(&q.Limit, "limit", 100, "number of entries, counted from the newest")
+	c.Flags().BoolVar(&follow, "follow", false, "keep printing new entries")
 	return c
 }
 
-// audit shows entries. One who follows misses none, as the feed is opened first, and sees one again when more was counted in it.
+// audit prints entries. With follow it opens the feed first, so that it misses none, and
+// repeats an entry whose count has grown.
 func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, follow bool) error {
 	feed := c.Changes(client.FeedConfig{Collection: client.AuditCollection})
 	defer func() { _ = feed.Close() }()
@@ -116,7 +117,7 @@ func (a *app) showEntry(e *client.AuditEntry) error {
 	return err
 }
 
-// entryLine says in one line who did what to what, and from where.
+// entryLine formats the actor, action, target and address of an entry.
 func entryLine(e *client.AuditEntry) string {
 	who := e.User
 	if who == "" {
@@ -125,7 +126,9 @@ func entryLine(e *client.AuditEntry) string {
 	if e.APIKey != "" {
 		who += " (key " + e.APIKey + ")"
 	}
-	if e.Ticket {
+	if e.Subject != "" {
+		who += " (" + e.Subject + ")"
+	} else if e.Ticket {
 		who += " (ticket)"
 	}
 	line := fmt.Sprintf("%s  %-8s %-7s  %s  %s", e.Time, e.Location, e.Outcome, who, e.Operation)

@@ -427,7 +427,7 @@ func (a *app) indexCreateCommand() *cobra.Command {
 				return err
 			}
 			x.Fields = args[1:]
-			stop := a.whileWorking(cmd.Context(), func(ctx context.Context) string { return indexProgress(ctx, c, args[0]) })
+			stop := a.reportProgress(cmd.Context(), func(ctx context.Context) string { return indexProgress(ctx, c, args[0]) })
 			made, err := c.CreateIndex(cmd.Context(), args[0], x)
 			stop()
 			if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 )
 
-// pollEvery is the time between two questions about work that a location does.
-const pollEvery = 250 * time.Millisecond
+// pollInterval is the time between two requests for a location's progress.
+const pollInterval = 250 * time.Millisecond
 
 // poll calls check at intervals, the first time after one interval. stop returns when check has ended.
 func poll(ctx context.Context, interval time.Duration, check func(context.Context)) (stop func()) {
@@ -33,8 +33,8 @@ func poll(ctx context.Context, interval time.Duration, check func(context.Contex
 	}
 }
 
-// whileWorking prints every few seconds what a location is doing. An empty state prints nothing.
-func (a *app) whileWorking(ctx context.Context, state func(context.Context) string) (stop func()) {
+// reportProgress prints every few seconds what a location is doing. An empty state prints nothing.
+func (a *app) reportProgress(ctx context.Context, state func(context.Context) string) (stop func()) {
 	return poll(ctx, progress.ReportEvery, func(ctx context.Context) {
 		if text := state(ctx); text != "" && ctx.Err() == nil {
 			fmt.Fprintln(a.err, plain([]string{text})[0])
@@ -42,7 +42,8 @@ func (a *app) whileWorking(ctx context.Context, state func(context.Context) stri
 	})
 }
 
-// indexProgress describes the first index of a collection that is being built. It is empty if there is none, or the location does not say.
+// indexProgress describes the first index of a collection that is being built. It is empty if there is none, or the location reports no
+// progress.
 func indexProgress(ctx context.Context, c *client.Client, collection string) string {
 	list, _ := c.Indexes(ctx, collection)
 	for i := range list {
@@ -53,27 +54,27 @@ func indexProgress(ctx context.Context, c *client.Client, collection string) str
 	return ""
 }
 
-// truncate empties a collection, and shows how far that is by counting the documents that are left.
+// truncate empties a collection, and shows its progress by counting the remaining documents.
 func (a *app) truncate(ctx context.Context, c *client.Client, collection string) error {
 	local := c.With(client.Levels{Consistency: "eventual"})
-	left, err := local.Count(ctx, collection)
-	if err != nil || left == 0 { // the caller may lack the right to count
+	remaining, err := local.Count(ctx, collection)
+	if err != nil || remaining == 0 { // the caller may lack the right to count
 		return c.Truncate(ctx, collection)
 	}
 	var bar *progress.Progress
-	stop := poll(ctx, pollEvery, func(ctx context.Context) {
+	stop := poll(ctx, pollInterval, func(ctx context.Context) {
 		if bar == nil {
-			bar = progress.OfRows(a.err, "removed", left, false)
+			bar = progress.OfRows(a.err, "removed", remaining, false)
 		}
-		if now, err := local.Count(ctx, collection); err == nil && now < left {
-			bar.Rows(left - now)
-			left = now
+		if count, err := local.Count(ctx, collection); err == nil && count < remaining {
+			bar.Rows(remaining - count)
+			remaining = count
 		}
 	})
 	err = c.Truncate(ctx, collection)
 	if stop(); bar != nil {
 		if err == nil {
-			bar.Rows(left)
+			bar.Rows(remaining)
 		}
 		bar.Close()
 	}

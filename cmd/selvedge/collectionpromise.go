@@ -39,11 +39,11 @@ func (a *app) promiseListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			in, err := c.Properties(cmd.Context(), args[0])
+			coll, err := c.Properties(cmd.Context(), args[0])
 			if err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
-			return a.printPromises(in.Promises)
+			return a.printPromises(coll.Promises)
 		},
 	})
 }
@@ -63,7 +63,7 @@ func (a *app) promiseAddCommand() *cobra.Command {
 	var wait time.Duration
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "add COLLECTION",
-		Short: "Add promises to those that a collection has",
+		Short: "Add promises to a collection",
 		Long: "Add promises, and keep those that the collection has. The command checks the documents first. It then waits until the promises\n" +
 			"are active, which needs every location. If one is still pending after --wait, the command fails and the promise stays declared." + promisesHelp,
 		Example: "  selvedge collection promise add articles --unique slug --check 'LENGTH(slug) > 0'",
@@ -80,17 +80,17 @@ func (a *app) promiseAddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			in, err := c.Properties(cmd.Context(), args[0])
+			coll, err := c.Properties(cmd.Context(), args[0])
 			if err == nil {
-				in, err = a.declare(cmd.Context(), c, args[0], withPromises(&in, &added), nil)
+				coll, err = a.declare(cmd.Context(), c, args[0], withPromises(&coll, &added), nil)
 			}
 			if err == nil && wait > 0 {
-				in, err = a.awaitActive(cmd.Context(), c, in, wait)
+				coll, err = a.awaitActive(cmd.Context(), c, coll, wait)
 			}
 			if err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
-			return a.printPromises(in.Promises)
+			return a.printPromises(coll.Promises)
 		},
 	})
 	flags.addPromises(c)
@@ -98,41 +98,43 @@ func (a *app) promiseAddCommand() *cobra.Command {
 	return c
 }
 
-// withPromises is the change that adds promises. The server replaces each kind that a change names, so the change repeats the present ones.
-func withPromises(in *client.Collection, added *client.CollectionSpec) map[string]any {
+// withPromises returns the change that adds promises (constraints of a
+// collection). The server replaces each kind that a change names, so the change
+// repeats the existing ones.
+func withPromises(coll *client.Collection, added *client.CollectionSpec) map[string]any {
 	change := map[string]any{}
 	if added.Strong != "" {
 		change["strong"] = added.Strong
 	}
-	more := added.Invariants
-	if more == nil {
+	extra := added.Invariants
+	if extra == nil {
 		return change
 	}
 	var all client.Invariants
-	if len(more.Unique) > 0 {
-		all.Unique = union(in.Invariants.Unique, more.Unique, slices.Equal)
+	if len(extra.Unique) > 0 {
+		all.Unique = union(coll.Invariants.Unique, extra.Unique, slices.Equal)
 	}
 	equal := func(a, b string) bool { return a == b }
-	if len(more.Check) > 0 {
-		all.Check = union(in.Invariants.Check, more.Check, equal)
+	if len(extra.Check) > 0 {
+		all.Check = union(coll.Invariants.Check, extra.Check, equal)
 	}
-	if len(more.Increasing) > 0 {
-		all.Increasing = union(in.Invariants.Increasing, more.Increasing, equal)
+	if len(extra.Increasing) > 0 {
+		all.Increasing = union(coll.Invariants.Increasing, extra.Increasing, equal)
 	}
-	if len(more.Reference) > 0 {
+	if len(extra.Reference) > 0 {
 		all.Reference = map[string]client.Reference{}
-		maps.Copy(all.Reference, in.Invariants.Reference)
-		maps.Copy(all.Reference, more.Reference)
+		maps.Copy(all.Reference, coll.Invariants.Reference)
+		maps.Copy(all.Reference, extra.Reference)
 	}
 	change["invariants"] = all
 	return change
 }
 
-func union[T any](list, more []T, equal func(a, b T) bool) []T {
+func union[T any](list, extra []T, equal func(a, b T) bool) []T {
 	list = slices.Clone(list)
-	for _, one := range more {
-		if !slices.ContainsFunc(list, func(other T) bool { return equal(one, other) }) {
-			list = append(list, one)
+	for _, item := range extra {
+		if !slices.ContainsFunc(list, func(other T) bool { return equal(item, other) }) {
+			list = append(list, item)
 		}
 	}
 	return list
@@ -140,43 +142,43 @@ func union[T any](list, more []T, equal func(a, b T) bool) []T {
 
 // declare sends a change of promises. It prints the warnings of the server, except those about the promises that were to be dropped.
 func (a *app) declare(ctx context.Context, c *client.Client, name string, change map[string]any, dropped []string) (client.Collection, error) {
-	stop := a.whileWorking(ctx, func(ctx context.Context) string {
+	stop := a.reportProgress(ctx, func(ctx context.Context) string {
 		return cmp.Or(indexProgress(ctx, c, name), "checking the documents of "+name)
 	})
-	in, err := c.SetProperties(ctx, name, change)
+	coll, err := c.SetProperties(ctx, name, change)
 	stop()
-	for _, warning := range in.Warnings {
+	for _, warning := range coll.Warnings {
 		if !slices.ContainsFunc(dropped, func(promise string) bool { return strings.HasPrefix(warning, promise+" ") }) {
 			fmt.Fprintf(a.err, "warning: %s\n", plain([]string{warning})[0])
 		}
 	}
-	return in, err
+	return coll, err
 }
 
 // awaitActive polls a collection until all its promises are active.
-func (a *app) awaitActive(ctx context.Context, c *client.Client, in client.Collection, wait time.Duration) (client.Collection, error) {
-	name := in.Name
-	defer a.whileWorking(ctx, func(ctx context.Context) string {
+func (a *app) awaitActive(ctx context.Context, c *client.Client, coll client.Collection, wait time.Duration) (client.Collection, error) {
+	name := coll.Name
+	defer a.reportProgress(ctx, func(ctx context.Context) string {
 		return cmp.Or(indexProgress(ctx, c, name), "waiting until every location obeys the promises and all documents are checked")
 	})()
 	for end := time.Now().Add(wait); ; {
-		i := slices.IndexFunc(in.Promises, func(p client.Promise) bool { return p.State != "active" })
+		i := slices.IndexFunc(coll.Promises, func(p client.Promise) bool { return p.State != "active" })
 		if i < 0 {
-			return in, nil
+			return coll, nil
 		}
-		if p := &in.Promises[i]; p.BrokenBy != nil {
-			return in, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "correct or remove these documents, and it becomes active")
+		if p := &coll.Promises[i]; p.BrokenBy != nil {
+			return coll, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "correct or remove these documents, and it becomes active")
 		} else if time.Now().After(end) {
-			return in, advise(fmt.Errorf("%s is declared, and still pending after %s", p.Name, wait), "it becomes active by itself; selvedge status shows whether a location is behind")
+			return coll, advise(fmt.Errorf("%s is declared, and still pending after %s", p.Name, wait), "it becomes active by itself; selvedge status shows whether a location is behind")
 		}
 		select {
 		case <-ctx.Done():
-			return in, ctx.Err()
-		case <-time.After(pollEvery):
+			return coll, ctx.Err()
+		case <-time.After(pollInterval):
 		}
 		var err error
-		if in, err = c.Properties(ctx, name); err != nil {
-			return in, err
+		if coll, err = c.Properties(ctx, name); err != nil {
+			return coll, err
 		}
 	}
 }
@@ -194,40 +196,40 @@ func (a *app) promiseDropCommand() *cobra.Command {
 				return err
 			}
 			name, dropped := args[0], args[1:]
-			in, err := c.Properties(cmd.Context(), name)
+			coll, err := c.Properties(cmd.Context(), name)
 			if err != nil {
 				return fmt.Errorf("collection %s: %w", name, err)
 			}
 			for _, promise := range dropped {
-				if !slices.ContainsFunc(in.Promises, func(p client.Promise) bool { return p.Name == promise }) {
+				if !slices.ContainsFunc(coll.Promises, func(p client.Promise) bool { return p.Name == promise }) {
 					return advise(fmt.Errorf("collection %s has no promise %q", name, promise), "selvedge collection promise list %s shows the names", name)
 				}
 			}
-			if in, err = a.declare(cmd.Context(), c, name, withoutPromises(&in.Invariants, dropped), dropped); err != nil {
+			if coll, err = a.declare(cmd.Context(), c, name, withoutPromises(&coll.Invariants, dropped), dropped); err != nil {
 				return fmt.Errorf("collection %s: %w", name, err)
 			}
-			return a.printPromises(in.Promises)
+			return a.printPromises(coll.Promises)
 		},
 	})
 }
 
 // withoutPromises is the change that withdraws promises by name. It names only the kinds that lose one.
-func withoutPromises(in *client.Invariants, dropped []string) map[string]any {
+func withoutPromises(invariants *client.Invariants, dropped []string) map[string]any {
 	change, kinds := map[string]any{}, map[string]any{}
-	goes := func(kind, of string) bool { return slices.Contains(dropped, kind+"("+of+")") }
+	isDropped := func(kind, subject string) bool { return slices.Contains(dropped, kind+"("+subject+")") }
 	for _, name := range dropped {
 		switch kind, _, _ := strings.Cut(name, "("); kind {
 		case "strong":
 			change[kind] = false
 		case "unique":
-			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Unique), func(fields []string) bool { return goes(kind, strings.Join(fields, ",")) })
+			kinds[kind] = slices.DeleteFunc(slices.Clone(invariants.Unique), func(fields []string) bool { return isDropped(kind, strings.Join(fields, ",")) })
 		case "check":
-			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Check), func(text string) bool { return goes(kind, text) })
+			kinds[kind] = slices.DeleteFunc(slices.Clone(invariants.Check), func(text string) bool { return isDropped(kind, text) })
 		case "increasing":
-			kinds[kind] = slices.DeleteFunc(slices.Clone(in.Increasing), func(field string) bool { return goes(kind, field) })
+			kinds[kind] = slices.DeleteFunc(slices.Clone(invariants.Increasing), func(field string) bool { return isDropped(kind, field) })
 		case "reference":
-			rest := maps.Clone(in.Reference)
-			maps.DeleteFunc(rest, func(field string, _ client.Reference) bool { return goes(kind, field) })
+			rest := maps.Clone(invariants.Reference)
+			maps.DeleteFunc(rest, func(field string, _ client.Reference) bool { return isDropped(kind, field) })
 			kinds[kind] = rest
 		}
 	}

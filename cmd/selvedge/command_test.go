@@ -27,8 +27,8 @@ func TestExitCodes(t *testing.T) {
 	for _, wrong := range [][]string{
 		{"nothing"}, {"link", "break"}, {"get"}, {"get", "places"}, {"status", "--no-such-flag"}, {"status", "--output", "xml"},
 		{"status", "--every", "1ms"}, {"link", "heal"}, {"link", "heal", "--all", "a", "b"}, {"link", "cut"}, {"import", "x.jsonl"},
-		{"import", "x.doc", "--to", "x"}, {"import", "x.csv", "--to", "x", "--on-error", "maybe"}, {"import", "x.csv", "--to", "x", "--escape", "ab"},
-		{"import", "-", "--to", "x", "--format", "csv", "--resume"}, {"export", "x", "--format", "csv"}, {"export", "x", "--format", "xml"},
+		{"import", "x.doc", "--to", "x", "--format", "doc"}, {"import", "x.csv", "--to", "x", "--on-error", "maybe"}, {"import", "x.csv", "--to", "x", "--escape", "ab"},
+		{"import", "-", "--to", "x", "--format", "csv", "--resume"}, {"export", "x", "--out", "x.xlsx"}, {"export", "x", "--format", "xml"},
 		{"put", "a/b", "[]"}, {"put", "a", "{}", "--merge"}, {"put", "a/b", `{"_key":"c"}`}, {"generate", "people"},
 		{"generate", "places", "--count", "-1"}, {"status", "--url", "ftp://x"}, {"serve"}, {"serve", "--config", "/nowhere"},
 		{"dev", "--locations", "0"}, {"dev", "--wan", "slow"}, {"dev", "--api-key", "short"}, {"dev", "--port", "65530"},
@@ -38,7 +38,6 @@ func TestExitCodes(t *testing.T) {
 			t.Errorf("%v: exit code %d: %s", wrong, r.code, r.err)
 		}
 	}
-	f.command(t, "import", "bad.txt", "--to", "x").want(t, exitUsage, `the name "bad.txt" does not tell the format: give --format`)
 	gone := newFakeLocation(t)
 	gone.Close()
 	gone.command(t, "get", "a/b").want(t, exitUnreachable, "no answer from http://127.0.0.1:")
@@ -335,7 +334,6 @@ func TestExport(t *testing.T) {
 	}
 	for name, want := range map[string]string{"c.csv": "_key,n\n1,1.0\n2,\n", "C.CSV": "_key,n\n1,1.0\n2,\n"} {
 		named := filepath.Join(t.TempDir(), name)
-		f.command(t, "export", "c", "--out", named).want(t, exitUsage, "csv needs --columns a,b,c")
 		f.command(t, "export", "c", "--out", named, "--columns", "_key,n").want(t, exitDone, "exported 2")
 		if text, err := os.ReadFile(named); err != nil || string(text) != want {
 			t.Errorf("%s: %q, %v", name, text, err)

@@ -21,7 +21,7 @@ func (f *confirmation) flag(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// ask returns an error when the person at the terminal does not agree. Without a terminal, as in scripts, it asks nothing.
+// ask returns an error unless the user agrees. Without a terminal, as in scripts, it does not ask.
 func (f *confirmation) ask(ctx context.Context, a *app, question string) error {
 	if f.yes || !isTerminal(a.in) || !isTerminal(a.err) {
 		return nil

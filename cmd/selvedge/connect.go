@@ -16,6 +16,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/contexts"
+	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 // globalFlags are those of the commands that talk to a location.
@@ -37,8 +38,8 @@ func (a *app) withClientFlags(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// showing completes a command that fetches one thing by its name and prints it. kind says in errors what the name is of.
-func showing[T any](a *app, kind string, fetch func(*client.Client, context.Context, string) (T, error), write func(io.Writer, T), c *cobra.Command) *cobra.Command {
+// showCommand completes a command that fetches one object by its name and prints it. kind names the type of the object in errors.
+func showCommand[T any](a *app, kind string, fetch func(*client.Client, context.Context, string) (T, error), write func(io.Writer, T), c *cobra.Command) *cobra.Command {
 	c.Args = cobra.ExactArgs(1)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := a.connect(true)
@@ -250,7 +251,7 @@ func trusting(file string) (*http.Client, error) {
 		return nil, fmt.Errorf("authority of the certificate: %w", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
+	if !pool.AppendCertsFromPEM(textinput.UTF8(text)) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", file)
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true}

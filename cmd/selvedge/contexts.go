@@ -7,12 +7,14 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/contexts"
+	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 func (a *app) contextCommand() *cobra.Command {
@@ -182,13 +184,21 @@ func (a *app) secret(what string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", what, err)
 		}
-		return strings.TrimSpace(string(text)), nil
+		return checkSecret(what, strings.TrimSpace(string(text)))
 	}
-	line, err := bufio.NewReader(io.LimitReader(a.in, maxSecret)).ReadString('\n')
+	line, err := bufio.NewReader(textinput.NewReader(io.LimitReader(a.in, maxSecret))).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("%s: %w", what, err)
 	}
-	return strings.TrimRight(line, "\r\n"), nil
+	return checkSecret(what, strings.TrimRight(line, "\r\n"))
+}
+
+// checkSecret refuses a secret that is not UTF-8, which would reach the location as another one.
+func checkSecret(what, secret string) (string, error) {
+	if !utf8.ValidString(secret) {
+		return "", fmt.Errorf("%s: the text is not UTF-8; give it in UTF-8", what)
+	}
+	return secret, nil
 }
 
 // changeContexts is a command that changes the book and saves it.

@@ -12,7 +12,7 @@ import (
 func (a *app) encryptionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "encryption",
-		Short:   "Make keys for data on disk, and see how far it is encrypted",
+		Short:   "Generate encryption keys and inspect encrypted data",
 		Example: "  selvedge encryption key\n  selvedge encryption status ./syd",
 		Args:    cobra.NoArgs,
 		RunE:    help,
@@ -24,8 +24,8 @@ func (a *app) encryptionCommand() *cobra.Command {
 func (a *app) encryptionKeyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "key",
-		Short:   "Make a key for the data of a location",
-		Long:    "Make a key for the data of a location, for the file that encryption.key-file names. It is shown once and kept nowhere.",
+		Short:   "Generate an encryption key for a location",
+		Long:    "Generate an encryption key for a location, for the file that encryption.key-file names. It is shown once and kept nowhere.",
 		Example: "  selvedge encryption key",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -38,8 +38,8 @@ func (a *app) encryptionKeyCommand() *cobra.Command {
 func (a *app) encryptionStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status FOLDER",
-		Short: "Show how far a data folder or a backup is encrypted, and with which key",
-		Long: "Show how far the data folder of a location or a backup is encrypted, and the name of the key that opens it. It reads the\n" +
+		Short: "Show how much of a data folder or a backup is encrypted, and with which key",
+		Long: "Show how much of the data folder of a location or a backup is encrypted, and the name of the key that opens it. It reads the\n" +
 			"folder on this machine, needs no key, and the location may run.",
 		Example: "  selvedge encryption status ./syd",
 		Args:    cobra.ExactArgs(1),
@@ -82,5 +82,5 @@ func (a *app) encryptionReadCommand() *cobra.Command {
 }
 
 func keyFileFlag(c *cobra.Command, e *node.EncryptionConfig) {
-	c.Flags().StringVar(&e.KeyFile, "encryption-key-file", "", "file with the keys that the data on disk is encrypted with")
+	c.Flags().StringVar(&e.KeyFile, "encryption-key-file", "", "file with the encryption keys of the data")
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,12 +63,12 @@ func endless() *regexp.Regexp {
 	return regexp.MustCompile(`^(SELVEDGE_\w+=\S+ )*selvedge (dev|serve|changes$|status --watch|query --live|stream read arrivals$|fn logs greet --follow|fn dev greet.js)`)
 }
 
-// TestExamplesRun runs every line of the examples of every command, as a user would type it, against a planet.
+// TestExamplesRun runs every line of the examples of every command, as a user would type it, against a planet. Each group of commands
+// has its own planet, so the groups run in parallel.
 func TestExamplesRun(t *testing.T) {
 	t.Parallel()
-	w := newExampleWorld(t)
-	before := preparations()
-	reasons := notRun()
+	before, reasons := preparations(), notRun()
+	groups := map[string][]commandExamples{}
 	for _, c := range all((&app{}).root()) {
 		if c.IsAdditionalHelpTopicCommand() {
 			continue
@@ -81,15 +82,8 @@ func TestExamplesRun(t *testing.T) {
 			delete(reasons, path)
 			continue
 		}
-		if script, ok := before[path]; ok {
-			delete(before, path)
-			if out, err := w.shell(script); err != nil {
-				t.Errorf("what is needed for %s: %v\n%s", path, err, out)
-			}
-		}
-		for _, line := range lines {
-			w.try(path, line)
-		}
+		groups[exampleGroup(c)] = append(groups[exampleGroup(c)], commandExamples{path, before[path], lines})
+		delete(before, path)
 	}
 	for path := range before {
 		t.Errorf("there is no command %q to prepare for", path)
@@ -97,8 +91,50 @@ func TestExamplesRun(t *testing.T) {
 	for path := range reasons {
 		t.Errorf("there is no command %q to leave out", path)
 	}
+	for name, commands := range groups {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newExampleWorld(t).runAll(commands)
+		})
+	}
+}
+
+// commandExamples are the examples of one command, and the script that prepares for them.
+type commandExamples struct {
+	path, preparation string
+	lines             []string
+}
+
+// exampleGroup names the planet on which the examples of a command run. They may use what earlier commands of their group have left there.
+func exampleGroup(c *cobra.Command) string {
+	for c.HasParent() && c.Parent().HasParent() {
+		c = c.Parent()
+	}
+	switch {
+	case slices.Contains([]string{"fn", "pipeline", "stream"}, c.Name()):
+		return "compute"
+	case c.GroupID == "data" || !c.HasParent():
+		return "data"
+	case c.GroupID == "planet":
+		return "planet"
+	}
+	return "program"
+}
+
+// runAll runs the examples of the commands in their order.
+func (w *exampleWorld) runAll(commands []commandExamples) {
+	for _, c := range commands {
+		if c.preparation != "" {
+			if out, err := w.shell(c.preparation); err != nil {
+				w.t.Errorf("what is needed for %s: %v\n%s", c.path, err, out)
+			}
+		}
+		for _, line := range c.lines {
+			w.try(c.path, line)
+		}
+	}
 	if left, err := w.shell("ls *.unfinished 2>/dev/null"); err == nil {
-		t.Errorf("left behind: %s", left)
+		w.t.Errorf("left behind: %s", left)
 	}
 }
 
@@ -163,6 +199,7 @@ func preparations() map[string]string {
 		"pipeline": program, "pipeline deploy": program, "pipeline show": averages, "pipeline move": averages, "pipeline drop": averages,
 		"fn": "rm -f greet.js", "fn init": "rm -f greet.js", "fn deploy": greet + "selvedge stream create arrivals" + quiet, "fn logs": greet,
 		"fn rollback": greet + "echo 'export default () => 1' > greet.js\nselvedge fn deploy greet.js >/dev/null\n", "fn drop": greet, "fn secret": greet + "echo hunter2hunter2 > key.txt",
+		"fn faults": greet, "fn faults retry": greet, "pipeline faults": averages, "pipeline faults retry": averages,
 		"fn webhook": "selvedge collection create bookings" + quiet + "selvedge stream create refunds" + quiet, // nothing writes to them, so no request is sent
 		"encryption": keyed, "encryption status": keyed, "encryption read": keyed,
 		"": "rm -f places.jsonl", "changes": places + strings.Repeat("selvedge put places '{}' >/dev/null\n", 10),
@@ -212,7 +249,6 @@ func newExampleWorld(t *testing.T) *exampleWorld {
 	}
 	w := &exampleWorld{t: t, folder: t.TempDir(), port: testport.Take(t, 20)} // three locations, serve, and dev
 	for name, text := range map[string]string{
-		"bin/selvedge":  "#!/bin/sh\nexec '" + program + "' \"$@\"\n",
 		"customers.csv": "id;name;city\n1;Müller;Köln\n",
 		"users.csv":     "city,users\nBerlin,1200\nSydney,300\n",
 		"orders.csv":    "paid,zip,phone\ntrue,01234,4930123\n",
@@ -226,15 +262,15 @@ func newExampleWorld(t *testing.T) *exampleWorld {
 		"fra.yaml": fmt.Sprintf("location: {name: fra, latitude: 50.1, longitude: 8.7, city: Frankfurt, country: DE}\ndata: %s\nhttp: {listen: '127.0.0.1:%d'}\n"+
 			"mesh: {listen: '127.0.0.1:%d', key: a-key-of-at-least-sixteen, create: true}\nroot-key: demo.root.secret\n", filepath.Join(w.folder, "serve"), w.port+3, w.port+4),
 	} {
-		file := filepath.Join(w.folder, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
+		if err := os.WriteFile(filepath.Join(w.folder, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.environment = []string{asProgram + "=1", "PATH=" + filepath.Join(w.folder, "bin") + ":" + os.Getenv("PATH"), "HOME=" + w.folder, "TMPDIR=" + w.folder,
+	bin := t.TempDir()
+	if err := os.Symlink(program, filepath.Join(bin, "selvedge")); err != nil {
+		t.Fatal(err)
+	}
+	w.environment = []string{asProgram + "=1", "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + w.folder, "TMPDIR=" + w.folder,
 		fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", w.port), "SELVEDGE_API_KEY=demo.root.secret", "GOCOVERDIR=" + w.folder}
 	line := fmt.Sprintf("selvedge dev --locations fra,syd,tok --wan none --port %d --api-key demo.root.secret --root-password docs", w.port)
 	began := make(chan error, 1)

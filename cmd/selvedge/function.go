@@ -15,13 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 func (a *app) functionCommand() *cobra.Command {
 	c := holding("fn", "Deploy functions in JavaScript or TypeScript that run beside the data, and call them",
 		"  selvedge fn init greet\n  selvedge fn deploy greet.js\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
 		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionWebhookCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
-		a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
+		faultCommands{a, false}.command(), a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
 	c.Long = "Deploy functions in JavaScript or TypeScript, and call them. A function runs at the location that receives the call, on the data of that\nlocation, in one transaction."
 	c.SuggestFor = []string{"function", "functions"}
 	return c
@@ -54,7 +55,7 @@ func (a *app) functionListCommand() *cobra.Command {
 }
 
 func (a *app) functionShowCommand() *cobra.Command {
-	return showing(a, "function", (*client.Client).Deployment, writeFunction, &cobra.Command{
+	return showCommand(a, "function", (*client.Client).Deployment, writeFunction, &cobra.Command{
 		Use:     "show FUNCTION",
 		Short:   "Show the code of a function and its versions",
 		Example: "  selvedge fn show greet",
@@ -76,7 +77,7 @@ func writeFunction(w io.Writer, f client.Deployment) {
 	}
 }
 
-// functionFlags say what a function is for.
+// functionFlags hold the triggers and permissions of a function.
 type functionFlags struct {
 	name, stream, schedule string
 	roles, hosts, secrets  []string
@@ -86,33 +87,38 @@ type functionFlags struct {
 
 func (o *functionFlags) add(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
-	f.StringVar(&o.name, "name", "", "name of the function; without it that of the file")
+	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
-	f.StringVar(&o.schedule, "schedule", "", "call the function again and again: 'every 10m', or five fields as in cron, in UTC")
+	f.StringVar(&o.schedule, "schedule", "", "call the function on a schedule: 'every 10m', '@daily', or five fields as in cron; in UTC unless 'CRON_TZ=ZONE' comes first")
 	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, how often a call is tried before its event goes to the stream FUNCTION-faults; 0 for 5")
 	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org or localhost:8080; can be repeated")
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
-	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret, which selvedge fn secret set has set; can be repeated")
-	f.StringArrayVar(&o.roles, "role", nil, "let the function do what this role may, and no more; can be repeated")
+	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret (see selvedge fn secret set); can be repeated")
+	f.StringArrayVar(&o.roles, "role", nil, "run the function with this role; can be repeated")
 	return dropBacklogFlag(c, &o.dropBacklog)
 }
 
-// read makes a function of a file.
+// read builds a deployment from a file.
 func (o *functionFlags) read(file string) (client.Deployment, error) {
 	code, err := os.ReadFile(file)
 	if err != nil {
 		return client.Deployment{}, usagef("code of the function: %w", err)
 	}
-	name, end := o.name, filepath.Ext(file)
+	name, ext := o.name, filepath.Ext(file)
 	if name == "" {
-		name = strings.TrimSuffix(filepath.Base(file), end)
+		name = strings.TrimSuffix(filepath.Base(file), ext)
 	}
 	language := ""
-	switch end {
+	switch ext {
 	case ".ts", ".mts":
 		language = "ts"
 	case ".wasm":
 		language, code = "wasm", []byte(base64.StdEncoding.EncodeToString(code))
+	}
+	if language != "wasm" {
+		if code, err = textinput.Strict(file, code); err != nil {
+			return client.Deployment{}, fmt.Errorf("code of the function: %w", err)
+		}
 	}
 	return client.Deployment{Name: name, Code: string(code), Language: language, Stream: o.stream, Schedule: o.schedule, Hosts: o.hosts, Secrets: o.secrets, Roles: o.roles, Public: o.public, Attempts: o.attempts}, nil
 }
@@ -124,7 +130,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 		Use:   "deploy FILE",
 		Short: "Deploy a function",
 		Long: "Deploy a function: a file in JavaScript (.js) or TypeScript (.ts) that exports a function, or a program in WebAssembly (.wasm). From then on calls use this version, at every location of\n" +
-			"the fabric as soon as it is there. With --stream it also handles the messages of a stream, with --schedule it runs by itself.\n" +
+			"the fabric as soon as it arrives. With --stream it also handles the messages of a stream, with --schedule it runs by itself.\n" +
 			"A version has only the settings that its own command names: without --stream or --schedule the function loses the trigger of the version\n" +
 			"before, and does not handle the events in between later. The command lists what is removed; fn rollback brings it back.\n" +
 			"It refuses to remove a trigger that has unhandled messages, unless --drop-backlog is given.\n" +
@@ -143,19 +149,19 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			if event != "" {
 				return a.tryFunction(cmd.Context(), c, f, event)
 			}
-			made, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
+			deployed, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			result := map[string]any{"function": made.Name, "version": made.Version}
-			if made.Path == "" {
-				return a.done(result, "%s is deployed, version %s", made.Name, made.Version)
+			result := map[string]any{"function": deployed.Name, "version": deployed.Version}
+			if deployed.Path == "" {
+				return a.done(result, "%s is deployed, version %s", deployed.Name, deployed.Version)
 			}
-			result["url"] = c.URL() + made.Path
-			return a.done(result, "%s is deployed, version %s, and answers at %s", made.Name, made.Version, result["url"])
+			result["url"] = c.URL() + deployed.Path
+			return a.done(result, "%s is deployed, version %s, and answers at %s", deployed.Name, deployed.Version, result["url"])
 		},
 	}))
-	c.Flags().StringVar(&event, "try", "", "run the function for this event, which is JSON, and write nothing")
+	c.Flags().StringVar(&event, "try", "", "dry-run the function with this JSON event")
 	return c
 }
 
@@ -179,10 +185,10 @@ func (a *app) functionCallCommand() *cobra.Command {
 			}
 			var result any
 			if err := c.CallFunction(cmd.Context(), args[0], event, &result); err != nil {
-				return functionFailure(args[0], err)
+				return functionError(args[0], err)
 			}
 			return a.print(result, func(w io.Writer) {
-				text, _ := json.MarshalIndent(result, "", "  ") // it was JSON
+				text, _ := json.MarshalIndent(result, "", "  ") // cannot fail: result was decoded from JSON
 				fmt.Fprintln(w, string(text))
 			})
 		},
@@ -195,7 +201,7 @@ func (a *app) functionLogsCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "logs FUNCTION",
 		Short:   "Show what a function has logged, and its errors",
-		Long:    "Show what a function has logged at the location at --url since that has started, and its errors.",
+		Long:    "Show what a function has logged at the location at --url since its start, and its errors.",
 		Example: "  selvedge fn logs greet --limit 10\n  selvedge fn logs greet --follow",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -206,12 +212,12 @@ func (a *app) functionLogsCommand() *cobra.Command {
 			return a.tail(cmd.Context(), c, args[0], limit, follow, 0)
 		},
 	})
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until it is interrupted")
-	c.Flags().IntVar(&limit, "limit", 100, "show the last lines, so many at most")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines until interrupted")
+	c.Flags().IntVar(&limit, "limit", 100, "maximum number of lines, counted from the newest")
 	return c
 }
 
-// logsWait is how long a request for log lines waits.
+// logsWait is the timeout of one long poll for log lines.
 const logsWait = 20 * time.Second
 
 // tail prints the log of a function.
@@ -222,7 +228,7 @@ func (a *app) tail(ctx context.Context, c *client.Client, name string, limit int
 			return nil
 		}
 		if err != nil {
-			return functionFailure(name, err)
+			return functionError(name, err)
 		}
 		if len(lines) > 0 {
 			after = lines[len(lines)-1].Number
@@ -244,8 +250,8 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 	var dropBacklog bool
 	return dropBacklogFlag(a.withClientFlags(&cobra.Command{
 		Use:     "rollback FUNCTION [VERSION]",
-		Short:   "Use an earlier version of a function again",
-		Long:    "Use an earlier version of a function again: the one before the present one, or that which is named.",
+		Short:   "Roll a function back to an earlier version",
+		Long:    "Roll a function back to an earlier version: the named one, or by default the previous one.",
 		Example: "  selvedge fn rollback greet",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -256,24 +262,24 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 			version := strings.Join(args[1:], "")
 			if !dropBacklog {
 				if err := checkRollback(cmd.Context(), c, args[0], version); err != nil {
-					return functionFailure(args[0], err)
+					return functionError(args[0], err)
 				}
 			}
-			now, err := c.RollBackFunction(cmd.Context(), args[0], version)
+			restored, err := c.RollBackFunction(cmd.Context(), args[0], version)
 			if err != nil {
-				return functionFailure(args[0], err)
+				return functionError(args[0], err)
 			}
-			return a.done(map[string]any{"function": now.Name, "version": now.Version}, "%s uses version %s of %s", now.Name, now.Version, now.Deployed)
+			return a.done(map[string]any{"function": restored.Name, "version": restored.Version}, "%s uses version %s of %s", restored.Name, restored.Version, restored.Deployed)
 		},
 	}), &dropBacklog)
 }
 
 func (a *app) functionDropCommand() *cobra.Command {
-	var sure confirmation
-	return sure.flag(a.withClientFlags(&cobra.Command{
+	var confirm confirmation
+	return confirm.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop FUNCTION",
 		Short:   "Remove a function with its versions",
-		Long:    "Remove a function with its versions. At a terminal it asks first; --yes does without.",
+		Long:    "Remove a function with its versions. At a terminal it asks first; --yes skips the question.",
 		Example: "  selvedge fn drop greet --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -281,11 +287,11 @@ func (a *app) functionDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Drop the function "+args[0]+" with all of its versions?"); err != nil {
+			if err := confirm.ask(cmd.Context(), a, "Drop the function "+args[0]+" with all of its versions?"); err != nil {
 				return fmt.Errorf("function %s: %w", args[0], err)
 			}
 			if err := c.DropFunction(cmd.Context(), args[0]); err != nil {
-				return functionFailure(args[0], err)
+				return functionError(args[0], err)
 			}
 			return a.done(map[string]any{"dropped": args[0]}, "function %s is dropped", args[0])
 		},
@@ -306,47 +312,47 @@ func (a *app) functionDevCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.develop(cmd.Context(), c, &o, args[0])
+			return a.deployOnChange(cmd.Context(), c, &o, args[0])
 		},
 	}))
 }
 
-// savedEvery is the time between two looks at a file.
-const savedEvery = 200 * time.Millisecond
+// watchInterval is the time between two polls of a file.
+const watchInterval = 200 * time.Millisecond
 
-// develop deploys a file whenever its content changes.
-func (a *app) develop(ctx context.Context, c *client.Client, o *functionFlags, file string) error {
+// deployOnChange deploys a file whenever its content changes.
+func (a *app) deployOnChange(ctx context.Context, c *client.Client, o *functionFlags, file string) error {
 	f, err := o.read(file)
 	if err != nil {
 		return err
 	}
-	logging := false
-	tailed := make(chan error, 1)
-	for before := ""; ; {
-		if f.Code != before {
-			before = f.Code
-			made, err := a.deployFunction(ctx, c, f, o.dropBacklog)
+	tailing := false
+	tailErr := make(chan error, 1)
+	for lastCode := ""; ; {
+		if f.Code != lastCode {
+			lastCode = f.Code
+			deployed, err := a.deployFunction(ctx, c, f, o.dropBacklog)
 			switch refused := (*client.Error)(nil); {
 			case errors.As(err, &refused):
 				fmt.Fprintf(a.err, "%s: %v\n", file, err)
 			case err != nil && ctx.Err() == nil:
 				return err
 			case err == nil:
-				fmt.Fprintf(a.err, "%s is deployed, version %s\n", made.Name, made.Version)
-				if !logging {
-					logging = true
-					go func() { tailed <- a.tail(ctx, c, f.Name, 1, true, 0) }()
+				fmt.Fprintf(a.err, "%s is deployed, version %s\n", deployed.Name, deployed.Version)
+				if !tailing {
+					tailing = true
+					go func() { tailErr <- a.tail(ctx, c, f.Name, 1, true, 0) }()
 				}
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case err := <-tailed:
+		case err := <-tailErr:
 			return err
-		case <-time.After(savedEvery):
+		case <-time.After(watchInterval):
 		}
-		if next, err := o.read(file); err == nil { // an editor may be about to replace it
+		if next, err := o.read(file); err == nil { // the file may be missing for a moment while an editor replaces it
 			f = next
 		}
 	}

@@ -12,94 +12,96 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// deployFunction deploys a version, and tells on the standard error which settings of the version before it lacks.
+// deployFunction deploys a version, and warns of settings that the previous version had and
+// this one lacks.
 func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Deployment, dropBacklog bool) (client.Deployment, error) {
-	before, unknown := c.Deployment(ctx, f.Name)
-	if unknown == nil && !dropBacklog {
-		if err := checkBacklog(ctx, c, &before, &f); err != nil {
+	current, lookupErr := c.Deployment(ctx, f.Name)
+	if lookupErr == nil && !dropBacklog {
+		if err := checkBacklog(ctx, c, &current, &f); err != nil {
 			return client.Deployment{}, err
 		}
 	}
-	made, err := c.DeployFunction(ctx, f)
-	if err != nil || unknown != nil { // a new function has nothing to lose
-		return made, err
+	deployed, err := c.DeployFunction(ctx, f)
+	if err != nil || lookupErr != nil { // a new function has nothing to lose
+		return deployed, err
 	}
-	removed := removedSettings(&before, &f)
-	for _, one := range plain(removed) {
-		fmt.Fprintf(a.err, "warning: %s %s\n", made.Name, one)
+	removed := removedSettings(&current, &f)
+	for _, setting := range plain(removed) {
+		fmt.Fprintf(a.err, "warning: %s %s\n", deployed.Name, setting)
 	}
 	if len(removed) > 0 {
-		fmt.Fprintf(a.err, "To undo that, deploy again with the flags in brackets, or return to the version before: selvedge fn rollback %s %s\n", made.Name, before.Version)
+		fmt.Fprintf(a.err, "To undo that, deploy again with the flags in brackets, or return to the version before: selvedge fn rollback %s %s\n", deployed.Name, current.Version)
 	}
-	return made, nil
+	return deployed, nil
 }
 
 // dropBacklogFlag adds the flag that skips checkBacklog.
-func dropBacklogFlag(c *cobra.Command, to *bool) *cobra.Command {
-	c.Flags().BoolVar(to, "drop-backlog", false, "take the stream or schedule from the function although it has messages that it has not handled")
+func dropBacklogFlag(c *cobra.Command, target *bool) *cobra.Command {
+	c.Flags().BoolVar(target, "drop-backlog", false, "remove the function's stream or schedule even if it has unhandled messages")
 	return c
 }
 
-// checkBacklog refuses a version that lacks the trigger of the one in use while that has unhandled messages: they would never be handled.
-func checkBacklog(ctx context.Context, c *client.Client, before, next *client.Deployment) error {
-	if before.Stream == "" || before.Stream == next.Stream || before.Schedule != "" && next.Schedule != "" {
+// checkBacklog refuses a version without the trigger of the current one while that trigger has unhandled messages, because they would
+// never be handled.
+func checkBacklog(ctx context.Context, c *client.Client, current, next *client.Deployment) error {
+	if current.Stream == "" || current.Stream == next.Stream || current.Schedule != "" && next.Schedule != "" {
 		return nil
 	}
-	backlog, err := c.FunctionBacklog(ctx, before.Name)
+	backlog, err := c.FunctionBacklog(ctx, current.Name)
 	if err != nil || backlog == 0 {
 		return err
 	}
-	flag := "--stream " + before.Stream
-	if before.Schedule != "" {
-		flag = "--schedule '" + before.Schedule + "'"
+	flag := "--stream " + current.Stream
+	if current.Schedule != "" {
+		flag = "--schedule '" + current.Schedule + "'"
 	}
-	return advise(fmt.Errorf("nothing was changed: %s would lose the messages of %s that it has not handled yet (%d)", before.Name, before.Stream, backlog),
+	return advise(fmt.Errorf("nothing was changed: %s would lose the messages of %s that it has not handled yet (%d)", current.Name, current.Stream, backlog),
 		"keep them with a version that has %s, wait until they are handled, or add --drop-backlog", flag)
 }
 
-// checkRollback is checkBacklog for an earlier version: the one before that in use when none is named. The location reports one that is missing.
+// checkRollback is checkBacklog for an earlier version, by default the previous one. It leaves a missing version for the location to report.
 func checkRollback(ctx context.Context, c *client.Client, name, version string) error {
-	before, err := c.Deployment(ctx, name)
+	current, err := c.Deployment(ctx, name)
 	if err != nil {
 		return err
 	}
-	for i := range before.Versions {
-		if next := &before.Versions[i]; next.Version == version || version == "" && i > 0 && before.Versions[i-1].Version == before.Version {
-			return checkBacklog(ctx, c, &before, next)
+	for i := range current.Versions {
+		if next := &current.Versions[i]; next.Version == version || version == "" && i > 0 && current.Versions[i-1].Version == current.Version {
+			return checkBacklog(ctx, c, &current, next)
 		}
 	}
 	return nil
 }
 
-// removedSettings describes what a version had and the next one has not, each with the flag that sets it.
-func removedSettings(before, next *client.Deployment) (out []string) {
+// removedSettings describes the settings that the next version drops, each with the flag that sets it.
+func removedSettings(current, next *client.Deployment) (out []string) {
 	switch {
-	case before.Schedule != "" && next.Schedule == "":
-		out = append(out, fmt.Sprintf("no longer runs on its schedule (--schedule '%s')", before.Schedule))
-	case before.Schedule == "" && before.Stream != "" && before.Stream != next.Stream:
-		out = append(out, fmt.Sprintf("no longer handles its stream, and will not catch up on the messages in between (--stream %s)", before.Stream))
+	case current.Schedule != "" && next.Schedule == "":
+		out = append(out, fmt.Sprintf("no longer runs on its schedule (--schedule '%s')", current.Schedule))
+	case current.Schedule == "" && current.Stream != "" && current.Stream != next.Stream:
+		out = append(out, fmt.Sprintf("no longer handles its stream, and will not catch up on the messages in between (--stream %s)", current.Stream))
 	}
-	if before.Public && !next.Public {
+	if current.Public && !next.Public {
 		out = append(out, "no longer answers requests without credentials (--public)")
 	}
-	for _, host := range before.Hosts {
+	for _, host := range current.Hosts {
 		if !slices.Contains(next.Hosts, host) {
 			out = append(out, fmt.Sprintf("may no longer send requests to a host (--host '%s')", host))
 		}
 	}
-	for _, secret := range before.Secrets {
+	for _, secret := range current.Secrets {
 		if !slices.Contains(next.Secrets, secret) {
 			out = append(out, fmt.Sprintf("may no longer read a secret (--secret %s)", secret))
 		}
 	}
-	if len(before.Roles) > 0 && next.Roles == nil {
-		out = append(out, fmt.Sprintf("is no longer limited to roles, and may do everything in the fabric (--role %s)", strings.Join(before.Roles, " --role ")))
+	if len(current.Roles) > 0 && next.Roles == nil {
+		out = append(out, fmt.Sprintf("is no longer limited to roles, and may do everything in the fabric (--role %s)", strings.Join(current.Roles, " --role ")))
 	}
 	return out
 }
 
-// functionFailure is the error of a command about a function, with a next step in terms of commands.
-func functionFailure(name string, err error) error {
+// functionError is the error of a command about a function, with a next step in terms of commands.
+func functionError(name string, err error) error {
 	err = fmt.Errorf("function %s: %w", name, err)
 	var refusal *client.Error
 	switch {

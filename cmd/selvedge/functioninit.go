@@ -1,7 +1,7 @@
 package main
 
 import (
-	_ "embed" // for what it writes
+	_ "embed" // for the templates
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// What a new function begins as.
+// The templates of a new function.
 var (
 	//go:embed templates/function.js
 	javaScriptTemplate string
@@ -29,8 +29,8 @@ const functionTypesFile = "selvedge.d.ts"
 func (a *app) functionInitCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "init FUNCTION",
-		Short:   "Write a file to begin a function with",
-		Long:    "Write a file to begin a function with: in JavaScript, or in TypeScript if the name ends with .ts. For the latter the types of the\ndatabase are written to " + functionTypesFile + " beside it.",
+		Short:   "Write a starter file for a function",
+		Long:    "Write a starter file for a function: in JavaScript, or in TypeScript if the name ends with .ts. For the latter the types of the\ndatabase are written to " + functionTypesFile + " beside it.",
 		Example: "  selvedge fn init greet\n  selvedge fn init greet.ts",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -52,7 +52,7 @@ func (a *app) functionInitCommand() *cobra.Command {
 	}
 }
 
-// writeNew writes a file that is not there yet.
+// writeNew creates a file, and fails if it exists.
 func writeNew(file, text string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) secretCommand() *cobra.Command {
-	c := holding("secret", "Set what functions may read and nobody sees",
+	c := holding("secret", "Manage secrets, which only functions can read",
 		"  selvedge fn secret set mail-key < key.txt\n  selvedge fn deploy greet.js --secret mail-key",
 		a.secretListCommand(), a.secretSetCommand(), a.secretRemoveCommand())
 	c.Long = "Set secrets of a fabric, such as keys of other services. Functions that were deployed with --secret NAME read them. Nothing shows their values."
@@ -47,8 +47,8 @@ func (a *app) secretListCommand() *cobra.Command {
 func (a *app) secretSetCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:   "set SECRET",
-		Short: "Set a secret, or give it another value",
-		Long: "Set a secret, or give it another value. At a terminal the value is asked for; otherwise it is all of the standard input, without\n" +
+		Short: "Create or replace a secret",
+		Long: "Create or replace a secret. At a terminal the value is asked for; otherwise it is all of the standard input, without\n" +
 			"the end of the last line. Functions read it from their next call on.",
 		Example: "  selvedge fn secret set mail-key < key.txt",
 		Args:    cobra.ExactArgs(1),
@@ -69,13 +69,13 @@ func (a *app) secretSetCommand() *cobra.Command {
 	})
 }
 
-// secretValue is secret for values that may have several lines, as certificates do.
+// secretValue reads a secret that may have several lines, such as a certificate.
 func (a *app) secretValue(what string) (string, error) {
 	if in, ok := a.in.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 		return a.secret(what)
 	}
-	const most = 1 << 20 // the server says how long it may be
-	text, err := io.ReadAll(io.LimitReader(a.in, most))
+	const maxBytes = 1 << 20 // the server enforces the real limit
+	text, err := a.readText("-", maxBytes)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", what, err)
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// webhookFlags say for what a webhook is called.
+// webhookFlags select the events that call a webhook.
 type webhookFlags struct {
 	stream, collection, secret string
-	on                         []string
+	changeKinds                []string
 	timeout                    time.Duration
 	dropBacklog                bool
 }
@@ -45,23 +45,23 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 					return fmt.Errorf("collection %s: %w", o.collection, err)
 				}
 			}
-			before, unknown := c.Deployment(cmd.Context(), f.Name)
-			made, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
+			previous, lookupErr := c.Deployment(cmd.Context(), f.Name)
+			deployed, err := a.deployFunction(cmd.Context(), c, f, o.dropBacklog)
 			if err != nil {
 				return fmt.Errorf("webhook %s: %w", f.Name, err)
 			}
-			if unknown == nil && before.Version != made.Version {
-				fmt.Fprintf(a.err, "note: the webhook replaces the code of the function %s; to undo that: selvedge fn rollback %s %s\n", made.Name, made.Name, before.Version)
+			if lookupErr == nil && previous.Version != deployed.Version {
+				fmt.Fprintf(a.err, "note: the webhook replaces the code of the function %s; to undo that: selvedge fn rollback %s %s\n", deployed.Name, deployed.Name, previous.Version)
 			}
-			return a.done(map[string]any{"function": made.Name, "version": made.Version}, "%s is deployed, and calls %s for the messages of %s", made.Name, f.Hosts[0], f.Stream)
+			return a.done(map[string]any{"function": deployed.Name, "version": deployed.Version}, "%s is deployed, and calls %s for the messages of %s", deployed.Name, f.Hosts[0], f.Stream)
 		},
 	})
 	f := dropBacklogFlag(c, &o.dropBacklog).Flags()
 	f.StringVar(&o.stream, "stream", "", "post the messages of this stream")
 	f.StringVar(&o.collection, "collection", "", "post the changes of this collection")
-	f.StringSliceVar(&o.on, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
+	f.StringSliceVar(&o.changeKinds, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))
 	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "with --collection, how long to wait until all locations publish its changes")
-	f.StringVar(&o.secret, "secret", "", "sign the body with this secret: the header Selvedge-Signature has its HMAC-SHA-256 in hexadecimal digits")
+	f.StringVar(&o.secret, "secret", "", "sign with this stored secret: as Standard Webhooks does, and with the HMAC-SHA-256 of the body in the header Selvedge-Signature")
 	return c
 }
 
@@ -78,38 +78,50 @@ func (a *app) publishEvents(ctx context.Context, c *client.Client, collection st
 
 func changeTypes() []string { return []string{"insert", "update", "remove", "expire"} }
 
-// function writes the function of a webhook.
+// function generates the function that implements a webhook.
 func (o *webhookFlags) function(name, address string) (client.Deployment, error) {
-	to, err := url.Parse(address)
+	target, err := url.Parse(address)
 	switch {
-	case err != nil || to.Scheme != "https" && to.Scheme != "http" || to.Host == "" || to.User != nil:
+	case err != nil || target.Scheme != "https" && target.Scheme != "http" || target.Host == "" || target.User != nil:
 		return client.Deployment{}, usagef("the URL is https://HOST/PATH or http://HOST/PATH, without a password")
 	case (o.stream == "") == (o.collection == ""):
 		return client.Deployment{}, usagef("name what the webhook is called for: either --stream or --collection")
-	case len(o.on) > 0 && o.collection == "":
+	case len(o.changeKinds) > 0 && o.collection == "":
 		return client.Deployment{}, usagef("--on needs --collection")
 	}
-	for _, kind := range o.on {
+	for _, kind := range o.changeKinds {
 		if !slices.Contains(changeTypes(), kind) {
 			return client.Deployment{}, usagef("--on %s: want %s", kind, strings.Join(changeTypes(), ", "))
 		}
 	}
 	literal := func(v any) []byte {
-		text, _ := json.Marshal(v) // texts
+		text, _ := json.Marshal(v) // strings always marshal
 		return text
 	}
-	f := client.Deployment{Name: name, Stream: o.stream, Hosts: []string{strings.ToLower(to.Host)}, Code: "export default function (event, db, { secrets }) {\n"}
+	f := client.Deployment{Name: name, Stream: o.stream, Hosts: []string{strings.ToLower(target.Host)}, Code: "export default function (event, db, { secrets }) {\n"}
 	if o.collection != "" {
 		f.Stream = o.collection + ":events"
 	}
-	if len(o.on) > 0 {
-		f.Code += fmt.Sprintf("  if (!%s.includes(event.value.type)) return\n", literal(o.on))
+	if len(o.changeKinds) > 0 {
+		f.Code += fmt.Sprintf("  if (!%s.includes(event.value.type)) return\n", literal(o.changeKinds))
 	}
 	f.Code += "  const body = JSON.stringify(event.text ?? event.payload ?? event.value)\n  const headers = { 'Content-Type': 'application/json' }\n"
-	if o.secret != "" {
-		f.Secrets = []string{o.secret}
-		f.Code += fmt.Sprintf("  headers['Selvedge-Signature'] = secrets.sign(%s, body)\n", literal(o.secret))
+	if o.secret == "" {
+		f.Code += fmt.Sprintf("  db.request(%s, { headers, body })\n}\n", literal(address))
+		return f, nil
 	}
-	f.Code += fmt.Sprintf("  db.request(%s, { headers, body })\n}\n", literal(address))
+	f.Secrets = []string{o.secret}
+	f.Code += fmt.Sprintf(signedWebhook, literal(o.secret), literal(address))
 	return f, nil
 }
+
+// signedWebhook ends the code of a webhook with a secret. Any error other than the refusal of sign occurs again in the second request.
+const signedWebhook = `  headers['Selvedge-Signature'] = secrets.sign(%[1]s, body)
+  try {
+    db.request(%[2]s, { headers, body, sign: %[1]s })
+  } catch {
+    console.warn('no Standard Webhooks signature: a location runs an older version')
+    db.request(%[2]s, { headers, body })
+  }
+}
+`

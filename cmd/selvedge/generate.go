@@ -1,15 +1,12 @@
 package main
 
 import (
-	"bufio"
-	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/places"
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 func (a *app) generateCommand() *cobra.Command {
@@ -41,8 +38,8 @@ func (a *app) generatePlacesCommand() *cobra.Command {
 			}
 			write := places.WriteJSONL
 			switch format {
-			case rowsource.JSONL:
-			case rowsource.CSV:
+			case rowfile.JSONL:
+			case rowfile.CSV:
 				write = places.WriteCSV
 			default:
 				return usagef("--format %q: want jsonl or csv", format)
@@ -52,40 +49,6 @@ func (a *app) generatePlacesCommand() *cobra.Command {
 	}
 	c.Flags().IntVar(&count, "count", places.Default, "how many")
 	c.Flags().StringVar(&out, "out", "-", "file to write, - for the standard output")
-	c.Flags().StringVar(&format, "format", rowsource.JSONL, "jsonl or csv")
+	c.Flags().StringVar(&format, "format", rowfile.JSONL, "jsonl or csv")
 	return c
-}
-
-// toFile writes to a file of that name, or to the standard output for "-". A
-// file that could not be written whole does not take the name.
-func (a *app) toFile(name string, write func(io.Writer) error) (err error) {
-	if name == "" || name == "-" {
-		out := bufio.NewWriterSize(a.data(), 64<<10)
-		if err := write(out); err != nil {
-			return err
-		}
-		return out.Flush()
-	}
-	unfinished := name + ".unfinished"
-	file, err := os.Create(unfinished)
-	if err != nil {
-		return fmt.Errorf("output: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			_ = file.Close()
-			_ = os.Remove(unfinished)
-		}
-	}()
-	out := bufio.NewWriterSize(file, 64<<10)
-	if err := write(out); err != nil {
-		return err
-	}
-	if err := out.Flush(); err != nil {
-		return fmt.Errorf("output: %w", err)
-	}
-	if err := file.Close(); err != nil {
-		return fmt.Errorf("output: %w", err)
-	}
-	return os.Rename(unfinished, name)
 }

@@ -50,7 +50,7 @@ func definitionText(d client.EdgeDefinition) string {
 }
 
 func (a *app) graphShowCommand() *cobra.Command {
-	return showing(a, "graph", (*client.Client).Graph, writeGraph, &cobra.Command{
+	return showCommand(a, "graph", (*client.Client).Graph, writeGraph, &cobra.Command{
 		Use:     "show GRAPH",
 		Short:   "Show which edges join which vertices",
 		Example: "  selvedge graph show network\n  selvedge graph show network --output yaml",
@@ -164,7 +164,7 @@ func (a *app) workerListCommand() *cobra.Command {
 }
 
 func (a *app) workerShowCommand() *cobra.Command {
-	return showing(a, "worker", (*client.Client).Worker, writeWorker, &cobra.Command{
+	return showCommand(a, "worker", (*client.Client).Worker, writeWorker, &cobra.Command{
 		Use:     "show WORKER",
 		Short:   "Show the text of a saved query",
 		Example: "  selvedge worker show by-country",
@@ -247,6 +247,9 @@ func (a *app) workerRunCommand() *cobra.Command {
 		Example: "  selvedge worker run by-country --bind c=Iceland\n  selvedge worker run by-country --output csv",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.checkForm(a.flags.output); err != nil {
+				return err
+			}
 			bind, err := parseBind(f.bind)
 			if err != nil {
 				return err
@@ -273,6 +276,7 @@ func (a *app) workerRunCommand() *cobra.Command {
 	}))
 	c.Flags().StringArrayVar(&f.bind, "bind", nil, "value of a parameter, NAME=JSON; what is not JSON is a string")
 	c.Flags().StringSliceVar(&f.columns, "columns", nil, "columns of a table and of CSV, in this order")
+	c.Flags().BoolVar(&f.escapeFormulas, "escape-formulas", false, escapeFormulasUsage)
 	c.Flags().IntVar(&f.batch, "batch", 0, "rows in one answer of the server")
 	c.Flags().BoolVar(&f.timing, "timing", false, "tell how long it took and what was read")
 	return c

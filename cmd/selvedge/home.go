@@ -42,6 +42,6 @@ func (a *app) homeCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().StringVar(&move, "move", "", "give the home to this location")
+	c.Flags().StringVar(&move, "move", "", "move the home to this location")
 	return c
 }

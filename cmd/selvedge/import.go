@@ -1,58 +1,51 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 // importFlags are the flags of the import command.
 type importFlags struct {
-	to, format, key, null, escape, onError string
-	delimiter                              string
-	fromPrefix, toPrefix                   string
-	columns, types                         []string
-	resume, overwrite, edges, quiet        bool
-	batch, above                           int
-	aboveGiven                             bool
+	to, onError, maxExpanded                string
+	resume, overwrite, edges, quiet, dryRun bool
+	force                                   bool
+	batch                                   int
+	batchGiven                              bool
+	reading                                 rowfile.Options
+	definition                              definitionFlags
 }
+
+const importHelp = `Import a file (- for the standard input) into a collection, which is created if it is missing. Each row becomes a document.
+
+The file may be CSV, TSV, JSON Lines, JSON, GeoJSON, an Excel workbook (.xlsx) or Parquet, also in .gz, .zst or .zip. The command
+detects format, encoding, delimiter, decimal sign, header and column types, and prints them. Flags override what is detected.
+--dry-run shows the columns, the first documents and all rows that cannot be read; it writes nothing and needs no location.
+
+Bad rows are reported by line. With --on-error stop the import ends with exit code 1 after the request with the first; with
+skip it goes on. After a stop or a break, FILE.selvedge-import records which rows are in: correct or remove the bad rows and
+repeat the command with --resume.`
 
 func (a *app) importCommand() *cobra.Command {
 	var o importFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "import FILE --to COLLECTION",
 		Short: "Read a file of rows into a collection",
-		Long: "Read a file (- for the standard input) into a collection, which is made if it is missing. Each row is a document in\n" +
-			"a transaction of its own; many travel in one request.\n\n" +
-			"Rows that can't be read or are refused are reported by line, many alike together. With --on-error stop (the default) the import ends\n" +
-			"after the request that holds the first of them, with exit code 1; with skip it goes on.\n\n" +
-			"CSV has commas between fields, or what --delimiter says; a header that is one field with a semicolon, a tab or a | in it\n" +
-			"is refused without it. Title lines above the header are skipped, and the import says so. An unquoted field that is a number by the\n" +
-			"grammar of JSON becomes a number with all its digits, every other field a text, so that a column can hold both.\n\n" +
-			"--types auto gives each column one type: number or boolean if all of its fields allow it, otherwise text, as for\n" +
-			"postcodes of which some begin with 0. Numbers with a decimal comma, as 1.234,50, become numbers, too. Fields in quotes are text,\n" +
-			"unless all fields have quotes. Empty fields have no say;\n" +
-			"beside numbers and booleans they become null. All rows of a file decide. Of a pipe the first 8 MiB decide, and a later field\n" +
-			"that does not fit is a bad row. --types zip=text sets one column.\n\n" +
-			"How far the import came is kept in FILE.selvedge-import until it is complete: after a break, --resume\n" +
-			"goes on from there. After a stop at bad rows these can be mended or removed in FILE before; rows that are in have to stay\n" +
-			"as they are. Where nothing can be written beside FILE (a folder\n" +
-			"that is not yours, a read-only disk) the import says so and goes on: it just cannot be resumed.\n\n" +
-			"Rows without a _key get one here, so that none is in twice, however late the import goes on. Where the database alone gives keys\n" +
-			"(keyOptions.allowUserKeys false), the rows of the last request may be, when it goes on more than ten minutes after the break.",
-		Example: "  selvedge import places.jsonl --to places --format jsonl\n" +
+		Long:  importHelp + importDefinitionHelp,
+		Example: "  selvedge import places.jsonl --to places\n" +
+			"  selvedge import customers.csv --dry-run\n" +
 			"  selvedge import - --to places --format csv < places.csv\n" +
 			"  selvedge import customers.csv --to customers --delimiter ';' --key id\n" +
 			"  selvedge import orders.csv --to orders --types auto,phone=text\n" +
@@ -60,134 +53,132 @@ func (a *app) importCommand() *cobra.Command {
 			"      --columns id,name,city,country,iata,icao,latitude,longitude,altitude,offset,dst,zone,type,source\n" +
 			"  selvedge import routes.dat --to routes --edges --format csv --null '\\N' --on-error skip --from-prefix airports/ --to-prefix airports/ \\\n" +
 			"      --columns airline,airlineId,source,_from,destination,_to,codeshare,stops,equipment\n" +
-			"  selvedge import big.csv --to rows --format csv --on-error skip --resume",
+			"  selvedge import big.csv --to rows --on-error skip --resume",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.aboveGiven = cmd.Flags().Changed("skip-lines")
-			return a.importFile(cmd.Context(), args[0], o, cmd.Flags().Changed("null"))
+			if err := o.parse(cmd, args[0]); err != nil {
+				return err
+			}
+			if err := a.loadDefinition(args[0], &o); err != nil {
+				return err
+			}
+			if o.dryRun {
+				return adviseExpansion(a.previewImport(cmd.Context(), args[0], o))
+			}
+			return adviseExpansion(a.importFile(cmd.Context(), args[0], o))
 		},
 	})
+	addReadingFlags(c)
+	o.definition.add(c)
 	f := c.Flags()
-	f.StringVar(&o.to, "to", "", "collection (required)")
-	f.StringVar(&o.format, "format", "", "csv, jsonl or json; without it what the file's name ends with")
-	f.StringSliceVar(&o.columns, "columns", nil, "names of the CSV fields, an empty one leaves its field out; without it the first record")
-	f.StringSliceVar(&o.types, "types", nil, "types of the CSV columns: auto, and NAME=text, number, boolean or decimal-comma; without it each field has its own")
-	f.StringVar(&o.delimiter, "delimiter", "", "character between CSV fields, or tab; without it a comma")
-	f.IntVar(&o.above, "skip-lines", 0, "lines above the CSV header; without it title lines are recognized")
-	f.StringVar(&o.key, "key", "", "field whose value becomes the _key")
-	f.StringVar(&o.null, "null", "", "unquoted CSV text that means null, for example '\\N'")
-	f.StringVar(&o.escape, "escape", "", "CSV character that takes the next one as it is, for example '\\'")
+	f.StringVar(&o.to, "to", "", "collection (required, except with --dry-run)")
+	f.BoolVar(&o.dryRun, "dry-run", false, "read the whole file and show a preview; write nothing")
+	f.StringVar(&o.maxExpanded, "max-expanded", "", "maximum decompressed size of the file (default: 256GiB)")
 	f.StringVar(&o.onError, "on-error", "stop", "stop or skip")
-	f.BoolVar(&o.resume, "resume", false, "go on where an earlier import of the same file stopped")
-	f.BoolVar(&o.overwrite, "overwrite", false, "replace documents whose key is there already")
+	f.BoolVar(&o.resume, "resume", false, "resume where an earlier import of the same file stopped")
+	f.BoolVar(&o.force, "force", false, "with --resume, go on although imported documents are missing")
+	f.BoolVar(&o.overwrite, "overwrite", false, "replace documents whose key exists")
 	f.BoolVar(&o.edges, "edges", false, "make an edge collection if the collection is missing")
-	f.StringVar(&o.fromPrefix, "from-prefix", "", "text before what CSV has as _from, for example airports/")
-	f.StringVar(&o.toPrefix, "to-prefix", "", "text before what CSV has as _to")
-	f.BoolVar(&o.quiet, "quiet", false, "no progress")
-	f.IntVar(&o.batch, "batch", 1000, "rows of one request")
+	f.BoolVar(&o.quiet, "quiet", false, "print neither progress nor what was detected")
+	f.IntVar(&o.batch, "batch", 1000, "rows per request; if not set, a long import grows its requests")
 	return c
 }
 
-func (o *importFlags) check(file string) error {
-	if o.to == "" {
+// adviseExpansion names the flag for a limit that the reader knows only as an option.
+func adviseExpansion(err error) error {
+	var limit *rowfile.ExpansionError
+	if errors.As(err, &limit) {
+		return advise(err, "--max-expanded sets the limit")
+	}
+	return err
+}
+
+// addReadingFlags adds a flag for each of rowfile.OptionNames.
+func addReadingFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.String("format", "", "csv, jsonl, json, xlsx or parquet")
+	f.String("encoding", "", "utf-8, utf-16, utf-16le, utf-16be or windows-1252")
+	f.String("delimiter", "", "character between CSV fields, or tab")
+	f.String("decimal", "", "decimal sign of numbers: point or comma")
+	f.String("date-format", "", "how dates are written, for example DD.MM.YYYY; they become ISO 8601 text")
+	f.Int("skip-lines", 0, "lines above the header")
+	f.StringSlice("columns", nil, "names of the columns of a file without a header; an empty name leaves its column out")
+	f.StringSlice("types", nil, "types of columns: NAME=text, number, boolean, decimal-comma, date or mixed; auto gives each other column one type")
+	f.String("key", "", "field whose value becomes the _key")
+	f.String("null", "", "unquoted CSV text that means null, for example '\\N'")
+	f.String("escape", "", "CSV escape character, for example '\\'")
+	f.String("from-prefix", "", "prefix for the _from values in CSV, for example airports/")
+	f.String("to-prefix", "", "prefix for the _to values in CSV")
+	f.String("sheet", "", "sheet of a workbook")
+	f.String("member", "", "file in a zip archive")
+}
+
+// parse completes the flags, and refuses those that are invalid regardless of
+// the file's content.
+func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
+	o.batchGiven = cmd.Flags().Changed("batch")
+	switch {
+	case o.to == "" && !o.dryRun:
 		return usagef("--to is missing: the collection to import into")
-	}
-	if o.onError != "stop" && o.onError != "skip" {
+	case o.onError != "stop" && o.onError != "skip":
 		return usagef("--on-error %q: want stop or skip", o.onError)
-	}
-	delimiter, err := delimiterOf(o.delimiter)
-	if err != nil {
-		return err
-	}
-	if len(o.escape) > 1 || strings.ContainsAny(o.escape, "\"\r\n"+string(cmp.Or(delimiter, ','))) {
-		return usagef("--escape %q: want one character other than quote and delimiter", o.escape)
-	}
-	if _, _, err := columnTypes(o.types); err != nil {
-		return err
-	}
-	if o.batch < 1 || o.batch > maxBatchRows {
+	case o.batch < 1 || o.batch > maxBatchRows:
 		return usagef("--batch %d: want 1 to %d", o.batch, maxBatchRows)
-	}
-	if o.above < 0 {
-		return usagef("--skip-lines %d: want 0 or more", o.above)
-	}
-	given := o.format != ""
-	if !given {
-		o.format = strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
-	}
-	switch o.format {
-	case rowsource.CSV, rowsource.JSONL, rowsource.JSON:
-	case "ndjson":
-		o.format = rowsource.JSONL
-	default:
-		if !given {
-			if file == "-" {
-				return usagef("the standard input does not tell its format: give --format csv, jsonl or json")
-			}
-			return usagef("the name %q does not tell the format: give --format csv, jsonl or json", file)
-		}
-		return usagef("--format %q: want csv, jsonl or json", o.format)
-	}
-	if len(o.types) > 0 && o.format != rowsource.CSV {
-		return usagef("--types belongs to csv: in %s each value says its type", o.format)
-	}
-	if file == "-" && o.resume {
+	case o.resume && o.dryRun:
+		return usagef("--dry-run reads the whole file: leave --resume out")
+	case o.force && !o.resume:
+		return usagef("--force belongs to --resume")
+	case o.resume && file == "-":
 		return usagef("--resume needs a file")
+	}
+	o.reading, err = rowfile.ParseOptions(func(name string) (string, bool) {
+		flag := cmd.Flags().Lookup(name)
+		if flag == nil || !flag.Changed {
+			return "", false
+		}
+		text := flag.Value.String()
+		if flag.Value.Type() == "stringSlice" { // it prints as one record of CSV in brackets
+			text = text[1 : len(text)-1]
+		}
+		return text, true
+	})
+	if err != nil {
+		return usageError{err}
+	}
+	o.reading.Review = true
+	if o.maxExpanded != "" {
+		if o.reading.MaxExpanded, err = node.ParseSize(o.maxExpanded); err != nil || o.reading.MaxExpanded == 0 {
+			return usagef("--max-expanded %q: want a size such as 512MiB or 100GiB", o.maxExpanded)
+		}
+	}
+	format := o.reading.Format
+	if format == "" {
+		format = strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
+	}
+	if (o.reading.AutoTypes || len(o.reading.Types) > 0) && slices.Contains([]string{rowfile.JSON, rowfile.JSONL, "ndjson"}, format) {
+		return usagef("--types belongs to csv: in %s each value says its type", format)
 	}
 	return nil
 }
 
-// delimiterOf reads --delimiter, 0 where it was not given.
-func delimiterOf(text string) (rune, error) {
-	switch {
-	case text == "":
-		return 0, nil
-	case text == "tab" || text == `\t`:
-		return '\t', nil
-	case len(text) > 1 || text[0] >= utf8.RuneSelf || strings.ContainsAny(text, "\"\r\n"):
-		return 0, usagef("--delimiter %q: want one character of ASCII other than a quote, or tab", text)
-	}
-	return rune(text[0]), nil
+// importSummary is the result of an import.
+type importSummary struct {
+	Imported int64            `json:"imported"`
+	Skipped  int64            `json:"skipped"`
+	Detected rowfile.Detected `json:"detected"`
+	Warnings []string         `json:"warnings,omitempty"`
 }
 
-func (o *importFlags) rows(hasNull bool) rowsource.Options {
-	options := rowsource.Options{Format: o.format, Columns: o.columns, Key: o.key}
-	if delimiter, err := delimiterOf(o.delimiter); err == nil { // check has seen it
-		options.Delimiter = byte(delimiter)
-	}
-	if o.aboveGiven {
-		options.Above = &o.above
-	}
-	if hasNull {
-		options.Null = &o.null
-	}
-	for name, prefix := range map[string]string{"_from": o.fromPrefix, "_to": o.toPrefix} {
-		if prefix != "" {
-			if options.Prefix == nil {
-				options.Prefix = map[string]string{}
-			}
-			options.Prefix[name] = prefix
-		}
-	}
-	if o.escape != "" {
-		options.Escape = o.escape[0]
-	}
-	return options
-}
-
-func (a *app) importFile(ctx context.Context, file string, o importFlags, hasNull bool) error {
-	if err := o.check(file); err != nil {
-		return err
-	}
+func (a *app) importFile(ctx context.Context, file string, o importFlags) error {
 	c, err := a.connect(true)
 	if err != nil {
 		return err
 	}
-	in, err := a.openInput(file)
+	in, err := a.openInput(ctx, file)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	defer func() { _ = in.Close() }()
+	defer in.close()
 	if o.resume && in.id == (identity{}) {
 		return usagef("--resume needs a file that can be read again: %s is a pipe or a device", file)
 	}
@@ -198,104 +189,52 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags, hasNul
 	if state.hint != "" {
 		fmt.Fprintln(a.err, state.hint)
 	}
-	to, err := c.Collection(ctx, o.to)
+	coll, err := c.Collection(ctx, o.to)
 	missing := client.NumOf(err) == client.NumCollectionNotFound
 	if err != nil && !missing {
 		return fmt.Errorf("collection %s: %w", o.to, err)
 	}
-	counted := &progress.Reader{R: in}
-	source, strays, err := o.open(counted, in.whole(), hasNull)
+	var existing *client.Collection
+	if !missing {
+		existing, o.reading.Fields = &coll, fieldNames(ctx, c, &coll)
+	}
+	if err := state.checkImported(ctx, c, existing, &o, a.err); err != nil {
+		return err
+	}
+	restore, err := a.planRestore(ctx, c, &o, missing, state.resumed)
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return err
 	}
-	if !o.quiet {
-		a.tellReading(file, source, strays)
+	if restore != nil && restore.early.Properties["materialized"] != nil {
+		return a.restoreMaterialized(ctx, restore)
 	}
-	if state.edited {
-		if err := o.relocate(state, file, in.whole(), hasNull); err != nil {
-			return err
-		}
+	source, err := state.openReader(in, o.reading)
+	if err != nil {
+		return err
 	}
-	r := &importRun{client: c, o: o, file: file, source: source, state: state, missing: missing,
-		keyless: !missing && (to.Timeseries != nil || !to.KeyOptions.UserKeys), errOut: a.err, progress: progress.OfInput(a.err, "imported", in.id.Size, counted, o.quiet)}
+	defer func() { _ = source.Close() }() // it was only read
+	report := a.beginReport(in, source, "imported", o.quiet)
+	r := &importRun{client: c, o: o, in: in, source: source, state: state, report: report, missing: missing, restore: restore,
+		keyless: !missing && (coll.Timeseries != nil || !coll.KeyOptions.UserKeys) || missing && restore != nil && restore.keyless()}
 	err = r.run(ctx)
-	r.progress.Close()
-	if note := mixedNote(rowsource.Mixed(source)); err == nil && note != "" && !o.quiet {
-		fmt.Fprintf(a.err, "%s: %s\n", file, note)
+	report.end(source)
+	if err = a.finishRestore(ctx, restore, err); err == nil {
+		a.checkRowCount(&o.definition, state.Rows)
 	}
-	done := r.state.summary()
-	if printErr := a.print(done, func(w io.Writer) { fmt.Fprintf(w, "imported %d, skipped %d\n", done.Imported, done.Skipped) }); err == nil {
+	summary := importSummary{state.Imported, state.Skipped, source.Detected(), source.Warnings()}
+	if printErr := a.print(summary, func(w io.Writer) { fmt.Fprintf(w, "imported %d, skipped %d\n", summary.Imported, summary.Skipped) }); err == nil {
 		err = printErr
 	}
 	return err
 }
 
-// tellReading says what is not obvious about how a file is read.
-func (a *app) tellReading(file string, source rowsource.Source, strays []rowsource.Strays) {
-	if n := rowsource.Titles(source); n > 0 {
-		fmt.Fprintf(a.err, "%s: line %d has the names of the columns; --skip-lines 0 takes them from line 1\n", file, n+1)
+// beginReport prints how the input is read and starts showing progress.
+func (a *app) beginReport(in *input, source *rowfile.Reader, verb string, quiet bool) *rowReport {
+	if !quiet {
+		fmt.Fprintf(a.err, "%s: %s\n", in.name, source.Detected())
 	}
-	for _, s := range strays[:min(len(strays), maxMixed)] {
-		fmt.Fprintf(a.err, "%s: %s\n", file, strayNote(s))
-	}
-	if more := len(strays) - maxMixed; more > 0 {
-		fmt.Fprintf(a.err, "%s: and so do %d more columns\n", file, more)
-	}
+	report := &rowReport{file: in.name, out: a.err, counts: map[string]int{}}
+	report.warn(source)
+	report.progress = progress.OfInput(a.err, verb, in.size(), &in.read, quiet)
+	return report
 }
-
-// open starts reading the rows. whole is the same input for a look at all of it, nil where it can be read only once.
-func (o *importFlags) open(in, whole io.Reader, hasNull bool) (source rowsource.Source, strays []rowsource.Strays, err error) {
-	options := o.rows(hasNull)
-	auto, types, err := columnTypes(o.types)
-	if err != nil {
-		return nil, nil, err
-	}
-	options.Types = types
-	if auto {
-		if in, strays, err = inferTypes(in, whole, &options); err != nil {
-			return nil, nil, err
-		}
-	}
-	source, err = rowsource.Open(in, options)
-	return source, strays, err
-}
-
-// input is what an import reads, once and from the beginning to the end.
-type input struct {
-	io.ReadCloser
-	id identity // none for what cannot be read again
-}
-
-// whole reads a file from its beginning to its end without moving the place at which it is read next, nil for other inputs.
-func (in input) whole() io.Reader {
-	file, ok := in.ReadCloser.(*os.File)
-	if !ok || in.id == (identity{}) {
-		return nil
-	}
-	return io.NewSectionReader(file, 0, in.id.Size)
-}
-
-func (a *app) openInput(file string) (input, error) {
-	if file == "-" {
-		return input{ReadCloser: io.NopCloser(a.in)}, nil
-	}
-	opened, err := os.Open(file)
-	if err != nil {
-		return input{}, err
-	}
-	in := input{ReadCloser: opened}
-	info, err := opened.Stat()
-	if err == nil && info.IsDir() {
-		err = fmt.Errorf("%s is a folder", file)
-	}
-	if err == nil && info.Mode().IsRegular() {
-		in.id, err = identify(opened, info)
-	}
-	if err != nil {
-		_ = opened.Close()
-		return input{}, err
-	}
-	return in, nil
-}
-
-var errStopped = errors.New("stopped after the request with the first bad row")

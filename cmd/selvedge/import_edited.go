@@ -1,76 +1,186 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/bits"
+	"slices"
 
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// seenNothing is the hash of no rows.
-const seenNothing = 1
+// emptyHash is the hash of no rows.
+const emptyHash = 1
 
-// seenWith adds the hashes of rows to that of all rows before them. 0 stands for rows that are not known, and stays.
-func seenWith(seen uint64, sums ...uint64) uint64 {
+// extendHash adds the hashes of rows to the running hash. 0 means unknown and stays 0.
+func extendHash(hash uint64, sums ...uint64) uint64 {
 	for _, sum := range sums {
-		seen = (bits.RotateLeft64(seen, 5) ^ sum) * 0x9e3779b97f4a7c15
-		if seen == 0 {
+		hash = (bits.RotateLeft64(hash, 5) ^ sum) * 0x9e3779b97f4a7c15
+		if hash == 0 {
 			return 0
 		}
 	}
-	return seen
+	return hash
 }
 
-// relocate prepares the state of an import that stopped at bad rows for a file that was edited since.
-func (o *importFlags) relocate(state *importState, file string, whole io.Reader, hasNull bool) error {
-	source, err := rowsource.Open(whole, o.rows(hasNull))
-	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+// openReader returns a reader at the first row that is still to be imported. It refuses an input whose earlier rows differ
+// from those that were imported.
+func (s *importState) openReader(in *input, o rowfile.Options) (*rowfile.Reader, error) {
+	if s.Reading != nil && o.Sheet == "" {
+		o.Sheet = s.Reading.Sheet
 	}
-	if !state.relocate(source) {
-		return state.changed(file)
+	source, err := in.open(o)
+	if err == nil && s.Reading != nil && reuseReadSettings(&o, *s.Reading, source.Detected()) {
+		_ = source.Close() // it was only read
+		source, err = in.open(o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	detected := source.Detected()
+	if s.resumed {
+		if err := s.seek(in, o, source); err != nil {
+			_ = source.Close()
+			return nil, err
+		}
+	}
+	s.Reading = &detected
+	return source, nil
+}
+
+// reuseReadSettings sets the options that make a corrected file parse as before, unless the user
+// has set them, and reports whether it set any. An editor may change the encoding and the
+// delimiter, which the row hashes then verify.
+func reuseReadSettings(o *rowfile.Options, before, current rowfile.Detected) (changed bool) {
+	if o.Decimal == "" && before.Decimal != "" && before.Decimal != current.Decimal {
+		o.Decimal, changed = before.Decimal, true
+	}
+	if len(before.Columns) != len(current.Columns) {
+		return changed
+	}
+	settable := []string{rowfile.Text, rowfile.Number, rowfile.Boolean, rowfile.DecimalComma, rowfile.Date, rowfile.Mixed}
+	types := map[string]string{}
+	for i, c := range before.Columns {
+		if c.Name == current.Columns[i].Name && c.Type != current.Columns[i].Type && slices.Contains(settable, c.Type) && o.Types[c.Name] == "" {
+			types[c.Name] = c.Type
+		}
+	}
+	if len(types) == 0 {
+		return changed
+	}
+	maps.Copy(types, o.Types)
+	o.Types = types
+	return true
+}
+
+// seek moves the source past the rows that earlier runs have imported.
+func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader) error {
+	sameName := func(a, b rowfile.Column) bool { return a.Name == b.Name }
+	if s.edited && s.Reading != nil && !slices.EqualFunc(s.Reading.Columns, source.Detected().Columns, sameName) {
+		return s.changed(in.name)
+	}
+	// A released version also counted rows that held only separators or a
+	// repeated header, and did not hash rows in flight.
+	unhashed := s.fromOlderRelease && source.Detected().Format == rowfile.CSV && (s.Seen == 0 || s.Sent > s.Rows)
+	if relocate := s.edited || s.fromOlderRelease && len(s.Ahead.Sums) > 0 && s.Sent <= s.Rows; relocate || unhashed {
+		second, err := in.open(o)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = second.Close() }() // it was only read
+		if unhashed && !s.hasRowPerLine(second, len(o.Columns) == 0) || !unhashed && !s.relocate(second) {
+			return s.mismatch(in.name)
+		}
+	}
+	hash := uint64(emptyHash)
+	for range s.Rows {
+		row, err := source.Next()
+		if errors.Is(err, io.EOF) {
+			return s.mismatch(in.name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", in.name, in.changedOr(err))
+		}
+		hash = extendHash(hash, row.Sum)
+	}
+	if s.Seen != 0 && hash != s.Seen {
+		return s.mismatch(in.name)
 	}
 	return nil
 }
 
-// relocate finds the rows that are in among those of an edited input, and tells whether all are there: those before Rows in
-// their places, those behind it anywhere near, as bad rows before them may have been removed.
-func (s *importState) relocate(source rowsource.Source) bool {
-	seen := uint64(seenNothing)
+// hasRowPerLine reports whether each possibly imported row that no hash covers is on its own
+// line. All versions then count those rows alike.
+func (s *importState) hasRowPerLine(source *rowfile.Reader, header bool) bool {
+	line := 0
+	if header {
+		line = 1
+	}
+	for index := range max(s.Rows, s.Sent, s.Ahead.To) {
+		row, err := source.Next()
+		if err != nil {
+			return errors.Is(err, io.EOF)
+		}
+		if covered := s.Seen != 0 && index < s.Rows; !covered && row.Line != line+1 {
+			return false
+		}
+		line = row.Line
+	}
+	return true
+}
+
+// mismatch returns the error for an input whose rows differ from those imported.
+func (s *importState) mismatch(input string) error {
+	next := fmt.Sprintf("empty the collection %s, remove %s and start from the beginning", s.Target.Collection, s.file)
+	switch {
+	case s.edited:
+		return s.changed(input)
+	case s.fromOlderRelease:
+		return fmt.Errorf("an earlier version of selvedge began the import of %s and may have counted its rows differently: resume with that version, or %s", input, next)
+	}
+	return fmt.Errorf("these options read other rows from %s than were imported: give the options of the first run, or %s", input, next)
+}
+
+// relocate reports whether an edited input still has all imported rows. Those before Rows
+// must be at the same indexes. Later ones may have moved, because bad rows may have been
+// removed.
+func (s *importState) relocate(source *rowfile.Reader) bool {
+	hash := uint64(emptyHash)
 	for range s.Rows {
 		row, err := source.Next()
 		if err != nil {
 			return false
 		}
-		seen = seenWith(seen, row.Sum)
+		hash = extendHash(hash, row.Sum)
 	}
-	in, missing := map[uint64]int{}, 0
+	unmatched, missing := map[uint64]int{}, 0
 	for i, sum := range s.Ahead.Sums {
 		if s.Ahead.has(s.Rows + int64(i)) {
-			in[sum]++
+			unmatched[sum]++
 			missing++
 		}
 	}
-	var found ahead
-	for at := s.Rows; missing > 0; at++ {
+	var found importedAhead
+	for index := s.Rows; missing > 0; index++ {
 		row, err := source.Next()
-		if err != nil || at >= s.Ahead.To+maxBatchRows {
+		if err != nil || index >= s.Ahead.To+maxBatchRows {
 			return false
 		}
-		found.To, found.Sums = at+1, append(found.Sums, row.Sum)
-		if in[row.Sum] > 0 {
-			in[row.Sum]--
+		found.To, found.Sums = index+1, append(found.Sums, row.Sum)
+		if unmatched[row.Sum] > 0 {
+			unmatched[row.Sum]--
 			missing--
 		} else {
-			found.Refused = append(found.Refused, at)
+			found.Refused = append(found.Refused, index)
 		}
 	}
 	s.Ahead = found
-	return seen == s.Seen
+	return hash == s.Seen
 }
 
-// changed refuses to go on with an input in which the rows that are in can't be told from the others.
+// changed returns the error for an edited input whose imported rows cannot be identified.
 func (s *importState) changed(input string) error {
 	return fmt.Errorf("%s has changed since the import that is to be resumed, and not only in its bad rows: put the earlier rows back, "+
 		"or empty the collection %s, remove %s and start from the beginning", input, s.Target.Collection, s.file)

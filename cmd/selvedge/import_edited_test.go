@@ -17,13 +17,13 @@ func rewrite(t *testing.T, file, text string) {
 	}
 }
 
-// The row is mended in the file, as the command says, and the import goes on behind the rows that are in.
+// The row is corrected in the file, as the command says, and the import goes on behind the rows that are in.
 func TestImportResumesMendedFile(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "r.csv", "id,n\n1,5\n2,x\n3,7\n")
 	args := []string{"import", file, "--to", "c", "--types", "n=number", "--batch", "1"}
-	f.command(t, args...).want(t, exitFailed, file+":3:", "--resume goes on when the row is mended")
+	f.command(t, args...).want(t, exitFailed, file+":3:", "--resume goes on when the row is corrected")
 	rewrite(t, file, "id,n\n1,6\n2,6\n3,7\n")
 	f.command(t, append(args, "--resume")...).want(t, exitFailed, "has changed since", "put the earlier rows back", "empty the collection c")
 	rewrite(t, file, "id,n\r\n\"1\",5\r\n2,6\r\n3,7\r\n")
@@ -87,4 +87,10 @@ func TestImportOfEditedRows(t *testing.T) {
 			t.Errorf("seed %d, %v: in are %v, want %v", seed, args[4:], got, rows)
 		}
 	}
+}
+
+func TestImportSaysThatNothingIsToResume(t *testing.T) {
+	t.Parallel()
+	file := write(t, "r.csv", "id,n\n1,5\n")
+	newFakeLocation(t).command(t, "import", file, "--to", "c", "--resume").want(t, exitDone, "there is nothing to resume", "imported 1")
 }

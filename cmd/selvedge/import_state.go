@@ -12,11 +12,14 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// stateSuffix ends the name of the file beside the input.
+// stateSuffix is appended to the input's name to name the state file.
 const stateSuffix = ".selvedge-import"
 
 // headBytes of a file are part of its identity.
@@ -29,116 +32,128 @@ type target struct {
 	Collection string `json:"collection"`
 }
 
-// identity tells one file from another. An input that can be read only once has none.
+// identity distinguishes files. An input that can be read only once has none.
 type identity struct {
 	Size     int64  `json:"size"`
 	Modified int64  `json:"modified"`
 	Head     string `json:"head"`
 }
 
-// importState is how far an import came; it is kept beside the input.
+// importState is the progress of an import. It is stored beside the input.
 type importState struct {
 	// Run names the import in its calls' Idempotency-Keys and in the keys of its rows.
 	Run string `json:"run"`
+	// Attempt counts the stops that had to keep Run. It gives the calls after each of them new Idempotency-Keys.
+	Attempt int `json:"attempt,omitempty"`
 	// Started is when the first run began, in Unix milliseconds. States of
 	// versions that left the keys of rows to the server have none.
-	Started  int64    `json:"started,omitempty"`
-	Input    identity `json:"input"`
-	Target   target   `json:"target"`
-	Rows     int64    `json:"rows"`
-	Imported int64    `json:"imported"`
-	Skipped  int64    `json:"skipped"`
-	Ahead    ahead    `json:"ahead"`
-	// Sent is the place behind the last row that was sent, as long as some
-	// answer is missing: the rows from Rows up to there may be in.
+	Started  int64         `json:"started,omitempty"`
+	Input    identity      `json:"input"`
+	Target   target        `json:"target"`
+	Rows     int64         `json:"rows"`
+	Imported int64         `json:"imported"`
+	Skipped  int64         `json:"skipped"`
+	Ahead    importedAhead `json:"ahead"`
+	// Sent is the index after the last row sent, while a reply is missing. The rows from Rows
+	// up to Sent may be imported.
 	Sent int64 `json:"sent,omitempty"`
-	// Seen is a hash of the rows before Rows, see seenWith. States of versions that had none have 0.
+	// Seen is the hash of the rows before Rows; see extendHash. It is 0 in states of earlier versions.
 	Seen uint64 `json:"seen,omitempty"`
+	// Reading is the detected format of the imported rows. States of earlier versions have none.
+	Reading *rowfile.Detected `json:"reading,omitempty"`
+	// Witnesses and Before show whether the collection still has the imported rows; see checkImported.
+	Witnesses []witness `json:"witnesses,omitempty"`
+	// Before is how many points a time series had before the import.
+	Before int64 `json:"before,omitempty"`
 
-	file   string // "" when nothing is kept
-	again  bool   // taken up from an earlier run
-	edited bool   // the input is another one since: see relocate
-	hint   string // for the user
+	file             string // empty if no state is stored
+	resumed          bool   // loaded from an earlier run
+	edited           bool   // the input has changed since; see relocate
+	ownsFile         bool   // the file on disk belongs to this import
+	fromOlderRelease bool   // an earlier release, which had no Reading, wrote it
+	hint             string // for the user
 }
 
-// ahead is what an import that stopped at a row has done behind that row: the
-// rows before place To are in, but for those that the server refused. Rows is
-// then the place of the first of these.
-type ahead struct {
+// importedAhead records what a stopped import did after the row at which it stopped. The
+// rows before index To are imported, except the refused ones. Rows is then the index of the
+// first refused row.
+type importedAhead struct {
 	To      int64   `json:"to,omitempty"`
 	Refused []int64 `json:"refused,omitempty"`
 	// Sums are the hashes of the rows from Rows up to To.
 	Sums []uint64 `json:"sums,omitempty"`
 }
 
-// has tells whether the row at a place is in.
-func (a ahead) has(at int64) bool { return at < a.To && !slices.Contains(a.Refused, at) }
+// has reports whether the row at an index is imported.
+func (a importedAhead) has(index int64) bool {
+	if index >= a.To {
+		return false
+	}
+	_, refused := slices.BinarySearch(a.Refused, index)
+	return !refused
+}
 
-// cannotKeep tells whether an error means that nothing can be written beside
-// the input: a folder that is not the user's, a disk that is read-only, or no
-// folder at all, as for the ends of pipes.
-func cannotKeep(err error) bool {
+// isUnwritable reports whether an error means that no file can be written
+// beside the input: another user's folder, a read-only disk, or no folder at
+// all, as for pipes.
+func isUnwritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrNotExist)
 }
 
-// summary is what the command answers.
-type summary struct {
-	Imported int64 `json:"imported"`
-	Skipped  int64 `json:"skipped"`
-}
-
-func (s *importState) summary() summary { return summary{s.Imported, s.Skipped} }
-
-// openImportState begins a new state, or takes up that of an earlier import.
-func openImportState(input string, id identity, resume bool, to target) (*importState, error) {
-	fresh := &importState{Run: rand.Text(), Started: time.Now().UnixMilli(), Input: id, Target: to, Seen: seenNothing}
+// openImportState starts a new state or loads that of an earlier import.
+func openImportState(input string, id identity, resume bool, dest target) (*importState, error) {
+	state := &importState{Run: rand.Text(), Started: time.Now().UnixMilli(), Input: id, Target: dest, Seen: emptyHash}
 	if id == (identity{}) {
-		return fresh, nil
+		return state, nil
 	}
-	fresh.file = input + stateSuffix
-	text, err := os.ReadFile(fresh.file)
+	state.file = input + stateSuffix
+	text, err := os.ReadFile(state.file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fresh, nil
+		if resume {
+			state.hint = fmt.Sprintf("there is nothing to resume, since %s does not exist; the import starts from the beginning", state.file)
+		}
+		return state, nil
 	case err != nil:
 		return nil, fmt.Errorf("state of an earlier import: %w", err)
 	}
 	var old importState
 	if err := json.Unmarshal(text, &old); err != nil || old.Run == "" || old.Rows < 0 {
-		return nil, fmt.Errorf("%s is not the state of an import; remove it to start from the beginning", fresh.file)
+		return nil, fmt.Errorf("%s is not the state of an import; remove it to start from the beginning", state.file)
 	}
 	if !resume && old.Rows == 0 && old.Sent == 0 {
-		return fresh, nil
+		return state, nil
 	}
 	if !resume {
-		fresh.hint = fmt.Sprintf("an earlier import of this file stopped after %d rows; this one starts from the beginning, so that rows without a _key come in again; --resume would go on", old.Rows)
-		return fresh, nil
+		state.hint = fmt.Sprintf("an earlier import of this file stopped after %d rows; this one starts from the beginning, so that rows without a _key come in again; --resume would go on", old.Rows)
+		return state, nil
 	}
-	if old.Target != to {
+	if old.Target != dest {
 		return nil, fmt.Errorf("the import that is to be resumed went to %s in %s at %s; go there, or remove %s to start from the beginning",
-			old.Target.Collection, old.Target.Fabric, old.Target.URL, fresh.file)
+			old.Target.Collection, old.Target.Fabric, old.Target.URL, state.file)
 	}
-	if old.Started == 0 && old.Ahead.To == 0 { // of a version that did not note what it sent
+	if old.Started == 0 && old.Ahead.To == 0 { // written by a version that did not record which rows it sent
 		old.Sent = old.Rows + maxBatchRows
 	}
-	old.file, old.again, old.edited = fresh.file, true, old.Input != fresh.Input
-	if old.edited && (old.Seen == 0 || old.Sent > old.Rows) { // it is not known which rows are in
+	old.file, old.resumed, old.edited = state.file, true, old.Input != state.Input
+	old.ownsFile, old.fromOlderRelease = true, old.Reading == nil
+	if old.edited && (old.Seen == 0 || old.Sent > old.Rows) { // it is unknown which rows are imported
 		return nil, old.changed(input)
 	}
-	old.Input = fresh.Input
+	old.Input = state.Input
 	return &old, nil
 }
 
-// identify reads the beginning of a file without moving the place at which it is read next.
-func identify(in *os.File, info fs.FileInfo) (identity, error) {
+// identify hashes the beginning of a file without moving its offset.
+func identify(file *os.File, info fs.FileInfo) (identity, error) {
 	hash := sha256.New()
-	if _, err := io.Copy(hash, io.NewSectionReader(in, 0, headBytes)); err != nil {
+	if _, err := io.Copy(hash, io.NewSectionReader(file, 0, headBytes)); err != nil {
 		return identity{}, err
 	}
 	return identity{info.Size(), info.ModTime().UnixNano(), hex.EncodeToString(hash.Sum(nil)[:16])}, nil
 }
 
-// save replaces the file on disk, whole or not at all.
+// save replaces the state file atomically.
 func (s *importState) save() error {
 	if s.file == "" {
 		return nil
@@ -154,10 +169,35 @@ func (s *importState) save() error {
 	if err := os.Rename(next, s.file); err != nil {
 		return fmt.Errorf("state of the import: %w", err)
 	}
+	s.ownsFile = true
 	return nil
 }
 
-// finish takes the file away: there is nothing to resume.
+// callPrefix returns the prefix of the import's Idempotency-Keys.
+func (s *importState) callPrefix() string {
+	if s.Attempt == 0 {
+		return s.Run
+	}
+	return s.Run + "." + strconv.Itoa(s.Attempt)
+}
+
+// resumable reports whether any rows are, or may be, imported.
+func (s *importState) resumable() bool { return s.Imported > 0 || s.Sent > s.Rows }
+
+// saveForResume updates the file of an import that failed, or removes it if a
+// new import would do the same as a resumed one. It keeps the file of an
+// earlier import that this one has not replaced.
+func (s *importState) saveForResume() error {
+	switch {
+	case !s.ownsFile:
+		return nil
+	case s.resumable():
+		return s.save()
+	}
+	return s.finish()
+}
+
+// finish removes the state file.
 func (s *importState) finish() error {
 	if s.file == "" {
 		return nil
@@ -168,24 +208,27 @@ func (s *importState) finish() error {
 	return nil
 }
 
-// rowKeys makes the keys of rows that bring none. A row has the same key whenever it is sent, so that it is in once even
-// if the server has forgotten the call; see importRun.cameBefore.
+// rowKeys generates keys for rows without one. A row gets the same key each time it is sent,
+// so it is imported once even if the server has forgotten the call; see
+// importRun.alreadyImported.
 type rowKeys struct {
 	run     string
 	started int64
 }
 
-// of is the key of the row at a place. It has the form of the keys that a location makes (time, order, 60 bits that nobody
-// guesses), and so its place: behind what was there before, in the order of the rows.
-func (k rowKeys) of(at int64) string {
+// of returns the key of the row at an index. It has the form of server-generated keys (time,
+// sequence, 60 unguessable bits), so the rows sort after existing documents and in file
+// order.
+func (k rowKeys) of(index int64) string {
 	const digits = "0123456789abcdefghijklmnopqrstuv"
 	const ordered, orderBits, length = 12, 15, 24
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", k.run, at))
-	turn, random := uint64(k.started)<<orderBits+uint64(at), binary.BigEndian.Uint64(sum[:])
+	var name [64]byte
+	sum := sha256.Sum256(strconv.AppendInt(append(append(name[:0], k.run...), ' '), index, 10))
+	sequence, random := uint64(k.started)<<orderBits+uint64(index), binary.BigEndian.Uint64(sum[:])
 	out := make([]byte, length)
 	for i := range ordered {
-		out[ordered-1-i], out[ordered+i] = digits[turn&31], digits[random&31]
-		turn, random = turn>>5, random>>5
+		out[ordered-1-i], out[ordered+i] = digits[sequence&31], digits[random&31]
+		sequence, random = sequence>>5, random>>5
 	}
 	return string(out)
 }

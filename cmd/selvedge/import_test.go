@@ -68,7 +68,7 @@ func TestImportTwice(t *testing.T) {
 	r := f.command(t, "import", file, "--to", "c")
 	r.want(t, exitFailed, file+":1: unique constraint violated", file+":5: unique", "--overwrite replaces it",
 		file+": and 15 more, lines 6 to 13, 15 to 21: unique constraint violated",
-		"stopped after the request with the first bad row", "--resume goes on when the row is mended; --on-error skip leaves bad rows out")
+		"stopped after the request with the first bad row", "--resume goes on when the row is corrected; --on-error skip leaves bad rows out")
 	if n := strings.Count(r.err, "\n"); n > 10 {
 		t.Errorf("%d lines:\n%s", n, r.err)
 	}
@@ -166,11 +166,11 @@ func TestImportWithoutState(t *testing.T) {
 	f.command(t, "import", file, "--to", "c", "--format", "jsonl", "--resume").want(t, exitFailed, "state of the import")
 	f.command(t, "import", file, "--to", "c", "--format", "jsonl").want(t, exitDone, "cannot be resumed", "imported 3")
 	for _, err := range []error{os.ErrPermission, syscall.EROFS, syscall.EACCES} {
-		if !cannotKeep(fmt.Errorf("state: %w", &os.PathError{Op: "open", Err: err})) {
+		if !isUnwritable(fmt.Errorf("state: %w", &os.PathError{Op: "open", Err: err})) {
 			t.Errorf("%v is not understood", err)
 		}
 	}
-	if cannotKeep(syscall.ENOSPC) {
+	if isUnwritable(syscall.ENOSPC) {
 		t.Error("a full disk is no folder of somebody else")
 	}
 }
@@ -306,19 +306,17 @@ func TestImportMakesCollectionForRows(t *testing.T) {
 	}
 }
 
-// A file with another delimiter is not read as one column, and the way to read it is told.
+// A file with another delimiter is not read as one column.
 func TestImportOfSemicolons(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "s.csv", "id;name;city\n1;Müller;Köln\n2;\"a;b\";Bonn\n")
-	f.command(t, "import", file, "--to", "semi").want(t, exitFailed, "there is only one, \"id;name;city\"", "--delimiter ';'")
-	f.command(t, "import", file, "--to", "semi", "--columns", "id,name,city").want(t, exitFailed, file+":1: the row has 1 fields, want 3; want --delimiter ';'")
+	f.command(t, "import", file, "--to", "detected").want(t, exitDone, `delimiter ";"`, "imported 2")
 	f.command(t, "import", file, "--to", "semi", "--delimiter", ";", "--key", "id").want(t, exitDone, "imported 2, skipped 0")
 	if got := string(f.documents("semi")["2"]); got != `{"_key":"2","id":2,"name":"a;b","city":"Bonn"}` {
 		t.Error(got)
 	}
 	tabs := write(t, "t.csv", "id\tname\n7\tx,y\n")
-	f.command(t, "import", tabs, "--to", "tabs").want(t, exitFailed, "--delimiter tab")
 	for i, tab := range []string{"tab", `\t`, "\t"} {
 		f.command(t, "import", tabs, "--to", fmt.Sprint("tabs", i), "--delimiter", tab, "--key", "id").want(t, exitDone, "imported 1")
 		if got := string(f.documents(fmt.Sprint("tabs", i))["7"]); got != `{"_key":"7","id":7,"name":"x,y"}` {

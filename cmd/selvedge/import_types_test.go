@@ -13,7 +13,7 @@ func TestImportWithTypes(t *testing.T) {
 	f := newFakeLocation(t)
 	file := write(t, "orders.csv", orders)
 	f.command(t, "import", file, "--to", "plain").want(t, exitDone, "imported 3",
-		"paid has true and false as texts, zip has 2 numbers and 1 texts; --types auto gives each column one type")
+		`column "paid" has true and false as texts; --types auto gives each column one type`)
 	if got := string(f.documents("plain")["b"]); got != `{"_key":"b","paid":"false","zip":"01234","qty":""}` {
 		t.Error(got)
 	}
@@ -46,7 +46,7 @@ func TestImportTellsStrayTexts(t *testing.T) {
 	file := write(t, "sums.csv", "_key,amount,price\na,1,5\nb,2.5,7\nc,n/a,\"2.000,00 €\"\nd,4,8\n")
 	f.command(t, "import", file, "--to", "c", "--types", "auto").want(t, exitDone, "imported 4",
 		file+`: column "amount" becomes text: 1 of 4 values is not a number, the one in line 4, "n/a". To get numbers, --null 'n/a' makes it null;`,
-		`column "price" becomes text: 1 of 4 values is not a number, the one in line 4, "2.000,00 €". To get numbers, mend it in the file; --types 'auto,price=number' `)
+		`column "price" becomes text: 1 of 4 values is not a number, the one in line 4, "2.000,00 €". To get numbers, correct it in the file; --types 'auto,price=number' `)
 	if r := f.command(t, "import", file, "--to", "d", "--types", "auto,price=text", "--null", "n/a"); r.code != exitDone || strings.Contains(r.err, "becomes text") {
 		t.Error(r.err)
 	}
@@ -80,10 +80,7 @@ func TestImportOfSpreadsheet(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "sales.csv", "Sales 2025;;\r\n_key;Ort;Umsatz\r\na;Köln;1.189,82\r\nb;Bonn;7\r\n")
-	f.command(t, "import", file, "--to", "c").want(t, exitFailed, "--delimiter ';'")
-	f.command(t, "import", file, "--to", "plain", "--delimiter", ";").want(t, exitDone, "imported 2, skipped 0", "line 2 has the names of the columns; --skip-lines 0 ",
-		"Umsatz has numbers with a decimal comma as texts; --types auto")
-	f.command(t, "import", file, "--to", "typed", "--delimiter", ";", "--types", "auto").want(t, exitDone, "imported 2")
+	f.command(t, "import", file, "--to", "typed").want(t, exitDone, "imported 2, skipped 0", "line 2 has the names of the columns; --skip-lines 0 ")
 	if got := string(f.documents("typed")["a"]); got != `{"_key":"a","Ort":"Köln","Umsatz":1189.82}` {
 		t.Error(got)
 	}
@@ -97,7 +94,7 @@ func TestImportOfForeignFiles(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	f.command(t, "import", write(t, "page.html", "<!doctype html>\n<p>a, b</p>\n"), "--to", "c", "--format", "csv").want(t, exitFailed, "page.html: the input is a web page (HTML)")
-	f.command(t, "import", write(t, "sheet.csv", "PK\x03\x04rest"), "--to", "c").want(t, exitFailed, "Excel workbook: save the sheet as CSV UTF-8")
+	f.command(t, "import", write(t, "sheet.csv", "PK\x03\x04rest"), "--to", "c").want(t, exitFailed, "zip")
 	if f.documents("c") != nil {
 		t.Error("a collection was made for nothing")
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -14,13 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 func (a *app) pipelineCommand() *cobra.Command {
 	return holding("pipeline", "Deploy programs that turn streams into streams and collections",
 		"  selvedge pipeline deploy averages.sql\n  selvedge pipeline list\n  selvedge pipeline show averages",
-		a.pipelineListCommand(), a.pipelineDeployCommand(), a.pipelineShowCommand(), a.pipelineMoveCommand(), a.pipelineDropCommand())
+		a.pipelineListCommand(), a.pipelineDeployCommand(), a.pipelineShowCommand(), a.pipelineMoveCommand(), faultCommands{a, true}.command(), a.pipelineDropCommand())
 }
 
 func (a *app) pipelineListCommand() *cobra.Command {
@@ -54,16 +52,16 @@ func number(n int64) string { return strconv.FormatInt(n, 10) }
 
 func (a *app) pipelineDeployCommand() *cobra.Command {
 	var name, messages string
-	var places []string
-	var sure confirmation
-	c := sure.flag(a.withClientFlags(&cobra.Command{
+	var locations []string
+	var confirm confirmation
+	c := confirm.flag(a.withClientFlags(&cobra.Command{
 		Use:   "deploy FILE",
 		Short: "Deploy a program",
-		Long: "Deploy a program, or give a pipeline another one. It has the name of the file without its ending, unless --name gives another one.\n" +
-			"Streams and collections that the program names are made if they do not exist. FILE can be - for the standard input.\n" +
-			"Queries that the program does not change keep their windows and totals. Where others begin again, the command asks at a terminal;\n" +
-			"--yes does without.\n" +
-			"With --try nothing is deployed or written: the command prints what the program makes of a message.",
+		Long: "Deploy a new pipeline, or replace the program of one. Its name is that of the file without the extension, unless --name is given.\n" +
+			"Streams and collections that the program names are created if they do not exist. FILE can be - for the standard input.\n" +
+			"Queries that the program does not change keep their windows and totals. If others would be reset, the command asks at a terminal;\n" +
+			"--yes skips the question.\n" +
+			"With --try nothing is deployed or written: the command prints the output of the program for a message.",
 		Example: "  selvedge pipeline deploy averages.sql\n  selvedge pipeline deploy - --name hot < averages.sql\n  selvedge pipeline deploy averages.sql --try '{\"machine\":\"press\",\"temperature\":95}'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,7 +82,7 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 			if messages != "" {
 				return a.tryPipeline(cmd.Context(), c, name, string(text), messages)
 			}
-			p, err := a.deployPipeline(cmd.Context(), c, &sure, name, string(text), places)
+			p, err := a.deployPipeline(cmd.Context(), c, &confirm, name, string(text), locations)
 			if err != nil {
 				return fmt.Errorf("pipeline %s: %w", name, err)
 			}
@@ -97,38 +95,29 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 				if len(p.Created) > 0 {
 					fmt.Fprintf(w, "created: %s\n", strings.Join(p.Created, ", "))
 				}
-				warnOf(w, &p)
+				printWarnings(w, &p)
 			})
 		},
 	}))
 	c.Flags().StringVar(&name, "name", "", "the name of the pipeline")
-	c.Flags().StringSliceVar(&places, "locations", nil, "names of the locations where it runs; without it those that it has, of a new one all")
-	c.Flags().StringVar(&messages, "try", "", "print what the program makes of this message, or of an array of messages, and write nothing")
+	c.Flags().StringSliceVar(&locations, "locations", nil, "locations where it runs (default: its current ones, or all for a new pipeline)")
+	c.Flags().StringVar(&messages, "try", "", "dry-run the program on this message or array of messages")
 	return c
 }
 
 // programText reads a program from a file, or with - from the standard input.
 func (a *app) programText(file string) (string, error) {
-	in := a.in
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return "", fmt.Errorf("program: %w", err)
-		}
-		defer func() { _ = f.Close() }() // it was only read
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxDocument))
+	text, err := a.readText(file, maxDocument)
 	if err != nil {
 		return "", fmt.Errorf("program: %w", err)
 	}
-	return string(textinput.UTF8(text)), nil
+	return string(text), nil
 }
 
 func (a *app) pipelineShowCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "show PIPELINE",
-		Short:   "Show a pipeline: its program, where it works and how far it is",
+		Short:   "Show a pipeline: its program, locations and progress",
 		Example: "  selvedge pipeline show averages",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -151,7 +140,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if p.Late > 0 {
 		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
 	}
-	fmt.Fprintf(w, "It runs at %s.\n", placesText(p.Locations))
+	fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))
 	if p.Waits != "" {
 		fmt.Fprintf(w, "It waits: %s\n", p.Waits)
 	}
@@ -160,33 +149,33 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	}
 	t := &table{head: []string{"EVENTS OF", "HANDLED AT", "BACKLOG", "WATERMARK", "WAITS"}}
 	for _, s := range p.Slices {
-		mark := ""
+		watermark := ""
 		if s.Watermark != 0 {
-			mark = time.UnixMilli(s.Watermark).UTC().Format("2006-01-02T15:04:05.000Z")
+			watermark = time.UnixMilli(s.Watermark).UTC().Format("2006-01-02T15:04:05.000Z")
 		}
-		t.add(s.Name, s.Home, number(s.Backlog), mark, s.Waits)
+		t.add(s.Name, s.Home, number(s.Backlog), watermark, s.Waits)
 	}
 	fmt.Fprintln(w)
 	t.print(w)
 }
 
-// deployPipeline deploys a program. If it drops windows or totals of the one before, the person at the terminal is asked.
-func (a *app) deployPipeline(ctx context.Context, c *client.Client, sure *confirmation, name, text string, places []string) (client.Pipeline, error) {
-	o := client.PipelineOptions{Locations: places, Restart: new(bool)}
+// deployPipeline deploys a program. It asks for confirmation if that resets windows or aggregates.
+func (a *app) deployPipeline(ctx context.Context, c *client.Client, confirm *confirmation, name, text string, locations []string) (client.Pipeline, error) {
+	o := client.PipelineOptions{Locations: locations, Restart: new(bool)}
 	p, err := c.DeployPipelineWith(ctx, name, text, o)
 	var refused *client.Error
 	if !errors.As(err, &refused) || refused.Code != "pipeline-restarts" {
 		return p, err
 	}
-	if err := sure.ask(ctx, a, refused.Message+". Deploy it?"); err != nil {
+	if err := confirm.ask(ctx, a, refused.Message+". Deploy it?"); err != nil {
 		return p, err
 	}
 	*o.Restart = true
 	return c.DeployPipelineWith(ctx, name, text, o)
 }
 
-// warnOf prints what a change means that its author may not expect.
-func warnOf(w io.Writer, p *client.Pipeline) {
+// printWarnings prints the warnings of a deployment.
+func printWarnings(w io.Writer, p *client.Pipeline) {
 	for _, warning := range p.Warnings {
 		fmt.Fprintln(w, "note: "+warning)
 	}
@@ -197,7 +186,7 @@ func (a *app) pipelineMoveCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "move PIPELINE LOCATION...",
 		Short: "Choose at which locations a pipeline runs",
-		Long: "Let a pipeline run at some locations of its fabric alone. What it has come to moves with it, and nothing is lost or counted twice.\n" +
+		Long: "Restrict a pipeline to some locations of its fabric. Its state moves with it, and nothing is lost or counted twice.\n" +
 			"Messages that are published at other locations are handled at the nearest of these. With --all it runs everywhere again.",
 		Example: "  selvedge pipeline move averages fra syd\n  selvedge pipeline move averages --all",
 		Args:    cobra.MinimumNArgs(1),
@@ -214,8 +203,8 @@ func (a *app) pipelineMoveCommand() *cobra.Command {
 				return fmt.Errorf("pipeline %s: %w", args[0], err)
 			}
 			return a.print(p, func(w io.Writer) {
-				fmt.Fprintf(w, "pipeline %s runs at %s\n", p.Name, placesText(p.Locations))
-				warnOf(w, &p)
+				fmt.Fprintf(w, "pipeline %s runs at %s\n", p.Name, locationsText(p.Locations))
+				printWarnings(w, &p)
 			})
 		},
 	})
@@ -223,7 +212,7 @@ func (a *app) pipelineMoveCommand() *cobra.Command {
 	return c
 }
 
-func placesText(locations []string) string {
+func locationsText(locations []string) string {
 	if len(locations) == 0 {
 		return "all locations of the fabric"
 	}
@@ -231,11 +220,11 @@ func placesText(locations []string) string {
 }
 
 func (a *app) pipelineDropCommand() *cobra.Command {
-	var sure confirmation
-	return sure.flag(a.withClientFlags(&cobra.Command{
+	var confirm confirmation
+	return confirm.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop PIPELINE",
-		Short:   "Remove a pipeline; what it has written stays",
-		Long:    "Remove a pipeline. What it has written stays; what its open windows hold is lost. At a terminal it asks first; --yes does without.",
+		Short:   "Remove a pipeline, and keep its output",
+		Long:    "Remove a pipeline. Its output stays; the content of its open windows is lost. At a terminal it asks first; --yes skips the question.",
 		Example: "  selvedge pipeline drop averages --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -243,7 +232,7 @@ func (a *app) pipelineDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Drop the pipeline "+args[0]+"?"); err != nil {
+			if err := confirm.ask(cmd.Context(), a, "Drop the pipeline "+args[0]+"?"); err != nil {
 				return fmt.Errorf("pipeline %s: %w", args[0], err)
 			}
 			if err := c.DropPipeline(cmd.Context(), args[0]); err != nil {

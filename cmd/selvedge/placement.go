@@ -20,19 +20,19 @@ import (
 // placementFlags are the flags with which selvedge plan chooses cities for locations.
 type placementFlags struct {
 	users, cities string
-	within        time.Duration
+	maxRoundTrip  time.Duration
 	budget        int
 	keep, avoid   []string
 }
 
-// withPlacement gives the command for plans of tenants its second meaning: with --users it plans where locations should be.
+// withPlacement adds --users to the command for tenants' plans. With that flag it plans where locations should be.
 func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	var o placementFlags
 	f := c.Flags()
 	f.StringVar(&o.users, "users", "", "file that says where the users are, - for the standard input: CSV or JSON with cities, countries or coordinates")
-	f.DurationVar(&o.within, "within", 20*time.Millisecond, "longest round trip between a user and a location that is good")
-	f.IntVar(&o.budget, "budget", 30, "most locations")
-	f.StringVar(&o.cities, "cities", "", "file of the cities to choose from; without it the cities of the world with 300,000 people or more")
+	f.DurationVar(&o.maxRoundTrip, "within", 20*time.Millisecond, "longest acceptable round trip between a user and a location")
+	f.IntVar(&o.budget, "budget", 30, "maximum number of locations")
+	f.StringVar(&o.cities, "cities", "", "file of the cities to choose from (default: all cities with at least 300,000 people)")
 	f.StringSliceVar(&o.keep, "keep", nil, "cities that have a location already, which stays")
 	f.StringSliceVar(&o.avoid, "avoid", nil, "countries in which no location may be planned")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -54,18 +54,18 @@ func (a *app) placement(ctx context.Context, o placementFlags) error {
 		return usagef("the standard input cannot be both --users and --cities")
 	}
 	known := cities.Load()
-	users, err := a.readPlaces(o.users, known)
+	users, err := a.readPlaces(ctx, o.users, known)
 	if err != nil {
 		return err
 	}
 	if !users.Counted {
 		fmt.Fprintf(a.err, "%s: no column has numbers of users (users, customers, count): each row counts as one\n", o.users)
 	}
-	r := placement.Request{Within: o.within, Budget: o.budget}
+	r := placement.Request{Within: o.maxRoundTrip, Budget: o.budget}
 	for _, u := range users.Rows {
 		r.Users = append(r.Users, placement.Users{City: u.City, Country: u.Country, Latitude: u.Latitude, Longitude: u.Longitude, Count: u.Count})
 	}
-	if r.Cities, err = a.candidates(o.cities, known); err != nil {
+	if r.Cities, err = a.candidates(ctx, o.cities, known); err != nil {
 		return err
 	}
 	for _, name := range o.avoid {
@@ -78,31 +78,31 @@ func (a *app) placement(ctx context.Context, o placementFlags) error {
 	if err := keepCities(&r, o.keep, known); err != nil {
 		return err
 	}
-	plan, err := placement.Make(r, a.tellPlanning(ctx))
+	plan, err := placement.Make(r, a.planningProgress(ctx))
 	if err != nil {
 		return placementError(err)
 	}
-	result := planned(o, plan, users, known)
+	result := newPlacementResult(o, plan, users, known)
 	return a.print(result, result.print)
 }
 
-// placementError tells what cannot be asked for from what went wrong.
+// placementError turns an invalid request into a usage error.
 func placementError(err error) error {
-	var wrong *placement.RequestError
-	if errors.As(err, &wrong) {
+	var invalid *placement.RequestError
+	if errors.As(err, &invalid) {
 		return usageError{err}
 	}
 	return err
 }
 
-// readPlaces reads a file and says what it assumed.
-func (a *app) readPlaces(name string, known *cities.Cities) (*userfile.File, error) {
-	in, err := a.openInput(name)
+// readPlaces reads a file and prints the assumptions that it made.
+func (a *app) readPlaces(ctx context.Context, name string, known *cities.Cities) (*userfile.File, error) {
+	in, err := a.openInput(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = in.Close() }()
-	file, err := userfile.Read(in, known)
+	defer in.close()
+	file, err := userfile.Read(in.rows(), known)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -112,22 +112,22 @@ func (a *app) readPlaces(name string, known *cities.Cities) (*userfile.File, err
 	return file, nil
 }
 
-// largeCity is how many people a city of the built-in table has at least in which a location may be planned.
-const largeCity = 300_000
+// minCityPopulation is the population that a built-in city needs to be a candidate.
+const minCityPopulation = 300_000
 
-// candidates are the cities of the operator, or large ones.
-func (a *app) candidates(file string, known *cities.Cities) (out []placement.Place, err error) {
+// candidates returns the cities of the operator's file, or the large built-in ones.
+func (a *app) candidates(ctx context.Context, file string, known *cities.Cities) (out []placement.Place, err error) {
 	if file == "" {
-		for _, c := range known.Largest(largeCity) {
+		for _, c := range known.Largest(minCityPopulation) {
 			out = append(out, placement.Place{City: c.Name, Country: c.Country, Latitude: c.Latitude, Longitude: c.Longitude})
 		}
 		return out, nil
 	}
-	list, err := a.readPlaces(file, known)
+	list, err := a.readPlaces(ctx, file, known)
 	if err != nil {
 		return nil, err
 	}
-	if unknown := append(list.Unknown, list.Nations...); len(unknown) > 0 {
+	if unknown := append(list.Unknown, list.CountryOnlyRows...); len(unknown) > 0 {
 		return nil, advise(fmt.Errorf("%s: it has cities that are not known: %s", file, unknownNames(unknown)), "give these rows a latitude and a longitude")
 	}
 	for _, c := range list.Rows {
@@ -140,18 +140,18 @@ func (a *app) candidates(file string, known *cities.Cities) (out []placement.Pla
 
 // unknownNames lists the first names of rows.
 func unknownNames(rows []userfile.Row) string {
-	const most = 5
+	const maxListed = 5
 	var names []string
-	for _, row := range rows[:min(len(rows), most)] {
+	for _, row := range rows[:min(len(rows), maxListed)] {
 		names = append(names, fmt.Sprintf("%.40q (line %d)", row.City, row.Line))
 	}
-	if len(rows) > most {
-		names = append(names, fmt.Sprintf("and %d more", len(rows)-most))
+	if len(rows) > maxListed {
+		names = append(names, fmt.Sprintf("and %d more", len(rows)-maxListed))
 	}
 	return strings.Join(names, ", ")
 }
 
-// keepCities finds the cities that stay, among those to choose from or in the table.
+// keepCities resolves the cities that the plan must keep, among the candidates or in the built-in table.
 func keepCities(r *placement.Request, names []string, known *cities.Cities) error {
 	for _, name := range names {
 		at := slices.IndexFunc(r.Cities, func(c placement.Place) bool {
@@ -172,13 +172,13 @@ func keepCities(r *placement.Request, names []string, known *cities.Cities) erro
 	return nil
 }
 
-// tellPlanning says every few seconds how far the plan is, and ends it with the context.
-func (a *app) tellPlanning(ctx context.Context) placement.Step {
+// planningProgress prints progress every few seconds, and cancels the planning with the context.
+func (a *app) planningProgress(ctx context.Context) placement.Step {
 	last := time.Now()
-	return func(locations int, share float64) error {
+	return func(locations int, fraction float64) error {
 		if time.Since(last) >= progress.ReportEvery {
 			last = time.Now()
-			fmt.Fprintf(a.err, "planning: %d locations, %.1f %% of the users\n", locations, share*100)
+			fmt.Fprintf(a.err, "planning: %d locations, %.1f %% of the users\n", locations, fraction*100)
 		}
 		return ctx.Err()
 	}

@@ -14,34 +14,34 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
-// placementResult is what a plan of locations looks like in JSON.
+// placementResult is the JSON form of a plan of locations.
 type placementResult struct {
-	Within    float64           `json:"withinMilliseconds"`
-	Budget    int               `json:"budget"`
-	Users     float64           `json:"users"`
-	Near      float64           `json:"usersWithin"`
-	Share     float64           `json:"shareWithin"`
-	Median    float64           `json:"medianMilliseconds"`
-	Slow      float64           `json:"p99Milliseconds"`
-	Locations []plannedLocation `json:"locations"`
-	Next      *nextLocation     `json:"next,omitempty"`
-	FarPlaces int               `json:"farPlaces"`
-	Far       []farUsers        `json:"farthest"`
-	Unknown   float64           `json:"usersOfUnknownPlaces,omitempty"`
-	Names     []string          `json:"unknownPlaces,omitempty"`
-	ByCountry float64           `json:"usersByCountryAlone,omitempty"`
-	Unlisted  []string          `json:"unlistedCities,omitempty"`
+	LimitMs     float64           `json:"withinMilliseconds"`
+	Budget      int               `json:"budget"`
+	Users       float64           `json:"users"`
+	UsersWithin float64           `json:"usersWithin"`
+	Share       float64           `json:"shareWithin"`
+	Median      float64           `json:"medianMilliseconds"`
+	P99         float64           `json:"p99Milliseconds"`
+	Locations   []plannedLocation `json:"locations"`
+	Next        *nextLocation     `json:"next,omitempty"`
+	FarPlaces   int               `json:"farPlaces"`
+	Far         []farUsers        `json:"farthest"`
+	Unknown     float64           `json:"usersOfUnknownPlaces,omitempty"`
+	Names       []string          `json:"unknownPlaces,omitempty"`
+	ByCountry   float64           `json:"usersByCountryAlone,omitempty"`
+	Unlisted    []string          `json:"unlistedCities,omitempty"`
 }
 
 type plannedLocation struct {
-	ID        string  `json:"id,omitempty"`
-	City      string  `json:"city"`
-	Country   string  `json:"country,omitempty"`
-	Latitude  float64 `json:"latitude"`
-	Longitude float64 `json:"longitude"`
-	Kept      bool    `json:"kept,omitempty"`
-	Users     float64 `json:"users"`
-	Alone     float64 `json:"usersOnlyHere"`
+	ID            string  `json:"id,omitempty"`
+	City          string  `json:"city"`
+	Country       string  `json:"country,omitempty"`
+	Latitude      float64 `json:"latitude"`
+	Longitude     float64 `json:"longitude"`
+	Kept          bool    `json:"kept,omitempty"`
+	Users         float64 `json:"users"`
+	UsersOnlyHere float64 `json:"usersOnlyHere"`
 }
 
 type nextLocation struct {
@@ -63,21 +63,21 @@ type farUsers struct {
 	Milliseconds float64 `json:"milliseconds"`
 }
 
-// How many are listed.
+// The lengths of the printed lists.
 const (
-	mostFar     = 10
-	mostUnknown = 10
+	maxFarListed     = 10
+	maxUnknownListed = 10
 )
 
 func tripMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-func planned(o placementFlags, p *placement.Plan, users *userfile.File, known *cities.Cities) *placementResult {
-	r := &placementResult{Within: tripMs(o.within), Budget: o.budget, Users: p.Users, Near: p.Near, Share: p.Near / p.Users,
-		Median: tripMs(p.Typical), Slow: tripMs(p.Slow), FarPlaces: len(p.Far), ByCountry: users.ByCountry, Unlisted: users.Unlisted, Far: []farUsers{}}
+func newPlacementResult(o placementFlags, p *placement.Plan, users *userfile.File, known *cities.Cities) *placementResult {
+	r := &placementResult{LimitMs: tripMs(o.maxRoundTrip), Budget: o.budget, Users: p.Users, UsersWithin: p.Near, Share: p.Near / p.Users,
+		Median: tripMs(p.Typical), P99: tripMs(p.Slow), FarPlaces: len(p.Far), ByCountry: users.ByCountry, Unlisted: users.Unlisted, Far: []farUsers{}}
 	for _, l := range p.Locations {
 		r.Locations = append(r.Locations, plannedLocation{l.ID, l.City, l.Country, l.Latitude, l.Longitude, l.Kept, l.Near, l.Alone})
 	}
-	for _, f := range p.Far[:min(len(p.Far), mostFar)] {
+	for _, f := range p.Far[:min(len(p.Far), maxFarListed)] {
 		if f.City == "" {
 			near := known.Nearest(f.Latitude, f.Longitude)
 			f.City, f.Country = "near "+near.Name, near.Country
@@ -89,7 +89,7 @@ func planned(o placementFlags, p *placement.Plan, users *userfile.File, known *c
 	}
 	for _, row := range users.Unknown {
 		r.Unknown += row.Count
-		if len(r.Names) < mostUnknown {
+		if len(r.Names) < maxUnknownListed {
 			r.Names = append(r.Names, cmp.Or(row.City, "(empty)"))
 		}
 	}
@@ -103,8 +103,8 @@ func countLocations(n int) string {
 	return fmt.Sprintf("%d locations", n)
 }
 
-// people writes a number of users. Shares of a country's users are no whole numbers.
-func people(n float64) string { return strconv.FormatFloat(n, 'f', 0, 64) }
+// formatUsers formats a number of users, which may be fractional after a country's users are distributed.
+func formatUsers(n float64) string { return strconv.FormatFloat(n, 'f', 0, 64) }
 
 func quotedList(names []string) string {
 	quoted := make([]string, len(names))
@@ -114,12 +114,12 @@ func quotedList(names []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-// percent rounds down, so that it says 100 % of all alone.
-func percent(share float64) string { return fmt.Sprintf("%g %%", math.Floor(share*1000)/10) }
+// percent rounds down, so that 100 % means all.
+func percent(fraction float64) string { return fmt.Sprintf("%g %%", math.Floor(fraction*1000)/10) }
 
 func (r *placementResult) print(w io.Writer) {
 	fmt.Fprintf(w, "%s of %s users are within %g ms of %s. The median round trip is %.0f ms, 99 %% of the users have %.0f ms or less.\n\n",
-		percent(r.Share), people(r.Users), r.Within, countLocations(len(r.Locations)), r.Median, r.Slow)
+		percent(r.Share), formatUsers(r.Users), r.LimitMs, countLocations(len(r.Locations)), r.Median, r.P99)
 	t := &table{head: []string{"LOCATION", "COUNTRY", "LATITUDE", "LONGITUDE", "USERS", "ONLY HERE"}}
 	for _, l := range r.Locations {
 		name := l.City
@@ -129,14 +129,14 @@ func (r *placementResult) print(w io.Writer) {
 		if l.Kept {
 			name += " (kept)"
 		}
-		t.add(name, l.Country, fmt.Sprintf("%.2f", l.Latitude), fmt.Sprintf("%.2f", l.Longitude), people(l.Users), people(l.Alone))
+		t.add(name, l.Country, fmt.Sprintf("%.2f", l.Latitude), fmt.Sprintf("%.2f", l.Longitude), formatUsers(l.Users), formatUsers(l.UsersOnlyHere))
 	}
 	t.print(w)
 	if len(r.Far) > 0 {
-		fmt.Fprintf(w, "\nUsers who are farther away: %s. The slowest:\n\n", people(r.Users-r.Near))
+		fmt.Fprintf(w, "\nUsers who are farther away: %s. The slowest:\n\n", formatUsers(r.Users-r.UsersWithin))
 		t := &table{head: []string{"CITY", "COUNTRY", "USERS", "NEAREST", "MS"}}
 		for _, f := range r.Far {
-			t.add(f.City, f.Country, cmp.Or(strings.TrimLeft(people(f.Users), "0"), "<1"), f.Nearest, fmt.Sprintf("%.0f", f.Milliseconds))
+			t.add(f.City, f.Country, cmp.Or(strings.TrimLeft(formatUsers(f.Users), "0"), "<1"), f.Nearest, fmt.Sprintf("%.0f", f.Milliseconds))
 		}
 		t.print(w)
 		if more := r.FarPlaces - len(r.Far); more > 0 {
@@ -146,17 +146,17 @@ func (r *placementResult) print(w io.Writer) {
 	fmt.Fprintln(w)
 	switch {
 	case r.Next != nil:
-		fmt.Fprintf(w, "One more location, in %s, would bring %s (%s users) more within %g ms.\n", plain([]string{r.Next.City})[0], percent(r.Next.Share), people(r.Next.Users), r.Within)
+		fmt.Fprintf(w, "One more location, in %s, would bring %s (%s users) more within %g ms.\n", plain([]string{r.Next.City})[0], percent(r.Next.Share), formatUsers(r.Next.Users), r.LimitMs)
 	case len(r.Far) > 0:
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: no city of the list is near enough to those who are left.")
 	default:
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: everybody is.")
 	}
 	if r.Unknown > 0 {
-		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", people(r.Unknown), quotedList(r.Names))
+		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", formatUsers(r.Unknown), quotedList(r.Names))
 	}
 	if r.ByCountry > 0 {
-		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", people(r.ByCountry))
+		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", formatUsers(r.ByCountry))
 	}
 	if len(r.Unlisted) > 0 {
 		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))

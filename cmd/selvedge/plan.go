@@ -20,8 +20,8 @@ func (a *app) planCommand() *cobra.Command {
 		a.planListCommand(), a.planSetCommand(), a.planDropCommand())
 	c.Long = "With --users, choose cities for locations so that as many users as possible have a short round trip to one. The file has a\n" +
 		"line for each place of users, with a city, a country or coordinates, and their number. No location is asked.\n\n" +
-		"The commands below list, make and remove plans, which are named sets of limits for tenants. This is for who runs the planet. The\n" +
-		"plans free and unlimited exist from the start. Limits are those of limits.tenant in the configuration, and hold at each location apart."
+		"The commands below list, create and remove plans, which are named sets of limits for tenants. They are for the operator of the planet. The\n" +
+		"plans free and unlimited exist from the start. Limits are those of limits.tenant in the configuration, and apply to each location separately."
 	return c
 }
 
@@ -58,8 +58,8 @@ func (a *app) planListCommand() *cobra.Command {
 func (a *app) planSetCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "set PLAN [LIMIT=NUMBER...]",
-		Short:   "Make a plan, or change limits of one",
-		Long:    "Make a plan, or change the limits that are given of one; 0 removes a limit. Numbers may have a unit of size, as in 10GiB.",
+		Short:   "Create a plan or change its limits",
+		Long:    "Create a plan, or change the given limits of one; 0 removes a limit. Numbers may have a unit of size, as in 10GiB.",
 		Example: "  selvedge plan set team requests-per-minute=60000 stored-bytes=10GiB\n  selvedge plan set team stored-bytes=0",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -87,7 +87,7 @@ func (a *app) planSetCommand() *cobra.Command {
 				}
 			}
 			maps.Copy(p.Limits, given)
-			maps.DeleteFunc(p.Limits, func(_ string, most int64) bool { return most == 0 })
+			maps.DeleteFunc(p.Limits, func(_ string, limit int64) bool { return limit == 0 })
 			if err := c.SetPlan(cmd.Context(), p); err != nil {
 				return fmt.Errorf("plan %s: %w", p.Name, err)
 			}

@@ -10,9 +10,9 @@ import (
 )
 
 const promisesHelp = "\nDocuments of a --strong collection are written and read at one location each, their home, so that everybody sees the latest\n" +
-	"write. --unique, --check, --reference and --increasing declare what must be true whichever locations write at once."
+	"write. --unique, --check, --reference and --increasing declare invariants that hold even under concurrent writes."
 
-// promiseFlags are what a collection is to promise.
+// promiseFlags declare the promises (constraints) of a collection.
 type promiseFlags struct {
 	strong                               bool
 	home                                 string
@@ -22,7 +22,7 @@ type promiseFlags struct {
 
 func (p *promiseFlags) add(c *cobra.Command) {
 	p.addPromises(c)
-	c.Flags().StringVar(&p.consistency, "consistency", "", "level of reads that do not ask for one: session, bounded=500ms or stable; session without it")
+	c.Flags().StringVar(&p.consistency, "consistency", "", "default consistency of reads: session (the default), bounded=500ms or stable")
 }
 
 func (p *promiseFlags) addPromises(c *cobra.Command) {
@@ -31,7 +31,7 @@ func (p *promiseFlags) addPromises(c *cobra.Command) {
 	f.StringVar(&p.home, "home", "", "strong, with this home: document, collection, or a field that names a location")
 	f.StringArrayVar(&p.unique, "unique", nil, "field whose values are unique; several with commas are unique together; may be repeated")
 	f.StringArrayVar(&p.check, "check", nil, "C8QL condition that every document fulfils, as 'end > start'; may be repeated")
-	f.StringSliceVar(&p.reference, "reference", nil, "fields with keys of other documents: FIELD=COLLECTION[:child],...; child: they go with the other")
+	f.StringSliceVar(&p.reference, "reference", nil, "fields with keys of other documents: FIELD=COLLECTION[:child],...; with child, a concurrent removal of the target removes them too")
 	f.StringSliceVar(&p.increasing, "increasing", nil, "fields that only grow, until they are sealed")
 }
 
@@ -44,23 +44,23 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	if len(p.unique)+len(p.check)+len(p.reference)+len(p.increasing) == 0 {
 		return nil
 	}
-	in := &client.Invariants{Check: p.check, Increasing: p.increasing, Reference: map[string]client.Reference{}}
+	invariants := &client.Invariants{Check: p.check, Increasing: p.increasing, Reference: map[string]client.Reference{}}
 	for _, key := range p.unique {
-		in.Unique = append(in.Unique, strings.Split(key, ","))
+		invariants.Unique = append(invariants.Unique, strings.Split(key, ","))
 	}
 	for _, text := range p.reference {
-		field, to, found := strings.Cut(text, "=")
-		to, rule, ruled := strings.Cut(to, ":")
-		if _, twice := in.Reference[field]; !found || field == "" || to == "" || twice || ruled && rule != "child" && rule != "parent" {
+		field, target, found := strings.Cut(text, "=")
+		target, rule, hasRule := strings.Cut(target, ":")
+		if _, duplicate := invariants.Reference[field]; !found || field == "" || target == "" || duplicate || hasRule && rule != "child" && rule != "parent" {
 			return usagef("--reference %q: want FIELD=COLLECTION or FIELD=COLLECTION:child, each field once", text)
 		}
-		in.Reference[field] = client.Reference{Collection: to, OnConflict: rule}
+		invariants.Reference[field] = client.Reference{Collection: target, OnConflict: rule}
 	}
-	spec.Invariants = in
+	spec.Invariants = invariants
 	return nil
 }
 
-// promiseState says how far a promise is.
+// promiseState describes the state of a promise.
 func promiseState(p *client.Promise) string {
 	if p.BrokenBy != nil {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))

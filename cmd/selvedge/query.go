@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,7 +16,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 // queryFlags are how queries are run and shown.
@@ -29,6 +29,7 @@ type queryFlags struct {
 	memory                            int64
 	maxRuntime, every                 time.Duration
 	fullCount, stream, failOnWarnings bool
+	escapeFormulas                    bool
 	rules, columns                    []string
 }
 
@@ -41,7 +42,7 @@ func (a *app) queryCommand() *cobra.Command {
 			"input; at a terminal without any of these a shell opens, with history, completion by the tab key and several lines\n" +
 			"to a query (\\h tells more). --explain shows the plan and runs nothing.\n\n" +
 			"Columns of tables and of CSV stand in the order in which the query's RETURN {...} names them, and by name where it\n" +
-			"names none; --columns chooses them.",
+			"names none; --columns chooses them.\n\n" + escapeFormulasHelp,
 		Example: "  selvedge query 'FOR a IN airports FILTER a.country == @c RETURN a.name' --bind c=Iceland\n" +
 			"  selvedge query --live 'FOR a IN airports COLLECT country = a.country WITH COUNT INTO n RETURN {country, n}'\n" +
 			"  selvedge query --file report.c8ql --output csv > report.csv\n" +
@@ -74,6 +75,7 @@ func (a *app) queryCommand() *cobra.Command {
 	flags.BoolVar(&f.failOnWarnings, "fail-on-warning", false, "make the first warning an error")
 	flags.StringSliceVar(&f.rules, "rule", nil, "switch a rule of the planner off or on, as in -use-indexes")
 	flags.StringSliceVar(&f.columns, "columns", nil, "columns of a table and of CSV, in this order")
+	flags.BoolVar(&f.escapeFormulas, "escape-formulas", false, escapeFormulasUsage)
 	flags.BoolVar(&f.running, "running", false, "list the queries that run now")
 	flags.BoolVar(&f.slow, "slow", false, "list the queries that took long lately")
 	flags.StringVar(&f.kill, "kill", "", "end the running query of this id")
@@ -83,6 +85,9 @@ func (a *app) queryCommand() *cobra.Command {
 func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 	c, err := a.connect(false)
 	if err != nil {
+		return err
+	}
+	if err := f.checkForm(a.flags.output); err != nil {
 		return err
 	}
 	asked := 0
@@ -127,21 +132,9 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 const maxQueryText = 16 << 20
 
 func (a *app) readQuery(file string) (string, error) {
-	in := a.in
-	if file != "" && file != "-" {
-		opened, err := os.Open(file)
-		if err != nil {
-			return "", fmt.Errorf("query: %w", err)
-		}
-		defer func() { _ = opened.Close() }()
-		in = opened
-	}
-	text, err := io.ReadAll(io.LimitReader(textinput.NewReader(in), maxQueryText+1))
+	text, err := a.readText(cmp.Or(file, "-"), maxQueryText)
 	if err != nil {
 		return "", fmt.Errorf("query: %w", err)
-	}
-	if len(text) > maxQueryText {
-		return "", usagef("the query has more than %d bytes", maxQueryText)
 	}
 	return strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), nil
 }
@@ -231,7 +224,7 @@ func (a *app) showRows(ctx context.Context, rows *client.Rows, text string, f *q
 		defer cancel()
 		_ = rows.Close(closing)
 	}()
-	n, err := a.printRows(ctx, rows, text, f.columns)
+	n, err := a.printRows(ctx, rows, text, f)
 	if err != nil {
 		return err
 	}

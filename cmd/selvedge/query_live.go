@@ -3,7 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"io"
 	"regexp"
 	"time"
 
@@ -14,7 +16,8 @@ import (
 // readsClock finds calls of the only function whose value changes with the time.
 var readsClock = regexp.MustCompile(`(?i)\bDATE_NOW\s*\(`)
 
-// watchQuery prints the result of a query whenever it changes: on a terminal in place, elsewhere one after the other.
+// watchQuery prints the result of a query whenever it changes. On a terminal
+// each result replaces the previous one; elsewhere it is appended.
 func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, f *queryFlags) error {
 	every := f.every
 	if every == 0 && readsClock.MatchString(q.Text) {
@@ -22,7 +25,7 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 	}
 	live := c.Live(q, every)
 	defer func() { _ = live.Close() }()
-	for place := progress.IsTerminal(a.out); ; {
+	for inPlace := progress.IsTerminal(a.out); ; {
 		rows, err := live.Next(ctx)
 		if errors.Is(err, context.Canceled) {
 			return nil
@@ -31,19 +34,13 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 			return err
 		}
 		var b bytes.Buffer
-		w := a.rowWriter(&b, q.Text, f.columns)
-		for _, row := range rows {
-			if err := w.row(row); err != nil {
-				return err
-			}
-		}
-		if err := w.end(); err != nil {
+		if err := a.printResult(ctx, &b, rows, q.Text, f); err != nil {
 			return err
 		}
-		if !place && a.flags.output != outputLines {
+		if !inPlace && a.flags.output != outputLines {
 			b.WriteByte('\n')
 		}
-		if place {
+		if inPlace {
 			if _, err := a.out.Write([]byte("\x1b[H\x1b[J")); err != nil { // home, clear to the end
 				return err
 			}
@@ -52,4 +49,16 @@ func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, 
 			return err
 		}
 	}
+}
+
+// printResult prints one result of a live query. An interrupt does not cut it short.
+func (a *app) printResult(ctx context.Context, out io.Writer, rows []json.RawMessage, query string, f *queryFlags) error {
+	w, release := a.rowWriter(context.WithoutCancel(ctx), out, query, f)
+	defer release()
+	for _, row := range rows {
+		if err := w.row(row); err != nil {
+			return err
+		}
+	}
+	return w.end()
 }

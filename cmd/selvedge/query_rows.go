@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/columns"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/yaml"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 // Forms that only rows have.
@@ -28,8 +28,9 @@ const widest = 60
 
 // printRows prints all rows of a query in the form that was asked for and counts them. Only chosen columns are shown,
 // where any are chosen.
-func (a *app) printRows(ctx context.Context, rows *client.Rows, query string, chosen []string) (n int, err error) {
-	w := a.rowWriter(a.data(), query, chosen)
+func (a *app) printRows(ctx context.Context, rows *client.Rows, query string, f *queryFlags) (n int, err error) {
+	w, release := a.rowWriter(ctx, a.data(), query, f)
+	defer release()
 	for rows.Next(ctx) {
 		n++
 		if err := w.row(rows.Raw()); err != nil {
@@ -45,19 +46,20 @@ func (a *app) printRows(ctx context.Context, rows *client.Rows, query string, ch
 	return n, w.end()
 }
 
-// rowWriter makes what prints the rows of a query in the form that was asked for.
-func (a *app) rowWriter(out io.Writer, query string, chosen []string) rowWriter {
+// rowWriter makes what prints the rows of a query in the form that was asked for. The caller must call release.
+func (a *app) rowWriter(ctx context.Context, out io.Writer, query string, f *queryFlags) (w rowWriter, release func()) {
 	switch a.flags.output {
-	case outputJSON:
-		return &documentRows{&lineWriter{w: out, before: "[\n", between: ",\n", last: "\n]\n"}}
-	case outputLines:
-		return &documentRows{&lineWriter{w: out, after: "\n"}}
+	case outputJSON, outputLines:
+		w = newLineWriter(out, a.flags.output == outputJSON)
 	case outputYAML:
-		return &yamlRows{out: out}
+		w = &yamlRows{out: out}
 	case outputCSV:
-		return &columnRows{out: &csvCells{csv.NewWriter(out)}, note: a.err, wished: columns.Of(query), chosen: chosen}
+		rows := &csvRows{ctx: ctx, out: out, preferred: columns.Of(query), options: rowfile.CSVOptions{Columns: f.columns, EscapeFormulas: f.escapeFormulas}}
+		return rows, rows.release
+	default:
+		w = &columnRows{out: &tableCells{out: out}, note: a.err, wished: columns.Of(query), chosen: f.columns}
 	}
-	return &columnRows{out: &tableCells{out: out}, note: a.err, cut: widest, wished: columns.Of(query), chosen: chosen}
+	return w, func() {}
 }
 
 // rowWriter prints rows in one form.
@@ -66,9 +68,46 @@ type rowWriter interface {
 	end() error
 }
 
-type documentRows struct{ *lineWriter }
+// lineWriter writes documents one a line.
+type lineWriter struct {
+	w                            io.Writer
+	before, between, after, last string
+	started                      bool
+	line                         bytes.Buffer
+}
 
-func (d *documentRows) row(text []byte) error { return d.write(text) }
+// newLineWriter writes JSON Lines, or one JSON array.
+func newLineWriter(w io.Writer, array bool) *lineWriter {
+	if array {
+		return &lineWriter{w: w, before: "[\n", between: ",\n", last: "\n]\n"}
+	}
+	return &lineWriter{w: w, after: "\n"}
+}
+
+func (l *lineWriter) row(document []byte) error {
+	l.line.Reset()
+	if l.started {
+		l.line.WriteString(l.between)
+	} else {
+		l.line.WriteString(l.before)
+	}
+	l.started = true
+	if err := json.Compact(&l.line, document); err != nil {
+		return err
+	}
+	l.line.WriteString(l.after)
+	_, err := l.w.Write(l.line.Bytes())
+	return err
+}
+
+func (l *lineWriter) end() error {
+	text := l.last
+	if !l.started {
+		text = l.before + l.last
+	}
+	_, err := io.WriteString(l.w, text)
+	return err
+}
 
 type yamlRows struct {
 	out  io.Writer
@@ -94,9 +133,8 @@ func (y *yamlRows) end() error {
 // columnRows prints rows as columns: the members of objects, or one column for anything else. The columns are those of
 // the first rows.
 type columnRows struct {
-	out     cells
+	out     *tableCells
 	note    io.Writer
-	cut     int
 	held    []map[string]json.RawMessage
 	columns []string
 	wished  []string // their order, as far as there are such
@@ -105,13 +143,6 @@ type columnRows struct {
 	missed  map[string]bool
 	begun   bool
 	any     bool
-}
-
-// cells takes a table cell by cell.
-type cells interface {
-	head(columns []string) error
-	line(cells []string) error
-	end() error
 }
 
 const valueColumn = "value"
@@ -162,9 +193,7 @@ func (c *columnRows) begin() error {
 func (c *columnRows) put(members map[string]json.RawMessage) error {
 	line := make([]string, len(c.columns))
 	for i, name := range c.columns {
-		if line[i] = cell(members[name]); c.cut > 0 {
-			line[i] = short(oneLine(line[i]), c.cut)
-		}
+		line[i] = short(oneLine(cell(members[name])), widest)
 	}
 	return c.out.line(line)
 }
@@ -222,15 +251,6 @@ func cell(v json.RawMessage) string {
 		return ""
 	}
 	return string(v)
-}
-
-type csvCells struct{ w *csv.Writer }
-
-func (c *csvCells) head(columns []string) error { return c.w.Write(columns) }
-func (c *csvCells) line(cells []string) error   { return c.w.Write(cells) }
-func (c *csvCells) end() error {
-	c.w.Flush()
-	return c.w.Error()
 }
 
 // tableCells prints a table once the first rows are known; later rows follow in tables of their own.

@@ -16,22 +16,30 @@ import (
 )
 
 func (a *app) roleCommand() *cobra.Command {
-	c := holding("role", "List, make and remove roles, which say who may do what in a fabric",
+	c := holding("role", "List, create and remove roles, which are sets of rights in a fabric",
 		"  selvedge role set clerk --read customers --write orders\n  selvedge user roles ana clerk\n  selvedge role list",
 		a.roleSetCommand(), a.roleGetCommand(), a.roleListCommand(), a.roleRemoveCommand())
-	c.Long = "List, make and remove roles, which say who may do what in a fabric. Every fabric has the roles read, write and admin.\n" +
+	c.Long = "List, create and remove roles, which are sets of rights in a fabric. Every fabric has the roles read, write and admin.\n" +
 		"selvedge user roles and selvedge key roles give them to users and API keys."
 	return c
 }
 
-// roleWish is a role as flags say it.
-type roleWish struct{ read, write, hide, rows []string }
+// roleFlags describe a role.
+type roleFlags struct{ read, write, hide, rows, publish, subscribe []string }
 
-func (w *roleWish) given() bool { return len(w.read)+len(w.write)+len(w.hide)+len(w.rows) > 0 }
+func (w *roleFlags) given() bool {
+	return len(w.read)+len(w.write)+len(w.hide)+len(w.rows)+len(w.publish)+len(w.subscribe) > 0
+}
 
-// role makes the role. Whoever may write a collection may read it.
-func (w *roleWish) role() (client.Role, error) {
-	r := client.Role{Collections: map[string][]string{}, Fields: map[string]client.RoleFields{}, Rows: map[string]string{}}
+// role builds the role. The right to write a collection includes reading it.
+func (w *roleFlags) role() (client.Role, error) {
+	r := client.Role{Collections: map[string][]string{}, Fields: map[string]client.RoleFields{}, Rows: map[string]string{}, Topics: map[string][]string{}}
+	for _, pattern := range w.publish {
+		r.Topics[pattern] = append(r.Topics[pattern], "publish")
+	}
+	for _, pattern := range w.subscribe {
+		r.Topics[pattern] = append(r.Topics[pattern], "subscribe")
+	}
 	for _, name := range w.read {
 		r.Collections[name] = []string{"read"}
 	}
@@ -56,11 +64,11 @@ func (w *roleWish) role() (client.Role, error) {
 }
 
 func (a *app) roleSetCommand() *cobra.Command {
-	var w roleWish
+	var w roleFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "set ROLE [RULES]",
-		Short: "Make or replace a role",
-		Long: "Make or replace a role. Flags say the usual; RULES say everything, as a JSON object, @FILE or on the standard input.\n" +
+		Short: "Create or replace a role",
+		Long: "Create or replace a role. Flags cover the common rules; RULES can express all of them, as a JSON object, @FILE or on the standard input.\n" +
 			"Conditions are over the document d and attributes of the caller: @user is the user's name.",
 		Example: "  selvedge role set clerk --read customers --hide customers.password --write orders --rows 'orders=d.owner == @user'\n" +
 			"  selvedge role set reporter '{\"fabric\": [\"read\"], \"operations\": {\"deny\": [\"exportCollection\"]}}'",
@@ -87,18 +95,20 @@ func (a *app) roleSetCommand() *cobra.Command {
 				return err
 			}
 			r.Name = args[0]
-			made, err := c.SetRole(cmd.Context(), r)
+			result, err := c.SetRole(cmd.Context(), r)
 			if err != nil {
 				return fmt.Errorf("role %s: %w", args[0], err)
 			}
-			a.printWarnings(made)
-			return a.print(made, func(w io.Writer) { fmt.Fprintf(w, "role %s is set\n", made.Name) })
+			a.printWarnings(result)
+			return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "role %s is set\n", result.Name) })
 		},
 	})
 	c.Flags().StringSliceVar(&w.read, "read", nil, "collections that may be read, with commas; '*' for all others")
 	c.Flags().StringSliceVar(&w.write, "write", nil, "collections that may be read and written")
 	c.Flags().StringSliceVar(&w.hide, "hide", nil, "fields that are not shown, as COLLECTION.FIELD")
 	c.Flags().StringArrayVar(&w.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION")
+	c.Flags().StringArrayVar(&w.publish, "publish", nil, "MQTT topics that may be published, as a pattern such as vehicles/@device/#")
+	c.Flags().StringArrayVar(&w.subscribe, "subscribe", nil, "MQTT topics that may be subscribed to, as a pattern")
 	return c
 }
 
@@ -181,7 +191,7 @@ func (a *app) roleListCommand() *cobra.Command {
 func (a *app) roleRemoveCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "remove ROLE",
-		Short:   "Remove a role that nobody has",
+		Short:   "Remove a role that is not assigned",
 		Example: "  selvedge role remove clerk",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -197,37 +207,37 @@ func (a *app) roleRemoveCommand() *cobra.Command {
 	})
 }
 
-// rolesOf are the calls about the roles of users, or of API keys.
-type rolesOf struct {
-	get, free func(*client.Client, context.Context, string) (client.HeldRoles, error)
-	set       func(*client.Client, context.Context, string, ...string) (client.HeldRoles, error)
-	describe  func(*client.Client, context.Context, string, map[string]any) error
+// roleCalls holds the client calls for the roles of users or of API keys.
+type roleCalls struct {
+	get, unrestrict func(*client.Client, context.Context, string) (client.HeldRoles, error)
+	set             func(*client.Client, context.Context, string, ...string) (client.HeldRoles, error)
+	setAttributes   func(*client.Client, context.Context, string, map[string]any) error
 }
 
 func (a *app) userRolesCommand() *cobra.Command {
-	return a.rolesCommand("user", "USER", "a user", "ana", rolesOf{(*client.Client).UserRoles, (*client.Client).FreeUser, (*client.Client).SetUserRoles, (*client.Client).SetUserAttributes})
+	return a.rolesCommand("user", "USER", "a user", "ana", roleCalls{(*client.Client).UserRoles, (*client.Client).FreeUser, (*client.Client).SetUserRoles, (*client.Client).SetUserAttributes})
 }
 
 func (a *app) keyRolesCommand() *cobra.Command {
-	return a.rolesCommand("key", "KEYID", "an API key", "deploy", rolesOf{(*client.Client).KeyRoles, (*client.Client).FreeKey, (*client.Client).SetKeyRoles, (*client.Client).SetKeyAttributes})
+	return a.rolesCommand("key", "KEYID", "an API key", "deploy", roleCalls{(*client.Client).KeyRoles, (*client.Client).FreeKey, (*client.Client).SetKeyRoles, (*client.Client).SetKeyAttributes})
 }
 
-func (a *app) rolesCommand(above, argument, who, example string, of rolesOf) *cobra.Command {
+func (a *app) rolesCommand(parent, argument, who, example string, calls roleCalls) *cobra.Command {
 	var none, unlimited bool
 	var attributes attributeFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "roles " + argument + " [ROLE...]",
 		Short: "Show or set the roles of " + who + " in the fabric",
-		Long: "Show the roles of " + who + " in the fabric, or set exactly those that are named. From the first ones on only roles count, in\n" +
-			"all fabrics; --unlimited takes all roles away and gives all rights back. --attribute sets what conditions of roles ask for:\n" +
-			"region=eu is what @region stands for. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
-		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", above, example),
+		Long: "Show the roles of " + who + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant rights, in\n" +
+			"all fabrics; --unlimited takes all roles away and gives all rights back. --attribute sets a value for the conditions of roles:\n" +
+			"with region=eu, @region is 'eu'. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
+		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", parent, example),
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if none && unlimited || (none || unlimited) && len(args) > 1 {
 				return usagef("want either roles, --none or --unlimited")
 			}
-			described, err := attributes.read()
+			values, err := attributes.read()
 			if err != nil {
 				return err
 			}
@@ -235,38 +245,38 @@ func (a *app) rolesCommand(above, argument, who, example string, of rolesOf) *co
 			if err != nil {
 				return err
 			}
-			if len(described) > 0 { // first, so that the conditions of the roles hold from the beginning
-				if err := of.describe(c, cmd.Context(), args[0], described); err != nil {
+			if len(values) > 0 { // first, so that the conditions of the roles hold from the beginning
+				if err := calls.setAttributes(c, cmd.Context(), args[0], values); err != nil {
 					return fmt.Errorf("attributes of %s: %w", args[0], err)
 				}
 			}
-			var has client.HeldRoles
+			var held client.HeldRoles
 			switch {
 			case unlimited:
-				has, err = of.free(c, cmd.Context(), args[0])
+				held, err = calls.unrestrict(c, cmd.Context(), args[0])
 			case none || len(args) > 1:
-				has, err = of.set(c, cmd.Context(), args[0], args[1:]...)
+				held, err = calls.set(c, cmd.Context(), args[0], args[1:]...)
 			default:
-				has, err = of.get(c, cmd.Context(), args[0])
+				held, err = calls.get(c, cmd.Context(), args[0])
 			}
 			if err != nil {
 				return fmt.Errorf("roles of %s: %w", args[0], err)
 			}
-			return a.print(map[string]any{"roles": has.Roles, "unlimited": has.Unlimited}, func(w io.Writer) {
+			return a.print(map[string]any{"roles": held.Roles, "unlimited": held.Unlimited}, func(w io.Writer) {
 				switch {
-				case has.Unlimited:
+				case held.Unlimited:
 					fmt.Fprintf(w, "%s has no roles in any fabric, which leaves all rights\n", args[0])
-				case len(has.Roles) == 0:
+				case len(held.Roles) == 0:
 					fmt.Fprintf(w, "%s has no roles in %s\n", args[0], a.flags.fabric)
 				default:
-					fmt.Fprintln(w, strings.Join(has.Roles, "\n"))
+					fmt.Fprintln(w, strings.Join(held.Roles, "\n"))
 				}
 			})
 		},
 	})
 	attributes.bind(c, "region=eu; others stay")
-	c.Flags().BoolVar(&none, "none", false, "take the roles of this fabric away")
-	c.Flags().BoolVar(&unlimited, "unlimited", false, "take all roles of all fabrics away and give all rights back")
+	c.Flags().BoolVar(&none, "none", false, "remove the roles in this fabric")
+	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics, which restores all rights")
 	return c
 }
 
@@ -275,9 +285,9 @@ func (a *app) ticketCommand() *cobra.Command {
 	var attributes attributeFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "ticket",
-		Short: "Make a token for browsers and devices that allows little and ends soon",
-		Long: "Make a bearer token that allows part of what you may do in the fabric, and ends by itself. It goes into the header\n" +
-			"Authorization: bearer TOKEN, or as ?ticket=TOKEN into the address of a change feed.",
+		Short: "Issue a short-lived, restricted token for browsers and devices",
+		Long: "Create an expiring bearer token with a subset of your rights in the fabric. It goes into the header\n" +
+			"Authorization: bearer TOKEN, or as ?ticket=TOKEN into the address of a change feed. For MQTT it is the password.",
 		Example: "  selvedge ticket --role read\n  selvedge ticket --role write --attribute user=u17 --life 1h > ticket.txt",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -292,18 +302,18 @@ func (a *app) ticketCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			made, err := c.Ticket(cmd.Context(), r)
+			result, err := c.Ticket(cmd.Context(), r)
 			if err != nil {
 				return fmt.Errorf("ticket: %w", err)
 			}
-			return a.print(made, func(w io.Writer) {
-				fmt.Fprintln(w, made.Token)
-				fmt.Fprintf(a.err, "the ticket is good until %s\n", time.Unix(made.Expires, 0).Format(time.RFC3339))
+			return a.print(result, func(w io.Writer) {
+				fmt.Fprintln(w, result.Token)
+				fmt.Fprintf(a.err, "the ticket is good until %s\n", time.Unix(result.Expires, 0).Format(time.RFC3339))
 			})
 		},
 	})
 	c.Flags().StringSliceVar(&r.Roles, "role", nil, "roles of the fabric that the ticket has (default: all that you may do there)")
 	attributes.bind(c, "user=u17")
-	c.Flags().DurationVar(&r.Life, "life", 15*time.Minute, "how long it is good, at most 24h")
+	c.Flags().DurationVar(&r.Life, "life", 15*time.Minute, "lifetime, at most 24h")
 	return c
 }

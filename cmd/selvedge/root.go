@@ -35,6 +35,7 @@ type app struct {
 	out, err    io.Writer
 	screen      *screen // before out where that is a terminal, else nil
 	environment []string
+	args        []string
 	flags       globalFlags
 	cmd         *cobra.Command // the one that runs, nil before
 	url         string         // of the location that was asked first
@@ -59,6 +60,10 @@ func newApp(in io.Reader, out, errOut io.Writer, environment []string) *app {
 // run does what the arguments say and gives the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
+	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		a.addCompletions(root) // only the tab key needs them, and they take a third of the time to build the commands
+	}
+	a.args = args
 	root.SetArgs(args)
 	root.SetIn(a.in)
 	root.SetOut(a.out)
@@ -111,7 +116,6 @@ func (a *app) root() *cobra.Command {
 			a.withOutput(c)
 		}
 	}
-	a.addCompletions(root)
 	return root
 }
 
@@ -135,6 +139,9 @@ func holding(use, short, example string, below ...*cobra.Command) *cobra.Command
 // begin stands before every command.
 func (a *app) begin(cmd *cobra.Command, _ []string) error {
 	a.cmd = cmd
+	if err := checkArgumentEncoding(cmd, a.args); err != nil {
+		return err
+	}
 	return checkOutput(a.flags.output, formsOf(cmd))
 }
 

@@ -15,7 +15,7 @@ func (a *app) sealCommand() *cobra.Command {
 		Use:   "seal COLLECTION/KEY [FIELD]",
 		Short: "Close an auction: a field that only increases takes no more changes",
 		Long: "Close a field that only increases (collection create --increasing). What was written before the seal counts, at any\n" +
-			"location. The result is provisional until no such write can arrive any more: --wait waits for that. FIELD may be left out\n" +
+			"location. The result is provisional until every such write has arrived: --wait waits for that. FIELD may be left out\n" +
 			"when the collection has one such field.",
 		Example: "  selvedge seal lots/vase highest\n  selvedge seal lots/vase --wait\n  selvedge seal lots/vase --show",
 		Args:    cobra.RangeArgs(1, 2),
@@ -44,7 +44,7 @@ func (a *app) sealCommand() *cobra.Command {
 		},
 	})
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the result is final")
-	c.Flags().BoolVar(&show, "show", false, "only show how far the field is")
+	c.Flags().BoolVar(&show, "show", false, "only show the state of the field")
 	return c
 }
 

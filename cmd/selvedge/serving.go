@@ -18,8 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
-	"github.com/selvedge-db/selvedge/node/repeats"
+	"github.com/selvedge-db/selvedge/node/logdedup"
 )
 
 // closeWithin is how long a planet may take to end after a signal; the
@@ -69,6 +70,7 @@ func (a *app) devCommand() *cobra.Command {
 			if misnamed != "" {
 				fmt.Fprintln(a.err, "warning:", misnamed)
 			}
+			node.LimitHeap(env.ContainerMemory(), cfg.Logger)
 			return a.dev(cmd.Context(), cfg, o.demo)
 		},
 	}
@@ -129,9 +131,9 @@ func checkLog(l node.LogConfig) error {
 func newLogger(w io.Writer, l node.LogConfig) *slog.Logger {
 	options := &slog.HandlerOptions{Level: l.SlogLevel()}
 	if l.Format == "json" {
-		return slog.New(repeats.New(slog.NewJSONHandler(w, options)))
+		return slog.New(logdedup.New(slog.NewJSONHandler(w, options)))
 	}
-	return slog.New(repeats.New(slog.NewTextHandler(w, options)))
+	return slog.New(logdedup.New(slog.NewTextHandler(w, options)))
 }
 
 func (a *app) serveCommand() *cobra.Command {
@@ -151,11 +153,13 @@ func (a *app) serveCommand() *cobra.Command {
 			if err != nil {
 				return usagef("configuration: %w", err)
 			}
-			cfg, err := node.LoadConfig(text, a.environment)
+			container := env.ContainerMemory()
+			cfg, err := node.LoadConfigWithin(container, text, a.environment)
 			if err != nil {
 				return usagef("%s: %w", file, err)
 			}
 			cfg.Logger, cfg.FunctionCommand = newLogger(a.err, cfg.Log), a.functions
+			node.LimitHeap(container, cfg.Logger)
 			return a.serve(cmd.Context(), cfg)
 		},
 	}

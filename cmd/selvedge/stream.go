@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
 func (a *app) streamCommand() *cobra.Command {
@@ -27,7 +28,7 @@ func (a *app) streamListCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "list [STREAM]",
 		Short:   "List the streams of a fabric, or the subscriptions of a stream",
-		Long:    "List the streams of a fabric. With the name of a stream, list its subscriptions: those of this location and the\nglobal ones, how many messages each has not acknowledged, and how many were removed before it had.",
+		Long:    "List the streams of a fabric. With the name of a stream, list its subscriptions: those of this location and the\nglobal ones, how many messages each has not acknowledged, and how many expired unacknowledged.",
 		Example: "  selvedge stream list\n  selvedge stream list arrivals",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,15 +46,15 @@ func (a *app) streamListCommand() *cobra.Command {
 			return a.print(list, func(w io.Writer) {
 				t := &table{head: []string{"STREAM", "AT", "RETENTION", "COMPACT"}}
 				for _, s := range list {
-					at := "all locations"
+					where := "all locations"
 					if s.Local {
-						at = "this location"
+						where = "this location"
 					}
 					compact := "no"
 					if s.Compact {
 						compact = "yes"
 					}
-					t.add(s.Name, at, s.Retention, compact)
+					t.add(s.Name, where, s.Retention, compact)
 				}
 				t.print(w)
 			})
@@ -62,29 +63,33 @@ func (a *app) streamListCommand() *cobra.Command {
 }
 
 func (a *app) listSubscriptions(ctx context.Context, s client.Stream) error {
-	list, err := s.Subscriptions(ctx)
+	list, more, err := s.ListSubscriptions(ctx)
 	if err != nil {
 		return fmt.Errorf("stream %s: %w", s.Name, err)
 	}
 	return a.print(list, func(w io.Writer) {
 		t := &table{head: []string{"SUBSCRIPTION", "SCOPE", "TYPE", "CONSUMERS", "BACKLOG", "SKIPPED", "HANDLED AT"}}
-		for _, one := range list {
-			t.add(one.Name, cmp.Or(one.Scope, "local"), one.Type, strconv.Itoa(one.Consumers), strconv.FormatInt(one.Backlog, 10), strconv.FormatInt(one.Skipped, 10), handledAt(&one))
+		for _, item := range list {
+			t.add(item.Name, cmp.Or(item.Scope, "local"), item.Type, strconv.Itoa(item.Consumers), strconv.FormatInt(item.Backlog, 10), strconv.FormatInt(item.Skipped, 10), ownersText(&item))
 		}
 		t.print(w)
+		if more > 0 {
+			_, _ = fmt.Fprintf(w, "MQTT sessions that are not listed: %d\n", more)
+		}
 	})
 }
 
-// handledAt names the locations that handle a global subscription, and those that keep messages waiting.
-func handledAt(s *client.SubscriptionInfo) string {
+// ownersText names the locations that handle a global subscription, with the
+// reason if messages are waiting there.
+func ownersText(s *client.SubscriptionInfo) string {
 	var out []string
-	for _, one := range s.Slices {
-		at := one.Home
-		if one.Waits != "" {
-			at += " (waits: " + one.Waits + ")"
+	for _, item := range s.Slices {
+		where := item.Home
+		if item.Waits != "" {
+			where += " (waits: " + item.Waits + ")"
 		}
-		if !slices.Contains(out, at) {
-			out = append(out, at)
+		if !slices.Contains(out, where) {
+			out = append(out, where)
 		}
 	}
 	return strings.Join(out, ", ")
@@ -110,8 +115,8 @@ func (a *app) streamCreateCommand() *cobra.Command {
 		},
 	})
 	c.Flags().BoolVar(&d.Local, "local", false, "keep the stream at this location alone")
-	c.Flags().StringVar(&d.Retention, "retention", "", "how long messages are kept, as 12h or 7d; without it 3d")
-	c.Flags().BoolVar(&d.Compact, "compact", false, "keep the last message of each key beyond that")
+	c.Flags().StringVar(&d.Retention, "retention", "", "how long messages are kept, such as 12h or 7d (default: 3d)")
+	c.Flags().BoolVar(&d.Compact, "compact", false, "keep the last message of each key beyond the retention")
 	return c
 }
 
@@ -145,24 +150,24 @@ func (a *app) streamKeepCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("stream %s: %w", args[0], err)
 		}
-		said, done := map[string]any{"stream": args[0]}, args[0]
+		result, message := map[string]any{"stream": args[0]}, args[0]
 		if len(args) == 2 {
-			said["retention"], done = args[1], done+" keeps messages for "+args[1]
+			result["retention"], message = args[1], message+" keeps messages for "+args[1]
 		}
 		if changes {
-			said["compact"], done = compact, done+map[bool]string{true: " keeps the last message of each key", false: " does not keep the last message of each key"}[compact]
+			result["compact"], message = compact, message+map[bool]string{true: " keeps the last message of each key", false: " does not keep the last message of each key"}[compact]
 		}
-		return a.done(said, "%s", done)
+		return a.done(result, "%s", message)
 	}
 	return c
 }
 
 func (a *app) streamDropCommand() *cobra.Command {
-	var sure confirmation
-	return sure.flag(a.withClientFlags(&cobra.Command{
+	var confirm confirmation
+	return confirm.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop STREAM",
 		Short:   "Remove a stream with its messages and subscriptions",
-		Long:    "Remove a stream with its messages and subscriptions. At a terminal it asks first; --yes does without.",
+		Long:    "Remove a stream with its messages and subscriptions. At a terminal it asks first; --yes skips the question.",
 		Example: "  selvedge stream drop inbox --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -170,7 +175,7 @@ func (a *app) streamDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Drop the stream "+args[0]+" with all of its messages?"); err != nil {
+			if err := confirm.ask(cmd.Context(), a, "Drop the stream "+args[0]+" with all of its messages?"); err != nil {
 				return fmt.Errorf("stream %s: %w", args[0], err)
 			}
 			if err := c.Stream(args[0]).Drop(cmd.Context()); err != nil {
@@ -181,8 +186,8 @@ func (a *app) streamDropCommand() *cobra.Command {
 	}))
 }
 
-// linesAtOnce is how many lines of the input share a transaction.
-const linesAtOnce = 1000
+// linesPerTransaction is the number of input lines that are published together.
+const linesPerTransaction = 1000
 
 func (a *app) streamPublishCommand() *cobra.Command {
 	var key string
@@ -203,7 +208,10 @@ func (a *app) streamPublishCommand() *cobra.Command {
 				list := make([]client.StreamMessage, len(lines))
 				for i, line := range lines {
 					if list[i].Key = key; json.Valid([]byte(line)) {
-						list[i].Value = json.RawMessage(line)
+						var err error
+						if list[i].Value, err = textinput.Strict(fmt.Sprintf("message %d", n+i+1), []byte(line)); err != nil {
+							return fmt.Errorf("stream %s, after %d messages: %w", s.Name, n, err)
+						}
 					} else {
 						list[i].Payload = []byte(line)
 					}
@@ -221,7 +229,7 @@ func (a *app) streamPublishCommand() *cobra.Command {
 			if len(args) > 1 {
 				err = publish(args[1:])
 			} else {
-				err = eachLines(cmd.InOrStdin(), publish)
+				err = eachLineBatch(cmd.InOrStdin(), publish)
 			}
 			if err != nil {
 				return err
@@ -233,26 +241,26 @@ func (a *app) streamPublishCommand() *cobra.Command {
 	return c
 }
 
-// eachLines hands over the lines of an input, some at a time.
-func eachLines(from io.Reader, take func([]string) error) error {
-	lines := bufio.NewScanner(from)
+// eachLineBatch passes the lines of an input to handle, in batches.
+func eachLineBatch(from io.Reader, handle func([]string) error) error {
+	lines := bufio.NewScanner(textinput.NewReader(from))
 	lines.Buffer(nil, 4<<20)
-	var some []string
+	var batch []string
 	for lines.Scan() {
 		if lines.Text() == "" {
 			continue
 		}
-		if some = append(some, lines.Text()); len(some) == linesAtOnce {
-			if err := take(some); err != nil {
+		if batch = append(batch, lines.Text()); len(batch) == linesPerTransaction {
+			if err := handle(batch); err != nil {
 				return err
 			}
-			some = some[:0]
+			batch = batch[:0]
 		}
 	}
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("standard input: %w", err)
 	}
-	return take(some)
+	return handle(batch)
 }
 
 func (a *app) streamReadCommand() *cobra.Command {
@@ -279,12 +287,12 @@ func (a *app) streamReadCommand() *cobra.Command {
 			return nil
 		},
 	})
-	c.Flags().StringVar(&after, "after", client.FromLatest, placeWords("begin"))
-	c.Flags().IntVar(&limit, "limit", 0, "end after so many messages; 0 for no end")
+	c.Flags().StringVar(&after, "after", client.FromLatest, positionUsage("begin"))
+	c.Flags().IntVar(&limit, "limit", 0, "stop after this many messages; 0 for no limit")
 	return c
 }
 
-func placeWords(what string) string {
+func positionUsage(what string) string {
 	return "where to " + what + ": earliest, latest, latest-10 for the last ten messages, a time, or the id of a message"
 }
 
@@ -296,7 +304,7 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 		Use:   "subscribe STREAM SUBSCRIPTION",
 		Short: "Create a subscription, which remembers what consumers have handled",
 		Long: "Create a subscription of a stream at this location, or change one that has no consumers. It delivers the messages that come\n" +
-			"after it was created, or those after a place. One that exists stays where it is; `selvedge stream seek` moves it. With --global\n" +
+			"after it was created, or those after a position. An existing one keeps its position; `selvedge stream seek` moves it. With --global\n" +
 			"all locations share the subscription, and each message is handled once.",
 		Example: "  selvedge stream subscribe arrivals mail --type shared --attempts 5\n  selvedge stream subscribe arrivals audit --after earliest\n" +
 			"  selvedge stream subscribe arrivals billing --type shared --global",
@@ -311,7 +319,7 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 			}
 			all, err := c.Stream(args[0]).Subscriptions(cmd.Context())
 			if err == nil {
-				err = c.Stream(args[0]).Subscribe(cmd.Context(), keepUnflagged(d, all, cmd.Flags().Changed), after)
+				err = c.Stream(args[0]).Subscribe(cmd.Context(), mergeUnsetFlags(d, all, cmd.Flags().Changed), after)
 			}
 			if err != nil {
 				return fmt.Errorf("subscription %s of %s: %w", args[1], args[0], err)
@@ -322,26 +330,27 @@ func (a *app) streamSubscribeCommand() *cobra.Command {
 	c.Flags().StringVar(&d.Type, "type", "exclusive", "how consumers share the messages: exclusive, failover, shared or key-shared")
 	c.Flags().IntVar(&d.Attempts, "attempts", 0, "deliveries before a message goes to the dead-letter stream; 0 for any number")
 	c.Flags().BoolVar(&global, "global", false, "share the subscription between all locations")
-	c.Flags().StringVar(&after, "after", "", placeWords("begin a new one"))
+	c.Flags().StringVar(&after, "after", "", positionUsage("begin a new one"))
 	return c
 }
 
-// keepUnflagged completes a declaration from the subscription of its name, if that exists: what no flag has set stays as it is.
-func keepUnflagged(d client.SubscriptionInfo, all []client.SubscriptionInfo, flagged func(name string) bool) client.SubscriptionInfo {
+// mergeUnsetFlags completes a declaration from the existing subscription of that name, if any. Settings without a flag keep
+// their values.
+func mergeUnsetFlags(d client.SubscriptionInfo, all []client.SubscriptionInfo, isSet func(name string) bool) client.SubscriptionInfo {
 	for i := range all {
-		had := &all[i]
-		if had.Name != d.Name {
+		existing := &all[i]
+		if existing.Name != d.Name {
 			continue
 		}
-		d.AckTimeout, d.RetryDelay = had.AckTimeout, had.RetryDelay
-		if !flagged("type") {
-			d.Type = had.Type
+		d.AckTimeout, d.RetryDelay = existing.AckTimeout, existing.RetryDelay
+		if !isSet("type") {
+			d.Type = existing.Type
 		}
-		if !flagged("attempts") {
-			d.Attempts = had.Attempts
+		if !isSet("attempts") {
+			d.Attempts = existing.Attempts
 		}
 		if d.Attempts > 0 {
-			d.DeadLetter = had.DeadLetter
+			d.DeadLetter = existing.DeadLetter
 		}
 	}
 	return d
@@ -353,8 +362,8 @@ func (a *app) streamSeekCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "seek STREAM SUBSCRIPTION",
 		Short: "Move a subscription, to receive messages again or to skip them",
-		Long: "Move a subscription of this location to a place in its stream: back to deliver messages again, or forward to skip them. Its\n" +
-			"consumers are disconnected and can connect again. --dry-run only tells how many messages would be delivered.",
+		Long: "Move a subscription of this location to a position in its stream: back to deliver messages again, or forward to skip them. Its\n" +
+			"consumers are disconnected and can connect again. --dry-run only prints how many messages would be delivered.",
 		Example: "  selvedge stream seek arrivals mail --after 2026-01-31T12:00:00Z --dry-run\n  selvedge stream seek arrivals mail --after earliest",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -369,25 +378,25 @@ func (a *app) streamSeekCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("subscription %s of %s: %w", args[1], args[0], err)
 			}
-			form := "messages to deliver to %s: %d"
+			format := "messages to deliver to %s: %d"
 			if dryRun {
-				form = "messages that would be delivered to %s: %d"
+				format = "messages that would be delivered to %s: %d"
 			}
-			return a.done(map[string]any{"backlog": s.Backlog, "moved": !dryRun}, form, args[1], s.Backlog)
+			return a.done(map[string]any{"backlog": s.Backlog, "moved": !dryRun}, format, args[1], s.Backlog)
 		},
 	})
-	c.Flags().StringVar(&after, "after", "", placeWords("go on"))
+	c.Flags().StringVar(&after, "after", "", positionUsage("go on"))
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing")
 	return c
 }
 
 func (a *app) readStream(ctx context.Context, s client.Stream, after string, limit int) error {
 	for n := 0; limit == 0 || n < limit; {
-		most := 100
+		pageSize := 100
 		if limit > 0 {
-			most = min(most, limit-n)
+			pageSize = min(pageSize, limit-n)
 		}
-		list, next, err := s.Read(ctx, after, most, 30*time.Second)
+		list, next, err := s.Read(ctx, after, pageSize, 30*time.Second)
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -16,7 +16,7 @@ func TestSubscribeKeepsWhatNoFlagSets(t *testing.T) {
 		"type":     {Name: "mail", Type: "exclusive", AckTimeout: 5, RetryDelay: 6, Attempts: 3, DeadLetter: "dead"},
 		"attempts": {Name: "mail", Type: "shared", AckTimeout: 5, RetryDelay: 6},
 	} {
-		got := keepUnflagged(defaults, []client.SubscriptionInfo{stored, {Name: "other", Type: "failover"}}, func(name string) bool { return name == flag })
+		got := mergeUnsetFlags(defaults, []client.SubscriptionInfo{stored, {Name: "other", Type: "failover"}}, func(name string) bool { return name == flag })
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("with --%s: %+v, want %+v", flag, got, want)
 		}

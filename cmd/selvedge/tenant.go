@@ -38,8 +38,8 @@ func (a *app) tenantListCommand() *cobra.Command {
 			}
 			return a.print(list, func(w io.Writer) {
 				t := &table{head: []string{"TENANT", "ACTIVE", "PLAN", "EMAIL", "NAME"}}
-				for _, one := range list {
-					t.add(one.Name, yesNo(one.Active), one.Plan, one.Email, one.DisplayName)
+				for _, tenant := range list {
+					t.add(tenant.Name, yesNo(tenant.Active), tenant.Plan, tenant.Email, tenant.DisplayName)
 				}
 				t.print(w)
 			})
@@ -52,19 +52,19 @@ func (a *app) printTenant(t client.Tenant) error {
 }
 
 func writeTenant(w io.Writer, t client.Tenant) {
-	of := &table{head: []string{"TENANT", t.Name}}
-	of.add("active", yesNo(t.Active))
-	of.add("plan", cmp.Or(t.Plan, "-"))
-	of.add("email", cmp.Or(t.Email, "-"))
-	of.add("name", cmp.Or(t.DisplayName, "-"))
+	rows := &table{head: []string{"TENANT", t.Name}}
+	rows.add("active", yesNo(t.Active))
+	rows.add("plan", cmp.Or(t.Plan, "-"))
+	rows.add("email", cmp.Or(t.Email, "-"))
+	rows.add("name", cmp.Or(t.DisplayName, "-"))
 	if t.CreatedAt != 0 {
-		of.add("created", time.UnixMilli(t.CreatedAt).UTC().Format(time.RFC3339))
+		rows.add("created", time.UnixMilli(t.CreatedAt).UTC().Format(time.RFC3339))
 	}
-	of.print(w)
+	rows.print(w)
 }
 
 func (a *app) tenantShowCommand() *cobra.Command {
-	return showing(a, "tenant", (*client.Client).Tenant, writeTenant, &cobra.Command{
+	return showCommand(a, "tenant", (*client.Client).Tenant, writeTenant, &cobra.Command{
 		Use:     "show TENANT",
 		Short:   "Show a tenant",
 		Example: "  selvedge tenant show acme\n  selvedge tenant show acme --output json",
@@ -76,7 +76,7 @@ func (a *app) tenantCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create TENANT|EMAIL",
 		Short: "Create a tenant with its first user, root",
-		Long: "Make a tenant with the user root, whose password is asked for at a terminal and otherwise read as a line from the standard\n" +
+		Long: "Create a tenant with the user root, whose password is asked for at a terminal and otherwise read as a line from the standard\n" +
 			"input. An e-mail address gives the tenant its name, with _ in the place of @, and is one that its root can sign in with.",
 		Example: "  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant create acme --name 'Acme Ltd' < password.txt",
 		Args:    cobra.ExactArgs(1),
@@ -92,17 +92,17 @@ func (a *app) tenantCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			made, err := c.CreateTenant(cmd.Context(), t, password)
+			created, err := c.CreateTenant(cmd.Context(), t, password)
 			if err != nil {
 				return fmt.Errorf("tenant %s: %w", args[0], err)
 			}
-			return a.print(made, func(w io.Writer) {
-				fmt.Fprintf(w, "tenant %s is created; its user root signs in with the password\n", made.Name)
+			return a.print(created, func(w io.Writer) {
+				fmt.Fprintf(w, "tenant %s is created; its user root signs in with the password\n", created.Name)
 			})
 		},
 	})
 	c.Flags().StringVar(&t.Email, "email", "", "address of its user root")
-	c.Flags().StringVar(&t.DisplayName, "name", "", "name for people")
+	c.Flags().StringVar(&t.DisplayName, "name", "", "display name")
 	c.Flags().StringVar(&t.Plan, "plan", "", "name of its plan")
 	return c
 }
@@ -114,9 +114,9 @@ func (a *app) tenantSetCommand() *cobra.Command {
 	)
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "set TENANT",
-		Short: "Change a tenant: its plan, its name for people, whether it is active",
-		Long: "Change what is given of a tenant. With --active=false all of its credentials are refused at every location that hears of\n" +
-			"it, and what it has open ends; its data stays.",
+		Short: "Change a tenant: its plan, display name or active state",
+		Long: "Change the given settings of a tenant. With --active=false all of its credentials are refused at every location that hears of\n" +
+			"it, and its open connections end; its data stays.",
 		Example: "  selvedge tenant set acme --plan free --name 'Acme Ltd'\n  selvedge tenant set acme --active=false\n  selvedge tenant set acme --active",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -142,18 +142,18 @@ func (a *app) tenantSetCommand() *cobra.Command {
 			return a.printTenant(t)
 		},
 	})
-	c.Flags().BoolVar(&active, "active", true, "whether its credentials are good")
-	c.Flags().StringVar(&name, "name", "", "name for people")
+	c.Flags().BoolVar(&active, "active", true, "whether its credentials are accepted")
+	c.Flags().StringVar(&name, "name", "", "display name")
 	c.Flags().StringVar(&plan, "plan", "", "name of its plan")
 	return c
 }
 
 func (a *app) tenantDropCommand() *cobra.Command {
-	var sure confirmation
-	return sure.flag(a.withClientFlags(&cobra.Command{
+	var confirm confirmation
+	return confirm.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop TENANT",
 		Short:   "Drop a tenant with all of its fabrics, users and keys",
-		Long:    "Drop a tenant with all of its fabrics, users and API keys, at every location. There is no way back but a backup.",
+		Long:    "Drop a tenant with all of its fabrics, users and API keys, at every location. Only a backup can restore it.",
 		Example: "  selvedge tenant drop acme --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -161,7 +161,7 @@ func (a *app) tenantDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, fmt.Sprintf("drop tenant %s with all that it has, everywhere?", args[0])); err != nil {
+			if err := confirm.ask(cmd.Context(), a, fmt.Sprintf("drop tenant %s with all that it has, everywhere?", args[0])); err != nil {
 				return err
 			}
 			if err := c.DropTenant(cmd.Context(), args[0]); err != nil {

@@ -25,8 +25,8 @@ func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deploy
 			fmt.Fprintf(w, "%-5s %s\n", l.Level, strings.Join(plain(strings.Split(l.Text, "\n")), "\n    "))
 		}
 		if t.Error == "" {
-			for _, one := range t.Writes {
-				fmt.Fprintf(w, "would %s %s\n", one.Method, bytes.Join(rawTexts(one.Arguments), []byte(" ")))
+			for _, item := range t.Writes {
+				fmt.Fprintf(w, "would %s %s\n", item.Method, bytes.Join(rawTexts(item.Arguments), []byte(" ")))
 			}
 			result, _ := json.Marshal(t.Result) // it was JSON
 			fmt.Fprintf(w, "result %s\n", result)
@@ -40,20 +40,20 @@ func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deploy
 
 func rawTexts(list []json.RawMessage) [][]byte {
 	out := make([][]byte, len(list))
-	for i, one := range list {
-		out[i] = one
+	for i, item := range list {
+		out[i] = item
 	}
 	return out
 }
 
-// tryPipeline prints what a program makes of a message, or of an array of them, and deploys nothing.
-func (a *app) tryPipeline(ctx context.Context, c *client.Client, name, text, given string) error {
-	messages := []json.RawMessage{json.RawMessage(given)}
+// tryPipeline prints a program's output for a message or an array of messages, and deploys nothing.
+func (a *app) tryPipeline(ctx context.Context, c *client.Client, name, text, input string) error {
+	messages := []json.RawMessage{json.RawMessage(input)}
 	if !json.Valid(messages[0]) {
-		return usagef("the message of --try is not JSON: %s", short(given, 60))
+		return usagef("the message of --try is not JSON: %s", short(input, 60))
 	}
-	if strings.HasPrefix(strings.TrimSpace(given), "[") {
-		if err := json.Unmarshal([]byte(given), &messages); err != nil {
+	if strings.HasPrefix(strings.TrimSpace(input), "[") {
+		if err := json.Unmarshal([]byte(input), &messages); err != nil {
 			return usagef("the messages of --try: %w", err)
 		}
 	}

@@ -38,6 +38,6 @@ func (a *app) usageCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringVar(&span, "span", "hour", "hour, day or month")
-	c.Flags().StringVar(&tenant, "of", "", "the tenant, for who runs the planet; else one's own")
+	c.Flags().StringVar(&tenant, "of", "", "tenant to show, for the planet's operator (default: your own)")
 	return c
 }

@@ -15,8 +15,8 @@ func (a *app) verifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify FOLDER",
 		Short: "Check a backup or a data folder for damage",
-		Long: "Check a backup, or the data folder of a location that does not run: read the manifest, the write-ahead log and every\n" +
-			"block of every table, and compare their checksums. It changes nothing, and ends with 1 if a file is damaged or missing.\n" +
+		Long: "Check a backup, or the data folder of a stopped location: read the manifest, the write-ahead log and every\n" +
+			"block of every table, and compare their checksums. It changes nothing, and exits with 1 if a file is damaged or missing.\n" +
 			"An encrypted folder needs its key.",
 		Example: "  selvedge backup ./fra-2026-02-28\n  selvedge verify ./fra-2026-02-28",
 		Args:    cobra.ExactArgs(1),

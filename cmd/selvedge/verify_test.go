@@ -12,7 +12,7 @@ import (
 func TestVerifyNamesTheDamagedFile(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	runWith(t, "", nil, "verify", folder).want(t, exitFailed, "is no backup and no data folder")
+	runWith(t, "", nil, "verify", folder).want(t, exitFailed, "is neither a backup nor a data folder")
 	db, err := pebble.Open(folder, pebble.Options{})
 	if err != nil {
 		t.Fatal(err)

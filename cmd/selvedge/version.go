@@ -13,11 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// version is what git calls the sources: set by the linker (see Makefile) and never changed. It is used where the
-// toolchain did not record a commit. The version number is that of package node.
+// version is the output of git describe. The linker sets it (see Makefile), and it never changes. It is used if the
+// toolchain recorded no commit. The version number is in package node.
 var version string
 
-// versionAnswer is what the version command tells.
+// versionAnswer is the output of the version command.
 type versionAnswer struct {
 	Version  string          `json:"version"`
 	Commit   string          `json:"commit,omitempty"`
@@ -63,8 +63,8 @@ func ownVersion() versionAnswer {
 	return versionAnswer{Version: node.Version, Commit: commitOf(info, version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 }
 
-// commitOf names the sources of a build: by the revision that go build notes in a git checkout, by the module version that
-// go install MODULE@VERSION notes, or by what the linker was given. It is empty where none of them is known.
+// commitOf identifies the sources of a build: by the revision that go build records in a git checkout, by the module
+// version that go install MODULE@VERSION records, or by the linker's value. It is empty if none is known.
 func commitOf(info *debug.BuildInfo, linked string) string {
 	if info == nil {
 		info = &debug.BuildInfo{}

@@ -15,7 +15,7 @@ func (a *app) whyCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "why COLLECTION/KEY",
 		Short: "Show which writes a document comes from, and which lost",
-		Long: "Show which writes the present value of a document comes from, with location and time, and which writes lost to\n" +
+		Long: "Show which writes the current value of a document comes from, with location and time, and which writes lost to\n" +
 			"concurrent ones. --restore writes a lost value again: the field that it wrote, or the whole document.",
 		Example: "  selvedge why places/p1\n  selvedge why places/p1 --output json",
 		Args:    cobra.ExactArgs(1),
@@ -54,6 +54,7 @@ func writeWhy(w io.Writer, why *client.Why) {
 	for _, s := range why.Writes {
 		t.add(short(fieldList(s.Paths), 60), s.Location, s.At)
 	}
+	// The writes of settled fields are older than the history.
 	if len(why.Settled) > 0 {
 		t.add(short(fieldList(why.Settled), 60), "(no longer known)", "")
 	}
@@ -69,6 +70,7 @@ func writeWhy(w io.Writer, why *client.Why) {
 		if field == "" {
 			field = "(document)"
 		}
+		// A conflict has two sides, the write that was kept and the one that lost; sideText shows the value of one.
 		t.add(short(sideText(l.Lost), 40), field, l.Lost.Location, whenText(l.At), "--restore "+l.Restore)
 	}
 	t.print(w)

@@ -1,7 +1,8 @@
 // Package binding declares what functions can use besides their event: the methods that a host answers.
 //
-// The engine makes the objects of JavaScript from these declarations, package api checks arguments against them, and the reference page and the
-// types for TypeScript are written from them.
+// The engine builds its JavaScript objects from these declarations, package api checks
+// arguments against them, and the reference page and the TypeScript types are generated from
+// them.
 package binding
 
 import (
@@ -11,50 +12,52 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Parameter is one of a method.
+// Parameter is a parameter of a method.
 type Parameter struct {
 	Name     string
-	Kind     value.Kind // KindNull for any
+	Kind     value.Kind // KindNull accepts any value
 	Type     string     // in TypeScript
-	Optional bool       // an object, which is empty when it is left out
+	Optional bool       // an object that defaults to empty
 }
 
-// Method is something that a function asks its host for.
+// Method is a host call that functions can make.
 type Method struct {
-	Of, Name string // as in db.get
-	Params   []Parameter
-	Generic  string // type parameters in TypeScript
-	Gives    string // in TypeScript
-	Reads    bool   // it changes nothing
-	Doc      string
-	// Example is an expression, and Result what it gives, as JSON. A test runs them on what the reference page says.
+	Object, Name string // as in db.get
+	Params       []Parameter
+	Generic      string // type parameters in TypeScript
+	Returns      string // the result type in TypeScript
+	Reads        bool   // it changes nothing
+	Doc          string
+	// Example is an expression and Result its value as JSON. A test runs them against the
+	// data on the reference page.
 	Example, Result string
 }
 
-// Object has methods.
+// Object is a group of methods.
 type Object struct{ Name, Type, Doc string }
 
-// Database is the object that functions get as their second argument. The others are members of the third one.
+// Database is the object that functions get as their second argument. The other objects are
+// members of the third.
 const Database = "db"
 
-// Key names the method in questions of functions.
+// Key returns the method's name in host calls.
 func (m *Method) Key() string {
-	if m.Of == Database {
+	if m.Object == Database {
 		return m.Name
 	}
-	return m.Of + "." + m.Name
+	return m.Object + "." + m.Name
 }
 
-// Call is how a function writes it.
-func (m *Method) Call() string { return m.Of + "." + m.Name }
+// Call returns the method's name in JavaScript.
+func (m *Method) Call() string { return m.Object + "." + m.Name }
 
 // Objects lists the objects in the order of the reference.
 func Objects() []Object { return slices.Clone(objects) }
 
-// Methods lists all methods, those of an object one after another.
+// Methods lists all methods, grouped by object.
 func Methods() []Method { return slices.Clone(methods) }
 
-// Find gives the method with a key, nil when there is none.
+// Find returns the method with a key, or nil.
 func Find(key string) *Method {
 	for i := range methods {
 		if m := &methods[i]; m.Key() == key {
@@ -65,7 +68,7 @@ func Find(key string) *Method {
 	return nil
 }
 
-// Signature is a call with its parameters.
+// Signature returns the method's name and parameters.
 func (m *Method) Signature() string {
 	names := make([]string, len(m.Params))
 	for i, p := range m.Params {
@@ -76,14 +79,14 @@ func (m *Method) Signature() string {
 	return m.Call() + "(" + strings.Join(names, ", ") + ")"
 }
 
-// Types declares the objects in TypeScript.
+// Types returns the TypeScript declarations of the objects.
 func Types() string {
 	var b strings.Builder
 	for _, o := range objects {
 		b.WriteString("/** " + o.Doc + " */\nexport interface " + o.Type + " {\n")
 		for i := range methods {
 			m := &methods[i]
-			if m.Of != o.Name {
+			if m.Object != o.Name {
 				continue
 			}
 			params := make([]string, len(m.Params))
@@ -94,7 +97,7 @@ func Types() string {
 				}
 				params[i] = p.Name + mark + ": " + p.Type
 			}
-			b.WriteString("  /** " + m.Doc + " */\n  " + m.Name + m.Generic + "(" + strings.Join(params, ", ") + "): " + m.Gives + "\n")
+			b.WriteString("  /** " + m.Doc + " */\n  " + m.Name + m.Generic + "(" + strings.Join(params, ", ") + "): " + m.Returns + "\n")
 		}
 		b.WriteString("}\n\n")
 	}
@@ -108,7 +111,8 @@ func Types() string {
 	return b.String() + "}\n"
 }
 
-// Script has two arguments in JavaScript: a function that makes the objects, by their names, with what asks the host, and the names of the properties.
+// Script returns the two JavaScript arguments of the engine's prelude.js: a function that builds the
+// objects from the host call, and the names of the properties.
 func Script() string {
 	var b strings.Builder
 	b.WriteString("ask => ({")
@@ -116,7 +120,7 @@ func Script() string {
 		b.WriteString(o.Name + ": {")
 		for i := range methods {
 			m := &methods[i]
-			if m.Of != o.Name {
+			if m.Object != o.Name {
 				continue
 			}
 			var params, names []string

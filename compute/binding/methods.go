@@ -20,54 +20,54 @@ func text(name string) Parameter {
 	return Parameter{Name: name, Kind: value.KindString, Type: "string"}
 }
 
-func options(name, of string) Parameter {
-	return Parameter{Name: name, Kind: value.KindObject, Type: of, Optional: true}
+func options(name, typeName string) Parameter {
+	return Parameter{Name: name, Kind: value.KindObject, Type: typeName, Optional: true}
 }
 
 func anything(name string) Parameter { return Parameter{Name: name, Type: "unknown"} }
 
 var methods = []Method{
-	{Of: Database, Name: "get", Params: []Parameter{collection, key}, Generic: "<T = Record<string, any>>", Gives: "Document<T> | null", Reads: true,
+	{Object: Database, Name: "get", Params: []Parameter{collection, key}, Generic: "<T = Record<string, any>>", Returns: "Document<T> | null", Reads: true,
 		Doc: "Gives a document, or null if there is none.", Example: "db.get('seats', '12a').by", Result: `"ada"`},
-	{Of: Database, Name: "query", Params: []Parameter{text("text"), options("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Gives: "T[]", Reads: true,
+	{Object: Database, Name: "query", Params: []Parameter{text("text"), options("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Returns: "T[]", Reads: true,
 		Doc: "Runs a query in C8QL and gives its rows. The query may write.", Example: "db.query('FOR s IN seats FILTER s.by == @by RETURN s._key', {by: 'ada'})", Result: `["12a"]`},
-	{Of: Database, Name: "insert", Params: []Parameter{collection, document}, Gives: "Written",
+	{Object: Database, Name: "insert", Params: []Parameter{collection, document}, Returns: "Written",
 		Doc: "Inserts a document. It fails if the key exists.", Example: "db.insert('seats', {_key: '12b', by: 'kim'})", Result: `{"_id": "seats/12b", "_key": "12b"}`},
-	{Of: Database, Name: "upsert", Params: []Parameter{collection, document}, Gives: "Written",
+	{Object: Database, Name: "upsert", Params: []Parameter{collection, document}, Returns: "Written",
 		Doc: "Inserts a document, or replaces the one with its key.", Example: "db.upsert('seats', {_key: '12a', by: 'kim'})", Result: `{"_id": "seats/12a", "_key": "12a"}`},
-	{Of: Database, Name: "update", Params: []Parameter{collection, key, {Name: "changes", Kind: value.KindObject, Type: "object"}}, Gives: "Written",
+	{Object: Database, Name: "update", Params: []Parameter{collection, key, {Name: "changes", Kind: value.KindObject, Type: "object"}}, Returns: "Written",
 		Doc: "Merges changes into a document, as `PATCH` does.", Example: "[db.update('seats', '12a', {paid: 30})._key, db.get('seats', '12a').paid]", Result: `["12a", 30]`},
-	{Of: Database, Name: "replace", Params: []Parameter{collection, key, document}, Gives: "Written",
+	{Object: Database, Name: "replace", Params: []Parameter{collection, key, document}, Returns: "Written",
 		Doc: "Replaces a document.", Example: "[db.replace('seats', '12a', {paid: 30})._key, db.get('seats', '12a').by ?? 'nobody']", Result: `["12a", "nobody"]`},
-	{Of: Database, Name: "remove", Params: []Parameter{collection, key}, Gives: "Written",
+	{Object: Database, Name: "remove", Params: []Parameter{collection, key}, Returns: "Written",
 		Doc: "Removes a document. It fails if there is none.", Example: "[db.remove('seats', '12a')._key, db.get('seats', '12a')]", Result: `["12a", null]`},
-	{Of: Database, Name: "publish", Params: []Parameter{text("stream"), anything("value"),
-		options("options", "{ key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }")}, Gives: "void",
+	{Object: Database, Name: "publish", Params: []Parameter{text("stream"), anything("value"),
+		options("options", "{ key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }")}, Returns: "void",
 		Doc: "Publishes a message. Times are in Unix milliseconds; no consumer receives the message before `due`.", Example: "db.publish('payments', {seat: '12a', sum: 30}, {key: 'ada'})", Result: `null`},
-	{Of: Database, Name: "request", Params: []Parameter{text("url"),
-		options("options", "{ method?: string; headers?: Record<string, string>; body?: unknown; reply?: string }")}, Gives: "void",
-		Doc:     "Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer.",
+	{Object: Database, Name: "request", Params: []Parameter{text("url"),
+		options("options", "{ method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }")}, Returns: "void",
+		Doc:     "Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does.",
 		Example: "db.request('https://api.example.org/paid', {body: {seat: '12a'}})", Result: `null`},
 
-	{Of: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Gives: "T | null", Reads: true,
+	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", Reads: true,
 		Doc: "Gives the value of a key, or null if there is none.", Example: "kv.get('sessions', 'ada')", Result: `{"seat": "12a"}`},
-	{Of: "kv", Name: "set", Params: []Parameter{collection, key, anything("value"), options("options", "{ ttl?: number }")}, Gives: "void",
+	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anything("value"), options("options", "{ ttl?: number }")}, Returns: "void",
 		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire.",
 		Example: "[kv.set('sessions', 'kim', 7, {ttl: 3600}), kv.get('sessions', 'kim')]", Result: `[null, 7]`},
-	{Of: "kv", Name: "remove", Params: []Parameter{collection, key}, Gives: "boolean",
+	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
 		Doc: "Removes a key, and tells whether it was there.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
 
-	{Of: "secrets", Name: "get", Params: []Parameter{text("name")}, Gives: "string", Reads: true,
+	{Object: "secrets", Name: "get", Params: []Parameter{text("name")}, Returns: "string", Reads: true,
 		Doc: "Gives the value that a secret has at the moment. Logs show `***` in its place.", Example: "secrets.get('shop-key').length", Result: `12`},
-	{Of: "secrets", Name: "sign", Params: []Parameter{text("name"), text("text")}, Gives: "string", Reads: true,
+	{Object: "secrets", Name: "sign", Params: []Parameter{text("name"), text("text")}, Returns: "string", Reads: true,
 		Doc:     "Gives the HMAC-SHA-256 of a text with a secret as its key, in hexadecimal digits, as many webhooks are signed.",
 		Example: "secrets.sign('shop-key', 'paid').slice(0, 8)", Result: `"08e48bd5"`},
 
-	{Of: "timers", Name: "after", Params: []Parameter{{Name: "milliseconds", Kind: value.KindNumber, Type: "number"}, anything("value")}, Gives: "string",
+	{Object: "timers", Name: "after", Params: []Parameter{{Name: "milliseconds", Kind: value.KindNumber, Type: "number"}, anything("value")}, Returns: "string",
 		Doc: "Calls this function after a time, with a value, and gives the id of the timer.", Example: "timers.after(60_000, {seat: '12a'}).length", Result: `31`},
-	{Of: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anything("value")}, Gives: "string",
+	{Object: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anything("value")}, Returns: "string",
 		Doc: "Calls this function at a time: Unix milliseconds, or a `Date`.", Example: "timers.at(new Date('2026-01-31T12:00:00Z'), 'noon').split('-')[0]", Result: `"01769860800000"`},
-	{Of: "timers", Name: "cancel", Params: []Parameter{text("id")}, Gives: "boolean",
+	{Object: "timers", Name: "cancel", Params: []Parameter{text("id")}, Returns: "boolean",
 		Doc:     "Cancels a timer, and tells whether it was still set at this location. One that fires elsewhere at the same moment still calls the function.",
 		Example: "[timers.cancel(timers.after(1000, null)), timers.cancel('1')]", Result: `[true, false]`},
 }

@@ -2,7 +2,8 @@ package binding
 
 import "slices"
 
-// Property is a member of the third argument that describes the call. The host gives its value when it is asked for the name.
+// Property is a member of the third argument that describes the call. The host supplies its
+// value on demand.
 type Property struct {
 	Name string
 	Type string // in TypeScript

@@ -1,18 +1,19 @@
-// Package function keeps the functions of a fabric: code under a name, with its earlier versions.
+// Package function stores the functions of a fabric: named code and its earlier versions.
 //
 // # Guarantees
 //
-//   - A deployment is one transaction, and reaches the other locations of the fabric as such: wherever a function is seen, its code is.
-//   - What a version is never changes: its id is a hash of all that is deployed. Functions that were deployed at two locations at the
-//     same moment are one of the two everywhere, never a mixture.
-//   - A function has its last 10 versions. Returning to one of them writes the name of the version and nothing else.
+//   - A deployment is one transaction, and reaches the other locations of the fabric as such: wherever a function is visible, so is its code.
+//   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
+//     same moment, all locations end up with one of the two versions, never a mixture.
+//   - A function keeps its last 10 versions. A rollback writes only the id of the version.
 //
 // # Shapes
 //
-// Four kinds of documents in two collections of the system, and a third one for the results of calls, which package api reads and writes:
+// Two system collections hold four kinds of documents. A third collection holds the results of calls, which package api
+// reads and writes:
 //
 //	_functions/NAME              {use: "VERSION SINCE CREATED"}
-//	                             which version is in use, with Function.Since and Created: one text, as fields merge each alone
+//	                             the active version, Function.Since and Created; one string, because fields merge separately
 //	_functions/NAME:VERSION      {deployed, user, ...}      what calls need to know
 //	_functioncode/NAME:VERSION   {source, written, map}     what only a new instance needs; the last two for TypeScript
 //	_functioncode/:NAME          {value, changed, user}     a secret
@@ -31,26 +32,22 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // The collections of functions.
 const (
-	Collection = "_functions"
-	codes      = "_functioncode"
-	Replies    = "_functionreplies" // of calls that may be repeated; they expire
+	Collection     = reserved.Functions
+	codeCollection = reserved.FunctionCode
+	Replies        = reserved.FunctionReplies // stores the results of calls that may be repeated; they expire
 )
-
-// Owns tells whether a collection is one of functions.
-func Owns(collection string) bool {
-	return slices.Contains([]string{Collection, codes, Replies, forQueries, Schedules, Timers}, collection)
-}
 
 // Limits of functions.
 const (
-	SourceBytes = 1 << 20
-	Versions    = 10 // that are kept of a function
-	Most        = 1000
+	SourceBytes  = 1 << 20
+	Versions     = 10 // versions kept per function
+	MaxFunctions = 1000
 )
 
 // Function is a version of a function.
@@ -58,17 +55,18 @@ type Function struct {
 	Name     string
 	Version  string
 	Deployed int64    // Unix milliseconds
-	User     string   // who deployed it
-	Roles    []string // it may do what these allow; nil for everything in the fabric
-	Stream   string   // whose messages it handles; empty for none
-	Attempts int      // how often a message is tried
-	Schedule string   // when messages are published to the stream, as package schedule reads it; empty for a stream that others publish to
-	Hosts    []string // to which it may send requests
-	Secrets  []string // that it may read
+	User     string   // the user that deployed it
+	Roles    []string // the roles it runs with; nil grants the whole fabric
+	Stream   string   // the stream that triggers it, if any
+	Attempts int      // attempts per message
+	Schedule string   // when to publish to Stream, in the syntax of package schedule; may be empty
+	Hosts    []string // hosts it may send requests to
+	Secrets  []string // secrets it may read
 	Public   bool     // it answers requests without credentials
-	Language string   // in which it is written: TypeScript, WebAssembly, or empty for JavaScript
-	// Since is the time, in Unix milliseconds, from which on it handles the messages of the stream. It does not change when another version with
-	// the same stream takes over. Created is when the name was given to a function that was not there. Both are set in the version in use.
+	Language string   // TypeScript, WebAssembly, or empty for JavaScript
+	// Since is the time from which the function handles the stream's messages, in Unix
+	// milliseconds. A new version with the same stream keeps it. Created is when the name was
+	// first deployed. Both are set only on the active version.
 	Since, Created int64
 }
 
@@ -78,14 +76,14 @@ const (
 	WebAssembly = "wasm"
 )
 
-// Code is that of a version.
+// Code is the code of one version.
 type Code struct {
-	Source  string // in JavaScript, or a module in WebAssembly as package api packs it
-	Written string // in Function.Language; empty when that is JavaScript
-	Map     string // where the places of Source are in Written, as package typescript has it
+	Source  string // JavaScript, or a WebAssembly module as packed by package program
+	Written string // the original in Function.Language; empty for JavaScript
+	Map     string // the source map from Source to Written, in the form of package typescript
 }
 
-// Text is the code as it was written.
+// Text returns the code as its author wrote it.
 func (c *Code) Text() string { return cmp.Or(c.Written, c.Source) }
 
 func (c *Code) document() value.Value {
@@ -98,14 +96,14 @@ func (c *Code) document() value.Value {
 
 // Errors.
 var (
-	ErrNotFound = errors.New("function not found")
-	ErrVersion  = errors.New("version not found")
-	ErrFirst    = errors.New("there is no earlier version")
-	ErrFull     = fmt.Errorf("a fabric has at most %d functions", Most)
+	ErrNotFound         = errors.New("function not found")
+	ErrVersion          = errors.New("version not found")
+	ErrNoEarlierVersion = errors.New("there is no earlier version")
+	ErrFull             = fmt.Errorf("a fabric has at most %d functions", MaxFunctions)
 )
 
-// Identify gives the version of a function with this code.
-func (f *Function) Identify(source string) string {
+// VersionID returns the version id, a hash of the code and the settings.
+func (f *Function) VersionID(source string) string {
 	h := sha256.New()
 	for _, part := range append([]string{source, f.User, f.Stream, f.Schedule, fmt.Sprint(f.Attempts, f.Roles == nil)}, f.Roles...) {
 		fmt.Fprintf(h, "%d:%s", len(part), part)
@@ -125,10 +123,15 @@ func (f *Function) Identify(source string) string {
 	return hex.EncodeToString(h.Sum(nil)[:6])
 }
 
-// Key names the function and its version in their collections.
+// Key returns the document key of this version.
 func (f *Function) Key() string { return f.Name + ":" + f.Version }
 
-func texts(list []string) value.Value {
+// FaultOrigin returns the JSON members that identify the function in a fault (the error record of a failed message).
+func (f *Function) FaultOrigin() []value.Member {
+	return []value.Member{{Name: "function", Value: value.String(f.Name)}, {Name: "version", Value: value.String(f.Version)}}
+}
+
+func stringArray(list []string) value.Value {
 	out := make([]value.Value, len(list))
 	for i, text := range list {
 		out[i] = value.String(text)
@@ -139,13 +142,13 @@ func texts(list []string) value.Value {
 func (f *Function) document() value.Value {
 	out := []value.Member{{Name: "deployed", Value: value.Int(f.Deployed)}, {Name: "user", Value: value.String(f.User)}}
 	if f.Roles != nil {
-		out = append(out, value.Member{Name: "roles", Value: texts(f.Roles)})
+		out = append(out, value.Member{Name: "roles", Value: stringArray(f.Roles)})
 	}
 	if len(f.Hosts) > 0 {
-		out = append(out, value.Member{Name: "hosts", Value: texts(f.Hosts)})
+		out = append(out, value.Member{Name: "hosts", Value: stringArray(f.Hosts)})
 	}
 	if len(f.Secrets) > 0 {
-		out = append(out, value.Member{Name: "secrets", Value: texts(f.Secrets)})
+		out = append(out, value.Member{Name: "secrets", Value: stringArray(f.Secrets)})
 	}
 	if f.Public {
 		out = append(out, value.Member{Name: "public", Value: value.Bool(true)})
@@ -187,82 +190,67 @@ func decode(key string, doc value.Value) Function {
 	return f
 }
 
-func one(name string, v value.Value) value.Value {
+func singleField(name string, v value.Value) value.Value {
 	return value.Object(value.Member{Name: name, Value: v})
 }
 
-// use is the document that says which version is in use, after another one, which may be empty.
-func use(now int64, next, before *Function) value.Value {
+// activate returns the head document (_functions/NAME) that makes next the active version. previous may be empty.
+func activate(now int64, next, previous *Function) value.Value {
 	next.Since, next.Created = now, now
-	if before.Created > 0 {
-		next.Created = before.Created
+	if previous.Created > 0 {
+		next.Created = previous.Created
 	}
-	if before.Stream == next.Stream && before.Since > 0 {
-		next.Since = before.Since
+	if previous.Stream == next.Stream && previous.Since > 0 {
+		next.Since = previous.Since
 	}
-	return one("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
+	return singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
 }
 
-// Deploy stores a version, which Identify has named, and uses it.
-func Deploy(ctx context.Context, in *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
-	for _, name := range []string{Collection, codes, Replies} {
-		if err := provide(ctx, in, name); err != nil {
+// Deploy stores a version, whose id comes from Identify, and activates it.
+func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
+	for _, name := range []string{Collection, codeCollection, Replies} {
+		if err := reserved.Ensure(ctx, fab, name); err != nil {
 			return nil, err
 		}
 	}
-	all, err := All(in)
+	all, err := All(fab)
 	if err != nil {
 		return nil, err
 	}
-	if len(all) >= Most && !slices.ContainsFunc(all, func(had Function) bool { return had.Name == f.Name }) {
+	if len(all) >= MaxFunctions && !slices.ContainsFunc(all, func(existing Function) bool { return existing.Name == f.Name }) {
 		return nil, ErrFull
 	}
-	had, err := History(in, f.Name)
+	existing, err := History(fab, f.Name)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
-	if len(had) > 0 { // also when the clock stands still or went back: the last deployment is the newest version
-		f.Deployed = max(f.Deployed, had[0].Deployed+1)
+	if len(existing) > 0 { // the last deployment must sort newest even if the clock went back
+		f.Deployed = max(f.Deployed, existing[0].Deployed+1)
 	}
-	before, err := Find(ctx, in, f.Name)
+	previous, err := Find(ctx, fab, f.Name)
 	if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrVersion) {
 		return nil, err
 	}
 	t := fabric.Transaction{Writes: []fabric.Write{
-		fabric.NewWrite(fabric.Upsert, codes, f.Key(), code.document()),
+		fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
 		fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-		fabric.NewWrite(fabric.Upsert, Collection, f.Name, use(f.Deployed, f, &before)),
+		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(f.Deployed, f, &previous)),
 	}}
-	had = slices.DeleteFunc(had, func(old Function) bool { return old.Version == f.Version })
-	for _, old := range had[min(len(had), Versions-1):] {
+	existing = slices.DeleteFunc(existing, func(old Function) bool { return old.Version == f.Version })
+	for _, old := range existing[min(len(existing), Versions-1):] {
 		t.Writes = append(t.Writes, remove(&old)...)
 	}
-	receipt, err := in.Commit(ctx, t)
+	receipt, err := fab.Commit(ctx, t)
 	return receipt.Vector, err
 }
 
-// ProvideReplies creates the collection Replies in a fabric that has had no function yet.
-func ProvideReplies(ctx context.Context, in *fabric.Fabric) error { return provide(ctx, in, Replies) }
-
-// provide makes a collection of this package if it is not there.
-func provide(ctx context.Context, in *fabric.Fabric, name string) error {
-	if _, ok := in.Collection(name); ok {
-		return nil
-	}
-	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", System: true, Expires: name == Replies || name == Timers}
-	if _, err := in.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
-		return err
-	}
-	return nil
-}
-
 func remove(f *Function) []fabric.Write {
-	return []fabric.Write{fabric.NewWrite(fabric.Remove, codes, f.Key(), value.Null()), fabric.NewWrite(fabric.Remove, Collection, f.Key(), value.Null())}
+	return []fabric.Write{fabric.NewWrite(fabric.Remove, codeCollection, f.Key(), value.Null()), fabric.NewWrite(fabric.Remove, Collection, f.Key(), value.Null())}
 }
 
-// read gives the content of a document that only this package writes.
-func read(ctx context.Context, in *fabric.Fabric, collection, key string) (value.Value, bool, error) {
-	doc, found, err := in.Get(ctx, collection, key)
+// read returns a document. A missing collection counts as a missing document.
+func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (value.Value, bool, error) {
+	doc, found, err := fab.Get(ctx, collection, key)
 	if fabric.CodeOf(err) == fabric.CollectionNotFound || err == nil && !found {
 		return value.Null(), false, nil
 	}
@@ -273,25 +261,25 @@ func read(ctx context.Context, in *fabric.Fabric, collection, key string) (value
 	return content, err == nil, err
 }
 
-// Find gives the version of a function that is in use.
-func Find(ctx context.Context, in *fabric.Fabric, name string) (Function, error) {
-	head, found, err := read(ctx, in, Collection, name)
+// Find returns the active version of a function.
+func Find(ctx context.Context, fab *fabric.Fabric, name string) (Function, error) {
+	head, found, err := read(ctx, fab, Collection, name)
 	if err != nil || !found || strings.Contains(name, ":") {
 		return Function{}, cmp.Or(err, ErrNotFound)
 	}
-	use := inUse(head)
-	f, err := Version(ctx, in, name, use.version)
-	f.Since, f.Created = use.since, use.created
+	active := decodeActive(head)
+	f, err := Version(ctx, fab, name, active.version)
+	f.Since, f.Created = active.since, active.created
 	return f, err
 }
 
-// used is what a document says of the version in use.
-type used struct {
+// activeVersion is the decoded head document of a function.
+type activeVersion struct {
 	version        string
 	since, created int64
 }
 
-func inUse(head value.Value) (u used) {
+func decodeActive(head value.Value) (u activeVersion) {
 	v, _ := head.Get("use")
 	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0")
 	u.version = parts[0]
@@ -300,57 +288,57 @@ func inUse(head value.Value) (u used) {
 	return u
 }
 
-// Version gives a version of a function.
-func Version(ctx context.Context, in *fabric.Fabric, name, version string) (Function, error) {
+// Version returns one version of a function.
+func Version(ctx context.Context, fab *fabric.Fabric, name, version string) (Function, error) {
 	key := name + ":" + version
-	doc, found, err := read(ctx, in, Collection, key)
+	doc, found, err := read(ctx, fab, Collection, key)
 	if err != nil || !found {
 		return Function{}, cmp.Or(err, ErrVersion)
 	}
 	return decode(key, doc), nil
 }
 
-// Code gives the code of a version.
-func (f *Function) Code(ctx context.Context, in *fabric.Fabric) (c Code, err error) {
-	doc, found, err := read(ctx, in, codes, f.Key())
+// Code returns the code of a version.
+func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err error) {
+	doc, found, err := read(ctx, fab, codeCollection, f.Key())
 	if err != nil || !found {
 		return c, cmp.Or(err, ErrVersion)
 	}
-	for name, to := range map[string]*string{"source": &c.Source, "written": &c.Written, "map": &c.Map} {
+	for name, target := range map[string]*string{"source": &c.Source, "written": &c.Written, "map": &c.Map} {
 		text, _ := doc.Get(name)
-		*to = text.Str()
+		*target = text.Str()
 	}
 	return c, nil
 }
 
 // scan visits the documents of a collection of this package in the order of their keys.
-func scan(in *fabric.Fabric, collection, after string, visit func(key string, doc value.Value) bool) error {
-	if _, ok := in.Collection(collection); !ok {
+func scan(fab *fabric.Fabric, collection, after string, visit func(key string, doc value.Value) bool) error {
+	if _, ok := fab.Collection(collection); !ok {
 		return nil
 	}
-	v := in.View()
+	v := fab.View()
 	defer func() { _ = v.Close() }()
-	var bad error
+	var decodeErr error
 	err := v.Each(collection, after, false, func(d fabric.Document) bool {
 		content, err := d.Value()
-		if bad = err; err != nil {
+		if decodeErr = err; err != nil {
 			return false
 		}
 		return visit(d.Key, content)
 	})
-	return errors.Join(err, bad)
+	return errors.Join(err, decodeErr)
 }
 
-// All lists the functions by name, each in the version that is in use.
-func All(in *fabric.Fabric) ([]Function, error) {
-	heads, out := map[string]used{}, []Function(nil)
-	err := scan(in, Collection, "", func(key string, doc value.Value) bool {
+// All returns the active version of every function, sorted by name.
+func All(fab *fabric.Fabric) ([]Function, error) {
+	heads, out := map[string]activeVersion{}, []Function(nil)
+	err := scan(fab, Collection, "", func(key string, doc value.Value) bool {
 		name, version, isVersion := strings.Cut(key, ":")
 		if !isVersion {
-			heads[strings.Clone(name)] = inUse(doc)
-		} else if use := heads[name]; use.version == version { // a key sorts before those that go on after it
+			heads[strings.Clone(name)] = decodeActive(doc)
+		} else if active := heads[name]; active.version == version { // the head document sorts before its versions
 			f := decode(strings.Clone(key), doc.Clone())
-			f.Since, f.Created = use.since, use.created
+			f.Since, f.Created = active.since, active.created
 			out = append(out, f)
 		}
 		return true
@@ -360,9 +348,9 @@ func All(in *fabric.Fabric) ([]Function, error) {
 }
 
 // History lists the versions of a function, the newest first.
-func History(in *fabric.Fabric, name string) ([]Function, error) {
+func History(fab *fabric.Fabric, name string) ([]Function, error) {
 	var out []Function
-	err := scan(in, Collection, name+":", func(key string, doc value.Value) bool {
+	err := scan(fab, Collection, name+":", func(key string, doc value.Value) bool {
 		if !strings.HasPrefix(key, name+":") {
 			return false
 		}
@@ -376,28 +364,28 @@ func History(in *fabric.Fabric, name string) ([]Function, error) {
 	return out, err
 }
 
-// Return uses another version again from now on: the one before the present one when none is named.
-func Return(ctx context.Context, in *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
-	before, err := Find(ctx, in, name)
-	if err != nil && !errors.Is(err, ErrVersion) { // another location may have removed the version in use as too old, at the moment of a return to it
-		return before, nil, err
+// RollBack rolls back to a version, or to the previous one if version is empty.
+func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
+	previous, err := Find(ctx, fab, name)
+	if err != nil && !errors.Is(err, ErrVersion) { // another location may have pruned the active version during a concurrent rollback
+		return previous, nil, err
 	}
-	all, err := History(in, name)
+	all, err := History(fab, name)
 	if err != nil {
-		return before, nil, err
+		return previous, nil, err
 	}
 	at := slices.IndexFunc(all, func(f Function) bool { return f.Version == version })
 	if version == "" {
-		at = 1 + slices.IndexFunc(all, func(f Function) bool { return f.Version == before.Version })
+		at = 1 + slices.IndexFunc(all, func(f Function) bool { return f.Version == previous.Version })
 	}
 	if version == "" && at == len(all) {
-		return before, nil, ErrFirst
+		return previous, nil, ErrNoEarlierVersion
 	}
 	if at < 0 || at >= len(all) {
-		return before, nil, ErrVersion
+		return previous, nil, ErrVersion
 	}
 	next := &all[at]
-	receipt, err := in.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Replace, Collection, name, use(now, next, &before))}})
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Replace, Collection, name, activate(now, next, &previous))}})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		err = ErrNotFound // another caller has just dropped it
 	}
@@ -405,8 +393,8 @@ func Return(ctx context.Context, in *fabric.Fabric, name, version string, now in
 }
 
 // Drop removes a function with its versions.
-func Drop(ctx context.Context, in *fabric.Fabric, name string) (clock.Vector, error) {
-	all, err := History(in, name)
+func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, error) {
+	all, err := History(fab, name)
 	if err != nil {
 		return nil, err
 	}
@@ -414,9 +402,9 @@ func Drop(ctx context.Context, in *fabric.Fabric, name string) (clock.Vector, er
 	for i := range all {
 		t.Writes = append(t.Writes, remove(&all[i])...)
 	}
-	receipt, err := in.Commit(ctx, t)
+	receipt, err := fab.Commit(ctx, t)
 	if fabric.CodeOf(err) == fabric.NotFound {
-		err = ErrNotFound // another caller was faster
+		err = ErrNotFound // another caller dropped it first
 	}
 	return receipt.Vector, err
 }

@@ -39,7 +39,7 @@ func TestFailedReadIsNoMissingFunction(t *testing.T) {
 		t.Fatal(err)
 	}
 	f, code := function.Function{Name: "book"}, function.Code{Source: "export default () => 1"}
-	f.Version = f.Identify(code.Source)
+	f.Version = f.VersionID(code.Source)
 	if _, err := function.Deploy(ctx, in, &f, &code); err != nil {
 		t.Fatal(err)
 	}

@@ -8,79 +8,82 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// forQueries has the functions that clients of the AQL family register for queries, by their names in lower case: {name, code, deterministic}.
-const forQueries = "_queryfunctions"
+// queryFunctions holds the user functions that AQL clients register. The key is the lower-case
+// name, and the document is {name, code, deterministic}.
+const queryFunctions = reserved.QueryFunctions
 
 // ForQueries is a function that only queries call.
 type ForQueries struct {
-	Name          string // as in shop::price
-	Code          string // an expression in JavaScript, which is a function
-	Deterministic bool   // as the client says; nothing depends on it
+	Name          string // for example shop::price
+	Code          string // a JavaScript function expression
+	Deterministic bool   // declared by the client; only stored
 }
 
-func forQuery(doc value.Value) (f ForQueries) {
-	for name, to := range map[string]*string{"name": &f.Name, "code": &f.Code} {
+func decodeQueryFunction(doc value.Value) (f ForQueries) {
+	for name, target := range map[string]*string{"name": &f.Name, "code": &f.Code} {
 		v, _ := doc.Get(name)
-		*to = strings.Clone(v.Str())
+		*target = strings.Clone(v.Str())
 	}
 	v, _ := doc.Get("deterministic")
 	f.Deterministic = v.Bool()
 	return f
 }
 
-// FindForQueries gives one by its name, in which case does not count.
-func FindForQueries(ctx context.Context, in *fabric.Fabric, name string) (ForQueries, error) {
-	doc, found, err := read(ctx, in, forQueries, strings.ToLower(name))
+// FindForQueries returns a query function by its case-insensitive name.
+func FindForQueries(ctx context.Context, fab *fabric.Fabric, name string) (ForQueries, error) {
+	doc, found, err := read(ctx, fab, queryFunctions, strings.ToLower(name))
 	if err != nil || !found {
 		return ForQueries{}, cmp.Or(err, ErrNotFound)
 	}
-	return forQuery(doc), nil
+	return decodeQueryFunction(doc), nil
 }
 
-// ListForQueries lists those of a space, or all if that is empty, by name.
-func ListForQueries(in *fabric.Fabric, space string) (out []ForQueries, err error) {
-	err = scan(in, forQueries, "", func(key string, doc value.Value) bool {
-		if within(key, space) {
-			out = append(out, forQuery(doc))
+// ListForQueries returns the query functions of a namespace, or all if namespace is empty, sorted by name.
+func ListForQueries(fab *fabric.Fabric, namespace string) (out []ForQueries, err error) {
+	err = scan(fab, queryFunctions, "", func(key string, doc value.Value) bool {
+		if inNamespace(key, namespace) {
+			out = append(out, decodeQueryFunction(doc))
 		}
 		return true
 	})
 	return out, err
 }
 
-// within tells whether a key belongs to a space.
-func within(key, space string) bool {
-	return space == "" || strings.HasPrefix(key, strings.TrimSuffix(strings.ToLower(space), "::")+"::")
+// inNamespace reports whether a key belongs to a namespace.
+func inNamespace(key, namespace string) bool {
+	return namespace == "" || strings.HasPrefix(key, strings.TrimSuffix(strings.ToLower(namespace), "::")+"::")
 }
 
-// RegisterForQueries stores one. created tells that there was none of this name.
-func RegisterForQueries(ctx context.Context, in *fabric.Fabric, f *ForQueries) (created bool, seen clock.Vector, err error) {
-	if err := provide(ctx, in, forQueries); err != nil {
+// RegisterForQueries stores a query function and reports whether its name is new.
+func RegisterForQueries(ctx context.Context, fab *fabric.Fabric, f *ForQueries) (created bool, seen clock.Vector, err error) {
+	if err := reserved.Ensure(ctx, fab, queryFunctions); err != nil {
 		return false, nil, err
 	}
-	all, err := ListForQueries(in, "")
+	all, err := ListForQueries(fab, "")
 	if err != nil {
 		return false, nil, err
 	}
-	if len(all) >= Most && !slices.ContainsFunc(all, func(had ForQueries) bool { return strings.EqualFold(had.Name, f.Name) }) {
+	if len(all) >= MaxFunctions && !slices.ContainsFunc(all, func(existing ForQueries) bool { return strings.EqualFold(existing.Name, f.Name) }) {
 		return false, nil, ErrFull
 	}
-	receipt, err := in.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, forQueries, strings.ToLower(f.Name), value.Object(
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, queryFunctions, strings.ToLower(f.Name), value.Object(
 		value.Member{Name: "name", Value: value.String(f.Name)}, value.Member{Name: "code", Value: value.String(f.Code)},
 		value.Member{Name: "deterministic", Value: value.Bool(f.Deterministic)}))}})
 	return err == nil && receipt.Results[0].Created, receipt.Vector, err
 }
 
-// DropForQueries removes one, or with group all of a space, and tells how many there were.
-func DropForQueries(ctx context.Context, in *fabric.Fabric, name string, group bool) (int, clock.Vector, error) {
+// DropForQueries removes a query function, or a namespace if group is set, and returns the
+// number removed.
+func DropForQueries(ctx context.Context, fab *fabric.Fabric, name string, group bool) (int, clock.Vector, error) {
 	var t fabric.Transaction
 	key := strings.ToLower(name)
-	err := scan(in, forQueries, "", func(at string, _ value.Value) bool {
-		if at == key && !group || group && within(at, name) {
-			w := fabric.NewWrite(fabric.Remove, forQueries, strings.Clone(at), value.Null())
+	err := scan(fab, queryFunctions, "", func(candidate string, _ value.Value) bool {
+		if candidate == key && !group || group && inNamespace(candidate, name) {
+			w := fabric.NewWrite(fabric.Remove, queryFunctions, strings.Clone(candidate), value.Null())
 			w.IgnoreAbsent = true // another caller may remove it, too
 			t.Writes = append(t.Writes, w)
 		}
@@ -89,6 +92,6 @@ func DropForQueries(ctx context.Context, in *fabric.Fabric, name string, group b
 	if err != nil || len(t.Writes) == 0 {
 		return 0, nil, cmp.Or(err, ErrNotFound)
 	}
-	receipt, err := in.Commit(ctx, t)
+	receipt, err := fab.Commit(ctx, t)
 	return len(t.Writes), receipt.Vector, err
 }

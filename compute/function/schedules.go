@@ -4,30 +4,18 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Schedules has a strong document for each function with a schedule: {fired}, the last of its times that was published. The home of the
-// document does that.
-const Schedules = "_schedules"
+// Schedules holds a strong document {fired} per scheduled function, with the last time that was published. The document's
+// home, the one location that may write it, publishes the messages.
+const Schedules = reserved.Schedules
 
-// MakeSchedules makes the collection if it is not there.
-func MakeSchedules(ctx context.Context, in *fabric.Fabric) error {
-	if _, ok := in.Collection(Schedules); ok {
-		return nil
-	}
-	_, members := fabric.Standing(in)
-	spec := fabric.SlicesSpec(members.Anchor())
-	spec.Name = Schedules
-	if _, err := in.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
-		return err
-	}
-	return nil
-}
-
-// Fired is the last time of a function's schedule that was published, in Unix milliseconds, as far as is known here; 0 for none.
-func Fired(ctx context.Context, in *fabric.Fabric, name string) (int64, error) {
-	doc, found, err := read(ctx, in, Schedules, name)
+// Fired returns the last published time of a function's schedule that is known here, in Unix
+// milliseconds, or 0.
+func Fired(ctx context.Context, fab *fabric.Fabric, name string) (int64, error) {
+	doc, found, err := read(ctx, fab, Schedules, name)
 	if err != nil || !found {
 		return 0, err
 	}
@@ -50,7 +38,7 @@ func fired(doc value.Value) int64 {
 	return n
 }
 
-// Fire is the write that notes such a time.
+// Fire returns the write that records a published time.
 func Fire(name string, at int64) fabric.Write {
-	return fabric.NewWrite(fabric.Upsert, Schedules, name, one("fired", value.Int(at)))
+	return fabric.NewWrite(fabric.Upsert, Schedules, name, singleField("fired", value.Int(at)))
 }

@@ -9,55 +9,57 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Secret is a value that functions may read and nobody sees: Value is empty in lists.
+// Secret is a value that only functions can read. Value is empty in lists.
 type Secret struct {
 	Name, Value string
 	Changed     int64  // Unix milliseconds
-	User        string // who has set it
+	User        string // the user that set it
 }
 
-// MostSecrets is how many a fabric has.
-const MostSecrets = 1000
+// MaxSecrets is the limit per fabric.
+const MaxSecrets = 1000
 
 // Errors of secrets.
 var (
 	ErrNoSecret    = errors.New("secret not found")
-	ErrSecretsFull = fmt.Errorf("a fabric has at most %d secrets", MostSecrets)
+	ErrSecretsFull = fmt.Errorf("a fabric has at most %d secrets", MaxSecrets)
 )
 
-// secretKey is the key of a secret in the collection of codes, which every version hides. No function has an empty name.
+// secretKey returns a secret's key in the code collection, which every release hides from
+// clients. It cannot collide, because no function has an empty name.
 func secretKey(name string) string { return ":" + name }
 
-// SetSecret gives a secret a value.
-func SetSecret(ctx context.Context, in *fabric.Fabric, s *Secret) (clock.Vector, error) {
-	if err := provide(ctx, in, codes); err != nil {
+// SetSecret creates or replaces a secret.
+func SetSecret(ctx context.Context, fab *fabric.Fabric, s *Secret) (clock.Vector, error) {
+	if err := reserved.Ensure(ctx, fab, codeCollection); err != nil {
 		return nil, err
 	}
-	_, found, err := read(ctx, in, codes, secretKey(s.Name))
+	_, found, err := read(ctx, fab, codeCollection, secretKey(s.Name))
 	if err != nil {
 		return nil, err
 	}
 	if !found {
-		all, err := Secrets(in)
+		all, err := Secrets(fab)
 		if err != nil {
 			return nil, err
 		}
-		if len(all) >= MostSecrets {
+		if len(all) >= MaxSecrets {
 			return nil, ErrSecretsFull
 		}
 	}
-	receipt, err := in.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, codes, secretKey(s.Name), value.Object(
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, codeCollection, secretKey(s.Name), value.Object(
 		value.Member{Name: "value", Value: value.String(s.Value)}, value.Member{Name: "changed", Value: value.Int(s.Changed)},
 		value.Member{Name: "user", Value: value.String(s.User)}))}})
 	return receipt.Vector, err
 }
 
-// ReadSecret gives the value of a secret.
-func ReadSecret(ctx context.Context, in *fabric.Fabric, name string) (string, error) {
-	doc, found, err := read(ctx, in, codes, secretKey(name))
+// ReadSecret returns the value of a secret.
+func ReadSecret(ctx context.Context, fab *fabric.Fabric, name string) (string, error) {
+	doc, found, err := read(ctx, fab, codeCollection, secretKey(name))
 	if err != nil || !found {
 		return "", cmp.Or(err, ErrNoSecret)
 	}
@@ -66,10 +68,10 @@ func ReadSecret(ctx context.Context, in *fabric.Fabric, name string) (string, er
 }
 
 // Secrets lists the secrets by name, without their values.
-func Secrets(in *fabric.Fabric) (out []Secret, err error) {
-	err = scan(in, codes, secretKey(""), func(key string, doc value.Value) bool {
-		name, is := strings.CutPrefix(key, secretKey(""))
-		if !is {
+func Secrets(fab *fabric.Fabric) (out []Secret, err error) {
+	err = scan(fab, codeCollection, secretKey(""), func(key string, doc value.Value) bool {
+		name, ok := strings.CutPrefix(key, secretKey(""))
+		if !ok {
 			return false
 		}
 		s := Secret{Name: strings.Clone(name)}
@@ -84,8 +86,8 @@ func Secrets(in *fabric.Fabric) (out []Secret, err error) {
 }
 
 // DropSecret removes a secret.
-func DropSecret(ctx context.Context, in *fabric.Fabric, name string) (clock.Vector, error) {
-	receipt, err := in.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, codes, secretKey(name), value.Null())}})
+func DropSecret(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, error) {
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, codeCollection, secretKey(name), value.Null())}})
 	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound {
 		err = ErrNoSecret
 	}

@@ -7,74 +7,76 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Timers has a document for each time at which a function wants to be called once: {value, expireAt}. Its key is that of the function, with when that
-// was created, the time and random digits, so the first one is the next. The home of the function's document in Schedules removes it and publishes
-// the message in one transaction.
-const Timers = "_timers"
+// Timers holds a document {value, expireAt} per one-shot timer. The key is the function's name and creation time, the due
+// time and random digits, so the next timer sorts first. The home (the only writing location) of the function's document
+// in Schedules removes the timer and publishes its message in one transaction.
+const Timers = reserved.Timers
 
-// timerKept is how long a timer waits for a location that can fire it, in seconds.
-const timerKept = 30 * 24 * 3600
+// timerRetention is how long a timer waits for a location that can fire it, in seconds.
+const timerRetention = 30 * 24 * 3600
 
-// MakeTimers makes the collections that timers need if they are not there.
-func MakeTimers(ctx context.Context, in *fabric.Fabric) error {
-	if err := provide(ctx, in, Timers); err != nil {
+// MakeTimers creates the collections that timers need if they do not exist.
+func MakeTimers(ctx context.Context, fab *fabric.Fabric) error {
+	if err := reserved.Ensure(ctx, fab, Timers); err != nil {
 		return err
 	}
-	return MakeSchedules(ctx, in)
+	return reserved.Ensure(ctx, fab, Schedules)
 }
 
-// Timer is one of a function.
+// Timer is a one-shot timer of a function.
 type Timer struct {
 	ID    string
 	Due   int64 // Unix milliseconds
 	Value value.Value
 }
 
-// TimersOf begins the keys of a function's timers.
+// TimersOf returns the key prefix of a function's timers.
 func TimersOf(name string, created int64) string {
 	return name + ":" + strconv.FormatInt(created, 36) + ":"
 }
 
-// SetTimer is the write that sets a timer, whose ID has the random number. A timer that is overdue is kept from now on.
+// SetTimer assigns t.ID and returns the write that stores the timer. The retention of an
+// overdue timer starts now.
 func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
 	return fabric.NewWrite(fabric.Insert, Timers, TimersOf(f.Name, f.Created)+t.ID,
-		value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerKept)}))
+		value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetention)}))
 }
 
-// IsTimerID reports whether a text begins as the ID of a timer with this due time does.
+// IsTimerID reports whether id can belong to a timer with this due time.
 func IsTimerID(id string, due int64) bool { return strings.HasPrefix(id, fmt.Sprintf("%014d-", due)) }
 
-// DropTimer is the write that removes a timer. It fails if there is none.
-func DropTimer(of, id string) fabric.Write {
-	return fabric.NewWrite(fabric.Remove, Timers, of+id, value.Null())
+// DropTimer returns the write that removes a timer. The write fails if the timer does not exist.
+func DropTimer(prefix, id string) fabric.Write {
+	return fabric.NewWrite(fabric.Remove, Timers, prefix+id, value.Null())
 }
 
-// NextTimers gives the next timers in their order, up to most.
-func NextTimers(v *fabric.View, of string, most int) (out []Timer, err error) {
-	var bad error
-	err = v.Each(Timers, of, false, func(d fabric.Document) bool {
-		id, mine := strings.CutPrefix(d.Key, of)
-		if !mine || len(out) == most {
+// NextTimers returns up to limit timers, earliest first.
+func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err error) {
+	var decodeErr error
+	err = v.Each(Timers, prefix, false, func(d fabric.Document) bool {
+		id, hasPrefix := strings.CutPrefix(d.Key, prefix)
+		if !hasPrefix || len(out) == limit {
 			return false
 		}
 		content, err := d.Value()
-		if bad = err; err != nil {
+		if decodeErr = err; err != nil {
 			return false
 		}
 		t := Timer{ID: strings.Clone(id)}
 		due, _, _ := strings.Cut(id, "-")
-		t.Due, bad = strconv.ParseInt(due, 10, 64)
-		given, _ := content.Get("value")
-		t.Value = given.Clone()
+		t.Due, decodeErr = strconv.ParseInt(due, 10, 64)
+		stored, _ := content.Get("value")
+		t.Value = stored.Clone()
 		out = append(out, t)
-		return bad == nil
+		return decodeErr == nil
 	})
 	if err == nil {
-		err = bad
+		err = decodeErr
 	}
 	return out, err
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Condition says that a field of a document has a value between two others, both included.
+// Condition holds for a document whose field is in a closed range.
 type Condition struct {
 	Path      []string
-	Low, High []byte // as value.AppendKey encodes them; a nil High is no bound
+	Low, High []byte // as value.AppendKey encodes them; a nil High means no bound
 }
 
 func (c *Condition) point() bool { return c.High != nil && bytes.Equal(c.Low, c.High) }
 
-// ConditionsOf is Conditions for a text with its parameters, an object or null. A query that is wrong has none.
+// ConditionsOf is Conditions for a query text and its parameters, an object or null. An invalid query has no conditions.
 func ConditionsOf(text string, bind value.Value) map[string][]Condition {
 	q, err := parse.Query(text, parse.Limits{})
 	if err != nil {
@@ -34,45 +34,45 @@ func ConditionsOf(text string, bind value.Value) map[string][]Condition {
 	return Conditions(checked, parameters)
 }
 
-// Conditions finds out which documents can affect the result of a query. Of the collections in the answer, only those that meet one
-// of the conditions can; of all others, every document can. The query may read collections that its text does not name.
+// Conditions returns which documents can affect the result of a query. For a collection in the map, only documents that
+// meet one of its conditions can. For any other collection every document can, even if the query text does not name it.
 //
-// A condition comes from the FILTER operations behind a loop over a collection: documents that do not pass them are never looked at.
+// Conditions come from the FILTER operations after a loop over a collection.
 func Conditions(q *check.Checked, bind map[string]value.Value) map[string][]Condition {
-	s := search{bind: bind, found: map[string][]Condition{}, loops: map[string]int{}, named: map[string]int{}}
+	s := search{bind: bind, found: map[string][]Condition{}, loops: map[string]int{}, mentions: map[string]int{}}
 	s.block(q.Query.Body)
-	if s.lost || len(q.Query.With) > 0 {
+	if s.unsupported || len(q.Query.With) > 0 {
 		return nil
 	}
 	for name := range s.found {
-		if s.loops[name] != s.named[name] {
+		if s.loops[name] != s.mentions[name] {
 			delete(s.found, name)
 		}
 	}
 	return s.found
 }
 
-// mostConditions is how many conditions one loop may have; a longer list is taken for every document.
-const mostConditions = 1000
+// maxConditions limits the conditions of one loop. A loop with more matches every document.
+const maxConditions = 1000
 
 type search struct {
-	bind  map[string]value.Value
-	found map[string][]Condition
-	loops map[string]int // over a collection, with conditions
-	named map[string]int // how often the text names a collection
-	lost  bool           // the query reads what is not understood here
+	bind        map[string]value.Value
+	found       map[string][]Condition
+	loops       map[string]int // how many loops over a collection have conditions
+	mentions    map[string]int // how often the text names a collection
+	unsupported bool           // the query reads in a way that this analysis does not cover
 }
 
 func (s *search) block(b *ast.Block) {
 	for i, o := range b.Ops {
 		switch o := o.(type) {
 		case *ast.Traversal, *ast.PathSearch:
-			s.lost = true
+			s.unsupported = true
 		case *ast.For:
-			s.lost = s.lost || o.Search != nil
-			if of, ok := o.In.(*ast.CollectionRef); ok {
+			s.unsupported = s.unsupported || o.Search != nil
+			if ref, ok := o.In.(*ast.CollectionRef); ok {
 				if found := s.filters(o.Var, b.Ops[i+1:]); found != nil {
-					name := of.Collection.Name
+					name := ref.Collection.Name
 					s.found[name] = append(s.found[name], found...)
 					s.loops[name]++
 				}
@@ -85,8 +85,8 @@ func (s *search) block(b *ast.Block) {
 func (s *search) visit(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.CollectionRef:
-		s.lost = s.lost || e.Collection.Name == ""
-		s.named[e.Collection.Name]++
+		s.unsupported = s.unsupported || e.Collection.Name == ""
+		s.mentions[e.Collection.Name]++
 	case *ast.Subquery:
 		s.block(e.Body)
 		return false
@@ -94,21 +94,21 @@ func (s *search) visit(e ast.Expr) bool {
 	return true
 }
 
-// filters gives the conditions of the operations behind a loop, nil when every document may pass.
-func (s *search) filters(v *ast.Variable, behind []ast.Operation) (out []Condition) {
-	for _, o := range behind {
+// filters returns the conditions of the operations after a loop, or nil if every document may pass.
+func (s *search) filters(v *ast.Variable, after []ast.Operation) (out []Condition) {
+	for _, o := range after {
 		switch o := o.(type) {
 		case *ast.For, *ast.Let, *ast.Sort:
 		case *ast.Filter:
 			out = narrower(out, s.conditions(v, o.Cond))
-		default: // what follows may depend on rows that a later FILTER takes away
+		default: // this operation may depend on rows that a later FILTER removes
 			return out
 		}
 	}
 	return out
 }
 
-// conditions gives those that a document meets for which an expression is true. Nil is for all documents.
+// conditions returns conditions of which one holds whenever e is true. Nil matches every document.
 func (s *search) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	b, ok := e.(*ast.Binary)
 	if !ok {
@@ -119,7 +119,7 @@ func (s *search) conditions(v *ast.Variable, e ast.Expr) []Condition {
 		return narrower(s.conditions(v, b.L), s.conditions(v, b.R))
 	case ast.OpOr:
 		l, r := s.conditions(v, b.L), s.conditions(v, b.R)
-		if l == nil || r == nil || len(l)+len(r) > mostConditions {
+		if l == nil || r == nil || len(l)+len(r) > maxConditions {
 			return nil
 		}
 		return append(l[:len(l):len(l)], r...)
@@ -133,7 +133,7 @@ func (s *search) conditions(v *ast.Variable, e ast.Expr) []Condition {
 		return nil
 	}
 	if op == ast.OpIn {
-		return among(path, constant)
+		return inList(path, constant)
 	}
 	key := value.AppendKey(nil, constant)
 	switch op {
@@ -147,8 +147,8 @@ func (s *search) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	return nil
 }
 
-func among(path []string, list value.Value) []Condition {
-	if list.Kind() != value.KindArray || list.Len() > mostConditions {
+func inList(path []string, list value.Value) []Condition {
+	if list.Kind() != value.KindArray || list.Len() > maxConditions {
 		return nil
 	}
 	out := make([]Condition, 0, list.Len())
@@ -173,7 +173,7 @@ func mirrored(op ast.Op) ast.Op {
 	return op
 }
 
-// pathOf gives the names that lead from a variable to what an expression gives, nil when it is something else.
+// pathOf returns the path of an attribute of v, or nil if e is something else.
 func pathOf(v *ast.Variable, e ast.Expr) []string {
 	a, ok := e.(*ast.Attribute)
 	if !ok {
@@ -191,7 +191,7 @@ func pathOf(v *ast.Variable, e ast.Expr) []string {
 	return nil
 }
 
-// constant gives the value of a literal, of a parameter, or of an array of them.
+// constant returns the value of a literal, a parameter, or an array of those.
 func (s *search) constant(e ast.Expr) (value.Value, bool) {
 	switch e := e.(type) {
 	case *ast.Literal:
@@ -212,7 +212,7 @@ func (s *search) constant(e ast.Expr) (value.Value, bool) {
 	return value.Value{}, false
 }
 
-// narrower gives conditions that a document meets when it meets both lists. Nil is for all documents.
+// narrower returns conditions that match at least the documents that both lists match. Nil matches every document.
 func narrower(a, b []Condition) []Condition {
 	switch {
 	case a == nil:
@@ -236,11 +236,11 @@ func narrower(a, b []Condition) []Condition {
 	return a
 }
 
-// width is a guess at how many documents meet one of the conditions.
+// width estimates how many documents the conditions match.
 func width(list []Condition) (n int) {
 	for i := range list {
 		if n++; !list[i].point() {
-			n += mostConditions
+			n += maxConditions
 		}
 	}
 	return n

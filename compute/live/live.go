@@ -1,8 +1,8 @@
-// Package live says how the result of a query has changed since its reader saw it.
+// Package live has the pure parts of live queries: which changes can affect a result (Conditions, Matcher), and how a result
+// has changed (Changes).
 //
-// A result is a list of rows, each as its text. Changes are splices, as lists of most languages know them: applied in their
-// order to what the reader has, they give the new result, row by row. Rows that only moved are removed and inserted again, as
-// few as possible.
+// A result is a list of rows as JSON text. Changes are splices, as in JavaScript: applied in order to the old result, they give
+// the new one. A row that moved is removed and inserted again, and as few rows as possible move.
 //
 // The package is pure.
 package live
@@ -12,38 +12,38 @@ import (
 	"sort"
 )
 
-// Splice replaces rows: at a place in the list as the splices before it have left it, some are removed and others inserted.
+// Splice removes and inserts rows. At is an index into the list after the earlier splices.
 type Splice struct {
 	At, Remove int
 	Insert     []string
 }
 
-// Changes gives the splices that make one result of another. They share the texts of the newer one.
-func Changes(old, now []string) (out []Splice) {
-	before := 0 // rows at the beginning that are the same
-	for before < min(len(old), len(now)) && old[before] == now[before] {
-		before++
+// Changes returns the splices that turn old into current. They share memory with current.
+func Changes(old, current []string) (out []Splice) {
+	prefix := 0 // rows at the beginning that are the same
+	for prefix < min(len(old), len(current)) && old[prefix] == current[prefix] {
+		prefix++
 	}
-	behind := 0
-	for behind < min(len(old), len(now))-before && old[len(old)-1-behind] == now[len(now)-1-behind] {
-		behind++
+	suffix := 0
+	for suffix < min(len(old), len(current))-prefix && old[len(old)-1-suffix] == current[len(current)-1-suffix] {
+		suffix++
 	}
-	kept := common(old[before:len(old)-behind], now[before:len(now)-behind])
-	from, to := before, before // the rows that have been compared
+	kept := common(old[prefix:len(old)-suffix], current[prefix:len(current)-suffix])
+	from, to := prefix, prefix // the first rows of old and current that have not been compared
 	splice := func(oldEnd, nowEnd int) {
 		if oldEnd > from || nowEnd > to {
-			out = append(out, Splice{At: to, Remove: oldEnd - from, Insert: now[to:nowEnd]})
+			out = append(out, Splice{At: to, Remove: oldEnd - from, Insert: current[to:nowEnd]})
 		}
 		from, to = oldEnd+1, nowEnd+1
 	}
 	for _, k := range kept {
-		splice(before+k.old, before+k.now)
+		splice(prefix+k.old, prefix+k.current)
 	}
-	splice(len(old)-behind, len(now)-behind)
+	splice(len(old)-suffix, len(current)-suffix)
 	return out
 }
 
-// Apply carries out splices on rows, which it changes.
+// Apply applies splices to rows in place, and returns the result.
 func Apply(rows []string, changes []Splice) []string {
 	for _, c := range changes {
 		rows = slices.Replace(rows, c.At, c.At+c.Remove, c.Insert...)
@@ -52,28 +52,28 @@ func Apply(rows []string, changes []Splice) []string {
 }
 
 // pair is a row that both results have.
-type pair struct{ old, now int }
+type pair struct{ old, current int }
 
-// common finds rows that stay, in order: the longest list of them, where equal rows stay in the order that they have.
-func common(old, now []string) []pair {
-	places := make(map[string][]int, len(now))
-	for i, row := range now {
-		places[row] = append(places[row], i)
+// common returns a longest common subsequence of two results, in which equal rows are paired in order.
+func common(old, current []string) []pair {
+	indexes := make(map[string][]int, len(current))
+	for i, row := range current {
+		indexes[row] = append(indexes[row], i)
 	}
-	// ends[n] is the last pair of a list of n+1 pairs, the one with the least place in the new result.
+	// ends[n] is the last pair of the best common subsequence of length n+1: the one that ends earliest in the new result.
 	var ends []int
 	var pairs []pair
-	var last []int // by pair, the one before it in its list
+	var predecessor []int // for each pair, its predecessor in its subsequence
 	for i, row := range old {
-		if len(places[row]) == 0 {
+		if len(indexes[row]) == 0 {
 			continue
 		}
-		at := places[row][0]
-		places[row] = places[row][1:]
-		n := sort.Search(len(ends), func(n int) bool { return pairs[ends[n]].now >= at })
-		pairs, last = append(pairs, pair{i, at}), append(last, -1)
+		newIndex := indexes[row][0]
+		indexes[row] = indexes[row][1:]
+		n := sort.Search(len(ends), func(n int) bool { return pairs[ends[n]].current >= newIndex })
+		pairs, predecessor = append(pairs, pair{i, newIndex}), append(predecessor, -1)
 		if n > 0 {
-			last[len(last)-1] = ends[n-1]
+			predecessor[len(predecessor)-1] = ends[n-1]
 		}
 		if n == len(ends) {
 			ends = append(ends, 0)
@@ -84,7 +84,7 @@ func common(old, now []string) []pair {
 		return nil
 	}
 	out := make([]pair, len(ends))
-	for n, p := len(ends)-1, ends[len(ends)-1]; n >= 0; n, p = n-1, last[p] {
+	for n, p := len(ends)-1, ends[len(ends)-1]; n >= 0; n, p = n-1, predecessor[p] {
 		out[n] = pairs[p]
 	}
 	return out

@@ -17,20 +17,21 @@ type Reads struct {
 type Change struct {
 	Collection, Key string
 	Before, After   []byte // JSON; empty when there was, or is, no document
-	Unknown         bool   // it is not known what the document was before
+	Unknown         bool   // the previous content of the document is unknown
 }
 
-// Matcher finds the live queries whose result a change can affect. T names them. It is no good to several goroutines at once.
+// Matcher finds the live queries whose result a change can affect. T identifies a query. A Matcher is not safe for concurrent
+// use.
 type Matcher[T comparable] struct {
 	everything map[T]struct{}
 	readers    map[string]*readers[T]
 }
 
-// readers are those of one collection.
+// readers holds the live queries that read one collection.
 type readers[T comparable] struct {
-	whole  map[T]struct{}
-	fields []*field[T]
-	count  int
+	unconditional map[T]struct{}
+	fields        []*field[T]
+	count         int
 }
 
 // field has the conditions on one field.
@@ -46,7 +47,7 @@ func NewMatcher[T comparable]() *Matcher[T] {
 	return &Matcher[T]{everything: map[T]struct{}{}, readers: map[string]*readers[T]{}}
 }
 
-// Wants tells whether any live query reads a collection.
+// Wants reports whether any live query reads a collection.
 func (m *Matcher[T]) Wants(collection string) bool {
 	return len(m.everything) > 0 || m.readers[collection] != nil
 }
@@ -57,35 +58,35 @@ func (m *Matcher[T]) Add(t T, r Reads) {
 		m.everything[t] = struct{}{}
 	}
 	for name, conditions := range r.Collections {
-		of := m.readers[name]
-		if of == nil {
-			of = &readers[T]{whole: map[T]struct{}{}}
-			m.readers[name] = of
+		collReaders := m.readers[name]
+		if collReaders == nil {
+			collReaders = &readers[T]{unconditional: map[T]struct{}{}}
+			m.readers[name] = collReaders
 		}
-		of.count++
+		collReaders.count++
 		if conditions == nil {
-			of.whole[t] = struct{}{}
+			collReaders.unconditional[t] = struct{}{}
 		}
 		for i := range conditions {
-			of.at(conditions[i].Path).add(t, &conditions[i])
+			collReaders.fieldAt(conditions[i].Path).add(t, &conditions[i])
 		}
 	}
 }
 
-// Remove takes out a live query, which was added with the same reads.
+// Remove removes a live query that was added with the same reads.
 func (m *Matcher[T]) Remove(t T, r Reads) {
 	delete(m.everything, t)
 	for name, conditions := range r.Collections {
-		of := m.readers[name]
-		delete(of.whole, t)
+		collReaders := m.readers[name]
+		delete(collReaders.unconditional, t)
 		for i := range conditions {
-			f := of.at(conditions[i].Path)
+			f := collReaders.fieldAt(conditions[i].Path)
 			f.remove(t, &conditions[i])
 			if f.count == 0 {
-				of.fields = slices.DeleteFunc(of.fields, func(other *field[T]) bool { return other == f })
+				collReaders.fields = slices.DeleteFunc(collReaders.fields, func(other *field[T]) bool { return other == f })
 			}
 		}
-		if of.count--; of.count == 0 {
+		if collReaders.count--; collReaders.count == 0 {
 			delete(m.readers, name)
 		}
 	}
@@ -103,8 +104,8 @@ func (m *Matcher[T]) All(hit func(T)) {
 
 func samePath(a, b []string) bool { return slices.Equal(a, b) }
 
-// at gives the conditions on a field.
-func (r *readers[T]) at(path []string) *field[T] {
+// fieldAt returns the conditions on a field, and creates the entry if necessary.
+func (r *readers[T]) fieldAt(path []string) *field[T] {
 	for _, f := range r.fields {
 		if samePath(f.path, path) {
 			return f
@@ -130,8 +131,8 @@ func (f *field[T]) remove(t T, c *Condition) {
 		f.ranges = f.ranges.remove(c.Low, c.High, t)
 		return
 	}
-	if left := without(f.points[string(c.Low)], t); len(left) > 0 {
-		f.points[string(c.Low)] = left
+	if remaining := without(f.points[string(c.Low)], t); len(remaining) > 0 {
+		f.points[string(c.Low)] = remaining
 	} else {
 		delete(f.points, string(c.Low))
 	}
@@ -150,32 +151,32 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 	for t := range m.everything {
 		hit(t)
 	}
-	of := m.readers[c.Collection]
-	if of == nil {
+	collReaders := m.readers[c.Collection]
+	if collReaders == nil {
 		return
 	}
-	for t := range of.whole {
+	for t := range collReaders.unconditional {
 		hit(t)
 	}
 	all := c.Key == "" || c.Unknown
 	var buffer [2][64]byte
-	for _, f := range of.fields {
+	for _, f := range collReaders.fields {
 		if all {
 			f.each(hit)
 			continue
 		}
-		before, was := f.key(buffer[0][:0], c, c.Before)
-		after, is := f.key(buffer[1][:0], c, c.After)
-		if was {
+		before, existed := f.key(buffer[0][:0], c, c.Before)
+		after, exists := f.key(buffer[1][:0], c, c.After)
+		if existed {
 			f.match(before, hit)
 		}
-		if is && (!was || !bytes.Equal(before, after)) {
+		if exists && (!existed || !bytes.Equal(before, after)) {
 			f.match(after, hit)
 		}
 	}
 }
 
-// key encodes what a document has in the field; false without a document.
+// key encodes the value of the field in a document. It returns false if there is no document.
 func (f *field[T]) key(dst []byte, c *Change, document []byte) ([]byte, bool) {
 	if len(document) == 0 {
 		return dst, false
@@ -210,17 +211,17 @@ func (f *field[T]) each(hit func(T)) {
 	f.ranges.each(hit)
 }
 
-// interval is a node of a tree of ranges: a search tree by their bounds, in which each node knows the highest bound below it, and a heap
-// by a hash of the bounds, which keeps it flat. Nil is an empty tree.
+// interval is a node of an interval tree. The tree is a treap: it is ordered by the bounds, and balanced by a hash of them.
+// Each node has the highest bound of its subtree. Nil is the empty tree.
 type interval[T comparable] struct {
-	low, high   []byte // a nil high is above all
+	low, high   []byte // a nil high means no upper bound
 	highest     []byte
-	who         []T
-	weight      uint32
+	queries     []T
+	priority    uint32
 	left, right *interval[T]
 }
 
-func order(aLow, aHigh, bLow, bHigh []byte) int {
+func compareBounds(aLow, aHigh, bLow, bHigh []byte) int {
 	if c := bytes.Compare(aLow, bLow); c != 0 {
 		return c
 	}
@@ -239,8 +240,8 @@ func compareHigh(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// weigh is FNV-1a.
-func weigh(low, high []byte) uint32 {
+// priorityOf hashes the bounds with FNV-1a.
+func priorityOf(low, high []byte) uint32 {
 	h := uint32(2166136261)
 	for _, part := range [][]byte{low, {0}, high} {
 		for _, b := range part {
@@ -252,45 +253,45 @@ func weigh(low, high []byte) uint32 {
 
 func (n *interval[T]) add(low, high []byte, t T) *interval[T] {
 	if n == nil {
-		return &interval[T]{low: low, high: high, highest: high, who: []T{t}, weight: weigh(low, high)}
+		return &interval[T]{low: low, high: high, highest: high, queries: []T{t}, priority: priorityOf(low, high)}
 	}
-	switch c := order(low, high, n.low, n.high); {
+	switch c := compareBounds(low, high, n.low, n.high); {
 	case c == 0:
-		n.who = append(n.who, t)
+		n.queries = append(n.queries, t)
 		return n
 	case c < 0:
 		n.left = n.left.add(low, high, t)
-		if n.left.weight > n.weight {
+		if n.left.priority > n.priority {
 			return n.rotateRight()
 		}
 	default:
 		n.right = n.right.add(low, high, t)
-		if n.right.weight > n.weight {
+		if n.right.priority > n.priority {
 			return n.rotateLeft()
 		}
 	}
-	return n.sum()
+	return n.updateHighest()
 }
 
 func (n *interval[T]) rotateRight() *interval[T] {
 	top := n.left
 	n.left, top.right = top.right, n
-	n.sum()
-	return top.sum()
+	n.updateHighest()
+	return top.updateHighest()
 }
 
 func (n *interval[T]) rotateLeft() *interval[T] {
 	top := n.right
 	n.right, top.left = top.left, n
-	n.sum()
-	return top.sum()
+	n.updateHighest()
+	return top.updateHighest()
 }
 
-func (n *interval[T]) sum() *interval[T] {
+func (n *interval[T]) updateHighest() *interval[T] {
 	n.highest = n.high
-	for _, below := range []*interval[T]{n.left, n.right} {
-		if below != nil && compareHigh(below.highest, n.highest) > 0 {
-			n.highest = below.highest
+	for _, child := range []*interval[T]{n.left, n.right} {
+		if child != nil && compareHigh(child.highest, n.highest) > 0 {
+			n.highest = child.highest
 		}
 	}
 	return n
@@ -300,32 +301,32 @@ func (n *interval[T]) remove(low, high []byte, t T) *interval[T] {
 	if n == nil {
 		return nil
 	}
-	switch c := order(low, high, n.low, n.high); {
+	switch c := compareBounds(low, high, n.low, n.high); {
 	case c < 0:
 		n.left = n.left.remove(low, high, t)
 	case c > 0:
 		n.right = n.right.remove(low, high, t)
 	default:
-		if n.who = without(n.who, t); len(n.who) == 0 {
+		if n.queries = without(n.queries, t); len(n.queries) == 0 {
 			return merge(n.left, n.right)
 		}
 	}
-	return n.sum()
+	return n.updateHighest()
 }
 
-// merge joins two trees, the first of which comes before the other.
+// merge joins two trees. All intervals of a must sort before those of b.
 func merge[T comparable](a, b *interval[T]) *interval[T] {
 	switch {
 	case a == nil:
 		return b
 	case b == nil:
 		return a
-	case a.weight > b.weight:
+	case a.priority > b.priority:
 		a.right = merge(a.right, b)
-		return a.sum()
+		return a.updateHighest()
 	}
 	b.left = merge(a, b.left)
-	return b.sum()
+	return b.updateHighest()
 }
 
 func (n *interval[T]) match(key []byte, hit func(T)) {
@@ -335,7 +336,7 @@ func (n *interval[T]) match(key []byte, hit func(T)) {
 			return
 		}
 		if n.high == nil || bytes.Compare(n.high, key) >= 0 {
-			for _, t := range n.who {
+			for _, t := range n.queries {
 				hit(t)
 			}
 		}
@@ -348,7 +349,7 @@ func (n *interval[T]) each(hit func(T)) {
 		return
 	}
 	n.left.each(hit)
-	for _, t := range n.who {
+	for _, t := range n.queries {
 		hit(t)
 	}
 	n.right.each(hit)

@@ -2,21 +2,21 @@ package materialized
 
 import "github.com/selvedge-db/selvedge/value"
 
-// Part is what a document contributes to a group.
+// Part is the contribution of one row of a document to a group.
 type Part struct {
 	Group     string // its key
 	Values    []value.Value
-	Arguments []value.Value // one for each total
+	Arguments []value.Value // one for each aggregate
 }
 
-// Part reads what Plan.Each gives for one row of a document.
+// Part decodes what the query Plan.ContributionQuery returns for one row of a document.
 func (p *Plan) Part(contributed []value.Value) Part {
-	values := normal(contributed[1].Items())
+	values := normalize(contributed[1].Items())
 	return Part{Group: GroupKey(values), Values: values, Arguments: contributed[2].Items()}
 }
 
-// normal gives equal values the same text: COLLECT takes 1 and 1.0 for one group.
-func normal(values []value.Value) []value.Value {
+// normalize gives equal values the same text, because COLLECT puts 1 and 1.0 in one group.
+func normalize(values []value.Value) []value.Value {
 	out := make([]value.Value, len(values))
 	for i, v := range values {
 		same, _, err := value.DecodeKey(value.AppendKey(nil, v))
@@ -28,88 +28,88 @@ func normal(values []value.Value) []value.Value {
 	return out
 }
 
-// Value is the part as it is stored with its document: without the values of the group, which has them.
+// Value returns the stored form of the part. It omits Values, which the group stores.
 func (p *Part) Value() value.Value {
 	return value.Object(value.Member{Name: "a", Value: value.Array(p.Arguments...)}, value.Member{Name: "g", Value: value.String(p.Group)})
 }
 
-// ReadPart reads what Value gave.
+// ReadPart decodes the result of Part.Value.
 func ReadPart(v value.Value) Part {
 	group, _ := v.Get("g")
 	arguments, _ := v.Get("a")
 	return Part{Group: group.Str(), Arguments: arguments.Items()}
 }
 
-// Group is one group of rows with its totals.
+// Group is one group of rows with its aggregates.
 type Group struct {
-	Values []value.Value
-	Rows   int64
-	Totals []Total
+	Values     []value.Value
+	Rows       int64
+	Aggregates []Aggregate
 }
 
-// NewGroup is a group without rows.
+// NewGroup returns a group without rows.
 func (p *Plan) NewGroup(values []value.Value) *Group {
-	g := &Group{Values: values, Totals: make([]Total, len(p.Totals))}
-	for i, function := range p.Totals {
-		g.Totals[i] = NewTotal(function)
+	g := &Group{Values: values, Aggregates: make([]Aggregate, len(p.Aggregates))}
+	for i, function := range p.Aggregates {
+		g.Aggregates[i] = NewAggregate(function)
 	}
 	return g
 }
 
-// ReadGroup reads what Value gave.
+// ReadGroup decodes the result of Group.Value.
 func (p *Plan) ReadGroup(v value.Value) *Group {
 	values, _ := v.Get("v")
 	rows, _ := v.Get("n")
-	totals, _ := v.Get("t")
+	aggregates, _ := v.Get("t")
 	g := p.NewGroup(values.Items())
 	g.Rows, _ = rows.Int64()
-	for i, total := range totals.Items() {
-		if i < len(g.Totals) {
-			g.Totals[i] = ReadTotal(p.Totals[i], total)
+	for i, stored := range aggregates.Items() {
+		if i < len(g.Aggregates) {
+			g.Aggregates[i] = ReadAggregate(p.Aggregates[i], stored)
 		}
 	}
 	return g
 }
 
-// Value is the group as it is stored.
+// Value returns the stored form of the group.
 func (g *Group) Value() value.Value {
-	totals := make([]value.Value, len(g.Totals))
-	for i := range g.Totals {
-		totals[i] = g.Totals[i].Value()
+	aggregates := make([]value.Value, len(g.Aggregates))
+	for i := range g.Aggregates {
+		aggregates[i] = g.Aggregates[i].Value()
 	}
-	return value.Object(value.Member{Name: "n", Value: value.Int(g.Rows)}, value.Member{Name: "t", Value: value.Array(totals...)},
+	return value.Object(value.Member{Name: "n", Value: value.Int(g.Rows)}, value.Member{Name: "t", Value: value.Array(aggregates...)},
 		value.Member{Name: "v", Value: value.Array(g.Values...)})
 }
 
-// Result is the group as Plan.Rows takes it.
+// Result returns the group as an element of @groups.
 func (g *Group) Result(key string) value.Value {
-	totals := make([]value.Value, len(g.Totals))
-	for i := range g.Totals {
-		totals[i] = g.Totals[i].Result(g.Rows)
+	aggregates := make([]value.Value, len(g.Aggregates))
+	for i := range g.Aggregates {
+		aggregates[i] = g.Aggregates[i].Result(g.Rows)
 	}
-	return value.Array(value.String(key), value.Array(g.Values...), value.Array(totals...), value.Int(g.Rows))
+	return value.Array(value.String(key), value.Array(g.Values...), value.Array(aggregates...), value.Int(g.Rows))
 }
 
-// Add takes a row into the group, Remove takes one away.
+// Add adds a row to the group.
 func (g *Group) Add(p *Part) {
 	g.Rows++
-	for i := range g.Totals {
-		g.Totals[i].Add(p.Arguments[i])
+	for i := range g.Aggregates {
+		g.Aggregates[i].Add(p.Arguments[i])
 	}
 }
 
-// Remove is explained above.
+// Remove removes a row from the group.
 func (g *Group) Remove(p *Part) {
 	g.Rows--
-	for i := range g.Totals {
-		g.Totals[i].Remove(p.Arguments[i])
+	for i := range g.Aggregates {
+		g.Aggregates[i].Remove(p.Arguments[i])
 	}
 }
 
-// Stale says whether a total has to be computed anew from all rows.
+// Stale reports whether an aggregate has to be recomputed from all rows.
 func (g *Group) Stale() bool {
-	for i := range g.Totals {
-		if g.Totals[i].Stale {
+	for i := range g.Aggregates {
+		if g.Aggregates[i].Stale {
 			return true
 		}
 	}

@@ -12,48 +12,49 @@ import (
 
 func literal(n int) ast.Expr { return &ast.Literal{Value: value.Int(int64(n))} }
 
-func truth() ast.Expr { return &ast.Literal{Value: value.Bool(true)} }
+func trueLiteral() ast.Expr { return &ast.Literal{Value: value.Bool(true)} }
 
-// mostKey is how long a key may be, keyBytes what it is made of.
+// The maximum length of a document key, and the bytes that it may have.
 const (
-	mostKey  = 254
-	keyBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-:.@()+,=;$!*'%"
+	maxKeyBytes = 254
+	keyAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-:.@()+,=;$!*'%"
 )
 
-// Member is the member that holds the value of a row that is no object.
-const Member = "value"
+// ValueField is the name of the field that holds the value of a row that is not an object.
+const ValueField = "value"
 
-// Row is a row as a document: without what the database sets itself, and within an object when it is none.
+// Row returns a row as a document. It removes the system members, and wraps a value that is not an object.
 func Row(v value.Value) value.Value {
 	if v.Kind() != value.KindObject {
-		return value.Object(value.Member{Name: Member, Value: v})
+		return value.Object(value.Member{Name: ValueField, Value: v})
 	}
 	for _, name := range []string{"_id", "_key", "_rev"} {
-		if _, there := v.Get(name); there {
+		if _, exists := v.Get(name); exists {
 			v = v.Without(name)
 		}
 	}
 	return v
 }
 
-// Numbered is the key of one of several rows of a document.
+// Numbered returns the key of one row of a document that produces several rows.
 func Numbered(document string, number int) string {
-	end := ":" + strconv.Itoa(number)
-	if len(document)+len(end) > mostKey {
-		return hashed(document) + end
+	suffix := ":" + strconv.Itoa(number)
+	if len(document)+len(suffix) > maxKeyBytes {
+		return hashed(document) + suffix
 	}
-	return document + end
+	return document + suffix
 }
 
-// Prefixed puts a letter in front of a key, which tells apart what is kept in one collection.
+// Prefixed returns a key with a letter in front, which separates the kinds of documents in one collection.
 func Prefixed(letter, key string) string {
-	if len(letter)+len(key) > mostKey {
+	if len(letter)+len(key) > maxKeyBytes {
 		return letter + hashed(key)
 	}
 	return letter + key
 }
 
-// hashed stands for a text that is too long for a key. No other text begins with its dollar sign, as escape writes that otherwise.
+// hashed replaces a text that is too long for a key. The result cannot collide with an escaped text, because escape encodes the
+// dollar sign.
 func hashed(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "$" + hex.EncodeToString(sum[:16])
@@ -69,33 +70,32 @@ func GroupKey(values []value.Value) string {
 		parts[i] = groupPart(v, len(values) > 1)
 	}
 	key := strings.Join(parts, ":")
-	if len(key) > mostKey {
+	if len(key) > maxKeyBytes {
 		return hashed(key)
 	}
 	return key
 }
 
-// groupPart writes a value so that it can be read: Berlin, New%20York, 2024, true. A string that could be taken for another value
-// stands between quotes.
-func groupPart(v value.Value, several bool) string {
+// groupPart formats a value readably: Berlin, New%20York, 2024, true. It quotes a string that could be taken for another value.
+func groupPart(v value.Value, multiPart bool) string {
 	if v.Kind() != value.KindString {
-		return escape(string(value.AppendJSON(nil, v)), several)
+		return escape(string(value.AppendJSON(nil, v)), multiPart)
 	}
 	s := v.Str()
 	if _, err := value.Parse([]byte(s), value.DefaultLimits); err == nil || s == "" || s[0] == '\'' {
-		return "'" + escape(s, several) + "'"
+		return "'" + escape(s, multiPart) + "'"
 	}
-	return escape(s, several)
+	return escape(s, multiPart)
 }
 
 // escape writes bytes that keys cannot have, or that have a meaning in them, as %XX.
-func escape(s string, several bool) string {
+func escape(s string, multiPart bool) string {
 	const plain = "_-.@()+,=;!*'"
 	var out strings.Builder
 	for i := range len(s) {
 		c := s[i]
 		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte(plain, c) >= 0, c == ':' && !several:
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte(plain, c) >= 0, c == ':' && !multiPart:
 			out.WriteByte(c)
 		default:
 			out.WriteString("%" + strings.ToUpper(hex.EncodeToString([]byte{c})))
@@ -104,8 +104,8 @@ func escape(s string, several bool) string {
 	return out.String()
 }
 
-// ResultKeys gives the rows of a whole result their keys: the _key that a row names, if no row before it has that; else one that is made of the
-// content, so that equal results have equal keys.
+// ResultKeys assigns keys to the rows of a full refresh. A row keeps its _key, or gets a hash of its content, so that equal
+// results have equal keys. Duplicates are numbered.
 type ResultKeys struct{ taken map[string]bool }
 
 // Next is the key of the next row.
@@ -113,21 +113,21 @@ func (k *ResultKeys) Next(row value.Value) string {
 	if k.taken == nil {
 		k.taken = map[string]bool{}
 	}
-	named, _ := row.Get("_key")
-	key := named.Str()
+	keyField, _ := row.Get("_key")
+	key := keyField.Str()
 	switch {
 	case key == "":
 		key = hashed(string(value.AppendJSON(nil, row)))[1:]
-	case strings.Trim(key, keyBytes) != "":
+	case strings.Trim(key, keyAlphabet) != "":
 		key = escape(key, false)
 	}
-	if len(key) > mostKey {
+	if len(key) > maxKeyBytes {
 		key = hashed(key)
 	}
-	free := key
-	for n := 2; k.taken[free]; n++ {
-		free = Numbered(key, n)
+	unique := key
+	for n := 2; k.taken[unique]; n++ {
+		unique = Numbered(key, n)
 	}
-	k.taken[free] = true
-	return free
+	k.taken[unique] = true
+	return unique
 }

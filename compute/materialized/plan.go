@@ -1,11 +1,11 @@
-// Package materialized says how the result of a query can be kept up to date as documents change.
+// Package materialized plans how the result of a query is maintained as documents change.
 //
-// There are two ways. Where each row of the result, or each row that COLLECT groups, comes from one document of one collection, a
-// change of a document is taken in alone: what the document contributed before is taken away, what it contributes now is added
-// (Plan.Source is set). All other queries have to run again (Plan.Because says why).
+// If each row of the result, or each row that COLLECT groups, comes from one document of one collection, the plan is
+// incremental (Plan.Source is set): a change subtracts the old contribution of the document and adds the new one. Any other
+// query needs a full refresh (Plan.RefreshReason says why).
 //
-// The texts in a Plan are C8QL and need no collection: the documents and the groups are their parameters. So the query engine
-// evaluates them, and a materialized query can mean nothing else than the query itself.
+// The queries in a Plan are C8QL, with documents and groups as parameters. The query engine evaluates them, so a
+// materialized query means exactly what the query itself does.
 //
 // # Guarantees
 //
@@ -27,25 +27,25 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-// Plan says how the result of a query is kept up to date.
+// Plan describes how the result of a query is maintained.
 type Plan struct {
-	Source  string // the collection from whose documents the rows come, each from one; "" when the query has to run again
-	Because string // why it has to run again
+	Source        string // the collection of an incremental plan; empty if the query needs full refreshes
+	RefreshReason string // why it needs full refreshes
 
-	// Each gives what the documents in @documents contribute, as arrays. The first element is the key of the document. Of a query
-	// that groups, the values of the groups and the arguments of the totals follow; of others the row.
-	Each   string
-	Spread bool // a document can give several rows
-	// Rows makes rows of the groups in @groups, which are arrays of key, values, totals and number of rows. It gives arrays of the key and the
-	// row. It is empty when the query does not group.
-	Rows   string
-	Totals []string // the aggregate functions
-	Single bool     // there is exactly one group, even without documents
+	// ContributionQuery returns the contributions of the documents in @documents, as arrays. The first element is the key of the document. It is
+	// followed by the group values and the arguments of the aggregates if the query groups, and by the row otherwise.
+	ContributionQuery string
+	MultiRow          bool // a document can give several rows
+	// RowQuery turns the groups in @groups, arrays of key, values, aggregates and row count, into arrays of key and row. It is empty if the
+	// query does not group.
+	RowQuery    string
+	Aggregates  []string // the aggregate functions
+	SingleGroup bool     // there is exactly one group, even without documents
 
-	Reads      []string // the collections that the text names
-	Everything bool     // a function reads what data name
-	Walks      bool     // it follows edges, to documents of whatever collections they name
-	Timed      bool     // the result depends on the time
+	Reads         []string // the collections that the text names
+	Everything    bool     // a function such as DOCUMENT can read any collection
+	Traverses     bool     // it follows edges, which can lead to any collection
+	TimeDependent bool     // the result depends on the time
 }
 
 // The parameters of the texts in a Plan.
@@ -54,12 +54,12 @@ const (
 	Groups    = "groups"
 )
 
-// MostText is how long the text of a materialized query may be, in bytes.
-const MostText = 64 << 10
+// maxQueryBytes limits the text of a materialized query.
+const maxQueryBytes = 64 << 10
 
 // Analyse makes the plan of a query. It fails for queries that cannot be materialized at all.
 func Analyse(text string) (*Plan, error) {
-	parsed, err := parse.Query(text, parse.Limits{Bytes: MostText})
+	parsed, err := parse.Query(text, parse.Limits{Bytes: maxQueryBytes})
 	if err != nil {
 		return nil, err
 	}
@@ -74,20 +74,20 @@ func Analyse(text string) (*Plan, error) {
 	if err := p.inspect(checked.Query.Body); err != nil {
 		return nil, err
 	}
-	one := *p
-	if one.Because = one.derive(checked.Query); one.Because != "" {
-		p.Because = one.Because
+	incremental := *p
+	if incremental.RefreshReason = incremental.derive(checked.Query); incremental.RefreshReason != "" {
+		p.RefreshReason = incremental.RefreshReason
 		return p, nil
 	}
-	return &one, nil
+	return &incremental, nil
 }
 
-// inspect refuses what writes and what gives another result each time, and notes what functions read.
+// inspect refuses writes and nondeterministic functions, and records what functions read.
 func (p *Plan) inspect(b *ast.Block) error {
-	var wrong error
+	var firstErr error
 	refuse := func(format string, args ...any) {
-		if wrong == nil {
-			wrong = fmt.Errorf(format, args...)
+		if firstErr == nil {
+			firstErr = fmt.Errorf(format, args...)
 		}
 	}
 	ast.WalkBlock(b, func(o ast.Operation) bool {
@@ -95,7 +95,7 @@ func (p *Plan) inspect(b *ast.Block) error {
 		case *ast.Modify, *ast.Upsert:
 			refuse("a materialized query only reads, and this one writes")
 		case *ast.Traversal, *ast.PathSearch:
-			p.Walks = true
+			p.Traverses = true
 		}
 		return true
 	}, func(e ast.Expr) bool {
@@ -106,66 +106,66 @@ func (p *Plan) inspect(b *ast.Block) error {
 		f, _ := fn.Lookup(call.Name)
 		switch {
 		case f != nil && (f.Name == "CALL" || f.Name == "APPLY"):
-			refuse("%s() runs whatever function data name; write that function into the query", f.Name)
+			refuse("%s() runs a function that the data selects; write that function into the query", f.Name)
 		case f != nil && f.Name == fn.Script:
 			refuse("a materialized query cannot call functions in JavaScript: write what %s computes into the query", call.Args[0].(*ast.Literal).Value.Str())
 		case f == nil || f.Deterministic:
 		case strings.HasPrefix(f.Name, "CURRENT_"):
-			refuse("%s() depends on who asks, and a materialized query has the same rows for everybody", f.Name)
+			refuse("%s() depends on the caller, and a materialized query has the same rows for everybody", f.Name)
 		case f.Reads:
 			p.Everything = true
 		case f.Stable:
-			p.Timed = true
+			p.TimeDependent = true
 		default:
 			refuse("%s() gives another result each time, so no stored result would be up to date", f.Name)
 		}
 		return true
 	})
-	return wrong
+	return firstErr
 }
 
-// shape is what a query looks like whose rows come from one document each.
+// shape holds the parts of a query that can be maintained incrementally.
 type shape struct {
 	source  *ast.For
 	before  []ast.Operation // up to COLLECT, or to RETURN
 	collect *ast.Collect
-	behind  []ast.Operation // between COLLECT and RETURN
+	after   []ast.Operation // between COLLECT and RETURN
 	last    *ast.Return
 }
 
-// derive fills in how changes of documents are taken in, or says why that is not possible.
-func (p *Plan) derive(q *ast.Query) (because string) {
-	if p.Timed {
+// derive fills in the incremental plan, or returns why there is none.
+func (p *Plan) derive(q *ast.Query) (reason string) {
+	if p.TimeDependent {
 		return "its result depends on the time"
 	}
 	if p.Everything {
 		return "it calls a function that reads other documents"
 	}
-	s, because := shapeOf(q)
-	if because != "" {
-		return because
+	s, reason := shapeOf(q)
+	if reason != "" {
+		return reason
 	}
 	p.Source = s.source.In.(*ast.CollectionRef).Collection.Name
 	switch {
 	case s.collect != nil:
-		because = p.group(&s)
+		reason = p.planGrouped(&s)
 	case s.last.Distinct:
-		p.distinct(&s)
+		p.planDistinct(&s)
 	default:
-		because = p.plain(&s)
+		reason = p.planUngrouped(&s)
 	}
-	if because != "" {
-		return because
+	if reason != "" {
+		return reason
 	}
-	for _, text := range []string{p.Each, p.Rows} {
-		if err := sound(text); err != nil { // a variable may have the name of one of those that were added
+	for _, text := range []string{p.ContributionQuery, p.RowQuery} {
+		if err := checkText(text); err != nil { // a user's variable may collide with groupVariable
 			return "it cannot be taken apart: " + err.Error()
 		}
 	}
 	return ""
 }
 
-func sound(text string) error {
+func checkText(text string) error {
 	if text == "" {
 		return nil
 	}
@@ -173,19 +173,19 @@ func sound(text string) error {
 	if err == nil {
 		_, err = check.Query(q, check.Env{})
 	}
-	var fault *parse.Error
-	if errors.As(err, &fault) {
-		return errors.New(fault.Message)
+	var parseErr *parse.Error
+	if errors.As(err, &parseErr) {
+		return errors.New(parseErr.Message)
 	}
 	return err
 }
 
 // shapeOf takes a query apart.
-func shapeOf(q *ast.Query) (s shape, because string) {
-	named := 0
+func shapeOf(q *ast.Query) (s shape, reason string) {
+	collectionRefs := 0
 	ast.WalkBlock(q.Body, nil, func(e ast.Expr) bool {
 		if _, ok := e.(*ast.CollectionRef); ok {
-			named++
+			collectionRefs++
 		}
 		return true
 	})
@@ -193,7 +193,7 @@ func shapeOf(q *ast.Query) (s shape, because string) {
 		switch o := o.(type) {
 		case *ast.For:
 			if s.collect != nil {
-				return s, "it loops behind COLLECT"
+				return s, "it loops after COLLECT"
 			}
 			if _, ok := o.In.(*ast.CollectionRef); ok && s.source == nil {
 				s.source = o
@@ -202,7 +202,7 @@ func shapeOf(q *ast.Query) (s shape, because string) {
 			s.before = append(s.before, o)
 		case *ast.Let, *ast.Filter:
 			if s.collect != nil {
-				s.behind = append(s.behind, o)
+				s.after = append(s.after, o)
 			} else {
 				s.before = append(s.before, o)
 			}
@@ -225,7 +225,7 @@ func shapeOf(q *ast.Query) (s shape, because string) {
 	switch {
 	case s.source == nil:
 		return s, "it does not begin with a loop over one collection"
-	case named > 1:
+	case collectionRefs > 1:
 		return s, "it reads documents of several collections, or a collection several times"
 	case s.last == nil:
 		return s, "it has no RETURN"
@@ -233,15 +233,15 @@ func shapeOf(q *ast.Query) (s shape, because string) {
 	return s, ""
 }
 
-// Variables that the texts of a plan add. Users can name theirs alike; then the query has to run again.
+// groupVariable is the variable that Plan.RowQuery adds. A query that uses this name itself needs full refreshes.
 const groupVariable = "$group"
 
 func ref(name string) ast.Expr { return &ast.Ref{Name: name} }
 
 func array(items ...ast.Expr) ast.Expr { return &ast.Array{Items: items} }
 
-// part is an element of a group.
-func part(path ...int) ast.Expr {
+// groupElement returns the expression for an element of a group.
+func groupElement(path ...int) ast.Expr {
 	e := ref(groupVariable)
 	for _, at := range path {
 		e = &ast.Index{Of: e, Index: literal(at)}
@@ -259,27 +259,27 @@ func (s *shape) key() ast.Expr {
 	return &ast.Attribute{Of: &ast.Ref{Name: s.source.Var.Name, Var: s.source.Var}, Name: "_key"}
 }
 
-// plain is for a query that does not group.
-func (p *Plan) plain(s *shape) (because string) {
+// planUngrouped plans a query that does not group.
+func (p *Plan) planUngrouped(s *shape) (reason string) {
 	for _, o := range s.before {
 		if loop, ok := o.(*ast.For); ok && loop.Var != s.source.Var {
-			p.Spread = true
+			p.MultiRow = true
 		}
 	}
-	if named, own := keyOf(s.last.Expr); named {
-		a, ok := own.(*ast.Attribute)
-		if !ok || p.Spread || a.Name != "_key" || !isVariable(a.Of, s.source.Var) {
-			return ownKeys
+	if hasKey, keyExpr := keyOf(s.last.Expr); hasKey {
+		a, ok := keyExpr.(*ast.Attribute)
+		if !ok || p.MultiRow || a.Name != "_key" || !isVariable(a.Of, s.source.Var) {
+			return computedKeyReason
 		}
 	}
-	p.Each = text(s.before, array(s.key(), s.last.Expr))
+	p.ContributionQuery = text(s.before, array(s.key(), s.last.Expr))
 	return ""
 }
 
-const ownKeys = "it computes the _key of its rows, so that two of them could have the same"
+const computedKeyReason = "it computes the _key of its rows, so that two of them could have the same"
 
-// keyOf finds what an object literal has as its _key.
-func keyOf(e ast.Expr) (named bool, key ast.Expr) {
+// keyOf returns the _key member of an object literal.
+func keyOf(e ast.Expr) (hasKey bool, key ast.Expr) {
 	o, ok := e.(*ast.Object)
 	if !ok {
 		return false, nil
@@ -297,18 +297,18 @@ func isVariable(e ast.Expr, v *ast.Variable) bool {
 	return ok && r.Var == v
 }
 
-// distinct is for RETURN DISTINCT, which makes a group of each value.
-func (p *Plan) distinct(s *shape) {
-	p.Each = text(s.before, array(s.key(), array(s.last.Expr), array()))
-	p.Rows = text([]ast.Operation{groupLoop()}, array(part(0), part(1, 0)))
+// planDistinct plans RETURN DISTINCT, with one group for each value.
+func (p *Plan) planDistinct(s *shape) {
+	p.ContributionQuery = text(s.before, array(s.key(), array(s.last.Expr), array()))
+	p.RowQuery = text([]ast.Operation{groupLoop()}, array(groupElement(0), groupElement(1, 0)))
 }
 
 func groupLoop() ast.Operation {
 	return &ast.For{Var: &ast.Variable{Name: groupVariable}, In: &ast.Param{Name: Groups}}
 }
 
-// group is for a query with COLLECT.
-func (p *Plan) group(s *shape) (because string) {
+// planGrouped plans a query with COLLECT.
+func (p *Plan) planGrouped(s *shape) (reason string) {
 	c := s.collect
 	switch {
 	case c.Into != nil:
@@ -316,35 +316,35 @@ func (p *Plan) group(s *shape) (because string) {
 	case s.last.Distinct:
 		return "it groups, and then once more with DISTINCT"
 	}
-	if named, own := keyOf(s.last.Expr); named && (len(c.Groups) != 1 || !isVariable(own, c.Groups[0].Var)) {
-		return ownKeys
+	if hasKey, keyExpr := keyOf(s.last.Expr); hasKey && (len(c.Groups) != 1 || !isVariable(keyExpr, c.Groups[0].Var)) {
+		return computedKeyReason
 	}
 	var values, arguments []ast.Expr
 	ops := []ast.Operation{groupLoop()}
 	for i, g := range c.Groups {
 		values = append(values, g.Expr)
-		ops = append(ops, &ast.Let{Var: g.Var, Expr: part(1, i)})
+		ops = append(ops, &ast.Let{Var: g.Var, Expr: groupElement(1, i)})
 	}
 	for i, a := range c.Aggregates {
 		f, ok := fn.LookupAggregate(a.Func)
 		if !ok || f.Ordered {
 			return a.Func + "() depends on the order of the rows"
 		}
-		if !slices.Contains([]string{length, sum, average, least, most}, f.Name) {
+		if !slices.Contains([]string{length, sum, average, minimum, maximum}, f.Name) {
 			return a.Func + "() needs all rows of a group whenever one changes"
 		}
-		p.Totals = append(p.Totals, f.Name)
-		if f.Name == length { // it counts whatever there is, so nothing has to be remembered
-			a.Arg = truth()
+		p.Aggregates = append(p.Aggregates, f.Name)
+		if f.Name == length { // it counts rows, so its argument need not be stored
+			a.Arg = trueLiteral()
 		}
 		arguments = append(arguments, a.Arg)
-		ops = append(ops, &ast.Let{Var: a.Var, Expr: part(2, i)})
+		ops = append(ops, &ast.Let{Var: a.Var, Expr: groupElement(2, i)})
 	}
 	if c.CountInto != nil {
-		ops = append(ops, &ast.Let{Var: c.CountInto, Expr: part(3)})
+		ops = append(ops, &ast.Let{Var: c.CountInto, Expr: groupElement(3)})
 	}
-	p.Single = len(c.Groups) == 0
-	p.Each = text(s.before, array(s.key(), array(values...), array(arguments...)))
-	p.Rows = text(append(ops, s.behind...), array(part(0), s.last.Expr))
+	p.SingleGroup = len(c.Groups) == 0
+	p.ContributionQuery = text(s.before, array(s.key(), array(values...), array(arguments...)))
+	p.RowQuery = text(append(ops, s.after...), array(groupElement(0), s.last.Expr))
 	return ""
 }

@@ -42,17 +42,17 @@ func TestPlans(t *testing.T) {
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", text, err)
-		case because == "" && (p.Source != "orders" || p.Because != ""):
-			t.Errorf("%s has to run again, because %s", text, p.Because)
-		case because != "" && (p.Source != "" || !strings.Contains(p.Because, because)):
-			t.Errorf("%s: source %q, because %q; want a reason with %s", text, p.Source, p.Because, because)
+		case because == "" && (p.Source != "orders" || p.RefreshReason != ""):
+			t.Errorf("%s has to run again, because %s", text, p.RefreshReason)
+		case because != "" && (p.Source != "" || !strings.Contains(p.RefreshReason, because)):
+			t.Errorf("%s: source %q, because %q; want a reason with %s", text, p.Source, p.RefreshReason, because)
 		}
 	}
 	for text, want := range map[string]string{
 		`FOR o IN orders REMOVE o IN orders`:           "writes",
 		`FOR o IN orders RETURN RAND()`:                "each time",
 		`RETURN CALL("RAND")`:                          "CALL",
-		`FOR o IN orders RETURN CURRENT_USER()`:        "who asks",
+		`FOR o IN orders RETURN CURRENT_USER()`:        "depends on the caller",
 		`FOR o IN orders FILTER o.n == @n RETURN o`:    "parameter",
 		`FOR o IN orders FILTER`:                       "syntax",
 		"RETURN '" + strings.Repeat("x", 70_000) + "'": "longer",
@@ -102,7 +102,7 @@ func TestTotalsForget(t *testing.T) {
 			return value.Int(int64(below(100) - 50))
 		}
 		for _, function := range []string{"LENGTH", "SUM", "AVERAGE", "MIN", "MAX", "MEDIAN"} {
-			total := materialized.NewTotal(function)
+			total := materialized.NewAggregate(function)
 			var kept, gone []value.Value
 			for range 1 + below(8) {
 				kept = append(kept, numbers())
@@ -116,10 +116,10 @@ func TestTotalsForget(t *testing.T) {
 			for _, v := range gone {
 				total.Remove(v)
 			}
-			total2 := materialized.ReadTotal(function, parse(t, total.Value().String()))
+			total2 := materialized.ReadAggregate(function, parse(t, total.Value().String()))
 			total2.Stale = total.Stale
 			if total2.Stale {
-				renewal := total2.Renew()
+				renewal := total2.Recompute()
 				for _, v := range kept {
 					renewal.Add(v)
 				}

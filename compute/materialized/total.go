@@ -8,151 +8,151 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Total is an aggregate of one group, kept so that values can be added and taken away.
+// Aggregate is the state of an aggregate function in one group, to which values can be added, and from which they can be removed.
 //
-// Numbers of rows, sums and averages always can. Of MIN and MAX the best value can be taken away only by looking at all others, and so
-// it is for all other aggregates: Stale says then that the total has to be computed anew.
-type Total struct {
-	function string
-	numbers  int64 // that were added, of SUM and AVERAGE
-	wrong    int64 // values that are no numbers
-	sum      exact
-	known    value.Value // result of all others
-	Stale    bool
+// Counts, sums and averages are invertible. Removing the current MIN or MAX, or changing any other aggregate, sets Stale: the
+// aggregate must then be recomputed from all rows.
+type Aggregate struct {
+	function   string
+	numbers    int64 // how many numbers SUM or AVERAGE has
+	nonNumbers int64 // how many of its values are neither numbers nor null
+	sum        exactSum
+	result     value.Value // the result of an aggregate that is not invertible
+	Stale      bool
 }
 
-// The aggregates that can take values away.
+// The aggregates that incremental plans support.
 const (
 	length  = "LENGTH"
 	sum     = "SUM"
 	average = "AVERAGE"
-	least   = "MIN"
-	most    = "MAX"
+	minimum = "MIN"
+	maximum = "MAX"
 )
 
-// NewTotal is the total of no rows.
-func NewTotal(function string) Total {
-	t := Total{function: function}
-	t.Stale = !t.counts() && function != least && function != most
+// NewAggregate returns the aggregate of no rows.
+func NewAggregate(function string) Aggregate {
+	t := Aggregate{function: function}
+	t.Stale = !t.invertible() && function != minimum && function != maximum
 	return t
 }
 
-func (t *Total) counts() bool {
+func (t *Aggregate) invertible() bool {
 	return t.function == length || t.function == sum || t.function == average
 }
 
-// Add takes the argument of a row in.
-func (t *Total) Add(v value.Value) {
+// Add adds the argument of a row.
+func (t *Aggregate) Add(v value.Value) {
 	switch t.function {
-	case least, most:
+	case minimum, maximum:
 		sign := 1
-		if t.function == least {
+		if t.function == minimum {
 			sign = -1
 		}
-		if !v.IsNull() && (t.known.IsNull() || value.Compare(v, t.known)*sign > 0) {
-			t.known = v.Clone()
+		if !v.IsNull() && (t.result.IsNull() || value.Compare(v, t.result)*sign > 0) {
+			t.result = v.Clone()
 		}
 	default:
 		t.change(v, 1)
 	}
 }
 
-// Remove takes the argument of a row away.
-func (t *Total) Remove(v value.Value) {
+// Remove removes the argument of a row.
+func (t *Aggregate) Remove(v value.Value) {
 	switch t.function {
-	case least, most:
-		t.Stale = t.Stale || !v.IsNull() && value.Equal(v, t.known)
+	case minimum, maximum:
+		t.Stale = t.Stale || !v.IsNull() && value.Equal(v, t.result)
 	default:
 		t.change(v, -1)
 	}
 }
 
-func (t *Total) change(v value.Value, by int64) {
+func (t *Aggregate) change(v value.Value, delta int64) {
 	switch {
 	case t.function == length:
-	case !t.counts():
+	case !t.invertible():
 		t.Stale = true
 	case v.Kind() == value.KindNumber:
-		t.numbers += by
-		t.sum.add(v, by < 0)
+		t.numbers += delta
+		t.sum.add(v, delta < 0)
 	case !v.IsNull():
-		t.wrong += by
+		t.nonNumbers += delta
 	}
 }
 
-// Renewal computes a stale total from the arguments of all rows.
-type Renewal struct{ accumulator fn.Accumulator }
+// Recomputation computes a stale aggregate from the arguments of all rows.
+type Recomputation struct{ accumulator fn.Accumulator }
 
-// Renew begins to compute a total anew.
-func (t *Total) Renew() Renewal {
+// Recompute begins the recomputation of an aggregate.
+func (t *Aggregate) Recompute() Recomputation {
 	f, _ := fn.LookupAggregate(t.function)
-	return Renewal{f.New()}
+	return Recomputation{f.New()}
 }
 
-// Add takes the argument of a row in.
-func (r Renewal) Add(v value.Value) { r.accumulator.Add(v) }
+// Add adds the argument of a row.
+func (r Recomputation) Add(v value.Value) { r.accumulator.Add(v) }
 
-// Done puts the result into the total.
-func (r Renewal) Done(t *Total) { t.known, t.Stale = r.accumulator.Result().Clone(), false }
+// Done puts the result into the aggregate.
+func (r Recomputation) Done(t *Aggregate) { t.result, t.Stale = r.accumulator.Result().Clone(), false }
 
-// Result is what the aggregate gives for a number of rows.
-func (t *Total) Result(rows int64) value.Value {
+// Result returns the value of the aggregate for a group with this number of rows.
+func (t *Aggregate) Result(rows int64) value.Value {
 	switch t.function {
 	case length:
 		return value.Int(rows)
 	case sum, average:
 		switch {
-		case t.wrong > 0 || rows == 0 || t.function == average && t.numbers == 0:
+		case t.nonNumbers > 0 || rows == 0 || t.function == average && t.numbers == 0:
 			return value.Null()
 		case t.function == average:
 			return value.Float(t.sum.float() / float64(t.numbers))
 		}
 		return t.sum.value()
 	}
-	return t.known
+	return t.result
 }
 
-// Value is the total as it is stored, ReadTotal reads it.
-func (t *Total) Value() value.Value {
-	if t.counts() {
+// Value returns the stored form of the aggregate.
+func (t *Aggregate) Value() value.Value {
+	if t.invertible() {
 		if t.function == length {
 			return value.Null()
 		}
-		return value.Array(value.Int(t.numbers), value.Int(t.wrong), value.String(t.sum.mantissa.Text(exactBase)), value.Int(int64(t.sum.exponent)))
+		return value.Array(value.Int(t.numbers), value.Int(t.nonNumbers), value.String(t.sum.mantissa.Text(exactBase)), value.Int(int64(t.sum.exponent)))
 	}
-	return value.Array(t.known)
+	return value.Array(t.result)
 }
 
-// ReadTotal reads what Value gave.
-func ReadTotal(function string, v value.Value) Total {
-	t := Total{function: function}
+// ReadAggregate decodes the result of Aggregate.Value.
+func ReadAggregate(function string, v value.Value) Aggregate {
+	t := Aggregate{function: function}
 	parts := v.Items()
 	switch {
-	case t.counts() && len(parts) == 4:
+	case t.invertible() && len(parts) == 4:
 		t.numbers, _ = parts[0].Int64()
-		t.wrong, _ = parts[1].Int64()
+		t.nonNumbers, _ = parts[1].Int64()
 		t.sum.mantissa.SetString(parts[2].Str(), exactBase)
 		exponent, _ := parts[3].Int64()
 		t.sum.exponent = int(exponent)
-	case !t.counts() && len(parts) == 1:
-		t.known = parts[0]
+	case !t.invertible() && len(parts) == 1:
+		t.result = parts[0]
 	}
 	return t
 }
 
 const exactBase = 62
 
-// exact is a sum of numbers without any rounding: mantissa times two to the power of exponent, which is not above 0. A double has at
-// most 1074 binary digits behind the point, so the mantissa stays small.
-type exact struct {
+// exactSum is a sum of numbers without any rounding: mantissa times two to the power of exponent, which is not above 0. A double has at
+// most 1074 binary digits after the point, so the mantissa stays small.
+type exactSum struct {
 	mantissa big.Int
 	exponent int
 }
 
-// doubleBits is how many binary digits a double has.
+// doubleBits is the precision of a float64 in bits.
 const doubleBits = 53
 
-func (s *exact) add(v value.Value, negative bool) {
+func (s *exactSum) add(v value.Value, negative bool) {
 	var term big.Int
 	exponent := 0
 	if n, whole := v.Whole(); whole {
@@ -188,14 +188,14 @@ func (s *exact) add(v value.Value, negative bool) {
 	}
 }
 
-func (s *exact) float() float64 {
+func (s *exactSum) float() float64 {
 	f := new(big.Float).SetInt(&s.mantissa)
 	out, _ := f.SetMantExp(f, s.exponent).Float64()
 	return out
 }
 
-// value is an integer where the sum is one of 64 bits, else the nearest double.
-func (s *exact) value() value.Value {
+// value returns the sum as an integer if it is whole and fits in 64 bits, and otherwise as the nearest float64.
+func (s *exactSum) value() value.Value {
 	whole := s.mantissa
 	if zeros := int(whole.TrailingZeroBits()); s.exponent == 0 || zeros >= -s.exponent {
 		whole := new(big.Int).Rsh(&whole, uint(-s.exponent))
@@ -209,10 +209,10 @@ func (s *exact) value() value.Value {
 	return value.Float(s.float())
 }
 
-// Forgets says whether a plan has totals from which values can be taken away only by looking at all others of their group.
-func (p *Plan) Forgets() bool {
-	for _, function := range p.Totals {
-		if t := (Total{function: function}); !t.counts() {
+// NeedsRecomputation reports whether a plan has aggregates that can become stale.
+func (p *Plan) NeedsRecomputation() bool {
+	for _, function := range p.Aggregates {
+		if t := (Aggregate{function: function}); !t.invertible() {
 			return true
 		}
 	}

@@ -7,28 +7,28 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// mostRead bounds the rows of a question.
-const mostRead = 10_000
+// maxAskRows limits the rows of an ad hoc query.
+const maxAskRows = 10_000
 
-// Ask reads a question about a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ... LIMIT ... OFFSET ... It gives a query
-// in C8QL, in which the collection is @@table, and each row an array of the columns.
+// Ask parses an ad hoc query over a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ... LIMIT
+// ... OFFSET ... It returns a query in C8QL, in which the collection is @@table and each row is an array of the columns.
 func (p *Program) Ask(src string) (query string, table *Stream, err error) {
-	if len(src) > MostText {
-		return "", nil, fault(src, 0, fmt.Sprintf("the query has %d bytes, more than %d", len(src), MostText), "write a shorter one")
+	if len(src) > MaxTextBytes {
+		return "", nil, errorAt(src, 0, fmt.Sprintf("the query has %d bytes, more than %d", len(src), MaxTextBytes), "write a shorter one")
 	}
-	tokens, bad := scan(src)
-	if bad != nil {
-		return "", nil, bad
+	tokens, scanErr := scan(src)
+	if scanErr != nil {
+		return "", nil, scanErr
 	}
-	in := &parser{src: src, tokens: tokens}
-	in.next()
-	q := in.question()
-	if in.err != nil {
-		return "", nil, in.err
+	reader := &parser{src: src, tokens: tokens}
+	reader.next()
+	q := reader.adHocQuery()
+	if reader.err != nil {
+		return "", nil, reader.err
 	}
 	c := &checker{Program: p, src: src}
 	if table = c.table(q.from); c.err == nil {
-		query = q.text(&resolver{checker: c, query: &Query{From: table}}, table)
+		query = q.c8ql(&resolver{checker: c, query: &Query{From: table}}, table)
 	}
 	if c.err != nil {
 		return "", nil, c.err
@@ -36,38 +36,38 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 	return query, table, nil
 }
 
-// question is one as it was written.
-type question struct {
+// adHocQuery is an ad hoc query as it was written.
+type adHocQuery struct {
 	statement
 	order         []ast.Expr
-	down          []bool
+	descending    []bool
 	limit, offset string
 }
 
-func (p *parser) question() *question {
-	q := &question{statement: statement{at: p.now.at}, limit: fmt.Sprint(mostRead), offset: "0"}
-	for p.err == nil && p.now.kind != ending && !p.isSign(";") {
+func (p *parser) adHocQuery() *adHocQuery {
+	q := &adHocQuery{statement: statement{at: p.current.at}, limit: fmt.Sprint(maxAskRows), offset: "0"}
+	for p.err == nil && p.current.kind != endOfText && !p.isSign(";") {
 		switch {
-		case !q.all && q.columns == nil && p.word("SELECT"):
+		case !q.all && q.columns == nil && p.acceptKeyword("SELECT"):
 			p.columns(&q.statement)
-		case q.from.text == "" && p.word("FROM"):
+		case q.from.text == "" && p.acceptKeyword("FROM"):
 			q.from = p.name("the name of a table")
-			if p.take("[") {
+			if p.accept("[") {
 				q.filters = p.expr()
-				p.want("]")
+				p.expect("]")
 			}
-		case q.where == nil && p.word("WHERE"):
+		case q.where == nil && p.acceptKeyword("WHERE"):
 			q.where = p.expr()
-		case q.order == nil && p.word("ORDER"):
-			p.wantWord("BY")
-			for more := true; more && p.err == nil; more = p.take(",") {
+		case q.order == nil && p.acceptKeyword("ORDER"):
+			p.expectKeyword("BY")
+			for more := true; more && p.err == nil; more = p.accept(",") {
 				q.order = append(q.order, p.expr())
-				q.down = append(q.down, p.word("DESC") || p.word("ASC") && false)
+				q.descending = append(q.descending, p.acceptKeyword("DESC") || p.acceptKeyword("ASC") && false)
 			}
-		case p.word("LIMIT"):
-			q.limit = p.whole()
-		case p.word("OFFSET"):
-			q.offset = p.whole()
+		case p.acceptKeyword("LIMIT"):
+			q.limit = p.rowCount()
+		case p.acceptKeyword("OFFSET"):
+			q.offset = p.rowCount()
 		default:
 			p.unexpected("SELECT, FROM, WHERE, ORDER BY, LIMIT or OFFSET; other questions are queries in C8QL")
 		}
@@ -75,15 +75,15 @@ func (p *parser) question() *question {
 	if p.err == nil && (q.from.text == "" || !q.all && q.columns == nil) {
 		p.fail(q.at, "the query has no SELECT or no FROM", "write SELECT * FROM table LIMIT 10")
 	}
-	if p.err == nil && q.adds() {
+	if p.err == nil && q.aggregates() {
 		p.fail(q.at, "a query of a table has no totals", "write it in C8QL: FOR d IN "+q.from.text+" COLLECT AGGREGATE n = COUNT(d) RETURN n")
 	}
 	return q
 }
 
-// whole reads a number of rows.
-func (p *parser) whole() string {
-	t := p.now
+// rowCount reads a number of rows.
+func (p *parser) rowCount() string {
+	t := p.current
 	if t.kind != number || strings.ContainsAny(t.text, ".eE") || len(t.text) > 9 {
 		p.unexpected("a number of rows")
 		return "0"
@@ -92,8 +92,8 @@ func (p *parser) whole() string {
 	return t.text
 }
 
-// text writes the question in C8QL.
-func (q *question) text(r *resolver, table *Stream) string {
+// c8ql translates the query to C8QL.
+func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
 	plain := func(e ast.Expr) string {
 		return ast.String(ast.Rewrite(r.plain(e), func(e ast.Expr) ast.Expr {
 			if x, ok := e.(*ast.Ref); ok {
@@ -111,12 +111,12 @@ func (q *question) text(r *resolver, table *Stream) string {
 	}
 	var b strings.Builder
 	b.WriteString("FOR d IN @@table")
-	if condition := both(q.filters, q.where); condition != nil {
+	if condition := conjoin(q.filters, q.where); condition != nil {
 		b.WriteString(" FILTER " + plain(condition))
 	}
 	for i, e := range q.order {
 		b.WriteString([]string{" SORT ", ", "}[min(i, 1)] + plain(e))
-		if q.down[i] {
+		if q.descending[i] {
 			b.WriteString(" DESC")
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 // Read reads and checks a program.
 func Read(src string) (*Program, error) {
-	if len(src) > MostText {
-		return nil, fault(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MostText), "divide it into several pipelines")
+	if len(src) > MaxTextBytes {
+		return nil, errorAt(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MaxTextBytes), "divide it into several pipelines")
 	}
 	tokens, err := scan(src)
 	if err != nil {
@@ -31,61 +31,61 @@ func Read(src string) (*Program, error) {
 	return c.Program, nil
 }
 
-// defaultLateness is how many milliseconds events may come late.
+// defaultLateness is the default for how late events may arrive, in milliseconds.
 const defaultLateness = 1000
 
-// checker makes a Program of what was written.
+// checker turns the parsed statements into a Program.
 type checker struct {
 	*Program
-	src        string
-	statements []*statement
-	placed     bool // the text says the placement
-	err        *parse.Error
+	src               string
+	statements        []*statement
+	explicitPlacement bool // the program declares its placement
+	err               *parse.Error
 }
 
-func (c *checker) fail(at int, message, cure string) {
+func (c *checker) fail(at int, message, hint string) {
 	if c.err == nil {
-		c.err = fault(c.src, at, message, cure)
+		c.err = errorAt(c.src, at, message, hint)
 	}
 }
 
-// annotate takes an annotation, or says what could stand there.
-func (c *checker) annotate(of, option, given string) (cure string) {
-	if strings.EqualFold(of, "info") || strings.EqualFold(of, "name") { // the name of a query
+// annotate applies an annotation. For an invalid one it returns a hint that says what is valid.
+func (c *checker) annotate(annotation, option, text string) (hint string) {
+	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
 		return ""
 	}
-	if !strings.EqualFold(of, "app") {
-		if cure := foreignAnnotations[strings.ToLower(of)]; cure != "" {
-			return cure
+	if !strings.EqualFold(annotation, "app") {
+		if hint := foreignAnnotations[strings.ToLower(annotation)]; hint != "" {
+			return hint
 		}
 		return knownAnnotations()
 	}
 	switch strings.ToLower(option) {
 	case "name":
-		c.Name = given
+		c.Name = text
 	case "description":
-		c.Description = given
+		c.Description = text
 	case "qlversion":
-		if given != "1" && given != "2" {
+		if text != "1" && text != "2" {
 			return "versions of the language are '1' and '2'"
 		}
 	case "placement":
-		c.placed = true
-		if c.Placement = Placement(strings.ToLower(given)); !slices.Contains([]Placement{ByOrigin, ByKey, Together, Everywhere}, c.Placement) {
+		c.explicitPlacement = true
+		if c.Placement = Placement(strings.ToLower(text)); !slices.Contains([]Placement{ByOrigin, ByKey, SingleLocation, Everywhere}, c.Placement) {
 			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
 		}
 	case "lateness":
-		tokens, err := scan(given)
+		tokens, err := scan(text)
 		if err != nil || len(tokens) < 2 {
 			return "write a time such as '5 sec'"
 		}
-		p := &parser{src: given, tokens: tokens}
+		p := &parser{src: text, tokens: tokens}
 		p.next()
-		if c.Lateness = p.duration(); p.err != nil || p.now.kind != ending {
+		if c.Lateness = p.duration(); p.err != nil || p.current.kind != endOfText {
 			return "write a time such as '5 sec'"
 		}
 	case "late":
-		if c.Late = given; given == "" {
+		if c.Late = text; text == "" {
 			return "write the name of a stream"
 		}
 	default:
@@ -94,52 +94,56 @@ func (c *checker) annotate(of, option, given string) (cure string) {
 	return ""
 }
 
-// option takes an option of a stream, or says what it could be.
-func (c *checker) option(s *Stream, option, given string) (cure string) {
+// option applies an option of a stream. For an invalid one it returns a hint that says what is valid.
+func (c *checker) option(s *Stream, option, text string) (hint string) {
 	table := s.form == formTable || s.form == formStore
-	if cure, known := s.sinkOption(option, given); known {
-		return cure
+	if hint, known := s.sinkOption(option, text); known {
+		return hint
 	}
 	switch option {
 	case "type":
 		switch {
-		case s.form == formSource && given == "database":
-			s.Of = s.Target
-		case s.form == formSource && foreignSources[given] != "":
-			return foreignSources[given]
-		case table != (given == "database") || !table && given != "stream":
+		case s.form == formSource && text == "database":
+			s.ChangesOf = s.Target
+		case s.form == formSource && foreignSources[text] != "":
+			return foreignSources[text]
+		case table != (text == "database") || !table && text != "stream":
 			return map[bool]string{true: "the type is 'database'", false: "the type is 'stream', and of a source 'database' for the changes of a collection"}[table]
 		}
+	case "topic.field":
+		if s.topicName = text; s.form != formSource || text == "" {
+			return "write the name of a field in the options of CREATE SOURCE"
+		}
 	case "collection.type":
-		if given != "doc" {
+		if text != "doc" {
 			return "documents are 'doc'"
 		}
 	case "map.type":
-		if given != "json" {
+		if text != "json" {
 			return "messages are JSON: leave the option out"
 		}
 	case "stream", "stream.list", "collection":
-		if option == "collection" && !table && s.form != formSource || given == "" || strings.Contains(given, ",") {
+		if option == "collection" && !table && s.form != formSource || text == "" || strings.Contains(text, ",") {
 			return "a table has the option collection, a stream the option stream, each with one name"
 		}
-		if s.Target = given; option == "collection" && !table {
-			s.Of = given
+		if s.Target = text; option == "collection" && !table {
+			s.ChangesOf = text
 		}
 	case "replication.type":
-		if given != "global" && given != "local" {
+		if text != "global" && text != "local" {
 			return "it is 'global' or 'local'"
 		}
-		s.Local = given == "local"
+		s.Local = text == "local"
 	case "subscription.initial.position":
-		if !strings.EqualFold(given, "earliest") && !strings.EqualFold(given, "latest") {
+		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
 			return "it is 'Earliest' or 'Latest'"
 		}
-		c.Earliest = strings.EqualFold(given, "earliest")
+		c.Earliest = strings.EqualFold(text, "earliest")
 	default:
-		if cure := foreignOptions[option]; cure != "" {
-			return cure
+		if hint := foreignOptions[option]; hint != "" {
+			return hint
 		}
-		return meant(option, optionNames(), knownOptions())
+		return didYouMean(option, optionNames(), knownOptions())
 	}
 	return ""
 }
@@ -150,13 +154,13 @@ func (s *Stream) field(name string) int {
 
 // fieldOf finds a field of a stage, or of the stream itself.
 func (s *Stream) fieldOf(stage, name string) int {
-	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name && (f.of == stage || f.of == "" && stage == s.Name) })
+	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name && (f.owner == stage || f.owner == "" && stage == s.Name) })
 }
 
 // fieldsOf lists the fields of a stage of a pattern, or of a side of a join.
 func (s *Stream) fieldsOf(stage string) (out []Field) {
 	for _, f := range s.Fields {
-		if f.of == stage {
+		if f.owner == stage {
 			out = append(out, f)
 		}
 	}
@@ -179,57 +183,62 @@ func (c *checker) declare(p *parser, s *Stream) {
 	}
 	s.Table = s.form == formTable || s.form == formStore
 	s.stored = s.stored || s.form != formStream
-	if s.Of != "" {
-		s.Of, s.Target = s.Target, rows.EventsOf(s.Target)
+	if s.ChangesOf != "" {
+		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
 	}
-	if cure := s.sinkLacks(); cure != "" {
-		p.fail(s.at, s.Name+" is not complete", cure)
+	if hint := s.missingSinkOption(); hint != "" {
+		p.fail(s.at, s.Name+" is not complete", hint)
+	}
+	if hint := s.resolveTopic(); hint != "" {
+		p.fail(s.at, s.Name+" cannot read its topic", hint)
 	}
 	s.number()
 	c.Streams = append(c.Streams, s)
 }
 
-// number gives the row its variables.
+// number creates the variables of a row, numbered by position: one for each field, then the event time.
 func (s *Stream) number() {
 	for _, f := range s.Fields {
 		s.Row = append(s.Row, &ast.Variable{Name: f.Name, ID: len(s.Row)})
 	}
-	if s.keyed == "" {
+	if s.keyName == "" {
 		s.Key = -1
 	}
-	if s.timed == "" {
+	if s.timeName == "" {
 		s.Time = -1
 	}
-	s.When = &ast.Variable{Name: "eventTimestamp()", ID: len(s.Row)}
-	s.Row = append(s.Row, s.When)
+	s.EventTime = &ast.Variable{Name: "eventTimestamp()", ID: len(s.Row)}
+	s.Row = append(s.Row, s.EventTime)
 }
 
-// check makes queries of the statements, and looks at how streams hang together.
+// check turns the statements into queries, and checks how the streams connect them.
 func (c *checker) check() *parse.Error {
 	if len(c.statements) == 0 {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
-	c.together()
-	left := slices.Clone(c.statements)
-	for len(left) > 0 && c.err == nil {
-		// A query comes when all that write its input are there: so their fields are known, and rows pass in this order.
-		i := slices.IndexFunc(left, func(s *statement) bool {
-			return !slices.ContainsFunc(left, func(other *statement) bool { return s.reads(other.into.text) })
+	c.defaultPlacement()
+	remaining := slices.Clone(c.statements)
+	for len(remaining) > 0 && c.err == nil {
+		// A query is checked after all queries that write its input, so that their fields are known. Rows pass the
+		// queries in this order.
+		i := slices.IndexFunc(remaining, func(s *statement) bool {
+			return !slices.ContainsFunc(remaining, func(other *statement) bool { return s.reads(other.into.text) })
 		})
 		if i < 0 {
-			c.fail(left[0].at, left[0].from.text+" gets what is made of it", "a program cannot go in circles: write to another stream")
+			c.fail(remaining[0].at, remaining[0].from.text+" gets what is made of it", "a program cannot go in circles: write to another stream")
 			break
 		}
-		c.query(left[i])
-		left = slices.Delete(left, i, i+1)
+		c.query(remaining[i])
+		remaining = slices.Delete(remaining, i, i+1)
 	}
 	if c.err == nil {
 		c.connect()
+		c.checkTopicSources()
 	}
 	return c.err
 }
 
-// query makes a query of a statement.
+// query checks a statement and adds the resulting query to the program.
 func (c *checker) query(s *statement) {
 	if s.change != nil {
 		c.changes(s)
@@ -260,18 +269,18 @@ func (c *checker) query(s *statement) {
 	q.Filter = r.plain(s.filters)
 	r.window(s)
 	if q.Window == nil {
-		q.Filter = both(q.Filter, r.plain(s.where))
+		q.Filter = conjoin(q.Filter, r.plain(s.where))
 	}
 	columns := s.columns
-	if s.all && (q.Pattern != nil || q.Join != nil || q.Meeting != nil) {
+	if s.all && (q.Pattern != nil || q.Join != nil || q.StreamJoin != nil) {
 		c.fail(s.at, "SELECT * takes the fields of one stream, and there are several", "write the columns, as in a.machine AS machine")
 	}
 	for i := 0; s.all && i < len(q.From.Fields); i++ {
 		n := name{q.From.Fields[i].Name, s.at}
-		columns = append(columns, written{n, &ast.Ref{Pos: at(n.at), Name: n.text}})
+		columns = append(columns, selectColumn{n, &ast.Ref{Pos: at(n.at), Name: n.text}})
 	}
 	for _, w := range columns {
-		if slices.ContainsFunc(q.Select, func(had Column) bool { return had.Name == w.text }) {
+		if slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
 			c.fail(w.at, "the column "+w.text+" is there twice", "name one of them otherwise with AS")
 		}
 		q.Select = append(q.Select, Column{w.text, r.result(w.expr)})
@@ -280,7 +289,7 @@ func (c *checker) query(s *statement) {
 		r.where(s)
 	}
 	if s.having != nil {
-		q.Having = both(q.Having, r.named(s.having))
+		q.Having = conjoin(q.Having, r.withColumns(s.having))
 	}
 	if c.err != nil {
 		return
@@ -296,7 +305,7 @@ func (c *checker) query(s *statement) {
 		q.Into.number()
 		c.Streams = append(c.Streams, q.Into)
 	}
-	c.fit(s, q)
+	c.orderColumns(s, q)
 	q.Into.written = true
 	c.Queries = append(c.Queries, q)
 }
@@ -313,7 +322,7 @@ func (c *checker) input(from name) *Stream {
 		for _, s := range c.Streams {
 			known = append(known, s.Name)
 		}
-		c.fail(from.at, from.text+" is not declared", meant(from.text, known, "declare it first: CREATE STREAM "+from.text+" (...);"))
+		c.fail(from.at, from.text+" is not declared", didYouMean(from.text, known, "declare it first: CREATE STREAM "+from.text+" (...);"))
 		return &Stream{}
 	case s.Table:
 		c.fail(from.at, from.text+" is a table", "read a stream")
@@ -322,8 +331,8 @@ func (c *checker) input(from name) *Stream {
 	return s
 }
 
-// fit puts the columns into the order of the fields that they go to.
-func (c *checker) fit(s *statement, q *Query) {
+// orderColumns puts the columns into the order of the output stream's fields.
+func (c *checker) orderColumns(s *statement, q *Query) {
 	var out []Column
 	for _, f := range q.Into.Fields {
 		i := slices.IndexFunc(q.Select, func(column Column) bool { return column.Name == f.Name })
@@ -347,9 +356,9 @@ func names(fields []Field) string {
 }
 
 func shortenedList(list []string) string {
-	const most = 20
-	if len(list) > most {
-		return strings.Join(list[:most], ", ") + " and " + strconv.Itoa(len(list)-most) + " more"
+	const maxListed = 20
+	if len(list) > maxListed {
+		return strings.Join(list[:maxListed], ", ") + " and " + strconv.Itoa(len(list)-maxListed) + " more"
 	}
 	return strings.Join(list, ", ")
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// joining is JOIN as it was written.
-type joining struct {
-	other, alias name
-	outer        [2]bool // rows of the side stay that have none of the other one
-	before       *windowCall
-	window       *windowCall
-	filter       ast.Expr
-	alone        [2]bool // UNIDIRECTIONAL: rows of the side alone give results
-	on           ast.Expr
+// joinClause is JOIN as it was written.
+type joinClause struct {
+	other, alias   name
+	outer          [2]bool // per side: rows without a match are kept
+	leftWindow     *windowCall
+	window         *windowCall
+	filter         ast.Expr
+	unidirectional [2]bool // UNIDIRECTIONAL: only rows of this side produce results
+	on             ast.Expr
 }
 
 // partition is PARTITION WITH (...) as it was written.
@@ -28,21 +28,21 @@ type partition struct {
 }
 
 type partKey struct {
-	of  name
-	key ast.Expr
+	stream name
+	key    ast.Expr
 }
 
-// changing is UPDATE, DELETE or UPDATE OR INSERT INTO as it was written.
-type changing struct {
-	how    Change
-	insert bool // what is not there is inserted
-	set    []written
+// changeClause is UPDATE, DELETE or UPDATE OR INSERT INTO as it was written.
+type changeClause struct {
+	kind   Change
+	insert bool // a missing document is inserted
+	set    []selectColumn
 	on     ast.Expr
 }
 
 func (p *parser) joins() bool {
 	for _, word := range []string{"JOIN", "LEFT", "RIGHT", "FULL", "INNER", "UNIDIRECTIONAL"} {
-		if p.now.is(word) {
+		if p.current.is(word) {
 			return true
 		}
 	}
@@ -50,37 +50,37 @@ func (p *parser) joins() bool {
 }
 
 // join reads [UNIDIRECTIONAL] [LEFT | RIGHT | FULL [OUTER] | INNER] JOIN name[condition] [WINDOW ...] [AS name] ON condition.
-func (p *parser) join(s *statement) *joining {
-	j := &joining{before: s.window}
+func (p *parser) join(s *statement) *joinClause {
+	j := &joinClause{leftWindow: s.window}
 	s.window = nil
-	j.alone[0] = p.word("UNIDIRECTIONAL")
+	j.unidirectional[0] = p.acceptKeyword("UNIDIRECTIONAL")
 	switch {
-	case p.word("LEFT"):
+	case p.acceptKeyword("LEFT"):
 		j.outer[0] = true
-	case p.word("RIGHT"):
+	case p.acceptKeyword("RIGHT"):
 		j.outer[1] = true
-	case p.word("FULL"):
+	case p.acceptKeyword("FULL"):
 		j.outer = [2]bool{true, true}
 	default:
-		p.word("INNER")
+		p.acceptKeyword("INNER")
 	}
 	if j.outer[0] || j.outer[1] {
-		p.word("OUTER")
+		p.acceptKeyword("OUTER")
 	}
-	p.wantWord("JOIN")
+	p.expectKeyword("JOIN")
 	j.other = p.input("the name of a table or stream")
 	j.alias = j.other
-	for p.err == nil && !p.word("ON") {
+	for p.err == nil && !p.acceptKeyword("ON") {
 		switch {
-		case p.take("["):
-			j.filter = both(j.filter, p.expr())
-			p.want("]")
-		case j.window == nil && (p.isSign("#") || p.now.is("WINDOW")):
-			j.window = p.windowBehind()
-		case p.word("AS"):
+		case p.accept("["):
+			j.filter = conjoin(j.filter, p.expr())
+			p.expect("]")
+		case j.window == nil && (p.isSign("#") || p.current.is("WINDOW")):
+			j.window = p.windowClause()
+		case p.acceptKeyword("AS"):
 			j.alias = p.name("another name for " + j.other.text)
-		case p.word("UNIDIRECTIONAL"):
-			j.alone[1] = true
+		case p.acceptKeyword("UNIDIRECTIONAL"):
+			j.unidirectional[1] = true
 		default:
 			p.unexpected("ON and a condition")
 		}
@@ -89,112 +89,112 @@ func (p *parser) join(s *statement) *joining {
 	return j
 }
 
-// windowBehind reads WINDOW or #window. with its call.
-func (p *parser) windowBehind() *windowCall {
-	if p.take("#") {
-		p.wantWord("WINDOW")
-		p.want(".")
+// windowClause reads WINDOW or #window. with its call.
+func (p *parser) windowClause() *windowCall {
+	if p.accept("#") {
+		p.expectKeyword("WINDOW")
+		p.expect(".")
 	} else {
-		p.wantWord("WINDOW")
+		p.expectKeyword("WINDOW")
 	}
 	return p.window()
 }
 
-// input reads the name of a stream, which has a # before it within a partition.
+// input reads the name of a stream. A leading # marks a stream that is internal to a PARTITION WITH block.
 func (p *parser) input(what string) name {
-	begin := p.now.at
-	if !p.take("#") {
+	begin := p.current.at
+	if !p.accept("#") {
 		return p.name(what)
 	}
 	n := p.name(what)
 	return name{"#" + n.text, begin}
 }
 
-// rate reads what stands behind OUTPUT.
+// rate reads what follows OUTPUT.
 func (p *parser) rate() *Rate {
 	r := &Rate{Kind: RateAll}
 	for _, kind := range []RateKind{RateAll, RateFirst, RateLast, RateSnapshot} {
-		if p.word(string(kind)) {
+		if p.acceptKeyword(string(kind)) {
 			r.Kind = kind
 			break
 		}
 	}
-	p.wantWord("EVERY")
-	if begin := p.now; p.now.kind == number && p.tokens[0].is("EVENTS") {
+	p.expectKeyword("EVERY")
+	if begin := p.current; p.current.kind == number && p.tokens[0].is("EVENTS") {
 		r.Every, _ = strconv.ParseInt(begin.text, 10, 64)
 		r.Events = true
 		p.next()
 		p.next()
-		if r.Every < 1 || r.Every > mostRows || r.Kind == RateSnapshot {
-			p.fail(begin.at, "no output rate", "write 1 to "+strconv.Itoa(mostRows)+" EVENTS, and behind SNAPSHOT a time")
+		if r.Every < 1 || r.Every > maxWindowRows || r.Kind == RateSnapshot {
+			p.fail(begin.at, "no output rate", "write 1 to "+strconv.Itoa(maxWindowRows)+" EVENTS, and after SNAPSHOT a time")
 		}
 		return r
 	}
-	r.Every = p.wantDuration()
+	r.Every = p.expectDuration()
 	return r
 }
 
-// changeOf reads UPDATE table, DELETE table or UPDATE OR INSERT INTO table, with SET and ON.
-func (p *parser) changeOf(s *statement) {
-	c := &changing{how: Patch}
-	if p.word("DELETE") {
-		c.how = Remove
-		p.word("FROM")
+// changeClause reads UPDATE table, DELETE table or UPDATE OR INSERT INTO table, with SET and ON.
+func (p *parser) changeClause(s *statement) {
+	c := &changeClause{kind: Patch}
+	if p.acceptKeyword("DELETE") {
+		c.kind = Remove
+		p.acceptKeyword("FROM")
 	} else {
-		p.wantWord("UPDATE")
-		if p.word("OR") {
-			p.wantWord("INSERT")
-			p.wantWord("INTO")
+		p.expectKeyword("UPDATE")
+		if p.acceptKeyword("OR") {
+			p.expectKeyword("INSERT")
+			p.expectKeyword("INTO")
 			c.insert = true
 		}
 	}
 	s.change, s.into = c, p.name("the name of a table")
-	if c.how == Patch && p.word("SET") {
-		for more := true; more && p.err == nil; more = p.take(",") {
-			to := p.name("a field of " + s.into.text)
-			if p.take(".") {
-				to = p.name("a field of " + s.into.text)
+	if c.kind == Patch && p.acceptKeyword("SET") {
+		for more := true; more && p.err == nil; more = p.accept(",") {
+			field := p.name("a field of " + s.into.text)
+			if p.accept(".") {
+				field = p.name("a field of " + s.into.text)
 			}
-			p.want("=")
-			c.set = append(c.set, written{to, p.expr()})
+			p.expect("=")
+			c.set = append(c.set, selectColumn{field, p.expr()})
 		}
 	}
-	p.wantWord("ON")
+	p.expectKeyword("ON")
 	c.on = p.expr()
 }
 
 // partition reads PARTITION WITH (key OF stream, ...) BEGIN ... END.
 func (p *parser) partition(c *checker) {
-	of := &partition{at: p.now.at}
-	p.wantWord("WITH")
-	p.want("(")
-	for more := true; more && p.err == nil; more = p.take(",") {
+	block := &partition{at: p.current.at}
+	p.expectKeyword("WITH")
+	p.expect("(")
+	for more := true; more && p.err == nil; more = p.accept(",") {
 		k := partKey{key: p.partKey()}
-		p.wantWord("OF")
-		k.of = p.name("the name of a stream")
-		of.keys = append(of.keys, k)
+		p.expectKeyword("OF")
+		k.stream = p.name("the name of a stream")
+		block.keys = append(block.keys, k)
 	}
-	p.want(")")
-	p.wantWord("BEGIN")
-	for p.err == nil && !p.word("END") {
-		if p.take(";") {
+	p.expect(")")
+	p.expectKeyword("BEGIN")
+	for p.err == nil && !p.acceptKeyword("END") {
+		if p.accept(";") {
 			continue
 		}
 		if p.isSign("@") {
 			p.annotation(c)
 			continue
 		}
-		if p.now.kind == ending {
-			p.unexpected("END behind the queries of the partition")
+		if p.current.kind == endOfText {
+			p.unexpected("END after the queries of the partition")
 			return
 		}
-		if len(c.statements) >= mostStatements {
-			p.fail(p.now.at, fmt.Sprintf("the program has more than %d statements", mostStatements), "divide it into several pipelines")
+		if len(c.statements) >= maxStatements {
+			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
 		}
-		s := p.insert(&statement{at: p.now.at, part: of})
-		if c.statements = append(c.statements, s); !p.now.is("END") {
-			p.want(";")
+		s := p.insert(&statement{at: p.current.at, part: block})
+		if c.statements = append(c.statements, s); !p.current.is("END") {
+			p.expect(";")
 		}
 	}
 }
@@ -208,16 +208,16 @@ func (p *parser) partKey() ast.Expr {
 	var parts []part
 	for {
 		e := p.expr()
-		if len(parts) == 0 && !p.now.is("AS") {
+		if len(parts) == 0 && !p.current.is("AS") {
 			return e
 		}
-		p.wantWord("AS")
+		p.expectKeyword("AS")
 		parts = append(parts, part{e, p.string()})
-		if p.err != nil || !p.word("OR") {
+		if p.err != nil || !p.acceptKeyword("OR") {
 			break
 		}
 	}
-	out := null(p.now.at)
+	out := null(p.current.at)
 	for i := len(parts) - 1; i >= 0; i-- {
 		pos := parts[i].when.At()
 		out = &ast.Ternary{Pos: pos, Cond: parts[i].when, Then: &ast.Literal{Pos: pos, Value: value.String(parts[i].name)}, Else: out}
@@ -225,27 +225,27 @@ func (p *parser) partKey() ast.Expr {
 	return out
 }
 
-// trigger reads what stands behind CREATE TRIGGER.
+// trigger reads what follows CREATE TRIGGER.
 func (p *parser) trigger(c *checker) {
 	n := p.name("the name of the trigger")
 	s := &Stream{Name: n.text, Target: n.text, at: n.at, form: formTrigger, Fields: []Field{{Name: "triggered_time", Type: Long}}, Trigger: &Trigger{}}
-	given := p.now.at
-	p.word("AT") // the classic form
+	offset := p.current.at
+	p.acceptKeyword("AT") // the classic form
 	switch {
-	case p.word("EVERY"):
-		s.Trigger.every(p, p.wantDuration(), given)
-	case p.word("WITH"):
-		p.want("(")
+	case p.acceptKeyword("EVERY"):
+		s.Trigger.every(p, p.expectDuration(), offset)
+	case p.acceptKeyword("WITH"):
+		p.expect("(")
 		option := p.name("interval or expression")
-		p.want("=")
-		if given = p.now.at; strings.EqualFold(option.text, "interval") {
-			s.Trigger.every(p, p.wantDuration(), given)
+		p.expect("=")
+		if offset = p.current.at; strings.EqualFold(option.text, "interval") {
+			s.Trigger.every(p, p.expectDuration(), offset)
 		} else {
-			s.Trigger.expression(p, p.string(), given)
+			s.Trigger.expression(p, p.string(), offset)
 		}
-		p.want(")")
+		p.expect(")")
 	default:
-		s.Trigger.expression(p, p.string(), given)
+		s.Trigger.expression(p, p.string(), offset)
 	}
 	if p.err == nil {
 		c.declare(p, s)
@@ -256,17 +256,21 @@ func (t *Trigger) every(p *parser, ms int64, at int) {
 	t.expression(p, "every "+strconv.FormatInt(ms, 10)+"ms", at)
 }
 
-// expression takes 'start', a schedule, or one with seconds before it as other systems write it.
+// expression parses the timing of a trigger: 'start', a schedule, or a cron expression with a leading seconds field of 0, as other systems write it.
 func (t *Trigger) expression(p *parser, text string, at int) {
 	if t.Start = strings.EqualFold(text, "start"); t.Start || p.err != nil {
 		return
 	}
 	fields := strings.Fields(strings.ReplaceAll(text, "?", "*"))
-	if len(fields) == 6 && fields[0] == "0" {
-		fields = fields[1:]
+	seconds := 0
+	if len(fields) > 0 && strings.Contains(fields[0], "=") { // the time zone comes first
+		seconds = 1
+	}
+	if len(fields) == seconds+6 && fields[seconds] == "0" {
+		fields = append(fields[:seconds], fields[seconds+1:]...)
 	}
 	var err error
 	if t.At, err = schedule.Parse(strings.Join(fields, " ")); err != nil {
-		p.fail(at, "the trigger never comes: "+err.Error(), "write EVERY 5 sec, or expression = '0 * * * *' for each full hour")
+		p.fail(at, "the trigger never fires: "+err.Error(), "write EVERY 5 sec, or expression = '0 * * * *' for each full hour")
 	}
 }

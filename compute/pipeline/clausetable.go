@@ -1,7 +1,7 @@
 package pipeline
 
 var clauses = []Clause{
-	{"Several queries", "INSERT INTO name ...; INSERT INTO other ... FROM name", "A query can read what another one writes. The stream between them exists within the program alone.",
+	{"Several queries", "INSERT INTO name ...; INSERT INTO other ... FROM name", "A query can read what another one writes. The stream between them is internal to the program.",
 		`INSERT INTO hot SELECT machine, temperature FROM readings[temperature > 90];
 INSERT INTO counts SELECT machine, count() AS n FROM hot WINDOW TUMBLING_TIME(1 sec) GROUP BY machine;`,
 		[]string{`0 readings {"machine": "saw", "temperature": 95}`, `100 readings {"machine": "saw", "temperature": 20}`, `200 readings {"machine": "saw", "temperature": 91}`},
@@ -13,12 +13,12 @@ FROM readings[machine IN ('saw', 'press') AND NOT (temperature BETWEEN 20 AND 30
 		[]string{`0 readings {"machine": "saw", "temperature": 25}`, `1000 readings {"machine": "press", "temperature": 95}`, `2000 readings {"machine": "oven"}`, `3000 readings {"machine": "owl"}`},
 		[]string{`some {"machine":"press","state":"hot"}`, `some {"machine":"oven","state":"unknown"}`}},
 	{"Joins of streams", "a WINDOW SLIDING_TIME(5 sec) JOIN b WINDOW SLIDING_TIME(1 min) ON a.k == b.k",
-		"A row meets those of the other stream that its window still holds. `SLIDING_LENGTH(1)` keeps the last row of a stream, and a stream without `WINDOW` keeps none: its rows look for others and are not found. `LEFT`, `RIGHT` and `FULL JOIN` give a row with nulls when it comes and finds no other.",
+		"Each arriving row is joined with the rows in the window of the other stream. `SLIDING_LENGTH(1)` keeps the last row of a stream. A stream without `WINDOW` keeps none, so only its own rows start a join. `LEFT`, `RIGHT` and `FULL JOIN` emit a row with nulls if an arriving row finds no match.",
 		`INSERT INTO cold SELECT d.machine AS machine, r.temperature AS temperature
 FROM doors[open == true] AS d JOIN readings WINDOW SLIDING_TIME(5 sec) AS r ON d.machine == r.machine;`,
 		[]string{`1000 readings {"machine": "oven", "temperature": 200}`, `4000 doors {"machine": "oven", "open": true}`, `7000 doors {"machine": "oven", "open": true}`},
 		[]string{`cold {"machine":"oven","temperature":200}`}},
-	{"Joins with tables", "a JOIN table ON table.field == a.field", "A row for each document for which the condition is true, as the location has them when it handles the message. Documents are found by `_key` or by a field with an index; without an index a table can have 10,000. `LEFT JOIN` keeps rows that meet no document, with nulls.",
+	{"Joins with tables", "a JOIN table ON table.field == a.field", "Emits a row for each matching document, from the location's copy at the time of the step. Documents are looked up by `_key` or by an indexed field; without an index the table can have at most 10,000. `LEFT JOIN` keeps rows without a match, with nulls.",
 		`INSERT INTO above SELECT r.machine AS machine, temperature - m.most AS by
 FROM readings AS r JOIN machines AS m ON m._key == r.machine AND temperature > m.most;`,
 		[]string{`0 readings {"machine": "press", "temperature": 15}`, `1000 readings {"machine": "press", "temperature": 5}`, `2000 readings {"machine": "saw", "temperature": 95}`},
@@ -28,18 +28,18 @@ FROM readings AS r JOIN machines AS m ON m._key == r.machine AND temperature > m
 		[]string{`0 readings {"machine": "saw", "temperature": 20}`, `0 readings {"machine": "press", "temperature": 40}`},
 		[]string{`parts {"index":1,"machine":"saw","value":40}`, `parts {"index":0,"machine":"press","value":40}`, `parts {"index":1,"machine":"press","value":80}`}},
 	{"Patterns", "EVERY a=s[condition] -> b=s[condition] WITHIN 5 sec",
-		"Rows that follow each other. Other rows may come between them. A match begins with each row that fits the first condition; without `EVERY` there is one match only, and with brackets around the whole pattern the next one begins when the last one has ended.",
+		"Rows that follow each other. Other rows may come between them. With `EVERY`, each row that fits the first condition begins a match. With `EVERY (...)` around the whole pattern, a match begins only after the previous one has ended. Without `EVERY` there is one match only.",
 		`INSERT INTO jumps SELECT a.machine AS machine, a.temperature AS before, b.temperature AS after
 FROM EVERY a=readings -> b=readings[machine == a.machine AND temperature > a.temperature + 20] WITHIN 5 sec;`,
 		[]string{`0 readings {"machine": "saw", "temperature": 20}`, `1000 readings {"machine": "press", "temperature": 90}`, `2000 readings {"machine": "saw", "temperature": 50}`},
 		[]string{`jumps {"after":50,"before":20,"machine":"saw"}`}},
-	{"NOT ... FOR", "a=s -> NOT s[condition] FOR 5 sec", "No such row comes for a time.",
+	{"NOT ... FOR", "a=s -> NOT s[condition] FOR 5 sec", "Matches if no such row arrives within the time.",
 		`INSERT INTO forgotten SELECT a.machine AS machine
 FROM EVERY a=doors[open == true] -> NOT doors[open == false AND machine == a.machine] FOR 5 sec;`,
 		[]string{`0 doors {"machine": "oven", "open": true}`, `1000 doors {"machine": "saw", "open": true}`, `2000 doors {"machine": "oven", "open": false}`},
 		[]string{`forgotten {"machine":"saw"}`}},
 	{"Several rows", "a=s<2:5> -> b=s",
-		"A number of rows: `<3>`, `<2:5>`, `<2:>`, `<:5>`, or `+` for one and more, `*` for any number and `?` for one or none. `a[0]` is the first of them, `a[last]` the last one, `a[last - 1]` that before, and `a.field` is of the last one. A match takes as many as come, up to 1,000, until the next row of the pattern. The last stage ends with its least number. A row that a match takes at its beginning begins no other one.",
+		"A number of rows: `<3>`, `<2:5>`, `<2:>`, `<:5>`, or `+` for one and more, `*` for any number and `?` for one or none. `a[0]` is the first of them, `a[last]` the last one, `a[last - 1]` the one before it, and `a.field` a field of the last one. A stage takes up to 1,000 rows, until a row fits the next stage. The last stage ends at its minimum count. A row that the first stage has taken does not begin another match.",
 		`INSERT INTO runs SELECT a[0].temperature AS first, a[last].temperature AS last, b.temperature AS then
 FROM EVERY a=readings[temperature > 90]<2:> -> b=readings[temperature < 50];`,
 		[]string{`0 readings {"temperature": 91}`, `1000 readings {"temperature": 40}`, `2000 readings {"temperature": 95}`, `3000 readings {"temperature": 99}`, `4000 readings {"temperature": 30}`},
@@ -51,12 +51,12 @@ FROM EVERY a=readings[temperature > 90] -> b=doors[open == false AND machine == 
 		[]string{`0 readings {"machine": "oven", "temperature": 95}`, `1000 readings {"machine": "oven", "temperature": 40}`, `2000 readings {"machine": "saw", "temperature": 40}`, `3000 doors {"machine": "oven", "open": false}`},
 		[]string{`ready {"machine":"oven"}`}},
 	{"Sequences", "EVERY a=s, b=s[condition]+, c=s",
-		"Commas in place of `->`: no other row of these streams may come between those of a match. In a [partition](#partition) only the rows of one part count.",
+		"Commas in place of `->`: no other row of these streams may come between those of a match. In a [partition](#partition) only the rows of that partition count.",
 		`INSERT INTO peaks SELECT a.temperature AS before, b[last].temperature AS peak, c.temperature AS after
 FROM EVERY (a=readings, b=readings[temperature > a.temperature AND (b[last].temperature IS NULL OR temperature > b[last].temperature)]+, c=readings[temperature < b.temperature]);`,
 		[]string{`0 readings {"temperature": 10}`, `1000 readings {"temperature": 20}`, `2000 readings {"temperature": 30}`, `3000 readings {"temperature": 25}`, `4000 readings {"temperature": 25}`},
 		[]string{`peaks {"after":25,"before":10,"peak":30}`}},
-	{"OUTPUT ALL", "OUTPUT ALL EVERY 5 EVENTS", "Rows are held back, and come together: after a time, or after a number of them.",
+	{"OUTPUT ALL", "OUTPUT ALL EVERY 5 EVENTS", "Buffers rows and emits them together, after a time or a number of rows.",
 		`INSERT INTO pairs SELECT machine FROM readings OUTPUT ALL EVERY 2 EVENTS;`,
 		[]string{`0 readings {"machine": "a"}`, `1 readings {"machine": "b"}`, `2 readings {"machine": "c"}`}, []string{`pairs {"machine":"a"}`, `pairs {"machine":"b"}`}},
 	{"OUTPUT FIRST", "OUTPUT FIRST EVERY 5 sec", "The first row of each group in each 5 seconds, at once.",
@@ -72,14 +72,14 @@ FROM EVERY (a=readings, b=readings[temperature > a.temperature AND (b[last].temp
 		[]string{`0 readings {"machine": "a", "temperature": 1}`, `7000 readings {"machine": "b", "temperature": 3}`, `9000 readings {"machine": "b", "temperature": 4}`},
 		[]string{`state {"machine":"a","temperature":1}`, `state {"machine":"a","temperature":1}`, `state {"machine":"b","temperature":4}`}},
 	{"PARTITION", "PARTITION WITH (machine OF readings) BEGIN ... END",
-		"Each part of the rows has windows and patterns of its own. Streams whose names begin with `#` exist within the part. A part can have a name by a condition: `v < 10 AS 'low' OR v >= 10 AS 'high' OF s`; rows that belong to none are left out.",
+		"Each partition has its own windows and patterns. Streams whose names begin with `#` are internal to a partition. Conditions can define the partitions: `v < 10 AS 'low' OR v >= 10 AS 'high' OF s`; rows that belong to none are left out.",
 		`PARTITION WITH (machine OF readings) BEGIN
   INSERT INTO #pairs SELECT machine, max(temperature) AS most FROM readings WINDOW TUMBLING_LENGTH(2);
   INSERT INTO high SELECT machine, most FROM #pairs[most > 1];
 END;`,
 		[]string{`0 readings {"machine": "a", "temperature": 1}`, `1 readings {"machine": "b", "temperature": 5}`, `2 readings {"machine": "a", "temperature": 3}`, `3 readings {"temperature": 9}`, `4 readings {"machine": "b", "temperature": 1}`},
 		[]string{`high {"machine":"a","most":3}`, `high {"machine":"b","most":5}`}},
-	{"CREATE WINDOW", "CREATE WINDOW name (field TYPE, ...) SLIDING_TIME(5 min)", "A stream with a window, which all queries have that read it and name no other one.",
+	{"CREATE WINDOW", "CREATE WINDOW name (field TYPE, ...) SLIDING_TIME(5 min)", "A stream with a window. Queries that read it use that window, unless they name their own.",
 		`CREATE WINDOW lastTwo (machine STRING, temperature DOUBLE) SLIDING_LENGTH(2);
 INSERT INTO lastTwo SELECT machine, temperature FROM readings;
 INSERT INTO most SELECT max(temperature) AS most FROM lastTwo;
@@ -87,7 +87,7 @@ INSERT INTO during SELECT d.machine AS machine, r.temperature AS temperature FRO
 		[]string{`0 readings {"machine": "saw", "temperature": 50}`, `1 readings {"machine": "saw", "temperature": 20}`, `2 readings {"machine": "press", "temperature": 30}`, `3 doors {"machine": "saw"}`},
 		[]string{`most {"most":50}`, `most {"most":50}`, `most {"most":30}`, `during {"machine":"saw","temperature":20}`}},
 	{"CREATE TRIGGER", "CREATE TRIGGER name EVERY 5 sec",
-		"A stream whose rows come by the time, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a schedule in UTC, and `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
+		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../guides/functions.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
 		`CREATE TRIGGER begin WITH (expression = 'start');
 INSERT INTO starts SELECT triggered_time > 0 AS started FROM begin;`,
 		nil, []string{`starts {"started":true}`}},
@@ -96,7 +96,7 @@ INSERT INTO starts SELECT triggered_time > 0 AS started FROM begin;`,
 UPDATE machines SET readings = machines.readings + 1 ON machines._key == machine SELECT machine FROM readings;`,
 		[]string{`0 readings {"machine": "press"}`, `1 readings {"machine": "nobody"}`, `2 readings {"machine": "press"}`},
 		[]string{`machines {"_key":"press","readings":8}`, `machines {"_key":"press","readings":9}`}},
-	{"UPDATE OR INSERT INTO", "UPDATE OR INSERT INTO table SET field = expression ON table._key == field SELECT ... FROM ...", "Does so, or inserts a document of the columns if there is none. Joins and changes see what the row has changed before.",
+	{"UPDATE OR INSERT INTO", "UPDATE OR INSERT INTO table SET field = expression ON table._key == field SELECT ... FROM ...", "Updates like `UPDATE`, or inserts the columns as a document if none matches. Later joins and updates see the change.",
 		`@App:placement('one')
 UPDATE OR INSERT INTO machines SET readings = machines.readings + 1 ON machines._key == _key SELECT machine AS _key, 1 AS readings FROM readings;`,
 		[]string{`0 readings {"machine": "press"}`, `1 readings {"machine": "new"}`, `2 readings {"machine": "new"}`},

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// mostInputs bounds the streams of the fabric that a program reads.
-const mostInputs = 10
+// maxInputs limits the streams of the fabric that a program reads.
+const maxInputs = 10
 
-// connect says which streams are those of the fabric.
+// connect decides which streams are inputs and outputs in the fabric.
 func (c *checker) connect() {
 	inputs := 0
 	for _, s := range c.Streams {
-		from := s.read && !s.written && !s.Table
-		s.Input = from && s.Trigger == nil
+		external := s.read && !s.written && !s.Table
+		s.Input = external && s.Trigger == nil
 		s.Output = s.written && s.inner == nil && (s.stored || s.inferred && !s.read || !s.read)
 		switch {
 		case s.Trigger != nil && s.written:
@@ -22,16 +22,16 @@ func (c *checker) connect() {
 		case s.inner != nil && !s.read:
 			c.fail(s.at, "no query of the partition reads "+s.Name, "leave the # out: then it is a stream of the fabric")
 		case s.Input:
-			if inputs++; inputs > mostInputs {
-				c.fail(s.at, fmt.Sprintf("the program reads more than %d streams", mostInputs), "divide it into several pipelines")
+			if inputs++; inputs > maxInputs {
+				c.fail(s.at, fmt.Sprintf("the program reads more than %d streams", maxInputs), "divide it into several pipelines")
 			}
 		}
 	}
 	for _, s := range c.Streams {
-		c.place(s)
+		c.checkPlacement(s)
 	}
 	for _, q := range c.Queries {
-		if slices.ContainsFunc(q.Into.sought, func(by string) bool { return by != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
+		if slices.ContainsFunc(q.Into.lookupFields, func(field string) bool { return field != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
 			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)}) // so that a later row of the same step finds the document
 		}
 		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.field("_key") >= 0 {
@@ -41,35 +41,35 @@ func (c *checker) connect() {
 	}
 	for _, s := range c.Streams {
 		if s.Input && (s.Target == c.Late || slices.ContainsFunc(c.Streams, func(o *Stream) bool {
-			return o.Output && o.Sink.Kind == "" && (!o.Table && o.Target == s.Target || o.Table && o.Target == s.Of)
+			return o.Output && o.Sink.Kind == "" && (!o.Table && o.Target == s.Target || o.Table && o.Target == s.ChangesOf)
 		})) {
 			c.fail(s.at, "the program reads "+s.Target+" and writes to it", "write to another stream or table")
 		}
 	}
 }
 
-// together gives a program that reads triggers alone the placement one, unless it says another.
-func (c *checker) together() {
+// defaultPlacement sets the placement "one" for a program that reads only triggers and declares no placement.
+func (c *checker) defaultPlacement() {
 	triggers := false
 	for _, s := range c.Streams {
-		read := slices.ContainsFunc(c.statements, func(one *statement) bool { return one.reads(s.Name) })
-		written := slices.ContainsFunc(c.statements, func(one *statement) bool { return one.into.text == s.Name })
-		if triggers = triggers || read && s.Trigger != nil; read && !written && !s.Table && s.Trigger == nil || c.placed {
+		read := slices.ContainsFunc(c.statements, func(stmt *statement) bool { return stmt.reads(s.Name) })
+		written := slices.ContainsFunc(c.statements, func(stmt *statement) bool { return stmt.into.text == s.Name })
+		if triggers = triggers || read && s.Trigger != nil; read && !written && !s.Table && s.Trigger == nil || c.explicitPlacement {
 			return
 		}
 	}
 	if triggers {
-		c.Placement = Together
+		c.Placement = SingleLocation
 	}
 }
 
-// place refuses what does not go with the placement.
-func (c *checker) place(s *Stream) {
+// checkPlacement refuses a stream that the placement rules out.
+func (c *checker) checkPlacement(s *Stream) {
 	everywhere := c.Placement == Everywhere
 	switch {
 	case s.Input && s.Local && !everywhere:
 		c.fail(s.at, s.Name+" is a local stream", "read a stream that all locations have, or write @App:placement('everywhere') above the program")
-	case s.Trigger != nil && s.read && c.Placement != Together && !everywhere:
+	case s.Trigger != nil && s.read && c.Placement != SingleLocation && !everywhere:
 		c.fail(s.at, "the program works at several places, and "+s.Name+" would come at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
 	case everywhere && s.Output && s.Sink.Kind != "" && s.Sink.Kind != ToLog:
 		c.fail(s.at, "each location would send the rows of "+s.Name, "write another placement than 'everywhere'")

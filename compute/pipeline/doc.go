@@ -1,9 +1,9 @@
-// Package pipeline reads the language of pipelines: a streaming SQL whose programs read a stream and write streams and collections.
+// Package pipeline parses and checks the language of pipelines: a streaming SQL whose programs read streams and write streams and collections.
 //
 // # Guarantees
 //
 //   - A Program that Read returns can be run: its names are known, its expressions are expressions of C8QL over the fields of one row.
-//   - Each error has the line, the column and a cure.
+//   - Each error has the line, the column and a hint.
 //   - The functions that a program can call are declared once, as data: the checker and the reference page read the same table.
 //
 // # Limits
@@ -12,7 +12,7 @@
 //
 // # Errors
 //
-// *parse.Error, the same as for queries.
+// Errors are of type *parse.Error, as for queries.
 //
 // The package is pure. Package flow runs programs.
 package pipeline

@@ -7,24 +7,25 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// Each makes a row of each element of a list, or of each member of an object.
+// Each produces one row for each element of a list, or for each member of an object.
 type Each struct {
 	Stream *Stream
-	Of     ast.Expr // the list or object, over the fields of Stream
+	Source ast.Expr // the list or object, over the fields of Stream
 }
 
-// Tokenizer is a function behind the name of a stream, as in FROM s#list:tokenize(field).
+// Tokenizer is a function after the name of a stream, as in FROM s#list:tokenize(field).
 type Tokenizer struct {
 	Name, Params, Doc string
-	// At and Value are the fields that rows get: the position or name of the element, and the element. An empty one cannot be named.
-	At, Value string
-	is        string // the list or object in C8QL, as for a Function
+	// KeyField and ValueField name the fields that are added to rows: the position or name of the element, and the element. Programs
+	// cannot refer to a field with an empty name.
+	KeyField, ValueField string
+	definition           string // the list or object in C8QL, as for a Function
 }
 
 // Signature is the call with its parameters.
 func (t *Tokenizer) Signature() string { return "#" + t.Name + "(" + t.Params + ")" }
 
-// Tokenizers lists them.
+// Tokenizers lists all tokenizers.
 func Tokenizers() []Tokenizer { return slices.Clone(tokenizers) }
 
 var tokenizers = []Tokenizer{
@@ -34,18 +35,18 @@ var tokenizers = []Tokenizer{
 	{"str:tokenize", "text, by", "A row for each part of the text between separators.", "", "token", `SPLIT(@text, @by)`},
 }
 
-// jsonIn is what is at a path, also in a text.
+// jsonIn selects a path in a JSON value or in a JSON text.
 const jsonIn = `VALUE(IS_STRING(@json) ? JSON_PARSE(@json) : @json, @path)`
 
-// eachCall is one as it was written.
+// eachCall is a tokenizer call as it was written.
 type eachCall struct {
 	name
 	args []ast.Expr
 }
 
-// each reads #family:tokenize(...) behind a stream.
+// each reads #family:tokenize(...) after a stream.
 func (p *parser) each() *eachCall {
-	p.want("#")
+	p.expect("#")
 	call, ok := p.primary().(*ast.Call)
 	if !ok {
 		p.unexpected("WINDOW, or a function such as list:tokenize(field)")
@@ -54,7 +55,7 @@ func (p *parser) each() *eachCall {
 	return &eachCall{name{call.Name, call.Pos.Offset}, call.Args}
 }
 
-// each makes the input of a query that reads the elements of something.
+// each builds the input of a query that iterates over a list or an object.
 func (r *resolver) each(s *statement) {
 	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.each.text) })
 	if i < 0 {
@@ -62,12 +63,12 @@ func (r *resolver) each(s *statement) {
 		for k := range tokenizers {
 			known = append(known, tokenizers[k].Signature())
 		}
-		r.fail(s.each.at, "unknown function "+shortened(s.each.text)+"() behind a stream", "known are "+strings.Join(known, ", "))
+		r.fail(s.each.at, "unknown function "+shortened(s.each.text)+"() after a stream", "known are "+strings.Join(known, ", "))
 		return
 	}
 	t := &tokenizers[i]
-	f := Function{Name: t.Name, Params: t.Params, Is: t.is}
-	if least, most := f.arity(); len(s.each.args) < least || len(s.each.args) > most {
+	f := Function{Name: t.Name, Params: t.Params, Definition: t.definition}
+	if minArgs, maxArgs := f.arity(); len(s.each.args) < minArgs || len(s.each.args) > maxArgs {
 		r.fail(s.each.at, t.Name+"() has the wrong number of arguments", "write "+t.Signature())
 		return
 	}
@@ -79,25 +80,25 @@ func (r *resolver) each(s *statement) {
 	for _, f := range from.Fields {
 		row.Fields = append(row.Fields, Field{f.Name, f.Type, s.alias.text})
 	}
-	row.Fields = append(row.Fields, Field{of: s.alias.text}, Field{of: s.alias.text}) // of the element
+	row.Fields = append(row.Fields, Field{owner: s.alias.text}, Field{owner: s.alias.text}) // the element's position and value
 	row.number()
 	r.query.From = row
 	args := make([]ast.Expr, len(s.each.args))
 	for i := range args {
 		args[i] = r.plain(s.each.args[i])
 	}
-	r.query.Each = &Each{Stream: from, Of: f.apply(at(s.each.at), args)}
+	r.query.Each = &Each{Stream: from, Source: f.apply(at(s.each.at), args)}
 	for i := range from.Fields {
-		if name := &row.Fields[i].Name; *name == t.At || *name == t.Value { // the element stands before them
+		if name := &row.Fields[i].Name; *name == t.KeyField || *name == t.ValueField { // the element's fields hide stream fields of the same name
 			*name = hiddenField
 		}
 	}
-	row.Fields[len(from.Fields)].Name, row.Fields[len(from.Fields)+1].Name = t.At, t.Value
+	row.Fields[len(from.Fields)].Name, row.Fields[len(from.Fields)+1].Name = t.KeyField, t.ValueField
 }
 
-// declaredWindows gives a query the windows of CREATE WINDOW that it reads, unless it names others.
+// declaredWindows applies the window of a CREATE WINDOW stream to a query that reads the stream, unless the query names its own window.
 func (c *checker) declaredWindows(s *statement) {
-	of := func(n name) *windowCall {
+	windowOf := func(n name) *windowCall {
 		if from := c.stream(n.text); from != nil {
 			return from.window
 		}
@@ -106,13 +107,13 @@ func (c *checker) declaredWindows(s *statement) {
 	switch {
 	case len(s.stages) > 0:
 	case s.join == nil && s.window == nil:
-		s.window = of(s.from)
+		s.window = windowOf(s.from)
 	case s.join != nil:
-		if s.join.before == nil {
-			s.join.before = of(s.from)
+		if s.join.leftWindow == nil {
+			s.join.leftWindow = windowOf(s.from)
 		}
 		if s.join.window == nil {
-			s.join.window = of(s.join.other)
+			s.join.window = windowOf(s.join.other)
 		}
 	}
 }

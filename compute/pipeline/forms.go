@@ -5,27 +5,27 @@ import (
 	"strings"
 )
 
-// Declaration is a statement that says what there is.
+// Declaration is a kind of CREATE statement.
 type Declaration struct {
 	form form
-	// Example is one as programs write it.
+	// Example shows the declaration in a program.
 	Example, Doc string
 }
 
-// Declarations lists them.
+// Declarations lists all kinds of CREATE statements.
 func Declarations() []Declaration { return slices.Clone(declarations) }
 
 var declarations = []Declaration{
-	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads or only writes it. One that queries write and read exists within the program alone, unless it is `CREATE STREAM GLOBAL`."},
-	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each document that is written is a row, as it is then. Removals are none. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
-	{formSink, "CREATE SINK lines WITH (type = 'log') (machine STRING)", "A stream that is only written, or another place where rows go."},
+	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads it or only writes it. One that the program both writes and reads is internal, unless it is `CREATE STREAM GLOBAL`."},
+	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
+	{formSink, "CREATE SINK lines WITH (type = 'log') (machine STRING)", "A stream that is only written, or another destination for rows."},
 	{formTable, "CREATE TABLE machines (_key STRING, most DOUBLE)", "A collection. Each row is a document; a field `_key` is its key, and a row with the same key replaces it."},
 	{formStore, "CREATE STORE halls WITH (type = 'database') (_key STRING)", "The same as `CREATE TABLE`."},
 	{formWindow, "CREATE WINDOW recent (temperature DOUBLE) SLIDING_TIME(5 min)", "A [stream with a window](#create-window)."},
-	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come by the time](#create-trigger)."},
+	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come on a schedule](#create-trigger)."},
 }
 
-// formNames lists what can stand behind CREATE.
+// formNames lists the words that can follow CREATE.
 func formNames() string {
 	var out []string
 	for _, d := range declarations {
@@ -34,18 +34,18 @@ func formNames() string {
 	return strings.Join(out[:len(out)-1], ", ") + " or " + out[len(out)-1]
 }
 
-// Annotation is what can stand before a program, as @App:name('...').
+// Annotation is a setting before a program, such as @App:name('...').
 type Annotation struct{ Name, Form, Doc string }
 
-// Annotations lists them.
+// Annotations lists all annotations.
 func Annotations() []Annotation { return slices.Clone(annotations) }
 
 var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
-	{"placement", "@App:placement('one')", "Which events meet each other: `origin`, `key`, `one` or `everywhere`."},
+	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},
 	{"lateness", "@App:lateness('5 sec')", "How late events may come."},
-	{"late", "@App:late('late-readings')", "The stream that gets the events which come later than that. Without it they are dropped. Both are counted."},
+	{"late", "@App:late('late-readings')", "The stream that receives late events. Without it they are dropped. They are counted either way."},
 }
 
 func knownAnnotations() string {
@@ -59,9 +59,9 @@ func knownAnnotations() string {
 // Clause is a part of the language besides windows and functions, with an example that a test runs.
 type Clause struct {
 	Name, Form, Doc string
-	// Example is a program, without the streams that Streams declares.
+	// Example is a program that omits the declarations in Streams.
 	Example string
-	// Events are what it reads: milliseconds, a stream and its row. Rows are what it gives: a stream and its row.
+	// Events is the example's input: milliseconds, a stream and its row. Rows is its output: a stream and its row.
 	Events, Rows []string
 }
 

@@ -11,16 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Function is a function that programs can call, as data: the checker and the reference page read the same.
+// Function describes a function that programs can call. The checker and the reference page share this table.
 type Function struct {
-	Family string // what stands before the colon, empty for the core functions
+	Family string // the part before the colon, empty for the core functions
 	Name   string
-	Params string // names with commas; [x] can be left out and is null then, x... is any number of them
+	Params string // comma-separated names; [x] is optional and defaults to null, x... is variadic
 	Doc    string
-	// Is says what the function is in C8QL. Parameters stand there as @name, one that is several as an array, of which @even and @odd have every
-	// other element. A name alone is that of a function with the same arguments.
-	Is string
-	// Example is a call, Result what it gives, as JSON.
+	// Definition defines the function in C8QL. Parameters appear there as @name, and a variadic one as an array whose alternate elements are
+	// @even and @odd. A bare name is a C8QL function with the same arguments.
+	Definition string
+	// Example is a call, and Result its result as JSON.
 	Example, Result string
 }
 
@@ -44,69 +44,69 @@ func (f *Function) params() []string {
 	return strings.Split(f.Params, ", ")
 }
 
-// arity gives the least and the most arguments; -1 for any number.
-func (f *Function) arity() (least, most int) {
+// arity returns the minimum and maximum number of arguments. The maximum is -1 for a variadic function.
+func (f *Function) arity() (minArgs, maxArgs int) {
 	for _, p := range f.params() {
 		if strings.HasSuffix(p, "...") {
-			return least + 1, -1
+			return minArgs + 1, -1
 		}
-		if most++; p[0] != '[' {
-			least++
+		if maxArgs++; p[0] != '[' {
+			minArgs++
 		}
 	}
-	return least, most
+	return minArgs, maxArgs
 }
 
-// apply gives the expression that a call stands for.
+// apply returns the C8QL expression for a call.
 func (f *Function) apply(pos ast.Pos, args []ast.Expr) ast.Expr {
-	given := map[string]ast.Expr{}
+	bindings := map[string]ast.Expr{}
 	for i, p := range f.params() {
 		name := strings.Trim(p, "[].")
 		switch {
 		case strings.HasSuffix(p, "..."):
-			given[name] = &ast.Array{Pos: pos, Items: args[i:]}
-			every := [2]*ast.Array{{Pos: pos}, {Pos: pos}}
+			bindings[name] = &ast.Array{Pos: pos, Items: args[i:]}
+			alternating := [2]*ast.Array{{Pos: pos}, {Pos: pos}}
 			for k, arg := range args[i:] {
-				every[k%2].Items = append(every[k%2].Items, arg)
+				alternating[k%2].Items = append(alternating[k%2].Items, arg)
 			}
-			given["even"], given["odd"] = every[0], every[1]
+			bindings["even"], bindings["odd"] = alternating[0], alternating[1]
 		case i < len(args) && name == "path":
-			given[name] = path(pos, args[i])
+			bindings[name] = path(pos, args[i])
 		case i < len(args):
-			given[name] = args[i]
+			bindings[name] = args[i]
 		default:
-			given[name] = &ast.Literal{Pos: pos, Value: value.Null()}
+			bindings[name] = &ast.Literal{Pos: pos, Value: value.Null()}
 		}
 	}
-	if letter(f.Is[0]) && !strings.Contains(f.Is, "(") {
-		return &ast.Call{Pos: pos, Name: f.Is, Args: args}
+	if letter(f.Definition[0]) && !strings.Contains(f.Definition, "(") {
+		return &ast.Call{Pos: pos, Name: f.Definition, Args: args}
 	}
-	return expand(f.Is, pos, given)
+	return expand(f.Definition, pos, bindings)
 }
 
-// expand puts expressions in place of the parameters of one in C8QL.
-func expand(text string, pos ast.Pos, given map[string]ast.Expr) ast.Expr {
+// expand parses a C8QL expression and substitutes the given expressions for its parameters.
+func expand(text string, pos ast.Pos, bindings map[string]ast.Expr) ast.Expr {
 	body, err := parse.Expression(text, parse.Limits{})
 	if err != nil {
-		return &ast.Literal{Pos: pos, Value: value.Null()} // a test reads them all
+		return &ast.Literal{Pos: pos, Value: value.Null()} // a test checks that all definitions parse
 	}
 	return ast.Rewrite(body, func(e ast.Expr) ast.Expr {
 		if p, ok := e.(*ast.Param); ok {
-			return given[p.Name]
+			return bindings[p.Name]
 		}
 		return e
 	})
 }
 
-// path gives the names and positions of a path such as $.a[0].b, as an array. One without positions stays an expression, as it was before there were any:
-// what a window has stored is found by the text of its keys and totals (flow.Plan).
+// path converts a path such as $.a[0].b to an array of names and indexes. A path without indexes stays an expression, because the stored
+// state of a window is identified by the text of its keys and aggregates (flow.Plan), which must not change.
 func path(pos ast.Pos, e ast.Expr) ast.Expr {
 	if l, ok := e.(*ast.Literal); ok && l.Value.Kind() == value.KindString && (l.Value.Str() == "$" || strings.Contains(l.Value.Str(), "[")) {
 		text := strings.ReplaceAll(strings.TrimPrefix(l.Value.Str(), "$"), "[", ".[")
 		var parts []value.Value
 		for part := range strings.SplitSeq(strings.TrimPrefix(text, "."), ".") {
 			if text == "" {
-				break // all of it
+				break // the path $ selects the whole value
 			}
 			if n, err := strconv.Atoi(strings.Trim(part, "[]")); err == nil && strings.HasPrefix(part, "[") {
 				parts = append(parts, value.Int(int64(n)))
@@ -119,14 +119,14 @@ func path(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// find finds a function by its name, in any case: of several the one that takes so many arguments.
+// find looks a function up by name, ignoring case. The number of arguments selects among overloads.
 func find(name string, args int) (found *Function) {
 	for i := range functions {
 		f := &functions[i]
 		if !strings.EqualFold(f.call(), name) {
 			continue
 		}
-		if least, most := f.arity(); args >= least && (most < 0 || args <= most) {
+		if minArgs, maxArgs := f.arity(); args >= minArgs && (maxArgs < 0 || args <= maxArgs) {
 			return f
 		}
 		if found == nil {
@@ -136,18 +136,18 @@ func find(name string, args int) (found *Function) {
 	return found
 }
 
-// suggestion names the functions that were meant perhaps.
+// suggestion names the functions that the author may have meant.
 func suggestion(name string) string {
 	if other := foreignFunctions[strings.ToLower(name)]; other != "" {
 		return "write " + other + "()"
 	}
-	family, _, has := strings.Cut(name, ":")
-	calls, within := map[string][]string{}, []string(nil) // by names without families
+	family, _, hasFamily := strings.Cut(name, ":")
+	calls, inFamily := map[string][]string{}, []string(nil) // calls is keyed by the name without its family
 	for _, call := range allCalls() {
 		short := shortName(call)
 		calls[short] = append(calls[short], call+"()")
-		if has && len(call) > len(family) && strings.EqualFold(call[:len(family)+1], family+":") {
-			within = append(within, call+"()")
+		if hasFamily && len(call) > len(family) && strings.EqualFold(call[:len(family)+1], family+":") {
+			inFamily = append(inFamily, call+"()")
 		}
 	}
 	short := shortName(name)
@@ -157,8 +157,8 @@ func suggestion(name string) string {
 	switch {
 	case short != "":
 		return "did you mean " + strings.Join(calls[short], " or ") + "?"
-	case len(within) > 0:
-		return "known are " + shortenedList(within)
+	case len(inFamily) > 0:
+		return "known are " + shortenedList(inFamily)
 	}
 	return "docs/reference/pipelines.md lists the functions"
 }
@@ -167,7 +167,7 @@ func shortName(call string) string {
 	return strings.ToLower(call[strings.LastIndexByte(call, ':')+1:])
 }
 
-// allCalls names the functions and totals as programs call them.
+// allCalls names the functions and aggregates as programs call them.
 func allCalls() (out []string) {
 	for i := range functions {
 		out = append(out, functions[i].call())
@@ -179,22 +179,23 @@ func allCalls() (out []string) {
 	return out
 }
 
-// Aggregate is a total of the rows of a window.
+// Aggregate is an aggregate function over the rows of a window. Error messages call it a total.
 type Aggregate struct {
 	Name, Doc string
 	form      string
 	args      int
-	// kind is the Total behind it, if that has another name, and is says in C8QL what becomes of it as @total, and of the second argument as @other.
-	kind, is  string
-	otherwise string // a second argument that can be left out
-	// Example is a call over four rows, in which v is 3, 1, 2 and 2, and Result what it gives, as JSON.
+	// kind is the Total.Kind that it uses, if that differs from its name. expression is a C8QL expression that computes
+	// the result from @total and from the second argument, @other.
+	kind, expression string
+	defaultArgument  string // the default of an optional second argument
+	// Example is a call over four rows, in which v is 3, 1, 2 and 2, and Result is its result as JSON.
 	Example, Result string
 }
 
-// Aggregates lists the totals by name.
+// Aggregates lists the aggregates by name.
 func Aggregates() []Aggregate {
 	var out []Aggregate
-	for name, t := range totals {
+	for name, t := range aggregateTable {
 		t.Name = name
 		out = append(out, t)
 	}
@@ -205,7 +206,7 @@ func Aggregates() []Aggregate {
 // Signature is the call with its parameters.
 func (a *Aggregate) Signature() string { return a.form }
 
-var totals = map[string]Aggregate{
+var aggregateTable = map[string]Aggregate{
 	"count":           {form: "count([value])", Doc: "How many rows there are. With a value: how many have one that is not null.", Example: `count()`, Result: `4`},
 	"sum":             {form: "sum(number)", args: 1, Doc: "The sum. Whole numbers are added exactly.", Example: `sum(v)`, Result: `8`},
 	"avg":             {form: "avg(number)", args: 1, Doc: "The mean.", Example: `avg(v)`, Result: `2`},
@@ -214,22 +215,23 @@ var totals = map[string]Aggregate{
 	"stddev":          {form: "stdDev(number)", args: 1, Doc: "The standard deviation of all rows.", Example: `stdDev(v) > 0.7`, Result: `true`},
 	"distinctcount":   {form: "distinctCount(value)", args: 1, Doc: "How many different values there are.", Example: `distinctCount(v)`, Result: `3`},
 	"first":           {form: "first(value)", args: 1, Doc: "The value of the row that came first.", Example: `first(v)`, Result: `3`},
-	"last":            {form: "last(value)", args: 1, Doc: "The value of the row that came last. A field that is no key of GROUP BY means the same.", Example: `last(v)`, Result: `2`},
+	"last":            {form: "last(value)", args: 1, Doc: "The value of the row that came last. Selecting a field that is not in GROUP BY gives the same.", Example: `last(v)`, Result: `2`},
 	"list:collect":    {form: "list:collect(value)", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},
 	"json:group":      {form: "json:group(value)", args: 1, kind: "collect", Doc: "The same as list:collect.", Example: `json:group(v)`, Result: `[3,1,2,2]`},
-	"str:groupconcat": {form: "str:groupConcat(value, [separator])", args: 2, otherwise: ",", kind: "collect", is: "CONCAT_SEPARATOR(@other, @total)", Doc: "The values as one text, with a separator between them.", Example: `str:groupConcat(v, '-')`, Result: `"3-1-2-2"`},
-	"math:percentile": {form: "math:percentile(number, percent)", args: 2, kind: "collect", is: "PERCENTILE(@total, @other)", Doc: "The number up to which so many percent of all are. The window keeps all of them.", Example: `math:percentile(v, 50)`, Result: `2`},
-	"unionset":        {form: "unionSet(list)", args: 1, kind: "union", Doc: "The different elements of all lists.", Example: `unionSet(createSet(v, 9))`, Result: `[1,2,3,9]`},
+	"str:groupconcat": {form: "str:groupConcat(value, [separator])", args: 2, defaultArgument: ",", kind: "collect", expression: "CONCAT_SEPARATOR(@other, @total)", Doc: "The values as one text, with a separator between them.", Example: `str:groupConcat(v, '-')`, Result: `"3-1-2-2"`},
+	"math:percentile": {form: "math:percentile(number, percent)", args: 2, kind: "collect", expression: "PERCENTILE(@total, @other)", Doc: "The percentile. The window keeps all values.", Example: `math:percentile(v, 50)`, Result: `2`},
+	"unionset":        {form: "unionSet(list)", args: 1, kind: "union", Doc: "The distinct elements of all lists.", Example: `unionSet(createSet(v, 9))`, Result: `[1,2,3,9]`},
 }
 
-// result is what becomes of the total in a call with other arguments. They are resolved as what SELECT sees.
+// result returns the expression that computes the aggregate's result from its accumulated value, total. The further arguments are resolved
+// in the scope of SELECT.
 func (a *Aggregate) result(pos ast.Pos, total ast.Expr, args []ast.Expr, resolve func(ast.Expr) ast.Expr) ast.Expr {
-	if a.is == "" {
+	if a.expression == "" {
 		return total
 	}
-	other := ast.Expr(&ast.Literal{Pos: pos, Value: value.String(a.otherwise)})
+	other := ast.Expr(&ast.Literal{Pos: pos, Value: value.String(a.defaultArgument)})
 	if len(args) > 1 {
 		other = resolve(args[1])
 	}
-	return expand(a.is, pos, map[string]ast.Expr{"total": total, "other": other})
+	return expand(a.expression, pos, map[string]ast.Expr{"total": total, "other": other})
 }

@@ -1,24 +1,24 @@
 package pipeline
 
 const (
-	// jsonAt is what a path leads to in a JSON value, and computedPath what a path is that names no positions or is no constant.
+	// jsonAt selects a path in a JSON value. computedPath converts a path that is not constant or has no indexes.
 	jsonAt       = `VALUE(@json, @path)`
 	computedPath = `SPLIT(REGEX_REPLACE(@path, '^[$][.]?', ''), '.')`
 )
 
 const (
-	// geoArea is an area that can be a text.
-	geoArea   = `(IS_STRING(@area) ? JSON_PARSE(@area) : @area)`
-	jsonWhole = `IS_NUMBER(` + jsonAt + `) && FLOOR(` + jsonAt + `) == ` + jsonAt + ` ? ` + jsonAt + ` : null`
-	convertIs = `LOWER(@type) == 'string' ? TO_STRING(@value) : LOWER(@type) == 'bool' ? TO_BOOL(@value) : LOWER(@type) IN ['int', 'long'] ? (TO_NUMBER(@value) < 0 ? CEIL(TO_NUMBER(@value)) : FLOOR(TO_NUMBER(@value))) : TO_NUMBER(@value)`
-	toWhole   = `TO_NUMBER(@text) < 0 ? CEIL(TO_NUMBER(@text)) : FLOOR(TO_NUMBER(@text))`
+	// geoArea is the parameter @area, parsed as JSON if it is a string.
+	geoArea           = `(IS_STRING(@area) ? JSON_PARSE(@area) : @area)`
+	jsonInteger       = `IS_NUMBER(` + jsonAt + `) && FLOOR(` + jsonAt + `) == ` + jsonAt + ` ? ` + jsonAt + ` : null`
+	convertDefinition = `LOWER(@type) == 'string' ? TO_STRING(@value) : LOWER(@type) == 'bool' ? TO_BOOL(@value) : LOWER(@type) IN ['int', 'long'] ? (TO_NUMBER(@value) < 0 ? CEIL(TO_NUMBER(@value)) : FLOOR(TO_NUMBER(@value))) : TO_NUMBER(@value)`
+	toInteger         = `TO_NUMBER(@text) < 0 ? CEIL(TO_NUMBER(@text)) : FLOOR(TO_NUMBER(@text))`
 )
 
 var functions = []Function{
 	{"", "between", "value, low, high", "Whether a value lies between two others or is one of them. `value BETWEEN low AND high` means the same.", `IN_RANGE(@value, @low, @high, true, true)`, `between(2, 1, 3) AND 3 BETWEEN 1 AND 3`, `true`},
-	{"", "cast", "value, type", "The same as convert.", convertIs, `cast(1, 'string')`, `"1"`},
+	{"", "cast", "value, type", "The same as convert.", convertDefinition, `cast(1, 'string')`, `"1"`},
 	{"", "coalesce", "value...", "The first value that is not null.", `NOT_NULL`, `coalesce(null, 2, 3)`, `2`},
-	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool'.", convertIs, `convert('12', 'int')`, `12`},
+	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool'.", convertDefinition, `convert('12', 'int')`, `12`},
 	{"", "createSet", "value...", "A list of the different values.", `UNIQUE(@value)`, `createSet(1, 2, 1)`, `[1,2]`},
 	{"", "currentTimeMillis", "", "The time of the step, in Unix milliseconds.", `DATE_NOW()`, `currentTimeMillis() > 0`, `true`},
 	{"", "default", "value, otherwise", "The value, or the other one when it is null.", `@value == null ? @otherwise : @value`, `default(null, 1)`, `1`},
@@ -32,12 +32,12 @@ var functions = []Function{
 	{"", "maximum", "value...", "The greatest of several values.", `MAX(@value)`, `maximum(1, 3, 2)`, `3`},
 	{"", "minimum", "value...", "The least of several values.", `MIN(@value)`, `minimum(1, 3, 2)`, `1`},
 	{"", "sizeOfSet", "set", "How many values a list has.", `LENGTH(@set)`, `sizeOfSet(createSet(1, 2, 1))`, `2`},
-	{"", "UUID", "", "A text that nothing else has.", `UUID()`, `str:length(UUID())`, `36`},
+	{"", "UUID", "", "A unique identifier, as a text.", `UUID()`, `str:length(UUID())`, `36`},
 
 	{"str", "charAt", "text, position", "The character at a position, from 0.", `SUBSTRING(@text, @position, 1)`, `str:charAt('abc', 1)`, `"b"`},
 	{"str", "charFrequency", "text, part", "How often the text has the part.", `LENGTH(SPLIT(@text, @part)) - 1`, `str:charFrequency('banana', 'a')`, `3`},
 	{"str", "coalesce", "value...", "The first value that is not null.", `NOT_NULL`, `str:coalesce(null, 'a')`, `"a"`},
-	{"str", "concat", "value...", "The texts of all values, one behind the other.", `CONCAT(@value)`, `str:concat('a', 1)`, `"a1"`},
+	{"str", "concat", "value...", "The texts of all values, one after the other.", `CONCAT(@value)`, `str:concat('a', 1)`, `"a1"`},
 	{"str", "contains", "text, part", "Whether the text has the part.", `CONTAINS(@text, @part)`, `str:contains('abc', 'bc')`, `true`},
 	{"str", "endsWith", "text, part", "Whether the text ends with the part.", `RIGHT(@text, CHAR_LENGTH(@part)) == @part`, `str:endsWith('abc', 'bc')`, `true`},
 	{"str", "equalsIgnoreCase", "text, other", "Whether two texts are the same but for upper and lower case.", `LOWER(@text) == LOWER(@other)`, `str:equalsIgnoreCase('Ab', 'aB')`, `true`},
@@ -46,12 +46,12 @@ var functions = []Function{
 	{"str", "lower", "text", "The text in lower case.", `LOWER(@text)`, `str:lower('AB')`, `"ab"`},
 	{"str", "regexp", "text, pattern", "Whether a regular expression is found in the text.", `REGEX_TEST(@text, @pattern)`, `str:regexp('abc', 'b.')`, `true`},
 	{"str", "repeat", "text, times", "The text several times.", `REPEAT(@text, @times)`, `str:repeat('ab', 2)`, `"abab"`},
-	{"str", "replaceAll", "text, pattern, by", "The text with something else where a regular expression is found.", `REGEX_REPLACE(@text, @pattern, @by)`, `str:replaceAll('a1b2', '[0-9]', '-')`, `"a-b-"`},
-	{"str", "replaceFirst", "text, pattern, by", "The text with something else where a regular expression is found first.", `REGEX_TEST(@text, @pattern) ? CONCAT(REGEX_SPLIT(@text, @pattern)[0], @by, SUBSTRING(@text, CHAR_LENGTH(REGEX_SPLIT(@text, @pattern)[0]) + CHAR_LENGTH(REGEX_MATCHES(@text, @pattern)[0]))) : @text`, `str:replaceFirst('a1b2', '[0-9]', '-')`, `"a-b2"`},
-	{"str", "reverse", "text", "The text from its end.", `REVERSE(@text)`, `str:reverse('abc')`, `"cba"`},
+	{"str", "replaceAll", "text, pattern, by", "The text with all matches of a regular expression replaced.", `REGEX_REPLACE(@text, @pattern, @by)`, `str:replaceAll('a1b2', '[0-9]', '-')`, `"a-b-"`},
+	{"str", "replaceFirst", "text, pattern, by", "The text with the first match of a regular expression replaced.", `REGEX_TEST(@text, @pattern) ? CONCAT(REGEX_SPLIT(@text, @pattern)[0], @by, SUBSTRING(@text, CHAR_LENGTH(REGEX_SPLIT(@text, @pattern)[0]) + CHAR_LENGTH(REGEX_MATCHES(@text, @pattern)[0]))) : @text`, `str:replaceFirst('a1b2', '[0-9]', '-')`, `"a-b2"`},
+	{"str", "reverse", "text", "The reversed text.", `REVERSE(@text)`, `str:reverse('abc')`, `"cba"`},
 	{"str", "split", "text, by, part", "One of the parts between separators, from 0.", `SPLIT(@text, @by)[@part]`, `str:split('a,b', ',', 1)`, `"b"`},
 	{"str", "startsWith", "text, part", "Whether the text begins with the part.", `STARTS_WITH(@text, @part)`, `str:startsWith('abc', 'ab')`, `true`},
-	{"str", "strcmp", "text, other", "-1, 0 or 1, as the text comes before the other one, is the same or comes behind it.", `@text < @other ? -1 : @text == @other ? 0 : 1`, `str:strcmp('a', 'b')`, `-1`},
+	{"str", "strcmp", "text, other", "-1, 0 or 1, as the text comes before the other one, is the same or comes after it.", `@text < @other ? -1 : @text == @other ? 0 : 1`, `str:strcmp('a', 'b')`, `-1`},
 	{"str", "substr", "text, from, count", "Some characters of the text, from a position.", `SUBSTRING(@text, @from, @count)`, `str:substr('abcd', 1, 2)`, `"bc"`},
 	{"str", "tokenize", "text, by", "The parts between separators, as a list.", `SPLIT(@text, @by)`, `str:tokenize('a,b', ',')`, `["a","b"]`},
 	{"str", "trim", "text", "The text without blanks at its ends.", `TRIM(@text)`, `str:trim(' a ')`, `"a"`},
@@ -63,23 +63,23 @@ var functions = []Function{
 	{"math", "atan", "number", "The arc tangent, in radians.", `ATAN(@number)`, `math:atan(0)`, `0`},
 	{"math", "atan", "y, x", "The angle of a point, in radians.", `ATAN2(@y, @x)`, `math:atan(0, 1)`, `0`},
 	{"math", "cbrt", "number", "The cube root.", `@number < 0 ? -POW(-@number, 1 / 3) : POW(@number, 1 / 3)`, `math:cbrt(-8)`, `-2`},
-	{"math", "ceil", "number", "The next whole number.", `CEIL(@number)`, `math:ceil(1.2)`, `2`},
+	{"math", "ceil", "number", "The number rounded up.", `CEIL(@number)`, `math:ceil(1.2)`, `2`},
 	{"math", "copySign", "number, sign", "The number with the sign of another one.", `@sign < 0 ? -ABS(@number) : ABS(@number)`, `math:copySign(3, -1)`, `-3`},
 	{"math", "cos", "angle", "The cosine of radians.", `COS(@angle)`, `math:cos(0)`, `1`},
 	{"math", "cosh", "number", "The hyperbolic cosine.", `(EXP(@number) + EXP(-@number)) / 2`, `math:cosh(0)`, `1`},
 	{"math", "e", "", "Euler's number.", `EXP(1)`, `math:e() > 2.718`, `true`},
 	{"math", "exp", "number", "Euler's number to a power.", `EXP(@number)`, `math:exp(0)`, `1`},
-	{"math", "floor", "number", "The whole number before.", `FLOOR(@number)`, `math:floor(1.8)`, `1`},
+	{"math", "floor", "number", "The number rounded down.", `FLOOR(@number)`, `math:floor(1.8)`, `1`},
 	{"math", "ln", "number", "The natural logarithm.", `LOG(@number)`, `math:ln(1)`, `0`},
 	{"math", "log", "number, base", "The logarithm to a base.", `LOG(@number) / LOG(@base)`, `math:log(8, 2)`, `3`},
 	{"math", "log10", "number", "The logarithm to base 10.", `LOG10(@number)`, `math:log10(100)`, `2`},
 	{"math", "log2", "number", "The logarithm to base 2.", `LOG2(@number)`, `math:log2(8)`, `3`},
 	{"math", "max", "number, other", "The greater of two numbers.", `MAX([@number, @other])`, `math:max(1, 2)`, `2`},
 	{"math", "min", "number, other", "The lesser of two numbers.", `MIN([@number, @other])`, `math:min(1, 2)`, `1`},
-	{"math", "parseDouble", "text", "The number that a text spells.", `TO_NUMBER(@text)`, `math:parseDouble('1.5')`, `1.5`},
-	{"math", "parseFloat", "text", "The number that a text spells.", `TO_NUMBER(@text)`, `math:parseFloat('1.5')`, `1.5`},
-	{"math", "parseInt", "text", "The whole number that a text spells.", toWhole, `math:parseInt('12')`, `12`},
-	{"math", "parseLong", "text", "The whole number that a text spells.", toWhole, `math:parseLong('12')`, `12`},
+	{"math", "parseDouble", "text", "A text parsed as a number.", `TO_NUMBER(@text)`, `math:parseDouble('1.5')`, `1.5`},
+	{"math", "parseFloat", "text", "A text parsed as a number.", `TO_NUMBER(@text)`, `math:parseFloat('1.5')`, `1.5`},
+	{"math", "parseInt", "text", "A text parsed as a whole number.", toInteger, `math:parseInt('12')`, `12`},
+	{"math", "parseLong", "text", "A text parsed as a whole number.", toInteger, `math:parseLong('12')`, `12`},
 	{"math", "pi", "", "The number pi.", `PI()`, `math:pi() > 3.14`, `true`},
 	{"math", "power", "number, exponent", "The number to a power.", `POW(@number, @exponent)`, `math:power(2, 3)`, `8`},
 	{"math", "rand", "", "A random number from 0 to 1.", `RAND()`, `math:rand() < 1`, `true`},
@@ -110,18 +110,18 @@ var functions = []Function{
 	{"json", "getBool", "json, path", "The bool at a path such as '$.a[0].b', null for anything else.", `IS_BOOL(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getBool(json:toObject('{"a": true}'), '$.a')`, `true`},
 	{"json", "getDouble", "json, path", "The number at a path.", `IS_NUMBER(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getDouble(json:toObject('{"a": {"b": 1.5}}'), '$.a.b')`, `1.5`},
 	{"json", "getFloat", "json, path", "The number at a path.", `IS_NUMBER(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getFloat(json:toObject('{"a": 1.5}'), '$.a')`, `1.5`},
-	{"json", "getInt", "json, path", "The whole number at a path.", jsonWhole, `json:getInt(json:toObject('{"a": 2}'), '$.a')`, `2`},
-	{"json", "getLong", "json, path", "The whole number at a path.", jsonWhole, `json:getLong(json:toObject('{"a": 1.5}'), '$.a')`, `null`},
-	{"json", "getObject", "json, path", "Whatever is at a path.", jsonAt, `json:getObject(json:toObject('{"a": [1]}'), '$.a')`, `[1]`},
+	{"json", "getInt", "json, path", "The whole number at a path.", jsonInteger, `json:getInt(json:toObject('{"a": 2}'), '$.a')`, `2`},
+	{"json", "getLong", "json, path", "The whole number at a path.", jsonInteger, `json:getLong(json:toObject('{"a": 1.5}'), '$.a')`, `null`},
+	{"json", "getObject", "json, path", "The value at a path.", jsonAt, `json:getObject(json:toObject('{"a": [1]}'), '$.a')`, `[1]`},
 	{"json", "getString", "json, path", "The string at a path.", `IS_STRING(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getString(json:toObject('{"a": [{"b": "c"}]}'), '$.a[0].b')`, `"c"`},
 	{"json", "isExists", "json, path", "Whether there is something at a path that is not null.", jsonAt + ` != null`, `json:isExists(json:toObject('{"a": 2}'), '$.b')`, `false`},
-	{"json", "toObject", "text", "The value that JSON text spells.", `JSON_PARSE(@text)`, `json:toObject('[1]')`, `[1]`},
+	{"json", "toObject", "text", "JSON text parsed as a value.", `JSON_PARSE(@text)`, `json:toObject('[1]')`, `[1]`},
 	{"json", "toString", "value", "The value as JSON text.", `JSON_STRINGIFY(@value)`, `json:toString(list:create(1, 2))`, `"[1,2]"`},
 
 	{"list", "add", "list, value", "The list with one more element.", `PUSH(@list, @value)`, `list:add(list:create(1), 2)`, `[1,2]`},
 	{"list", "addAll", "list, other", "The elements of both lists.", `APPEND(@list, @other)`, `list:addAll(list:create(1), list:create(2, 3))`, `[1,2,3]`},
 	{"list", "clear", "list", "An empty list.", `[]`, `list:clear(list:create(1))`, `[]`},
-	{"list", "clone", "list", "The list itself: functions change none.", `@list`, `list:clone(list:create(1))`, `[1]`},
+	{"list", "clone", "list", "The list itself, because no function changes its arguments.", `@list`, `list:clone(list:create(1))`, `[1]`},
 	{"list", "contains", "list, value", "Whether an element is the value.", `@value IN @list`, `list:contains(list:create(1, 2), 2)`, `true`},
 	{"list", "containsAll", "list, other", "Whether the list has all elements of the other one.", `LENGTH(MINUS(@other, @list)) == 0`, `list:containsAll(list:create(1, 2), list:create(2))`, `true`},
 	{"list", "create", "value...", "A list of the values.", `@value`, `list:create(1, 'a')`, `[1,"a"]`},
@@ -140,16 +140,16 @@ var functions = []Function{
 	{"list", "sort", "list, order", "The elements in order, or the other way round with 'DESC'.", `LOWER(@order) == 'desc' ? REVERSE(SORTED(@list)) : SORTED(@list)`, `list:sort(list:create(2, 3, 1), 'DESC')`, `[3,2,1]`},
 
 	{"map", "clear", "map", "An object without members.", `{}`, `map:clear(map:create('a', 1))`, `{}`},
-	{"map", "clone", "map", "The object itself: functions change none.", `@map`, `map:clone(map:create('a', 1))`, `{"a":1}`},
+	{"map", "clone", "map", "The object itself, because no function changes its arguments.", `@map`, `map:clone(map:create('a', 1))`, `{"a":1}`},
 	{"map", "containsKey", "map, key", "Whether the object has a member of this name.", `HAS(@map, @key)`, `map:containsKey(json:toObject('{"a": 1}'), 'a')`, `true`},
 	{"map", "containsValue", "map, value", "Whether a member is the value.", `@value IN VALUES(@map)`, `map:containsValue(json:toObject('{"a": 1}'), 1)`, `true`},
 	{"map", "create", "value...", "An object of names and values, one after the other.", `ZIP(@even, @odd)`, `map:create('a', 1, 'b', 2)`, `{"a":1,"b":2}`},
-	{"map", "createFromJSON", "text", "The object that JSON text spells.", `JSON_PARSE(@text)`, `map:createFromJSON('{"a": 1}')`, `{"a":1}`},
+	{"map", "createFromJSON", "text", "JSON text parsed as an object.", `JSON_PARSE(@text)`, `map:createFromJSON('{"a": 1}')`, `{"a":1}`},
 	{"map", "get", "map, key, [otherwise]", "The member of a name, or another value when there is none.", `@map[@key] == null ? @otherwise : @map[@key]`, `map:get(json:toObject('{"a": 1}'), 'b', 0)`, `0`},
 	{"map", "isEmpty", "map", "Whether there is no member.", `LENGTH(@map) == 0`, `map:isEmpty(map:create('a', 1))`, `false`},
 	{"map", "isMap", "value", "Whether the value is an object.", `IS_OBJECT(@value)`, `map:isMap(1)`, `false`},
 	{"map", "keys", "map", "The names of the members.", `ATTRIBUTES(@map)`, `map:keys(json:toObject('{"a": 1}'))`, `["a"]`},
-	{"map", "merge", "map, other", "The members of both objects. Those of the other one stand.", `MERGE(@map, @other)`, `map:merge(map:create('a', 1), map:create('a', 2))`, `{"a":2}`},
+	{"map", "merge", "map, other", "The members of both objects. Those of the other one win.", `MERGE(@map, @other)`, `map:merge(map:create('a', 1), map:create('a', 2))`, `{"a":2}`},
 	{"map", "put", "map, key, value", "The object with one more member.", `MERGE(@map, {[@key]: @value})`, `map:put(json:toObject('{"a": 1}'), 'b', 2)`, `{"a":1,"b":2}`},
 	{"map", "putAll", "map, other", "The same as merge.", `MERGE(@map, @other)`, `map:putAll(map:create('a', 1), map:create('b', 2))`, `{"a":1,"b":2}`},
 	{"map", "putIfAbsent", "map, key, value", "The object with one more member, unless it has one of this name.", `MERGE({[@key]: @value}, @map)`, `map:putIfAbsent(map:create('a', 1), 'a', 2)`, `{"a":1}`},

@@ -6,21 +6,21 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// keyField is the field of every document that has its key.
+// keyField is the field that holds the key of a document.
 const keyField = "_key"
 
-// join makes the input of a query that adds documents to its rows, or gives its stream another name.
+// join builds the input of a query that has a join, or that only gives its stream an alias.
 func (r *resolver) join(s *statement) {
 	if s.join != nil {
 		if from := r.stream(s.from.text); from != nil && from.Table {
 			s.swap()
 		}
 		if other := r.stream(s.join.other.text); other != nil && !other.Table {
-			r.meet(s)
+			r.joinStreams(s)
 			return
 		}
 		if s.window == nil {
-			s.window = s.join.before
+			s.window = s.join.leftWindow
 		}
 	}
 	stream := r.input(s.from)
@@ -38,24 +38,24 @@ func (r *resolver) join(s *statement) {
 	if row.number(); r.err != nil {
 		return
 	}
-	r.query.From, r.query.Join, j.when = row, j, row.When
+	r.query.From, r.query.Join, j.when = row, j, row.EventTime
 	if s.join == nil {
 		return
 	}
 	j.On = r.plain(s.join.on)
 	if s.join.filter != nil {
 		r.stage = s.join.alias.text
-		j.On = both(j.On, r.plain(s.join.filter))
+		j.On = conjoin(j.On, r.plain(s.join.filter))
 		r.stage = ""
 	}
 	if r.err != nil {
 		return
 	}
-	if j.Field, j.Is = j.equal(j.On, keyField); j.Is == nil {
-		j.Field, j.Is = j.equal(j.On, "")
+	if j.Field, j.Equals = j.findJoinKey(j.On, keyField); j.Equals == nil {
+		j.Field, j.Equals = j.findJoinKey(j.On, "")
 	}
-	if !slices.Contains(j.Table.sought, j.Field) {
-		j.Table.sought = append(j.Table.sought, j.Field)
+	if !slices.Contains(j.Table.lookupFields, j.Field) {
+		j.Table.lookupFields = append(j.Table.lookupFields, j.Field)
 	}
 }
 
@@ -66,9 +66,9 @@ func (s *statement) swap() {
 		s.alias = s.from
 	}
 	s.from, j.other, s.alias, j.alias = j.other, s.from, j.alias, s.alias
-	s.filters, j.filter, j.before, j.window = j.filter, s.filters, j.window, j.before
+	s.filters, j.filter, j.leftWindow, j.window = j.filter, s.filters, j.window, j.leftWindow
 	slices.Reverse(j.outer[:])
-	slices.Reverse(j.alone[:])
+	slices.Reverse(j.unidirectional[:])
 }
 
 // documents adds the fields of the table to those of the stream.
@@ -78,7 +78,7 @@ func (r *resolver) documents(s *statement, j *Join, row *Stream) {
 	}
 	alias := s.join.alias.text
 	switch {
-	case s.join.window != nil || s.join.alone[1]:
+	case s.join.window != nil || s.join.unidirectional[1]:
 		r.fail(s.join.other.at, s.join.other.text+" is a table, which has no window", "write [LEFT] JOIN "+s.join.other.text+" ON")
 	case s.join.outer[1]:
 		r.fail(s.join.other.at, "documents that no row meets give no row", "write FROM stream LEFT JOIN "+s.join.other.text+", which keeps the rows of the stream")
@@ -93,36 +93,36 @@ func (r *resolver) documents(s *statement, j *Join, row *Stream) {
 	}
 }
 
-// equal finds a condition that a field of the documents is equal to something of the stream. It is what documents are found by. An empty name stands
-// for any field.
-func (j *Join) equal(e ast.Expr, name string) (field string, is ast.Expr) {
+// findJoinKey finds an equality between a field of the documents and an expression over the stream, by which documents are looked up. An empty name
+// stands for any field.
+func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr) {
 	b, ok := e.(*ast.Binary)
 	if !ok {
 		return "", nil
 	}
 	if b.Op == ast.OpAnd {
-		if field, is = j.equal(b.L, name); is == nil {
-			field, is = j.equal(b.R, name)
+		if field, expr = j.findJoinKey(b.L, name); expr == nil {
+			field, expr = j.findJoinKey(b.R, name)
 		}
-		return field, is
+		return field, expr
 	}
 	for _, side := range [][2]ast.Expr{{b.L, b.R}, {b.R, b.L}} {
-		of, isRef := side[0].(*ast.Ref)
-		if b.Op == ast.OpEqual && isRef && (name == "" || of.Name == name) && of.Var.ID >= len(j.Stream.Fields) && of.Var != j.when && j.before(side[1]) {
-			return of.Name, side[1]
+		ref, isRef := side[0].(*ast.Ref)
+		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.when && j.overStream(side[1]) {
+			return ref.Name, side[1]
 		}
 	}
 	return "", nil
 }
 
-// before tells whether an expression is over the stream alone.
-func (j *Join) before(e ast.Expr) bool {
-	alone := true
+// overStream reports whether an expression refers only to fields of the stream.
+func (j *Join) overStream(e ast.Expr) bool {
+	onlyStream := true
 	ast.Walk(e, func(e ast.Expr) bool {
 		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var.ID >= len(j.Stream.Fields) {
-			alone = false
+			onlyStream = false
 		}
 		return true
 	})
-	return alone
+	return onlyStream
 }

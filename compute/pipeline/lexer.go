@@ -11,12 +11,12 @@ import (
 type kind uint8
 
 const (
-	ending kind = iota
-	word        // a name or a keyword
-	quoted      // a name in backquotes
-	text        // a string
+	endOfText kind = iota // the end of the text
+	word                  // a name or a keyword
+	quoted                // a name in backquotes
+	text                  // a string
 	number
-	sign
+	sign // an operator or punctuation
 )
 
 type token struct {
@@ -26,13 +26,13 @@ type token struct {
 	end  int    // offset after it
 }
 
-// is tells whether the token is a keyword, in any case.
+// is reports whether the token is a keyword, in any case.
 func (t *token) is(keyword string) bool { return t.kind == word && strings.EqualFold(t.text, keyword) }
 
 // String is the token as errors show it.
 func (t *token) String() string {
 	switch t.kind {
-	case ending:
+	case endOfText:
 		return "the end of the text"
 	case text:
 		return "a string"
@@ -41,33 +41,33 @@ func (t *token) String() string {
 }
 
 func shortened(s string) string {
-	const most = 40
-	if len(s) <= most {
+	const maxLen = 40
+	if len(s) <= maxLen {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "..."
+	return strings.ToValidUTF8(s[:maxLen], "") + "..."
 }
 
-// fault makes the error for a place in the text.
-func fault(src string, at int, message, cure string) *parse.Error {
+// errorAt returns the error for an offset in the text.
+func errorAt(src string, at int, message, hint string) *parse.Error {
 	at = min(at, len(src))
 	line := 1 + strings.Count(src[:at], "\n")
 	column := 1 + utf8.RuneCountInString(src[strings.LastIndexByte(src[:at], '\n')+1:at])
-	return parse.Fault(src, ast.Pos{Offset: at, Line: line, Column: column}, parse.Syntax, message, cure)
+	return parse.Fault(src, ast.Pos{Offset: at, Line: line, Column: column}, parse.Syntax, message, hint)
 }
 
-// scan takes a text apart. The last token is the end.
+// scan splits a text into tokens. The last token is the end.
 func scan(src string) (out []token, err *parse.Error) {
 	at := 0
 	for err == nil {
 		if at, err = skip(src, at); err != nil {
 			break
 		}
-		t := token{kind: ending, at: at, end: at}
+		t := token{kind: endOfText, at: at, end: at}
 		if at < len(src) {
 			t, err = next(src, at)
 		}
-		if out = append(out, t); t.kind == ending {
+		if out = append(out, t); t.kind == endOfText {
 			break
 		}
 		at = t.end
@@ -75,7 +75,7 @@ func scan(src string) (out []token, err *parse.Error) {
 	return out, err
 }
 
-// next reads the token that begins at a place.
+// next reads the token that begins at an offset.
 func next(src string, at int) (token, *parse.Error) {
 	t := token{at: at, end: at + 1}
 	switch c := src[at]; {
@@ -99,18 +99,18 @@ func next(src string, at int) (token, *parse.Error) {
 			t.end++
 		} else if !strings.Contains("()[],;:.+-*/%<>=@#?", src[at:at+1]) {
 			r, _ := utf8.DecodeRuneInString(src[at:])
-			cure := foreignSigns[r]
-			if cure == "" {
-				cure = "put text into quotes"
+			hint := foreignSigns[r]
+			if hint == "" {
+				hint = "put text into quotes"
 			}
-			return t, fault(src, at, "unexpected character "+strings.ToValidUTF8(string(r), "?"), cure)
+			return t, errorAt(src, at, "unexpected character "+strings.ToValidUTF8(string(r), "?"), hint)
 		}
 	}
 	t.text = src[at:t.end]
 	return t, nil
 }
 
-// skip passes over blanks and comments.
+// skip consumes blanks and comments.
 func skip(src string, at int) (int, *parse.Error) {
 	for at < len(src) {
 		switch rest := src[at:]; {
@@ -125,7 +125,7 @@ func skip(src string, at int) (int, *parse.Error) {
 		case strings.HasPrefix(rest, "/*"):
 			n := strings.Index(rest, "*/")
 			if n < 0 {
-				return at, fault(src, at, "the comment does not end", "close it with */")
+				return at, errorAt(src, at, "the comment does not end", "close it with */")
 			}
 			at += n + len("*/")
 		default:
@@ -135,7 +135,7 @@ func skip(src string, at int) (int, *parse.Error) {
 	return at, nil
 }
 
-// quotation reads a string or a quoted name. Nothing in it is special but its end.
+// quotation reads a string or a quoted name. There are no escape sequences.
 func quotation(src string, at int) (token, *parse.Error) {
 	quote := src[at : at+1]
 	if strings.HasPrefix(src[at:], `"""`) {
@@ -144,14 +144,14 @@ func quotation(src string, at int) (token, *parse.Error) {
 	from := at + len(quote)
 	n := strings.Index(src[from:], quote)
 	if n < 0 {
-		return token{}, fault(src, at, "the string does not end", "close it with "+quote)
+		return token{}, errorAt(src, at, "the string does not end", "close it with "+quote)
 	}
 	t := token{kind: text, text: src[from : from+n], at: at, end: from + n + len(quote)}
 	if quote == "`" {
 		t.kind = quoted
 	}
 	if !utf8.ValidString(t.text) {
-		return t, fault(src, at, "the string is not UTF-8", "save the program in UTF-8")
+		return t, errorAt(src, at, "the string is not UTF-8", "save the program in UTF-8")
 	}
 	return t, nil
 }

@@ -11,10 +11,10 @@ import (
 
 // Limits of programs.
 const (
-	MostText       = 64 << 10
-	mostStatements = 200
-	mostFields     = 200
-	mostDepth      = 60
+	MaxTextBytes  = 64 << 10
+	maxStatements = 200
+	maxFields     = 200
+	maxDepth      = 60
 )
 
 // form is the word with which a stream or table was declared.
@@ -33,13 +33,13 @@ const (
 
 // parser reads a program statement by statement. After the first error it is at the end of the text.
 type parser struct {
-	src    string
-	tokens []token
-	now    token
-	before token // the last one that was passed over
-	err    *parse.Error
-	depth  int // of the expression at hand
-	parts  int // likewise, how many it has
+	src      string
+	tokens   []token
+	current  token
+	previous token // the last token that was consumed
+	err      *parse.Error
+	depth    int // of the current expression
+	nodes    int // how many nodes the current expression has
 }
 
 // statement is INSERT INTO ... SELECT as it was written.
@@ -48,26 +48,26 @@ type statement struct {
 	into, from     name
 	stages         []stage // of a pattern; from is that of the first one
 	every          bool
-	again          bool // EVERY (...) around the whole pattern
-	adjacent       bool // commas between the rows
+	restarts       bool // EVERY (...) encloses the whole pattern
+	adjacent       bool // commas separate the stages
 	within         int64
 	alias          name // of from
-	join           *joining
+	join           *joinClause
 	each           *eachCall
 	filters, where ast.Expr
 	window         *windowCall
 	all            bool // SELECT *
-	columns        []written
+	columns        []selectColumn
 	groups         []ast.Expr
 	having         ast.Expr
 	rate           *Rate
-	change         *changing  // nil for INSERT INTO
-	part           *partition // nil outside
+	change         *changeClause // nil for INSERT INTO
+	part           *partition    // nil outside of PARTITION WITH
 }
 
-// reads tells whether the statement reads a stream.
+// reads reports whether the statement reads a stream.
 func (s *statement) reads(stream string) bool {
-	return s.from.text == stream || s.join != nil && s.join.other.text == stream || slices.ContainsFunc(s.stages, func(one stage) bool { return one.from.text == stream })
+	return s.from.text == stream || s.join != nil && s.join.other.text == stream || slices.ContainsFunc(s.stages, func(st stage) bool { return st.from.text == stream })
 }
 
 type name struct {
@@ -75,8 +75,8 @@ type name struct {
 	at   int
 }
 
-// written is a column as it was written.
-type written struct {
+// selectColumn is a column as it was written.
+type selectColumn struct {
 	name
 	expr ast.Expr
 }
@@ -86,37 +86,37 @@ type windowCall struct {
 	args []argument
 }
 
-// argument is one of a window: a time, or an expression.
+// argument is an argument of a window: a duration or an expression.
 type argument struct {
 	at   int
-	ms   int64 // of a time
+	ms   int64 // the length of a duration in milliseconds
 	expr ast.Expr
 }
 
 func (p *parser) next() {
-	p.before = p.now
-	if p.now = p.tokens[0]; len(p.tokens) > 1 {
+	p.previous = p.current
+	if p.current = p.tokens[0]; len(p.tokens) > 1 {
 		p.tokens = p.tokens[1:]
 	}
 }
 
-func (p *parser) fail(at int, message, cure string) {
+func (p *parser) fail(at int, message, hint string) {
 	if p.err == nil {
-		p.err = fault(p.src, at, message, cure)
+		p.err = errorAt(p.src, at, message, hint)
 	}
-	p.now = token{kind: ending, at: len(p.src), end: len(p.src)}
-	p.tokens = []token{p.now}
+	p.current = token{kind: endOfText, at: len(p.src), end: len(p.src)}
+	p.tokens = []token{p.current}
 }
 
-// unexpected fails at the present token.
+// unexpected fails at the current token.
 func (p *parser) unexpected(want string) {
-	p.fail(p.now.at, "unexpected "+p.now.String(), guess(&p.before, &p.now, want))
+	p.fail(p.current.at, "unexpected "+p.current.String(), guess(&p.previous, &p.current, want))
 }
 
-func (p *parser) isSign(s string) bool { return p.now.kind == sign && p.now.text == s }
+func (p *parser) isSign(s string) bool { return p.current.kind == sign && p.current.text == s }
 
-// take passes over a sign if it is there.
-func (p *parser) take(s string) bool {
+// accept consumes an operator or punctuation token if it is next.
+func (p *parser) accept(s string) bool {
 	if !p.isSign(s) {
 		return false
 	}
@@ -124,36 +124,36 @@ func (p *parser) take(s string) bool {
 	return true
 }
 
-func (p *parser) want(s string) {
-	if !p.take(s) {
+func (p *parser) expect(s string) {
+	if !p.accept(s) {
 		p.unexpected("'" + s + "'")
 	}
 }
 
-// word passes over a keyword if it is there.
-func (p *parser) word(keyword string) bool {
-	if !p.now.is(keyword) {
+// acceptKeyword consumes a keyword if it is next.
+func (p *parser) acceptKeyword(keyword string) bool {
+	if !p.current.is(keyword) {
 		return false
 	}
 	p.next()
 	return true
 }
 
-func (p *parser) wantWord(keyword string) {
-	if !p.word(keyword) {
+func (p *parser) expectKeyword(keyword string) {
+	if !p.acceptKeyword(keyword) {
 		p.unexpected(keyword)
 	}
 }
 
-// name reads a name of the user.
+// name reads an identifier.
 func (p *parser) name(what string) name {
-	t := p.now
+	t := p.current
 	if t.kind != word && t.kind != quoted || t.kind == word && reserved[strings.ToUpper(t.text)] {
-		cure := what
+		hint := what
 		if t.kind == word {
-			cure += "; write `" + t.text + "` in backquotes if it is a name"
+			hint += "; write `" + t.text + "` in backquotes if it is a name"
 		}
-		p.unexpected(cure)
+		p.unexpected(hint)
 		return name{at: t.at}
 	}
 	p.next()
@@ -167,64 +167,64 @@ var reserved = map[string]bool{"SELECT": true, "FROM": true, "WHERE": true, "GRO
 // program reads the whole text.
 func (p *parser) program(c *checker) {
 	p.next()
-	for n := 0; p.now.kind != ending; n++ {
-		if p.take(";") {
+	for n := 0; p.current.kind != endOfText; n++ {
+		if p.accept(";") {
 			continue
 		}
-		if n == mostStatements {
-			p.fail(p.now.at, fmt.Sprintf("the program has more than %d statements", mostStatements), "divide it into several pipelines")
+		if n == maxStatements {
+			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
 		}
 		switch {
 		case p.isSign("@"):
 			p.annotation(c)
 			continue
-		case p.word("CREATE"), p.word("DEFINE"):
+		case p.acceptKeyword("CREATE"), p.acceptKeyword("DEFINE"):
 			p.create(c)
-		case p.word("PARTITION"):
+		case p.acceptKeyword("PARTITION"):
 			p.partition(c)
-		case p.now.is("INSERT"), p.now.is("SELECT"), p.now.is("FROM"), p.now.is("UPDATE"), p.now.is("DELETE"):
-			c.statements = append(c.statements, p.insert(&statement{at: p.now.at}))
+		case p.current.is("INSERT"), p.current.is("SELECT"), p.current.is("FROM"), p.current.is("UPDATE"), p.current.is("DELETE"):
+			c.statements = append(c.statements, p.insert(&statement{at: p.current.at}))
 		default:
 			p.unexpected("CREATE, INSERT INTO, UPDATE, DELETE or PARTITION")
 		}
-		if p.now.kind != ending {
-			p.want(";")
+		if p.current.kind != endOfText {
+			p.expect(";")
 		}
 	}
 }
 
 // annotation reads @App:name('x') and the like.
 func (p *parser) annotation(c *checker) {
-	at := p.now.at
+	at := p.current.at
 	p.next()
-	of := p.name("a word behind @")
-	option := name{at: of.at}
-	if p.take(":") {
+	namespace := p.name("a word after @")
+	option := name{at: namespace.at}
+	if p.accept(":") {
 		option = p.name("a name")
 	}
-	given := ""
-	if p.take("(") {
-		for !p.take(")") && p.err == nil {
-			if p.now.kind == word { // name = 'value'
+	argument := ""
+	if p.accept("(") {
+		for !p.accept(")") && p.err == nil {
+			if p.current.kind == word { // name = 'value'
 				p.dotted()
-				p.want("=")
+				p.expect("=")
 			}
-			given = p.string()
+			argument = p.string()
 			if !p.isSign(")") {
-				p.want(",")
+				p.expect(",")
 			}
 		}
 	}
 	if p.err == nil {
-		if cure := c.annotate(of.text, option.text, given); cure != "" {
-			p.fail(at, "unknown annotation @"+of.text+":"+option.text+"('"+shortened(given)+"')", cure)
+		if hint := c.annotate(namespace.text, option.text, argument); hint != "" {
+			p.fail(at, "unknown annotation @"+namespace.text+":"+option.text+"('"+shortened(argument)+"')", hint)
 		}
 	}
 }
 
 func (p *parser) string() string {
-	t := p.now
+	t := p.current
 	if t.kind != text {
 		p.unexpected("a string in quotes")
 		return ""
@@ -233,61 +233,61 @@ func (p *parser) string() string {
 	return t.text
 }
 
-// create reads what stands behind CREATE.
+// create reads what follows CREATE.
 func (p *parser) create(c *checker) {
-	s := &Stream{at: p.now.at}
+	s := &Stream{at: p.current.at}
 	for _, d := range declarations {
-		if d.form != formTrigger && p.now.is(string(d.form)) {
+		if d.form != formTrigger && p.current.is(string(d.form)) {
 			s.form = d.form
 		}
 	}
 	if s.form == "" {
-		if p.word(string(formTrigger)) {
+		if p.acceptKeyword(string(formTrigger)) {
 			p.trigger(c)
 			return
 		}
-		if cure := foreign[strings.ToUpper(p.now.text)]; cure != "" {
-			p.fail(p.now.at, "unexpected "+p.now.String(), cure)
+		if hint := foreign[strings.ToUpper(p.current.text)]; hint != "" {
+			p.fail(p.current.at, "unexpected "+p.current.String(), hint)
 		}
 		p.unexpected(formNames())
 		return
 	}
 	p.next()
 	if s.form == formSink {
-		p.word("STREAM")
+		p.acceptKeyword("STREAM")
 	}
-	if p.now.is("GLOBAL") || p.now.is("LOCAL") {
-		s.Local, s.stored = p.now.is("LOCAL"), true
+	if p.current.is("GLOBAL") || p.current.is("LOCAL") {
+		s.Local, s.stored = p.current.is("LOCAL"), true
 		p.next()
 	}
 	n := p.name("a name")
 	s.Name, s.Target, s.at = n.text, n.text, n.at
-	for p.err == nil && !p.isSign(";") && p.now.kind != ending && !p.now.is("AS") {
+	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && !p.current.is("AS") {
 		switch {
-		case p.word("WITH"):
+		case p.acceptKeyword("WITH"):
 			p.options(c, s)
 		case p.isSign("(") && s.Fields == nil:
 			p.fields(s)
-		case s.form == formWindow && s.Fields != nil && s.window == nil && p.now.kind == word:
+		case s.form == formWindow && s.Fields != nil && s.window == nil && p.current.kind == word:
 			s.window = p.window()
-			if p.word("OUTPUT") { // queries read the rows that come
-				if !p.word("ALL") && !p.word("CURRENT") {
-					p.fail(p.now.at, "rows that leave a window are not given", "leave OUTPUT out")
+			if p.acceptKeyword("OUTPUT") { // queries see only arriving rows, not expiring ones
+				if !p.acceptKeyword("ALL") && !p.acceptKeyword("CURRENT") {
+					p.fail(p.current.at, "rows that leave a window are not given", "leave OUTPUT out")
 				}
-				p.wantWord("EVENTS")
+				p.expectKeyword("EVENTS")
 			}
 		default:
 			p.unexpected("( and the fields, WITH, or ;")
 		}
 	}
-	if p.word("AS") { // CREATE STREAM results AS SELECT ...
-		c.statements = append(c.statements, p.insert(&statement{at: p.now.at, into: n}))
+	if p.acceptKeyword("AS") { // CREATE STREAM results AS SELECT ...
+		c.statements = append(c.statements, p.insert(&statement{at: p.current.at, into: n}))
 		if len(s.Fields) == 0 && s.form == formStream && !s.stored {
-			return // it has the columns of the query
+			return // the stream takes its fields from the query
 		}
 	}
 	if len(s.Fields) == 0 {
-		p.fail(s.at, s.Name+" has no fields", "write them behind the name: "+s.Name+" (temperature DOUBLE, machine STRING)")
+		p.fail(s.at, s.Name+" has no fields", "write them after the name: "+s.Name+" (temperature DOUBLE, machine STRING)")
 	}
 	if s.form == formWindow {
 		if s.form = formStream; s.window == nil {
@@ -300,19 +300,19 @@ func (p *parser) create(c *checker) {
 }
 
 func (p *parser) fields(s *Stream) {
-	p.want("(")
+	p.expect("(")
 	for p.err == nil {
 		n := p.name("the name of a field")
 		f := Field{Name: n.text}
 		for _, t := range []Type{String, Int, Long, Double, Float, Bool, Object} {
-			if p.now.is(string(t)) {
+			if p.current.is(string(t)) {
 				f.Type = t
 			}
 		}
 		if f.Type == "" {
 			want := "the type of " + shortened(n.text) + ": STRING, INT, LONG, DOUBLE, FLOAT, BOOL or OBJECT"
-			if t := foreignTypes[strings.ToUpper(p.now.text)]; t != "" {
-				p.fail(p.now.at, "unexpected "+p.now.String(), "write "+string(t)+". Expected "+want)
+			if t := foreignTypes[strings.ToUpper(p.current.text)]; t != "" {
+				p.fail(p.current.at, "unexpected "+p.current.String(), "write "+string(t)+". Expected "+want)
 			}
 			p.unexpected(want)
 			return
@@ -321,23 +321,23 @@ func (p *parser) fields(s *Stream) {
 		if s.field(f.Name) >= 0 {
 			p.fail(n.at, "the field "+shortened(n.text)+" is there twice", "give each field a name of its own")
 		}
-		if s.Fields = append(s.Fields, f); len(s.Fields) > mostFields {
-			p.fail(n.at, fmt.Sprintf("%s has more than %d fields", s.Name, mostFields), "gather some of them into an OBJECT")
+		if s.Fields = append(s.Fields, f); len(s.Fields) > maxFields {
+			p.fail(n.at, fmt.Sprintf("%s has more than %d fields", s.Name, maxFields), "gather some of them into an OBJECT")
 		}
-		if p.take(")") {
+		if p.accept(")") {
 			return
 		}
-		if p.now.is("NOT") || p.now.is("NULL") {
-			p.fail(p.now.at, "unexpected "+p.now.String(), "leave it out: any field can be null")
+		if p.current.is("NOT") || p.current.is("NULL") {
+			p.fail(p.current.at, "unexpected "+p.current.String(), "leave it out: any field can be null")
 		}
-		p.want(",")
+		p.expect(",")
 	}
 }
 
 // dotted reads the name of an option, such as map.type.
 func (p *parser) dotted() name {
 	n := p.name("the name of an option")
-	for p.take(".") {
+	for p.accept(".") {
 		n.text += "." + p.name("a name").text
 	}
 	return n
@@ -345,73 +345,73 @@ func (p *parser) dotted() name {
 
 // options reads WITH (name = 'value', ...).
 func (p *parser) options(c *checker, s *Stream) {
-	p.want("(")
-	for p.err == nil && !p.take(")") {
+	p.expect("(")
+	for p.err == nil && !p.accept(")") {
 		option := p.dotted()
-		p.want("=")
-		given := p.now
+		p.expect("=")
+		argument := p.current
 		if p.string(); p.err != nil {
 			return
 		}
-		if cure := c.option(s, strings.ToLower(option.text), given.text); cure != "" {
-			p.fail(option.at, s.Name+" cannot have "+option.text+" = '"+shortened(given.text)+"'", cure)
+		if hint := c.option(s, strings.ToLower(option.text), argument.text); hint != "" {
+			p.fail(option.at, s.Name+" cannot have "+option.text+" = '"+shortened(argument.text)+"'", hint)
 		}
 		if !p.isSign(")") {
-			p.want(",")
+			p.expect(",")
 		}
 	}
 }
 
 // insert reads INSERT INTO ... SELECT ... FROM ... The parts may have any order: the classic form begins with FROM.
 func (p *parser) insert(s *statement) *statement {
-	for p.err == nil && !p.isSign(";") && p.now.kind != ending && (s.part == nil || !p.now.is("END")) {
+	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && (s.part == nil || !p.current.is("END")) {
 		switch {
-		case s.into.text == "" && p.word("INSERT"):
-			if p.now.is("ALL") || p.now.is("EXPIRED") {
-				p.fail(p.now.at, "rows that leave a window are not given", "write INSERT INTO, and a pattern with NOT ... FOR to find what has not come for a time")
+		case s.into.text == "" && p.acceptKeyword("INSERT"):
+			if p.current.is("ALL") || p.current.is("EXPIRED") {
+				p.fail(p.current.at, "rows that leave a window are not given", "write INSERT INTO, and a pattern with NOT ... FOR to find what has not come for a time")
 			}
-			if p.word("CURRENT") {
-				p.wantWord("EVENTS")
+			if p.acceptKeyword("CURRENT") {
+				p.expectKeyword("EVENTS")
 			}
-			p.wantWord("INTO")
+			p.expectKeyword("INTO")
 			s.into = p.input("the name of a stream or table")
-		case s.into.text == "" && (p.now.is("UPDATE") || p.now.is("DELETE")):
-			p.changeOf(s)
-		case !s.all && s.columns == nil && p.word("SELECT"):
+		case s.into.text == "" && (p.current.is("UPDATE") || p.current.is("DELETE")):
+			p.changeClause(s)
+		case !s.all && s.columns == nil && p.acceptKeyword("SELECT"):
 			p.columns(s)
-		case s.from.text == "" && p.word("FROM"):
-			p.reading(s)
-			p.behind(s)
+		case s.from.text == "" && p.acceptKeyword("FROM"):
+			p.fromClause(s)
+			p.inputClauses(s)
 		default:
 			p.clause(s)
 		}
 	}
 	if s.columns == nil {
-		s.all = true // as the classic form has it: from a insert into b
+		s.all = true // the classic form may omit SELECT: from a insert into b
 	}
 	for _, part := range []struct {
-		there bool
-		name  string
+		present bool
+		name    string
 	}{{s.into.text != "", "INSERT INTO"}, {s.from.text != "", "FROM"}} {
-		if !part.there {
+		if !part.present {
 			p.fail(s.at, "the query has no "+part.name, "write INSERT INTO results SELECT ... FROM ...")
 		}
 	}
 	return s
 }
 
-// behind reads what stands behind an input: conditions, a window, a join.
-func (p *parser) behind(s *statement) {
+// inputClauses reads what follows an input: conditions, a window, a join.
+func (p *parser) inputClauses(s *statement) {
 	for p.err == nil {
 		switch {
-		case p.take("["):
-			s.filters = both(s.filters, p.expr())
-			p.want("]")
+		case p.accept("["):
+			s.filters = conjoin(s.filters, p.expr())
+			p.expect("]")
 		case s.each == nil && s.join == nil && p.isSign("#") && !p.tokens[0].is("WINDOW"):
 			s.each = p.each()
-		case s.window == nil && (p.isSign("#") || p.now.is("WINDOW")): // #window.time(5 sec)
-			s.window = p.windowBehind()
-		case s.alias.text == "" && s.join == nil && p.word("AS"):
+		case s.window == nil && (p.isSign("#") || p.current.is("WINDOW")): // #window.time(5 sec)
+			s.window = p.windowClause()
+		case s.alias.text == "" && s.join == nil && p.acceptKeyword("AS"):
 			s.alias = p.name("another name for " + s.from.text)
 		case s.join == nil && p.joins():
 			s.join = p.join(s)
@@ -421,9 +421,9 @@ func (p *parser) behind(s *statement) {
 	}
 }
 
-// wantDuration reads a time above zero.
-func (p *parser) wantDuration() int64 {
-	begin := p.now.at
+// expectDuration reads a time above zero.
+func (p *parser) expectDuration() int64 {
+	begin := p.current.at
 	ms := p.duration()
 	if ms == 0 {
 		p.fail(begin, "a time is missing", "write one such as 5 sec")
@@ -434,46 +434,46 @@ func (p *parser) wantDuration() int64 {
 // clause reads a condition or GROUP BY.
 func (p *parser) clause(s *statement) {
 	switch {
-	case s.where == nil && p.word("WHERE"):
+	case s.where == nil && p.acceptKeyword("WHERE"):
 		s.where = p.expr()
-	case s.having == nil && p.word("HAVING"):
+	case s.having == nil && p.acceptKeyword("HAVING"):
 		s.having = p.expr()
-	case s.groups == nil && p.word("GROUP"):
-		p.wantWord("BY")
-		for more := true; more && p.err == nil; more = p.take(",") {
+	case s.groups == nil && p.acceptKeyword("GROUP"):
+		p.expectKeyword("BY")
+		for more := true; more && p.err == nil; more = p.accept(",") {
 			s.groups = append(s.groups, p.expr())
 		}
-	case s.rate == nil && p.word("OUTPUT"):
+	case s.rate == nil && p.acceptKeyword("OUTPUT"):
 		s.rate = p.rate()
-	case p.now.is("ORDER"), p.now.is("LIMIT"), p.now.is("OFFSET"):
-		p.fail(p.now.at, "a stream has no "+p.now.String(), "write the rows to a table, and read that with a query that has SORT and LIMIT")
+	case p.current.is("ORDER"), p.current.is("LIMIT"), p.current.is("OFFSET"):
+		p.fail(p.current.at, "a stream has no "+p.current.String(), "write the rows to a table, and read that with a query that has SORT and LIMIT")
 	default:
 		p.unexpected("SELECT, FROM, WHERE, GROUP BY, HAVING, OUTPUT or ;")
 	}
 }
 
 func (p *parser) columns(s *statement) {
-	if p.take("*") {
+	if p.accept("*") {
 		s.all = true
 		return
 	}
-	for more := true; more && p.err == nil; more = p.take(",") {
-		c := written{name: name{at: p.now.at}}
+	for more := true; more && p.err == nil; more = p.accept(",") {
+		c := selectColumn{name: name{at: p.current.at}}
 		c.expr = p.expr()
-		if p.word("AS") {
+		if p.acceptKeyword("AS") {
 			c.name = p.name("the name of the column")
 		} else if r, ok := lastName(c.expr); ok {
 			c.text = r
 		} else {
 			p.unexpected("AS and the name of the column")
 		}
-		if s.columns = append(s.columns, c); len(s.columns) > mostFields {
-			p.fail(c.at, fmt.Sprintf("more than %d columns", mostFields), "gather some of them into an OBJECT")
+		if s.columns = append(s.columns, c); len(s.columns) > maxFields {
+			p.fail(c.at, fmt.Sprintf("more than %d columns", maxFields), "gather some of them into an OBJECT")
 		}
 	}
 }
 
-// lastName is what a column is called that has no name of its own.
+// lastName derives the name of a column that has no alias.
 func lastName(e ast.Expr) (string, bool) {
 	switch e := e.(type) {
 	case *ast.Ref:
@@ -489,22 +489,22 @@ func (p *parser) window() *windowCall {
 	if p.isSign(":") {
 		p.fail(w.at, "there are no unique windows", "write GROUP BY field: a column that is no key then has its last value")
 	}
-	p.want("(")
-	for p.err == nil && !p.take(")") {
-		a := argument{at: p.now.at}
-		if p.now.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
+	p.expect("(")
+	for p.err == nil && !p.accept(")") {
+		a := argument{at: p.current.at}
+		if p.current.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
 			a.ms = p.duration()
 		} else {
 			a.expr = p.expr()
 		}
 		if w.args = append(w.args, a); !p.isSign(")") {
-			p.want(",")
+			p.expect(",")
 		}
 	}
 	return w
 }
 
-func both(a, b ast.Expr) ast.Expr {
+func conjoin(a, b ast.Expr) ast.Expr {
 	if a == nil {
 		return b
 	}

@@ -6,119 +6,119 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// taken is the name of the field of a match that has all rows of a stage. Programs write it as name[position].
-const taken = "[]"
+// stageRowsField names the field of a match that holds all rows of a stage. Programs access it as name[position].
+const stageRowsField = "[]"
 
-// hiddenField is the name of fields that programs cannot name.
+// hiddenField is the name of fields that programs cannot refer to.
 const hiddenField = ""
 
-// pattern makes the input of a query that looks for rows which follow each other.
+// pattern builds the input of a query that matches a sequence of rows.
 func (r *resolver) pattern(s *statement) {
-	p := &Pattern{Every: s.every, Again: s.again, Adjacent: s.adjacent, Within: s.within}
+	p := &Pattern{Every: s.every, Restarts: s.restarts, Adjacent: s.adjacent, Within: s.within}
 	match := &Stream{Name: "the pattern", at: s.from.at}
-	for i, one := range s.stages {
-		from := r.input(one.from)
-		if one.text == "" {
-			one.text = one.from.text
+	for i, st := range s.stages {
+		from := r.input(st.from)
+		if st.text == "" {
+			st.text = st.from.text
 		}
-		if match.fieldStage(one.text) {
-			r.fail(one.from.at, "two rows of the pattern are called "+one.text, "give each a name: "+one.text+strconv.Itoa(i+1)+"="+one.from.text)
+		if match.hasStage(st.text) {
+			r.fail(st.from.at, "two rows of the pattern are called "+st.text, "give each a name: "+st.text+strconv.Itoa(i+1)+"="+st.from.text)
 		}
-		p.Stages = append(p.Stages, Stage{Name: one.text, From: from, First: len(match.Fields), Absent: one.absent, Least: one.least, Most: one.most, Pair: one.pair, Never: one.not && one.absent == 0})
+		p.Stages = append(p.Stages, Stage{Name: st.text, From: from, First: len(match.Fields), Absent: st.absent, Min: st.minRows, Max: st.maxRows, Pair: st.pair, Never: st.negated && st.absent == 0})
 		for _, f := range from.Fields {
-			match.Fields = append(match.Fields, Field{f.Name, f.Type, one.text})
+			match.Fields = append(match.Fields, Field{f.Name, f.Type, st.text})
 		}
-		if one.most > 0 {
-			match.Fields = append(match.Fields, Field{taken, Object, one.text})
+		if st.maxRows > 0 {
+			match.Fields = append(match.Fields, Field{stageRowsField, Object, st.text})
 		}
 	}
 	for i := range s.stages {
-		p.place(r, s, i)
+		p.checkStage(r, s, i)
 	}
 	match.number()
 	r.query.From, r.query.Pattern = match, p
 	for i := range p.Stages {
-		to, written := &p.Stages[i], &s.stages[i]
-		r.stage = to.Name
-		to.Filter = r.plain(written.filter)
-		r.known(i, written.filter)
+		resolved, written := &p.Stages[i], &s.stages[i]
+		r.stage = resolved.Name
+		resolved.Filter = r.plain(written.filter)
+		r.checkReferences(i, written.filter)
 		if r.err != nil {
 			return
 		}
-		to.equal(match, to.Filter)
+		resolved.findJoinKey(match, resolved.Filter)
 	}
 	r.stage = ""
 }
 
-// place refuses stages that cannot stand where they do.
-func (p *Pattern) place(r *resolver, s *statement, i int) {
-	one, at := &p.Stages[i], s.stages[i].from.at
+// checkStage refuses a stage that is not allowed at its position in the pattern.
+func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
+	st, at := &p.Stages[i], s.stages[i].from.at
 	second := i > 0 && p.Stages[i-1].Pair != ""
-	paired, last := one.Pair != "" || second, i == len(p.Stages)-1
+	paired, last := st.Pair != "" || second, i == len(p.Stages)-1
 	switch {
-	case one.Absent > 0 && i == 0:
+	case st.Absent > 0 && i == 0:
 		r.fail(at, "a pattern begins with a row that comes", "write what comes before: every a=... -> NOT "+s.stages[i].from.text+" FOR 5 sec")
-	case paired && (one.Most > 0 || one.Absent > 0):
+	case paired && (st.Max > 0 || st.Absent > 0):
 		r.fail(at, "a row with AND or OR has no number and no time", "write a query for each of the cases")
-	case one.Never && !paired:
+	case st.Never && !paired:
 		r.fail(at, "it is not said how long "+s.stages[i].from.text+" must not come", "write NOT "+s.stages[i].from.text+" FOR 5 sec, or AND and the row until which it must not come")
-	case one.Never && (one.Pair == Either || second && (p.Stages[i-1].Pair == Either || p.Stages[i-1].Never)):
+	case st.Never && (st.Pair == Either || second && (p.Stages[i-1].Pair == Either || p.Stages[i-1].Never)):
 		r.fail(at, "NOT without FOR needs a row that comes", "write NOT a AND b")
-	case p.Adjacent && (one.Never || one.Absent > 0):
+	case p.Adjacent && (st.Never || st.Absent > 0):
 		r.fail(at, "a sequence has no NOT: no other row comes between its rows", "write -> in place of the commas")
-	case one.Most > 0 && one.Least == 0 && (i == 0 || last):
-		r.fail(at, "a pattern begins and ends with a row that comes", "leave "+one.Name+" out, or write + in place of * and ?")
+	case st.Max > 0 && st.Min == 0 && (i == 0 || last):
+		r.fail(at, "a pattern begins and ends with a row that comes", "leave "+st.Name+" out, or write + in place of * and ?")
 	}
 }
 
-func (s *Stream) fieldStage(name string) bool {
+func (s *Stream) hasStage(name string) bool {
 	for _, f := range s.Fields {
-		if f.of == name {
+		if f.owner == name {
 			return true
 		}
 	}
 	return false
 }
 
-// known refuses conditions about rows that come later, or may do so.
-func (r *resolver) known(i int, written ast.Expr) {
+// checkReferences refuses a stage's condition if it refers to a later stage, or to the other stage of its AND or OR pair.
+func (r *resolver) checkReferences(i int, written ast.Expr) {
 	stages, s := r.query.Pattern.Stages, &r.query.Pattern.Stages[i]
 	before, end := s.First, s.First+len(s.From.Fields)
-	if s.Most > 0 {
+	if s.Max > 0 {
 		end++
 	}
 	if i > 0 && stages[i-1].Pair != "" {
 		before = stages[i-1].First
 	}
 	ast.Walk(s.Filter, func(e ast.Expr) bool {
-		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != r.query.From.When && (x.Var.ID >= end || x.Var.ID >= before && x.Var.ID < s.First) {
-			r.fail(written.At().Offset, "the condition of "+s.Name+" names a row that comes later", "write it behind that row, or behind WHERE")
+		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != r.query.From.EventTime && (x.Var.ID >= end || x.Var.ID >= before && x.Var.ID < s.First) {
+			r.fail(written.At().Offset, "the condition of "+s.Name+" names a row that comes later", "write it after that row, or after WHERE")
 		}
 		return true
 	})
 }
 
-// equal finds a condition that the row and one before have the same value. It is what rows are found by.
-func (s *Stage) equal(match *Stream, e ast.Expr) {
+// findJoinKey finds an equality between the row and an earlier one, by which matches are indexed.
+func (s *Stage) findJoinKey(match *Stream, e ast.Expr) {
 	b, ok := e.(*ast.Binary)
-	if !ok || s.Own != nil {
+	if !ok || s.JoinField != nil {
 		return
 	}
 	if b.Op == ast.OpAnd {
-		s.equal(match, b.L)
-		s.equal(match, b.R)
+		s.findJoinKey(match, b.L)
+		s.findJoinKey(match, b.R)
 		return
 	}
 	l, isRef := b.L.(*ast.Ref)
-	r, too := b.R.(*ast.Ref)
-	if b.Op != ast.OpEqual || !isRef || !too || l.Var == match.When || r.Var == match.When {
+	r, bothRefs := b.R.(*ast.Ref)
+	if b.Op != ast.OpEqual || !isRef || !bothRefs || l.Var == match.EventTime || r.Var == match.EventTime {
 		return
 	}
 	if l.Var.ID < r.Var.ID {
 		l, r = r, l
 	}
 	if l.Var.ID >= s.First && r.Var.ID < s.First {
-		s.Own, s.Past = l.Var, r.Var
+		s.JoinField, s.EarlierField = l.Var, r.Var
 	}
 }
 
@@ -128,33 +128,33 @@ func (r *resolver) position(e *ast.Attribute) ast.Expr {
 	if !ok {
 		return nil
 	}
-	of, ok := index.Of.(*ast.Ref)
-	if !ok || len(r.query.From.fieldsOf(of.Name)) == 0 {
+	owner, ok := index.Of.(*ast.Ref)
+	if !ok || len(r.query.From.fieldsOf(owner.Name)) == 0 {
 		return nil
 	}
 	from := r.query.From
-	all := from.fieldOf(of.Name, taken)
+	rowsField := from.fieldOf(owner.Name, stageRowsField)
 	switch {
-	case all < 0:
-		r.fail(e.Pos.Offset, of.Name+" is one row", "write "+of.Name+"."+e.Name+", or "+of.Name+"=stream<2:5> for several rows")
-	case from.fieldOf(of.Name, e.Name) < 0:
-		r.fail(e.Pos.Offset, of.Name+" has no field "+shortened(e.Name), "it has "+names(from.fieldsOf(of.Name)))
+	case rowsField < 0:
+		r.fail(e.Pos.Offset, owner.Name+" is one row", "write "+owner.Name+"."+e.Name+", or "+owner.Name+"=stream<2:5> for several rows")
+	case from.fieldOf(owner.Name, e.Name) < 0:
+		r.fail(e.Pos.Offset, owner.Name+" has no field "+shortened(e.Name), "it has "+names(from.fieldsOf(owner.Name)))
 	default:
-		return &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[all]), Index: index.Index}}
+		return &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}
 	}
 	return e
 }
 
-// absentRow resolves name IS NULL, where the name is that of a row of a pattern or join: such a row has no fields.
+// absentRow resolves name IS NULL, where name stands for a row of a pattern or join. The row counts as absent if all its fields are null.
 func (r *resolver) absentRow(e *ast.Binary) (out ast.Expr) {
-	of, isRef := e.L.(*ast.Ref)
+	owner, isRef := e.L.(*ast.Ref)
 	null, isLiteral := e.R.(*ast.Literal)
-	if !isRef || !isLiteral || !null.Value.IsNull() || of.Name == hiddenField || r.query.From.field(of.Name) >= 0 {
+	if !isRef || !isLiteral || !null.Value.IsNull() || owner.Name == hiddenField || r.query.From.field(owner.Name) >= 0 {
 		return nil
 	}
 	for i, f := range r.query.From.Fields {
-		if f.of == of.Name {
-			out = both(out, &ast.Binary{Pos: e.Pos, Op: ast.OpEqual, L: ref(e.Pos, r.query.From.Row[i]), R: null})
+		if f.owner == owner.Name {
+			out = conjoin(out, &ast.Binary{Pos: e.Pos, Op: ast.OpEqual, L: ref(e.Pos, r.query.From.Row[i]), R: null})
 		}
 	}
 	if out != nil && e.Op == ast.OpNotEqual {
@@ -163,19 +163,19 @@ func (r *resolver) absentRow(e *ast.Binary) (out ast.Expr) {
 	return out
 }
 
-// ofRow tells whether an expression names a field of the input, or asks whether a row of it is there.
-func (r *resolver) ofRow(e ast.Expr) bool {
+// refersToRow reports whether an expression refers to a field of the input, or tests whether one of its rows is present.
+func (r *resolver) refersToRow(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Ref:
 		return true
 	case *ast.Binary:
 		return (e.Op == ast.OpEqual || e.Op == ast.OpNotEqual) && r.absentRow(e) != nil
 	case *ast.Attribute:
-		of := e.Of
-		if index, ok := of.(*ast.Index); ok {
-			of = index.Of
+		owner := e.Of
+		if index, ok := owner.(*ast.Index); ok {
+			owner = index.Of
 		}
-		row, ok := of.(*ast.Ref)
+		row, ok := owner.(*ast.Ref)
 		return ok && (row.Name == r.query.From.Name || len(r.query.From.fieldsOf(row.Name)) > 0)
 	}
 	return false

@@ -36,7 +36,7 @@ INSERT INTO latest SELECT readings.machine AS _key, temperature FROM readings;`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.Name != "averages" || p.Description != "of machines" || p.Lateness != 65_000 || p.Placement != pipeline.Together || !p.Earliest || len(p.Queries) != 3 {
+	if p.Name != "averages" || p.Description != "of machines" || p.Lateness != 65_000 || p.Placement != pipeline.SingleLocation || !p.Earliest || len(p.Queries) != 3 {
 		t.Errorf("%+v", p)
 	}
 	for _, s := range p.Streams {
@@ -50,7 +50,7 @@ INSERT INTO latest SELECT readings.machine AS _key, temperature FROM readings;`)
 	}
 }
 
-// TestErrorsNameThePlace has programs with one mistake each: the line and column, what is wrong, and the cure.
+// TestErrorsNameThePlace has programs with one mistake each: the line and column, what is wrong, and the hint.
 func TestErrorsNameThePlace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []mistake{
@@ -59,12 +59,12 @@ func TestErrorsNameThePlace(t *testing.T) {
 		{declared + "INSERT INTO results SELECT machine, str:uper(machine) AS average FROM readings;", 3, 37, "unknown function str:uper()", "str:upper()"},
 		{declared + "INSERT INTO results SELECT machine, upper(machine) AS average FROM readings;", 3, 37, "unknown function upper()", "did you mean str:upper()?"},
 		{declared + "INSERT INTO results SELECT machine, str:upper() AS average FROM readings;", 3, 37, "wrong number of arguments", "write str:upper(text)"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings[avg(temperature) > 2];", 3, 64, "avg() adds up rows", "behind HAVING"},
+		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings[avg(temperature) > 2];", 3, 64, "avg() adds up rows", "after HAVING"},
 		{declared + "INSERT INTO results FROM readings;", 3, 1, "results has the field average, which", "add it to SELECT"},
 		{declared + "INSERT INTO results SELECT machine;", 3, 1, "the query has no FROM", "SELECT ... FROM"},
 		{declared + "CREATE WINDOW w (v LONG) SLIDING_TIME(1 sec) OUTPUT EXPIRED EVENTS;", 3, 53, "rows that leave a window", "leave OUTPUT out"},
 		{declared + "INSERT INTO x SELECT * FROM readings WINDOW TUMBLING_EXTERNAL_TIME(at, 5 sec);", 3, 45, "windows go by the time of events", "event.time = 'field'"},
-		{declared + "INSERT INTO x SELECT * FROM readings#list:explode(extra);", 3, 38, "unknown function list:explode() behind a stream", "#list:tokenize(list)"},
+		{declared + "INSERT INTO x SELECT * FROM readings#list:explode(extra);", 3, 38, "unknown function list:explode() after a stream", "#list:tokenize(list)"},
 		{"CREATE STREAM s WITH (event.time = 'at') (a LONG);", 1, 15, "not complete", "the time is a field: a"},
 		{"CREATE SINK s WITH (type = 'log', priority = 'INFO') (a LONG);", 1, 35, "s cannot have priority", "leave it out"},
 		{declared + "INSERT INTO results SELECT machine FROM readings;", 3, 1, "results has the field average", "add it to SELECT"},
@@ -92,7 +92,7 @@ func TestErrorsNameThePlace(t *testing.T) {
 		{"CREATE TABEL t (id STRING);", 1, 8, "unexpected 'TABEL'", "did you mean TABLE?"},
 		{declared + "INSERT INTO x SELECT machine FROM readings WHERE a ~ 2;", 3, 52, "unexpected character ~", "quotes"},
 		{declared + "INSERT INTO x SELECT machine FROM EVERY a=readings -> b=readings;", 3, 22, "several rows of the pattern have a field machine", "a.machine"},
-		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings[temperature > b.temperature] -> b=readings;", 3, 66, "names a row that comes later", "behind that row"},
+		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings[temperature > b.temperature] -> b=readings;", 3, 66, "names a row that comes later", "after that row"},
 		{declared + "INSERT INTO x SELECT a.machine FROM NOT readings FOR 5 sec -> a=readings;", 3, 41, "begins with a row", "every a="},
 		{declared + "INSERT INTO x SELECT machine FROM EVERY readings -> readings;", 3, 53, "two rows of the pattern are called readings", "readings2=readings"},
 		{declared, 3, 1, "the program has no query", "INSERT INTO"},
@@ -121,8 +121,8 @@ func TestErrorsOfFurtherClauses(t *testing.T) {
 		{declared + "INSERT INTO x SELECT a.machine FROM readings WINDOW TUMBLING_TIME(5 sec) AS a JOIN results AS b ON a.machine == b.machine;", 3, 53, "keep the rows of a time", "SLIDING_LENGTH(10)"},
 		{declared + "INSERT INTO x SELECT a.machine FROM readings, results;", 3, 37, "a sequence, whose rows need names", "write JOIN"},
 		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings, c=readings;", 3, 61, "unexpected ',' in a pattern", "expected -> as before"},
-		{declared + "INSERT INTO x SELECT a.machine FROM EVERY (a=readings -> b=readings) -> c=readings;", 3, 70, "behind EVERY (...)", "the whole pattern"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> EVERY b=readings;", 3, 51, "EVERY stands before the first row", "two queries"},
+		{declared + "INSERT INTO x SELECT a.machine FROM EVERY (a=readings -> b=readings) -> c=readings;", 3, 70, "after EVERY (...)", "the whole pattern"},
+		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> EVERY b=readings;", 3, 51, "EVERY belongs before the first row", "two queries"},
 		{declared + "INSERT INTO x SELECT a.machine FROM a=readings<5:2> -> b=readings;", 3, 47, "no number of rows", "<2:5>"},
 		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings*;", 3, 53, "begins and ends with a row", "write +"},
 		{declared + "INSERT INTO x SELECT a.machine FROM a=readings AND b=readings OR c=readings;", 3, 63, "a third row", "a query for each"},
@@ -134,16 +134,16 @@ func TestErrorsOfFurtherClauses(t *testing.T) {
 		{declared + "INSERT INTO x SELECT machine FROM readings ORDER BY machine;", 3, 44, "a stream has no 'ORDER'", "SORT and LIMIT"},
 		{declared + "PARTITION WITH (machine OF results) BEGIN INSERT INTO x SELECT machine FROM readings; END;", 3, 43, "a row of readings belongs", "PARTITION WITH (field OF readings)"},
 		{declared + "INSERT INTO #x SELECT machine FROM readings;", 3, 13, "#x is a stream within a partition", "without #"},
-		{declared + "UPDATE nothing ON nothing._key == machine SELECT machine FROM readings;", 3, 8, "nothing is no table", "CREATE TABLE nothing"},
+		{declared + "UPDATE nothing ON nothing._key == machine SELECT machine FROM readings;", 3, 8, "nothing is not a table", "CREATE TABLE nothing"},
 		{declared + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET n = t.n + 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "each location adds", "@App:placement('one')"},
 		{declared + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET m = 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "t has no field m", "it has _key, n"},
 		{declared + "CREATE TRIGGER tick EVERY 5 sec; INSERT INTO x SELECT machine FROM readings; INSERT INTO y SELECT triggered_time FROM tick;", 3, 16, "would come at each of them", "@App:placement('one')"},
 		{"@App:late('readings') " + declared + "INSERT INTO x SELECT machine FROM readings;", 1, 37, "reads readings and writes to it", "another stream"},
-		{"CREATE TRIGGER tick WITH (expression = '* * *');", 1, 40, "the trigger never comes", "EVERY 5 sec"},
+		{"CREATE TRIGGER tick WITH (expression = '* * *');", 1, 40, "the trigger never fires", "EVERY 5 sec"},
 		{"@App:placement('everywhere') " + declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings;", 2, 15, "results is not local", "CREATE STREAM LOCAL results"},
-		{"CREATE SINK s WITH (type = 'http', publisher.url = 'https://{{host}}/') (host STRING);", 1, 36, "cannot have publisher.url", "behind the host"},
+		{"CREATE SINK s WITH (type = 'http', publisher.url = 'https://{{host}}/') (host STRING);", 1, 36, "cannot have publisher.url", "after the host"},
 		{"CREATE SINK s WITH (type = 'http') (host STRING);", 1, 13, "not complete", "publisher.url"},
-		{"CREATE SINK s WITH (type = 'mqtt', topic = 'a/{{b}}') (host STRING);", 1, 13, "not complete", "{{b}} is no field"},
+		{"CREATE SINK s WITH (type = 'mqtt', topic = 'a/{{b}}') (host STRING);", 1, 13, "not complete", "{{b}} is not a field"},
 		{"CREATE SINK s WITH (topic = 'a') (host STRING);", 1, 21, "cannot have topic", "type = 'mqtt'"},
 		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings -> b=readings[machin == a.machine];", 3, 68, "has no field machin", "did you mean machine? It has"},
 		{declared + "INSERT INTO x SELECT a.machine FROM readings WINDOW SLIDING_TIME(1 sec) AS a JOIN results AS b ON a.machine == b.machin;", 3, 112, "b has no field machin", "It has machine, average"},
@@ -152,7 +152,7 @@ func TestErrorsOfFurtherClauses(t *testing.T) {
 		{declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 58, "insert a document of its own", "t._key"},
 		{"@App:placement('one') " + declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t SET m = 'x' ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 64, "says which document is meant", "out of SET"},
 		{"CREATE SOURCE s WITH (type = 'http') (a INT);", 1, 23, "s cannot have type = 'http'", "POST /_api/streams/NAME/messages"},
-		{"CREATE SOURCE s WITH (type = 'mqtt', topic = 'a/+/b') (a INT);", 1, 38, "s cannot have topic", "'sensors/#'"},
+		{"CREATE SOURCE s WITH (type = 'mqtt', topic = '+/a/b') (a INT);", 1, 38, "s cannot have topic", "'sensors/#'"},
 		{"@sink(type = 'log') define stream s (a int);", 1, 1, "unknown annotation @sink", "CREATE SINK"},
 		{declared + "INSERT EXPIRED EVENTS INTO x SELECT machine FROM readings;", 3, 8, "rows that leave a window", "NOT ... FOR"},
 		{"CREATE AGGREGATION a;", 1, 8, "unexpected 'AGGREGATION'", "WINDOW TUMBLING_TIME(1 hour)"},
@@ -161,12 +161,12 @@ func TestErrorsOfFurtherClauses(t *testing.T) {
 	}
 }
 
-// mistake is a program with one: its place, what is wrong, and the cure.
+// mistake is a program with one: its place, what is wrong, and the hint.
 type mistake struct {
 	text         string
 	line, column int
 	message      string
-	cure         string
+	hint         string
 }
 
 func (c *mistake) check(t *testing.T) {
@@ -177,8 +177,8 @@ func (c *mistake) check(t *testing.T) {
 		t.Errorf("%.200s\n gives %v", c.text, err)
 		return
 	}
-	if e.Pos.Line != c.line || e.Pos.Column != c.column || !strings.Contains(e.Message, c.message) || !strings.Contains(e.Cure, c.cure) {
-		t.Errorf("%.200s\n gives %v\nwant line %d, column %d: %s; %s", c.text, err, c.line, c.column, c.message, c.cure)
+	if e.Pos.Line != c.line || e.Pos.Column != c.column || !strings.Contains(e.Message, c.message) || !strings.Contains(e.Cure, c.hint) {
+		t.Errorf("%.200s\n gives %v\nwant line %d, column %d: %s; %s", c.text, err, c.line, c.column, c.message, c.hint)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestTotalsKeepTheirText(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `VALUE(o, SPLIT(REGEX_REPLACE("$.a.b", "^[$][.]?", ""), "."))`
-	if got := ast.String(p.Queries[0].Window.Totals[0].Arg); got != want {
+	if got := ast.String(p.Queries[0].Window.Aggregates[0].Arg); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

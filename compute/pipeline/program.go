@@ -6,26 +6,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Program is a pipeline whose names and functions are known.
+// Program is a parsed and checked pipeline, with all names and functions resolved.
 type Program struct {
-	Name, Description string // as the text says, empty when it does not
+	Name, Description string // empty if the program declares none
 	Placement         Placement
-	Lateness          int64  // milliseconds that events may come late
-	Earliest          bool   // it begins with the messages that its streams have already
+	Lateness          int64  // how late events may arrive, in milliseconds
+	Earliest          bool   // it starts with the messages that its streams already have
 	Late              string // the stream that gets late events; empty when they are dropped
 	Streams           []*Stream
 	Queries           []*Query // in the order in which rows pass them
 }
 
-// Placement says which events meet each other.
+// Placement specifies which events are processed together.
 type Placement string
 
 // The placements.
 const (
-	ByOrigin Placement = "origin" // those that were published at one location, which handles them
-	ByKey    Placement = "key"    // those whose messages have one key, from all locations
-	Together Placement = "one"    // all events of the planet, at one location
-	// Everywhere is for programs that write local streams and collections alone: each location handles all events of the planet.
+	ByOrigin       Placement = "origin" // events that were published at one location, which handles them
+	ByKey          Placement = "key"    // events with the same message key, from all locations
+	SingleLocation Placement = "one"    // all events of all locations, handled at one location
+	// Everywhere is for programs that write only local streams and collections: each location handles the events of all locations.
 	Everywhere Placement = "everywhere"
 )
 
@@ -45,48 +45,51 @@ const (
 
 // Field is a field of a stream.
 type Field struct {
-	Name string
-	Type Type   // "" for that of a stream which no statement declares
-	of   string // the stage of a pattern, or the side of a join
+	Name  string
+	Type  Type   // empty if no statement declares the stream
+	owner string // the stage of a pattern, or the side of a join
 }
 
 // Stream is a stream or table that a program declares, or that a query writes without a declaration.
 type Stream struct {
-	Name   string
-	Target string // its name in the fabric
-	Of     string // the collection whose changes it has; empty for other streams
-	Table  bool   // a collection
-	Local  bool   // at each location alone
-	Fields []Field
-	// Input and Output say what the fabric has to do with it. Other streams exist within the program only.
+	Name      string
+	Target    string // its name in the fabric
+	ChangesOf string // the collection whose changes it has; empty for other streams
+	Table     bool   // a collection
+	Local     bool   // not replicated: each location has its own
+	Fields    []Field
+	// Input and Output say whether the program reads or writes it in the fabric. Other streams exist only within the program.
 	Input, Output bool
-	Trigger       *Trigger // what makes its rows, in place of the fabric; nil for other streams
-	Sink          Sink     // where its rows go, when that is no stream or collection
+	Trigger       *Trigger // generates its rows, instead of the fabric; nil for other streams
+	Topic         *Topic   // nil unless the source selects or reads topics
+	Sink          Sink     // where its rows go, unless that is a stream or collection
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
 
-	// Row are the variables of a row: the fields, then When.
-	Row  []*ast.Variable
-	When *ast.Variable // the event time, in Unix milliseconds
+	// Row holds the variables of a row: the fields, then EventTime.
+	Row       []*ast.Variable
+	EventTime *ast.Variable // the event time, in Unix milliseconds
 
-	at               int // in the text
+	at               int // offset in the program text
 	form             form
 	inner            *partition
 	written, read    bool
 	stored, inferred bool
-	sought           []string    // the fields by which queries look for documents of the table; an empty one for all documents
-	keyed            string      // the field that is the key, as it was written
-	timed            string      // likewise, of Time
+	lookupFields     []string    // the fields by which queries look up documents of the table; an empty one for all documents
+	keyName          string      // the name of the field Key, as it was written
+	timeName         string      // the name of the field Time, as it was written
+	topicName        string      // the name in the option topic.field
+	topicFilter      []string    // the levels of the option topic; nil for the whole stream
 	window           *windowCall // of CREATE WINDOW
 }
 
-// Trigger makes rows by the time.
+// Trigger generates rows on a schedule.
 type Trigger struct {
-	Start bool // one when the pipeline is deployed
+	Start bool // it fires once, when the pipeline is deployed
 	At    schedule.Schedule
 }
 
-// SinkKind says where rows go.
+// SinkKind specifies where rows go.
 type SinkKind string
 
 // The kinds of sinks besides streams and collections.
@@ -97,31 +100,33 @@ const (
 	ToQuery SinkKind = "query-worker" // each row is the parameters of a saved query
 )
 
-// Sink is where rows go, when that is no stream or collection. Texts can have {{field}}.
+// Sink is a destination of rows other than a stream or collection. Target can contain {{field}} placeholders.
 type Sink struct {
-	Kind    SinkKind // empty for streams and collections
-	To      string   // an address or topic, the name of a saved query, or what stands before lines of a log
-	Method  string
-	Headers []value.Member
+	Kind     SinkKind // empty for streams and collections
+	Target   string   // an address or topic, the name of a saved query, or the prefix of log lines
+	Method   string
+	Headers  []value.Member
+	KeyField string // the field that is the Idempotency-Key of a request; empty for a generated key
+	Secret   string // the name of the secret that signs requests; empty for none
 }
 
-// Sought lists the fields by which queries look for documents of the table. An empty one stands for all documents.
-func (s *Stream) Sought() []string { return s.sought }
+// LookupFields lists the fields by which queries look up documents of the table. An empty one stands for all documents.
+func (s *Stream) LookupFields() []string { return s.lookupFields }
 
 // Query is INSERT INTO ... SELECT, UPDATE or DELETE.
 type Query struct {
-	From, Into *Stream  // From of a pattern is a stream of its own: each match is a row
-	Pattern    *Pattern // nil for none
-	Join       *Join    // likewise; then From has the fields of both sides
-	Meeting    *Meeting // likewise
-	Each       *Each    // likewise; then From has the element as well
-	Parts      []Part   // of each stream that it reads, for a query in a partition
-	Filter     ast.Expr // over a row of From; nil for none
-	Window     *Window  // nil when each row gives one row
-	Select     []Column // one for each field of Into, over a row of From, or over one of the window
-	Having     ast.Expr // likewise
-	Rate       *Rate    // nil when rows go on at once
-	Change     Change   // what rows do to a table
+	From, Into *Stream     // for a pattern, From is a synthetic stream with one row per match
+	Pattern    *Pattern    // nil for none
+	Join       *Join       // nil for none; otherwise From has the fields of both sides
+	StreamJoin *StreamJoin // nil for none
+	Each       *Each       // nil for none; otherwise From has the element as well
+	Parts      []Part      // inside PARTITION WITH, one for each stream that the query reads
+	Filter     ast.Expr    // over a row of From; nil for none
+	Window     *Window     // nil when each row gives one row
+	Select     []Column    // one for each field of Into, over a row of From, or over one of the window
+	Having     ast.Expr    // over the same row as Select; nil for none
+	Rate       *Rate       // nil when rows are emitted at once
+	Change     Change      // what rows do to a table
 }
 
 // Change is what a row does to a table.
@@ -129,18 +134,18 @@ type Change uint8
 
 // The changes.
 const (
-	Put    Change = iota // the row is a document, in place of the one with its key
-	Patch                // the document with its _key gets the fields of the row, if it is there
-	Remove               // the document with its _key goes
+	Put    Change = iota // the row is stored as a document, replacing any with the same key
+	Patch                // the row's fields are set in the document with its _key, if that exists
+	Remove               // the document with the row's _key is removed
 )
 
-// Part says to which part of a partition the rows of a stream belong. A row for which Key is null belongs to none.
+// Part computes the key of PARTITION WITH for the rows of a stream. A row whose key is null is dropped.
 type Part struct {
-	Of  *Stream
-	Key ast.Expr // nil for a stream within the partition: its rows stay in their part
+	Stream *Stream
+	Key    ast.Expr // nil for a stream within PARTITION WITH, whose rows keep their key
 }
 
-// RateKind says which rows a query gives.
+// RateKind specifies which rows an output rate emits.
 type RateKind string
 
 // The kinds of output rates.
@@ -148,49 +153,49 @@ const (
 	RateAll      RateKind = "ALL"      // all, together
 	RateFirst    RateKind = "FIRST"    // the first one of each group
 	RateLast     RateKind = "LAST"     // the last one of each group
-	RateSnapshot RateKind = "SNAPSHOT" // the last one of each group so far, again and again
+	RateSnapshot RateKind = "SNAPSHOT" // the latest row of each group, in every period
 )
 
-// Rate holds rows back.
+// Rate limits how often a query emits rows.
 type Rate struct {
 	Kind   RateKind
 	Every  int64 // milliseconds, or rows
-	Events bool  // it is a number of rows
+	Events bool  // Every counts rows
 }
 
-// Meeting joins the rows of two streams.
-type Meeting struct {
+// StreamJoin joins the rows of two streams.
+type StreamJoin struct {
 	Sides [2]Side
 	On    ast.Expr // over the fields of both
 }
 
-// Side is one of the streams of a Meeting.
+// Side is one of the streams of a StreamJoin.
 type Side struct {
 	From   *Stream
-	First  int        // the place of its fields in the row of both
-	Filter ast.Expr   // over the row of both, as far as this side has filled it; nil for none
-	Kind   WindowKind // Sliding, LastRows, or empty for a side whose rows meet those of the other one when they come, and are not kept
+	First  int        // the index of its first field in the joined row
+	Filter ast.Expr   // over the joined row, using only this side's fields; nil for none
+	Kind   WindowKind // Sliding, LastRows, or empty for a side whose rows are matched on arrival and not kept
 	Size   int64
-	Outer  bool // a row that meets none when it comes stays, with nulls
-	// Own has to be equal to that of the other side. On says so, too. Nil for none.
-	Own *ast.Variable
+	Outer  bool // a row without a match on arrival is emitted with nulls
+	// JoinField must equal the JoinField of the other side; On includes this condition. Nil for none.
+	JoinField *ast.Variable
 }
 
 // Join adds the fields of documents to each row.
 type Join struct {
 	Stream, Table *Stream
-	Field         string   // of the documents, which has to be equal to Is; empty for none
-	Is            ast.Expr // over the fields of Stream
+	Field         string   // the document field that must equal Equals; empty for none
+	Equals        ast.Expr // over the fields of Stream
 	On            ast.Expr // over both
-	Left          bool     // rows without a document stay, with nulls
+	Left          bool     // rows without a matching document are kept, with nulls
 	when          *ast.Variable
 }
 
-// Pattern looks for rows that follow each other.
+// Pattern matches rows that follow each other.
 type Pattern struct {
 	Stages   []Stage
 	Every    bool  // a match can begin with each row; otherwise there is one match
-	Again    bool  // a match can begin when the one before has ended
+	Restarts bool  // a match can begin when the one before has ended
 	Adjacent bool  // no other row of these streams comes between those of a match: it is a sequence
 	Within   int64 // milliseconds from the first row to the last; 0 for any time
 }
@@ -199,55 +204,56 @@ type Pattern struct {
 type Stage struct {
 	Name   string
 	From   *Stream
-	First  int      // the place of its fields in the row of a match
-	Filter ast.Expr // over the row of the match, as far as it has come; nil for none
-	Absent int64    // milliseconds in which there must be no such row; 0 when there has to be one
-	// Own has to be equal to Past: a field of this row, and one of the rows before. Filter says so, too. Nil for none.
-	Own, Past *ast.Variable
+	First  int      // the index of its first field in the row of a match
+	Filter ast.Expr // over the partial match; nil for none
+	Absent int64    // for NOT ... FOR, the milliseconds in which no such row may arrive; otherwise 0
+	// JoinField, a field of this row, must equal EarlierField, a field of an earlier row; Filter includes this condition. Nil for
+	// none.
+	JoinField, EarlierField *ast.Variable
 
-	// Least and Most are how many rows the stage takes. Both are 0 for a stage of one row. For others, all rows taken so far follow the fields
-	// of the last one in the row of a match, as an array of objects.
-	Least, Most int
-	Pair        Pairing // how the stage belongs together with the next one
-	Never       bool    // of a pair: such a row ends the match, if it comes before the other one
+	// Min and Max bound how many rows the stage takes. Both are 0 for a stage of exactly one row. For other stages, the row of
+	// a match has the fields of the stage's last row, followed by an array of all its rows so far, as objects.
+	Min, Max int
+	Pair     PairKind // the operator that pairs this stage with the next one
+	Never    bool     // NOT in a pair: such a row ends the match if it arrives before the other stage's row
 }
 
-// Pairing says how two stages belong together.
-type Pairing string
+// PairKind is the logical operator between two stages.
+type PairKind string
 
-// The pairings. Stages without one follow each other.
+// The kinds of pairs. Stages that are not paired match in sequence.
 const (
-	Both   Pairing = "AND" // in any order
-	Either Pairing = "OR"
+	Both   PairKind = "AND" // in any order
+	Either PairKind = "OR"
 )
 
-// WindowKind says which rows a window gathers.
+// WindowKind specifies which rows a window holds.
 type WindowKind string
 
-// The kinds of windows. Those that slide give a row for each row, and the others one for each group when they close.
+// The kinds of windows. Sliding kinds emit a row for each input row; the others emit a row for each group when they close.
 const (
-	Tumbling WindowKind = "tumbling" // those of a time, one after the other
-	Batch    WindowKind = "batch"    // a number of rows, one after the other
-	Sliding  WindowKind = "sliding"  // those of the time before each row
-	LastRows WindowKind = "last"     // a number of rows up to each row
-	Session  WindowKind = "session"  // those that follow each other without a longer gap
+	Tumbling WindowKind = "tumbling" // consecutive periods of time
+	Batch    WindowKind = "batch"    // consecutive batches of a number of rows
+	Sliding  WindowKind = "sliding"  // a period of time that ends with each row
+	LastRows WindowKind = "last"     // a number of rows that ends with each row
+	Session  WindowKind = "session"  // rows that follow each other with gaps shorter than Size
 	Running  WindowKind = "running"  // all rows since the beginning, up to each row: there is no window
 )
 
-// Window gathers rows into groups.
+// Window collects rows into groups.
 type Window struct {
-	Kind   WindowKind
-	Size   int64      // milliseconds, or rows
-	Keys   []ast.Expr // what rows of a group have in common
-	Totals []Total
+	Kind       WindowKind
+	Size       int64      // milliseconds, or rows
+	Keys       []ast.Expr // the grouping expressions
+	Aggregates []AggregateCall
 
-	// Row are the variables of a row that a group becomes: keys, totals, When and Start.
-	Row         []*ast.Variable
-	When, Start *ast.Variable // the last millisecond of the window, and its first
+	// Row holds the variables of a group's result row: its keys and aggregates. EventTime and Start follow them.
+	Row              []*ast.Variable
+	EventTime, Start *ast.Variable // the last millisecond of the window, and its first
 }
 
-// Total is an aggregate over the rows of a group.
-type Total struct {
+// AggregateCall is an aggregate over the rows of a group.
+type AggregateCall struct {
 	Kind string
 	Arg  ast.Expr // nil for count()
 }

@@ -23,11 +23,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Collection is where a fabric keeps its query workers.
-const Collection = "_restql"
+const Collection = reserved.QueryWorkers
 
 // Language is the type of queries that can be saved.
 const Language = "c8ql"
@@ -149,11 +150,8 @@ func (s Shelf) Save(ctx context.Context, w *Worker) (clock.Vector, error) {
 	if err := s.check(w); err != nil {
 		return nil, err
 	}
-	if _, ok := s.fabric.Collection(Collection); !ok {
-		spec := fabric.CollectionSpec{Name: Collection, Type: fabric.DocumentCollection, Model: "DOC", System: true}
-		if _, err := s.fabric.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
-			return nil, err
-		}
+	if err := reserved.Ensure(ctx, s.fabric, reserved.QueryWorkers); err != nil {
+		return nil, err
 	}
 	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, w.document()), w.Name)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// The engine, prepared by vendor/build.mjs, and what each instance runs before the function.
+// The engine, built by vendor/build.mjs, and the script that each instance runs before the function.
 var (
 	//go:embed vendor/quickjs.wasm
 	module []byte
@@ -26,24 +26,25 @@ var (
 
 const (
 	pageBytes = 64 << 10
-	// mostPages bounds the memory of an instance, whatever Limits.Memory is: the engine itself takes 6 MiB of addresses.
-	mostPages = (256 << 20) / pageBytes
-	stack     = 1 << 20 // bytes of the engine's stack that functions may use
+	// maxPages caps an instance's memory regardless of Limits.Memory. The engine itself takes 6 MiB of it.
+	maxPages   = (256 << 20) / pageBytes
+	stackBytes = 1 << 20 // bytes of the engine's stack that functions may use
 )
 
-// Engine makes instances. It is safe for concurrent use.
+// Engine creates instances. It is safe for concurrent use.
 type Engine struct {
-	clock    env.Clock
-	runtime  wazero.Runtime
-	compiled wazero.CompiledModule
-	own      int // bytes of each memory that are the engine's
-	prelude  string
+	clock       env.Clock
+	runtime     wazero.Runtime
+	compiled    wazero.CompiledModule
+	engineBytes int // bytes of each instance's memory that the engine uses
+	prelude     string
 }
 
-// New compiles the engine, which takes a fraction of a second, unless the folder has what came of that before. The folder is empty for none. Whoever
-// can write in it can run code in this process.
+// New compiles the engine, which takes a fraction of a second unless folder has a cached
+// result. An empty folder disables the cache. Write access to the folder allows running code
+// in this process.
 func New(ctx context.Context, clock env.Clock, folder string) (*Engine, error) {
-	config := wazero.NewRuntimeConfig().WithMemoryLimitPages(mostPages).WithDebugInfoEnabled(false)
+	config := wazero.NewRuntimeConfig().WithMemoryLimitPages(maxPages).WithDebugInfoEnabled(false)
 	if folder != "" {
 		if cache, err := wazero.NewCompilationCacheWithDir(folder); err == nil {
 			if e, err := compile(ctx, clock, config.WithCompilationCache(cache)); err == nil {
@@ -51,15 +52,15 @@ func New(ctx context.Context, clock env.Clock, folder string) (*Engine, error) {
 			}
 		}
 	}
-	return compile(ctx, clock, config) // also when there is no room for the folder, or it is damaged
+	return compile(ctx, clock, config) // also if the cache is damaged or the disk is full
 }
 
 func compile(ctx context.Context, clock env.Clock, config wazero.RuntimeConfig) (*Engine, error) {
 	e := &Engine{clock: clock, prelude: strings.TrimSpace(prelude) + "(" + binding.Script() + ")", runtime: wazero.NewRuntimeWithConfig(ctx, config)}
 	var err error
 	if e.compiled, err = e.runtime.CompileModule(ctx, module); err == nil {
-		e.own = int(e.compiled.ExportedMemories()["memory"].Min()) * pageBytes
-		err = e.provide(ctx)
+		e.engineBytes = int(e.compiled.ExportedMemories()["memory"].Min()) * pageBytes
+		err = e.provideImports(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("JavaScript engine: %w", err), e.runtime.Close(ctx))
@@ -70,24 +71,24 @@ func compile(ctx context.Context, clock env.Clock, config wazero.RuntimeConfig) 
 // Close frees the engine and ends its instances. None may be running.
 func (e *Engine) Close() error { return e.runtime.Close(context.Background()) }
 
-// provide gives the module what it imports: the calls of functions, a clock, and nothing else of the machine.
-func (e *Engine) provide(ctx context.Context) error {
+// provideImports supplies the module's imports: host calls, a clock, and nothing else of the machine.
+func (e *Engine) provideImports(ctx context.Context) error {
 	known := map[string]func(ctx context.Context, m api.Module, s []uint64){
 		"call_function":    callFunction,
 		"should_interrupt": shouldInterrupt,
 		"resize_heap":      resizeHeap,
 		"date_now":         e.dateNow,
 		"localtime":        localTime,
-		"fd_write":         returns(wasiBadFile),
-		"fd_seek":          returns(wasiBadFile),
-		"fd_close":         returns(wasiBadFile),
+		"fd_write":         stub(wasiBadFile),
+		"fd_seek":          stub(wasiBadFile),
+		"fd_close":         stub(wasiBadFile),
 	}
 	b := e.runtime.NewHostModuleBuilder("host")
 	for _, f := range e.compiled.ImportedFunctions() {
 		_, name, _ := f.Import()
 		do := known[name]
 		if do == nil {
-			do = returns(0)
+			do = stub(0)
 		}
 		b.NewFunctionBuilder().WithGoModuleFunction(api.GoModuleFunc(do), f.ParamTypes(), f.ResultTypes()).Export(name)
 	}
@@ -95,7 +96,8 @@ func (e *Engine) provide(ctx context.Context) error {
 	return err
 }
 
-// dateNow gives the time. QuickJS seeds Math.random with the time at which it makes a context, so that reading gets 52 random bits instead.
+// dateNow returns the time. QuickJS seeds Math.random from the clock when it creates a context, so that single reading
+// gets 52 random bits instead.
 func (e *Engine) dateNow(ctx context.Context, _ api.Module, s []uint64) {
 	now := e.clock.WallMs()
 	if i := instanceOf(ctx); i != nil && i.seeding {
@@ -106,9 +108,9 @@ func (e *Engine) dateNow(ctx context.Context, _ api.Module, s []uint64) {
 
 const wasiBadFile = 8
 
-// returns is a function of the host that does nothing. After those that must not return, such as abort, the module has an instruction
-// that ends the call with an error.
-func returns(result uint64) func(context.Context, api.Module, []uint64) {
+// stub returns a host function that only yields a constant. Calls that must not return, such
+// as abort, are followed by a trap in the module.
+func stub(result uint64) func(context.Context, api.Module, []uint64) {
 	return func(_ context.Context, _ api.Module, s []uint64) {
 		if len(s) > 0 {
 			s[0] = result
@@ -116,20 +118,20 @@ func returns(result uint64) func(context.Context, api.Module, []uint64) {
 	}
 }
 
-// resizeHeap grows the memory so that it has a number of bytes, by a fifth at least. This is where functions are kept to their memory: the engine
-// counts allocations and not what they take.
+// resizeHeap grows the memory to the requested size, by at least a fifth. It enforces the
+// memory limit, because the engine counts allocations but not their size.
 func resizeHeap(ctx context.Context, m api.Module, s []uint64) {
 	memory := m.Memory()
 	have, want := memory.Size()/pageBytes, (uint32(s[0])+pageBytes-1)/pageBytes
 	s[0] = 0
-	most := uint32(mostPages)
+	limit := uint32(maxPages)
 	if i := instanceOf(ctx); i != nil {
-		most = min(most, uint32((i.engine.own+i.memory)/pageBytes))
+		limit = min(limit, uint32((i.engine.engineBytes+i.memory)/pageBytes))
 	}
-	if want > most {
+	if want > limit {
 		return
 	}
-	for _, pages := range []uint32{min(max(want, have+have/5), most), want} {
+	for _, pages := range []uint32{min(max(want, have+have/5), limit), want} {
 		if pages <= have {
 			s[0] = 1
 			return
@@ -150,7 +152,7 @@ func localTime(_ context.Context, m api.Module, s []uint64) {
 	}
 }
 
-// instantiate makes a module with a memory that the system gets back when it closes.
+// instantiate creates a module whose memory returns to the operating system on close.
 func (e *Engine) instantiate() (api.Module, error) {
 	ctx := experimental.WithMemoryAllocator(context.Background(), experimental.MemoryAllocatorFunc(Allocate))
 	return e.runtime.InstantiateModule(ctx, e.compiled, wazero.NewModuleConfig().WithName("").WithStartFunctions("initialize"))

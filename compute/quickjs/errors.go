@@ -10,31 +10,31 @@ import (
 	"strings"
 )
 
-// Reason says what kind of failure an Error is.
+// Reason classifies an Error.
 type Reason uint8
 
 // The reasons.
 const (
-	Thrown  Reason = iota // by the function, or because its code is wrong
-	Time                  // it computed for too long
-	Gone                  // its caller waits no longer
-	Memory                // it needs too much
-	TooMuch               // a result, or what the host was given, is too long
-	Broken                // the engine itself failed
+	Thrown   Reason = iota // the function threw, or its code is invalid
+	Time                   // it exceeded its time limit
+	Canceled               // its caller stopped waiting
+	Memory                 // it exceeded its memory limit
+	TooLarge               // a result or an argument of a host call is too long
+	Broken                 // the engine itself failed
 )
 
-// Error is why a function failed, with the place in its code if that is known.
+// Error is the failure of a function, with its source position if that is known.
 type Error struct {
 	Reason  Reason
-	Name    string // of the error's class, as TypeError
+	Name    string // the error's class, such as TypeError
 	Message string
-	Stack   string // the calls that led there, a line each
-	Code    string // of a DatabaseError
-	Line    int    // from 1; 0 when it is not known
+	Stack   string // one frame per line
+	Code    string // the error code, if it is a DatabaseError
+	Line    int    // 1-based; 0 if unknown
 	Column  int
 }
 
-// Error is the text with the place.
+// Error returns the message and the position.
 func (e *Error) Error() string {
 	text := e.Message
 	if e.Name != "" && e.Name != "Error" && e.Reason == Thrown {
@@ -46,23 +46,23 @@ func (e *Error) Error() string {
 	return text
 }
 
-// describe makes an Error of a value that was thrown.
+// describe converts a thrown value to an Error.
 func (i *Instance) describe(thrown uint32) error {
-	t := &i.turn
-	stopped, gone := t.stopped, t.caller.Err() != nil
-	t.caller, t.stopped, t.most = context.Background(), false, t.most+describingTime
+	t := &i.current
+	stopped, canceled := t.stopped, t.caller.Err() != nil
+	t.caller, t.stopped, t.limit = context.Background(), false, t.limit+describeExtraTime
 	var found struct{ Name, Message, Stack, Code string }
-	i.memory = i.limits.Memory + describingMemory
-	text, again, err := i.enter("describe", thrown)
-	if i.memory = i.limits.Memory; err == nil && again == 0 {
+	i.memory = i.limits.Memory + describeExtraMemory
+	text, rethrown, err := i.enter("describe", thrown)
+	if i.memory = i.limits.Memory; err == nil && rethrown == 0 {
 		err = json.Unmarshal(text, &found)
 	}
-	e := &Error{Name: found.Name, Message: found.Message, Stack: cleaned(found.Stack), Code: found.Code}
-	e.Line, e.Column = place(e.Stack)
+	e := &Error{Name: found.Name, Message: found.Message, Stack: withoutPrelude(found.Stack), Code: found.Code}
+	e.Line, e.Column = firstPosition(e.Stack)
 	e.Message += advice(e.Message)
 	switch {
-	case gone:
-		e.Reason, e.Message = Gone, "the function was stopped, as its caller waits no longer"
+	case canceled:
+		e.Reason, e.Message = Canceled, "the function was stopped, as its caller waits no longer"
 	case stopped:
 		e.Reason, e.Message = Time, fmt.Sprintf("the function was stopped: it computed for more than %s", i.limits.Time)
 	case err != nil || found.Name == "" || found.Name == "InternalError" && found.Message == "out of memory":
@@ -74,7 +74,7 @@ func (i *Instance) describe(thrown uint32) error {
 
 var missingPattern = regexp.MustCompile(`^'(\w+)' is not defined$`)
 
-// advice says what there is in place of something that other environments have and functions do not.
+// advice suggests the replacement for a global that other runtimes have and functions lack.
 func advice(message string) string {
 	const oneFile = ": a function is one file; bundle it with what it needs, for example with esbuild --bundle --format=esm"
 	if strings.HasPrefix(message, "could not load module ") {
@@ -99,18 +99,18 @@ func advice(message string) string {
 	return ""
 }
 
-// failed is an error of the engine itself. It does not go on.
+// failed marks the instance broken and wraps an error of the engine.
 func (i *Instance) failed(err error) error {
 	i.broken = true
-	if own := (*Error)(nil); errors.As(err, &own) {
+	if engineErr := (*Error)(nil); errors.As(err, &engineErr) {
 		return err
 	}
 	first, _, _ := strings.Cut(err.Error(), "\n")
 	return &Error{Reason: Broken, Message: "the JavaScript engine failed: " + first}
 }
 
-// cleaned takes the calls of the prelude out of a stack.
-func cleaned(stack string) string {
+// withoutPrelude removes the frames of prelude.js, which runs before the function, from a stack trace.
+func withoutPrelude(stack string) string {
 	var out []string
 	for line := range strings.Lines(stack) {
 		if line = strings.TrimSpace(line); line != "" && !strings.Contains(line, "(selvedge:") && !strings.HasSuffix(line, "(native)") {
@@ -122,10 +122,10 @@ func cleaned(stack string) string {
 
 var placePattern = regexp.MustCompile(`:(\d+):(\d+)\)?$`)
 
-// place reads the first place of a stack.
-func place(stack string) (line, column int) {
-	for one := range strings.Lines(stack) {
-		if found := placePattern.FindStringSubmatch(strings.TrimSpace(one)); found != nil {
+// firstPosition returns the first source position in a stack trace.
+func firstPosition(stack string) (line, column int) {
+	for frame := range strings.Lines(stack) {
+		if found := placePattern.FindStringSubmatch(strings.TrimSpace(frame)); found != nil {
 			line, _ = strconv.Atoi(found[1])
 			column, _ = strconv.Atoi(found[2])
 			return line, column

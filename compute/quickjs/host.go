@@ -13,16 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Failure describes to a function what the Host could not do. The function gets it as a DatabaseError.
+// Failure is an error of the Host. The function receives it as a DatabaseError.
 type Failure struct {
 	Message string `json:"message"`
 	Code    string `json:"code,omitempty"`
 	Num     int    `json:"num,omitempty"`
 }
 
-// Answer is the Failure as the Host answers it.
+// Answer encodes the Failure as a reply of the Host.
 func (f *Failure) Answer() []byte {
-	text, _ := json.Marshal(f) // texts and a number
+	text, _ := json.Marshal(f) // strings and a number cannot fail
 	return append([]byte{'!'}, text...)
 }
 
@@ -38,17 +38,17 @@ const (
 	LogBytes = 16 << 10
 )
 
-// Log collects the lines of a call up to a limit, and says how many are missing.
+// Log collects the lines of a call up to a limit, and counts the dropped ones.
 type Log struct {
 	lines   []Line
 	bytes   int
 	skipped int
 }
 
-// Lines gives them.
+// Lines returns the collected lines.
 func (l *Log) Lines() []Line { return l.lines }
 
-// Add adds one.
+// Add appends a line, or counts it as dropped.
 func (l *Log) Add(level, text string) {
 	if len(l.lines) >= LogLines || l.bytes >= LogBytes {
 		if l.skipped++; l.skipped == 1 {
@@ -57,8 +57,8 @@ func (l *Log) Add(level, text string) {
 		l.lines[len(l.lines)-1].Text = strconv.Itoa(l.skipped) + " more lines were left out: a call logs at most 100 lines and 16 KiB"
 		return
 	}
-	if left := LogBytes - l.bytes; len(text) > left {
-		text = text[:left] + "..."
+	if remaining := LogBytes - l.bytes; len(text) > remaining {
+		text = text[:remaining] + "..."
 	}
 	text = strings.ToValidUTF8(text, "\uFFFD")
 	l.bytes += len(text)
@@ -70,32 +70,35 @@ func instanceOf(ctx context.Context) *Instance {
 	return i
 }
 
-// mark is a moment of a call.
-type mark struct{ wall, processor time.Duration }
+// timeReading is a reading of wall time and processor time.
+type timeReading struct{ wall, processor time.Duration }
 
-func (i *Instance) now() mark { return mark{i.engine.clock.Monotonic(), env.ThreadTime()} }
-
-func (i *Instance) begin(ctx context.Context, host Host) {
-	i.turn = turn{caller: ctx, host: host, most: i.limits.Time, asks: i.limits.Asks}
-	i.resume()
-	i.turn.told = i.turn.since.wall
+func (i *Instance) now() timeReading {
+	return timeReading{i.engine.clock.Monotonic(), env.ThreadTime()}
 }
 
-// resume begins a time in which the function computes, and pause ends it. In between the goroutine stays on its thread, whose processor
-// time is counted.
+func (i *Instance) begin(ctx context.Context, host Host) {
+	i.current = callState{caller: ctx, host: host, limit: i.limits.Time, asks: i.limits.HostCalls}
+	i.resume()
+	i.current.aliveAt = i.current.since.wall
+}
+
+// resume starts counting the function's compute time, and pause stops it. In between, the
+// goroutine is locked to the thread whose processor time is measured.
 func (i *Instance) resume() {
 	runtime.LockOSThread()
-	i.turn.since = i.now()
+	i.current.since = i.now()
 }
 
 func (i *Instance) pause() {
-	i.count()
+	i.chargeTime()
 	runtime.UnlockOSThread()
 }
 
-// count adds the processor time since the last mark, or where the system does not tell that, the time on the clock.
-func (i *Instance) count() {
-	now, t := i.now(), &i.turn
+// chargeTime adds the processor time since the last mark, or the wall time on systems without a
+// thread clock.
+func (i *Instance) chargeTime() {
+	now, t := i.now(), &i.current
 	if now.processor > 0 {
 		t.used += now.processor - t.since.processor
 	} else {
@@ -104,76 +107,81 @@ func (i *Instance) count() {
 	t.since = now
 }
 
-// shouldInterrupt is asked by the engine now and then whether the function has to stop.
+// shouldInterrupt is polled by the engine to learn whether the function must stop.
 func shouldInterrupt(ctx context.Context, _ api.Module, s []uint64) {
 	s[0] = 0
 	i := instanceOf(ctx)
 	if i == nil {
 		return
 	}
-	i.count()
-	t := &i.turn
-	if t.stopped = t.stopped || t.used > t.most || t.caller.Err() != nil; t.stopped {
+	i.chargeTime()
+	t := &i.current
+	if t.stopped = t.stopped || t.used > t.limit || t.caller.Err() != nil; t.stopped {
 		s[0] = 1
 		return
 	}
-	if t.since.wall-t.told > aliveEvery {
-		t.told = t.since.wall
+	if t.since.wall-t.aliveAt > keepaliveInterval {
+		t.aliveAt = t.since.wall
 		t.host.Alive()
 	}
 }
 
-// aliveEvery is the time between two calls of Host.Alive.
-const aliveEvery = 100 * time.Millisecond
+// keepaliveInterval is the time between two calls of Host.Alive.
+const keepaliveInterval = 100 * time.Millisecond
 
 // valueBytes is the size of a JavaScript value in the module.
 const valueBytes = 8
 
-// callFunction runs `ask` of the prelude: its arguments are two texts. The result is the address of a value, 0 for undefined.
+// callFunction implements the prelude's `ask`, whose arguments are two strings. The result
+// is the address of a value, or 0 for undefined. The rejection tracker uses the same import.
 func callFunction(ctx context.Context, _ api.Module, s []uint64) {
-	i, given := instanceOf(ctx), uint32(s[3])
+	i, argv := instanceOf(ctx), uint32(s[3])
 	s[0] = 0
-	what, err := i.read(i.textWithin, i.freeTextWithin, given)
+	if uint32(s[4]) == trackerID {
+		i.noteRejection(argv, uint32(s[2]) != 0)
+		return
+	}
+	method, err := i.read(i.textNested, i.freeTextNested, argv)
 	if err != nil {
 		return
 	}
-	arguments, err := i.read(i.textWithin, i.freeTextWithin, given+valueBytes)
+	arguments, err := i.read(i.textNested, i.freeTextNested, argv+valueBytes)
 	if err != nil {
 		arguments = nil
 	}
-	if level, isLog := strings.CutPrefix(string(what), "log "); isLog {
+	if level, isLog := strings.CutPrefix(string(method), "log "); isLog {
 		var text string
 		if json.Unmarshal(arguments, &text) == nil {
-			i.turn.logs.Add(level, text)
+			i.current.logs.Add(level, text)
 		}
 		return
 	}
-	answer := i.ask(string(what), arguments, err)
+	answer := i.ask(string(method), arguments, err)
 	if err := i.put(answer); err != nil {
 		return
 	}
-	if at, err := i.quick(i.newStringWithin, uint64(i.context), uint64(i.buffer)); err == nil {
+	if at, err := i.callFast(i.newStringNested, uint64(i.context), uint64(i.buffer)); err == nil {
 		s[0] = uint64(at)
 	}
 }
 
-func (i *Instance) ask(what string, arguments []byte, tooMuch error) []byte {
-	t := &i.turn
+func (i *Instance) ask(method string, arguments []byte, readErr error) []byte {
+	t := &i.current
 	switch t.asks--; {
-	case tooMuch != nil:
-		return (&Failure{Message: tooMuch.Error()}).Answer()
+	case readErr != nil:
+		return (&Failure{Message: readErr.Error()}).Answer()
 	case t.loading:
 		return (&Failure{Message: "the database can be used in a call only, not while the module is loaded"}).Answer()
 	case t.asks < 0:
-		return (&Failure{Message: "a call uses the database at most " + strconv.Itoa(i.limits.Asks) + " times: a query reads or writes many documents at once"}).Answer()
+		return (&Failure{Message: "a call uses the database at most " + strconv.Itoa(i.limits.HostCalls) + " times: a query reads or writes many documents at once"}).Answer()
 	}
 	i.pause()
 	defer i.resume()
-	return withIntegers(t.host.Ask(what, arguments))
+	return withIntegers(t.host.Ask(method, arguments))
 }
 
-// describing is what a function may use beyond its limits while its error is described.
+// A function may exceed its limits by this much while its error is described.
 const (
-	describingTime   = 100 * time.Millisecond
-	describingMemory = 1 << 20
+	describeExtraTime   = 100 * time.Millisecond
+	describeExtraMemory = 1 << 20
 )

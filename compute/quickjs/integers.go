@@ -7,12 +7,12 @@ import (
 	"strconv"
 )
 
-// maxSafeInteger is the largest integer that no other one rounds to in JavaScript.
+// maxSafeInteger is JavaScript's Number.MAX_SAFE_INTEGER. Larger integers lose precision there.
 const maxSafeInteger = "9007199254740991"
 
-// withIntegers prepares JSON for the prelude, which restores large integers when the function passes them on. A text without such integers
-// stays as it is. Another becomes #[TEXT,DIGITS], where DIGITS has the shape of the value, but only the branches that lead to large integers,
-// each as a string: {"rows":[1,9007199254740993]} has {"rows":{"1":"9007199254740993"}}.
+// withIntegers prepares JSON for prelude.js, which restores large integers when the function passes them on. A text without such
+// integers stays as it is. Any other text becomes #[TEXT,DIGITS]. DIGITS has the shape of the value, but only the branches that lead to
+// large integers, each as a string: for {"rows":[1,9007199254740993]} it is {"rows":{"1":"9007199254740993"}}.
 func withIntegers(text []byte) []byte {
 	if !hasLongNumber(text) || !json.Valid(text) {
 		return text
@@ -64,7 +64,7 @@ func (s *integerScanner) token() []byte {
 	return text[:end]
 }
 
-// value consumes a value, and reports whether it has large integers. Otherwise the caller discards what it has added to digits.
+// value consumes a value, and reports whether it has large integers. If it has none, the caller discards what value appended to digits.
 func (s *integerScanner) value() bool { return s.valueFrom(s.token()) }
 
 func (s *integerScanner) valueFrom(first []byte) (found bool) {

@@ -4,13 +4,13 @@ package quickjs
 
 import "github.com/tetratelabs/wazero/experimental"
 
-// heaped is memory of Go's heap.
-type heaped struct{ all []byte }
+// heapMemory is linear memory on the Go heap.
+type heapMemory struct{ all []byte }
 
-func Allocate(_, most uint64) experimental.LinearMemory { return &heaped{make([]byte, most)} }
+func Allocate(_, limit uint64) experimental.LinearMemory { return &heapMemory{make([]byte, limit)} }
 
-// Reallocate gives the first bytes.
-func (m *heaped) Reallocate(size uint64) []byte { return m.all[:size] }
+// Reallocate returns the first size bytes.
+func (m *heapMemory) Reallocate(size uint64) []byte { return m.all[:size] }
 
-// Free forgets the memory.
-func (m *heaped) Free() { m.all = nil }
+// Free releases the memory.
+func (m *heapMemory) Free() { m.all = nil }

@@ -8,28 +8,28 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// mapped is memory outside of Go's heap: pages that an instance never touched take no memory, growing copies nothing, and the
-// system has all of it back at once.
-type mapped struct{ all []byte }
+// mappedMemory is linear memory outside the Go heap. Untouched pages cost nothing, growing
+// copies nothing, and Free returns it to the system immediately.
+type mappedMemory struct{ all []byte }
 
-func Allocate(_, most uint64) experimental.LinearMemory {
-	all, err := syscall.Mmap(-1, 0, int(most), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+func Allocate(_, limit uint64) experimental.LinearMemory {
+	all, err := syscall.Mmap(-1, 0, int(limit), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
-		return &mapped{}
+		return &mappedMemory{}
 	}
-	return &mapped{all}
+	return &mappedMemory{all}
 }
 
-// Reallocate gives the first bytes, none when the system has no memory.
-func (m *mapped) Reallocate(size uint64) []byte {
+// Reallocate returns the first size bytes, or nil if the mapping is too small.
+func (m *mappedMemory) Reallocate(size uint64) []byte {
 	if size > uint64(len(m.all)) {
 		return nil
 	}
 	return m.all[:size]
 }
 
-// Free gives the memory back.
-func (m *mapped) Free() {
+// Free unmaps the memory.
+func (m *mappedMemory) Free() {
 	if m.all != nil {
 		_ = syscall.Munmap(m.all)
 		m.all = nil

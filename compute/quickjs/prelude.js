@@ -1,6 +1,6 @@
-// Every instance runs this first: it gives the module its interface, and calls it. What it uses of the language is taken here,
-// before the module can change it. The value of this script is a function of package binding's objects and properties, and that gives one of the host's
-// function `ask`.
+// Every instance runs this first: it gives the module its interface, and calls the module. The built-ins that it uses are captured here, before the
+// module can replace them. This script evaluates to a function of package binding's objects and properties, which returns a function of the host's
+// `ask`.
 ((bindings, properties) => ask => {
   'use strict'
   const { parse, stringify } = JSON
@@ -56,7 +56,7 @@
   /** @param {unknown} value @param {boolean} strict refuses a number that may stand for several integers; otherwise it stays rounded */
   const encode = (value, strict) => {
     if (integers.size === 0) return stringify(value)
-    const lists = new Map() // what inPlace gave
+    const lists = new Map() // results of inPlace
     const json = stringify(value, function (key, member) {
       let digits = typeof member === 'number' ? integers.get(member) : undefined
       if (digits === null && isText(this[exact]?.[key]) && +this[exact][key] === member) {
@@ -79,7 +79,8 @@
     return answer === '' ? undefined : decode(answer)
   }
 
-  // What an object does not have is looked for in its prototype, which says what there is. Other code asks for some members of any object.
+  // A missing member is looked up in the prototype, whose error lists the valid members. Members that generic code reads from any object
+  // are exempt.
   const any = Object.prototype
   const bind = (name, methods) => {
     const missing = (_, member) => {
@@ -113,7 +114,7 @@
     debug: logger('log debug'), log: logger('log info'), info: logger('log info'), warn: logger('log warn'), error: logger('log error'),
   })
 
-  // The engine does not report unhandled rejections. forEach discards the promises of an async callback, so their rejections are certain to be unhandled.
+  // forEach discards the promises of an async callback, so their rejections fail the call. The host logs other unhandled rejections.
   let lost = [] // the reasons of those in this call
   const { getPrototypeOf } = Object
   const asyncPrototype = getPrototypeOf(async () => {})
@@ -130,7 +131,7 @@
 
   let exported
   let main
-  let promised // what an asynchronous call came to
+  let promised // the outcome of an asynchronous call
   const isFunction = value => typeof value === 'function'
   const result = value => encode(value, false) ?? 'null'
   const answer = value => {

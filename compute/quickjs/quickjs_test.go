@@ -145,7 +145,7 @@ func TestErrors(t *testing.T) {
 // TestLimits runs functions that take too much. Each must end with a clear error, and without its instance being used again.
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 1 << 20, Asks: 10}
+	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 1 << 20, HostCalls: 10}
 	for _, c := range []struct {
 		code, want string
 		reason     quickjs.Reason
@@ -157,7 +157,7 @@ func TestLimits(t *testing.T) {
 		{`export default () => { const all = []; while (true) all.push(new Uint8Array(1 << 18)) }`, "more than 16 MiB of memory", quickjs.Memory},
 		{`export default () => 'x'.repeat(1 << 29)`, "more than 16 MiB of memory", quickjs.Memory},
 		{`export default () => new Uint8Array(1 << 30).length`, "more than 16 MiB of memory", quickjs.Memory},
-		{`export default () => 'x'.repeat(2 << 20)`, "at most 1048576 are possible", quickjs.TooMuch},
+		{`export default () => 'x'.repeat(2 << 20)`, "at most 1048576 are possible", quickjs.TooLarge},
 	} {
 		r, i, err := call(t, c.code, `{}`, limits, &host{})
 		var e *quickjs.Error
@@ -165,7 +165,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("%s: %s, %v", c.code, r.Value[:min(len(r.Value), 100)], err)
 			continue
 		}
-		if c.reason != quickjs.TooMuch && !i.Broken() {
+		if c.reason != quickjs.TooLarge && !i.Broken() {
 			t.Errorf("%s: the instance is used again", c.code)
 		}
 	}
@@ -176,7 +176,7 @@ func TestLimits(t *testing.T) {
 
 func TestGoneCaller(t *testing.T) {
 	t.Parallel()
-	i, err := load(t, `export default () => { while (true) {} }`, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, Asks: 1})
+	i, err := load(t, `export default () => { while (true) {} }`, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestHost(t *testing.T) {
 	if !errors.As(err, &e) || e.Code != "duplicate-key" || e.Line != 2 {
 		t.Errorf("an error of the database that is not caught: %+v", e)
 	}
-	_, _, err = call(t, `export default (event, db) => { while (true) db.get('a', 'b') }`, `{}`, quickjs.Limits{Memory: 16 << 20, Time: time.Minute, Result: 1 << 20, Asks: 10}, h)
+	_, _, err = call(t, `export default (event, db) => { while (true) db.get('a', 'b') }`, `{}`, quickjs.Limits{Memory: 16 << 20, Time: time.Minute, Result: 1 << 20, HostCalls: 10}, h)
 	if err == nil || !strings.Contains(err.Error(), "at most 10 times") {
 		t.Errorf("too many questions: %v", err)
 	}

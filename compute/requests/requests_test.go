@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -32,7 +33,7 @@ func TestPublic(t *testing.T) {
 		"0.0.0.0": false, "::": false, "100.64.0.1": false, "224.0.0.1": false, "255.255.255.255": false, "::ffff:127.0.0.1": false, "::ffff:10.0.0.1": false,
 		"64:ff9b::7f00:1": false, "2002:7f00:1::": false, "::7f00:1": false, "198.18.0.1": false, "ff02::1": false,
 	} {
-		if got := requests.Public(netip.MustParseAddr(text)); got != want {
+		if got := requests.Allowed(netip.MustParseAddr(text), nil); got != want {
 			t.Errorf("%s: %v, want %v", text, got, want)
 		}
 	}
@@ -51,7 +52,8 @@ func TestRead(t *testing.T) {
 			t.Errorf("%s: %s, %v, want %s", text, got, err, want)
 		}
 	}
-	for _, text := range []string{`{"method":"TRACE"}`, `{"headers":{"Host":"b"}}`, `{"headers":{"X":1}}`, `{"headers":{"X":"a\r\nB: c"}}`, `{"headers":{"a b":"c"}}`, `{"mode":"cors"}`, `{"reply":1}`} {
+	for _, text := range []string{`{"method":"TRACE"}`, `{"headers":{"Host":"b"}}`, `{"headers":{"X":1}}`, `{"headers":{"X":"a\r\nB: c"}}`, `{"headers":{"a b":"c"}}`, `{"mode":"cors"}`, `{"reply":1}`,
+		`{"sign":""}`, `{"headers":{"idempotency-key":" "}}`, `{"sign":"key","headers":{"Webhook-Id":"1"}}`} {
 		if _, err := requests.Read("https://a.example/x", options(t, text)); err == nil {
 			t.Errorf("%s is accepted", text)
 		}
@@ -96,29 +98,29 @@ func TestSend(t *testing.T) {
 		case "/away":
 			http.Redirect(w, r, "/elsewhere", http.StatusFound)
 		case "/long":
-			_, _ = w.Write(make([]byte, requests.BodyMost+1))
+			_, _ = w.Write(make([]byte, requests.MaxBodyBytes+1))
 		default:
 			_, _ = io.WriteString(w, r.Method+" "+r.Header.Get("Idempotency-Key")+" "+string(body))
 		}
 	}))
 	defer server.Close()
-	open := requests.NewSender([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")})
+	open := requests.NewSender([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}, nil, env.RealClock())
 	defer open.Close()
 	a, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/x", Method: "POST", Body: []byte("hello")}, "f/1")
 	if err != nil || a.Status != 200 || string(a.Body) != "POST f/1 hello" {
 		t.Errorf("%d %s, %v", a.Status, a.Body, err)
 	}
-	if _, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/busy", Method: "GET"}, "k"); !errors.Is(err, requests.ErrLater) {
+	if _, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/busy", Method: "GET"}, "k"); !errors.Is(err, requests.ErrRetryable) {
 		t.Errorf("a server that is busy: %v", err)
 	}
 	if a, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/away", Method: "GET"}, "k"); err != nil || a.Status != http.StatusFound {
 		t.Errorf("a redirect: %d, %v", a.Status, err)
 	}
-	if _, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/long", Method: "GET"}, "k"); err == nil || errors.Is(err, requests.ErrLater) {
+	if _, err := open.Send(t.Context(), &requests.Request{URL: server.URL + "/long", Method: "GET", Reply: "answers"}, "k"); err == nil || errors.Is(err, requests.ErrRetryable) {
 		t.Errorf("a long answer: %v", err)
 	}
 	before := calls.Load()
-	guarded := requests.NewSender(nil)
+	guarded := requests.NewSender(nil, nil, env.RealClock())
 	defer guarded.Close()
 	if _, err := guarded.Send(t.Context(), &requests.Request{URL: server.URL, Method: "GET"}, "k"); err == nil || calls.Load() != before {
 		t.Errorf("a server of this machine was asked: %v", err)

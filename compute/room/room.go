@@ -1,9 +1,9 @@
-// Package room is a step machine that knows who is in the rooms of a fabric, and passes on what they say. Nothing of it is stored:
-// a message reaches those who are connected when it arrives, at every location that can be reached.
+// Package room is a step machine that tracks the guests (connected clients) in the rooms of a fabric and relays their messages. Nothing
+// is stored: a message reaches the guests that are connected when it arrives, at every reachable location.
 //
-// Each location owns its guests, and tells the others who comes, changes and goes. The streams between locations keep the order of
-// frames for as long as they are up, so a location that says once who is there needs only the changes afterwards. When a stream
-// ends, the guests at its other end have left for this location. When a frame was lost, the next one names all guests again.
+// Each location owns its guests. It sends the full list to a peer once, and after that only changes, since the stream to a peer
+// keeps frames in order. When the stream ends, the guests of that peer have left. After a lost frame, the full list is sent
+// again.
 //
 // The package is pure.
 package room
@@ -17,13 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
 
-// Guest is somebody in a room. Data is JSON text of their own; it may be empty.
+// Guest is a client in a room. Data is JSON text that the client chose; it may be empty.
 type Guest struct {
 	ID   string          `json:"id"`
 	Data json.RawMessage `json:"data,omitempty"`
 }
 
-// Kind is what an event is.
+// Kind is the kind of an event.
 type Kind uint8
 
 // The kinds.
@@ -31,259 +31,259 @@ const (
 	Joined Kind = iota
 	Changed
 	Left
-	Said
+	Message
 )
 
-// Event is something that guests of a room are told, except the one that it is about.
+// Event is delivered to all guests of a room, except the one that caused it.
 type Event struct {
 	Room    string
 	Kind    Kind
-	Guest   Guest           // without data if it is about a message; without ID if no guest has sent that
-	Message json.RawMessage // of Said
+	Guest   Guest           // for a Message event, only the sender's ID, which is empty if no guest sent it
+	Message json.RawMessage // only for the kind Message
 }
 
-// Sending is a frame for another location.
-type Sending struct {
+// Envelope is a frame for another location.
+type Envelope struct {
 	To    string
 	Frame []byte
 }
 
-// Result is what a step leads to.
+// Result holds the effects of a step.
 type Result struct {
-	Tell []Event   // for the guests at this location
-	Send []Sending // in this order
+	Events []Event    // for the guests at this location
+	Send   []Envelope // in this order
 }
 
-// Hall holds the rooms of a fabric at one location. It belongs to one caller at a time.
-type Hall struct {
+// Machine holds the rooms of a fabric at one location. It is not safe for concurrent use.
+type Machine struct {
 	rooms map[string]map[string]guest // by room and id
 	peers map[string]*peer
 }
 
 type guest struct {
-	at    string // a location; empty for this one
-	data  json.RawMessage
-	alone bool // other locations are not told
+	location string // empty for this location
+	data     json.RawMessage
+	local    bool // other locations do not learn of the guest
 }
 
 // peer is a location that can be reached.
 type peer struct {
-	behind bool // it has to be told all guests
-	heard  bool // it has told all of its own since it is up
+	needsList bool // it needs the full list of guests
+	sentList  bool // it has sent its full list since it came up
 }
 
-// New makes an empty hall.
-func New() *Hall {
-	return &Hall{rooms: map[string]map[string]guest{}, peers: map[string]*peer{}}
+// New returns a machine without rooms.
+func New() *Machine {
+	return &Machine{rooms: map[string]map[string]guest{}, peers: map[string]*peer{}}
 }
 
-// frame is what locations tell each other.
+// frame is the message between locations.
 type frame struct {
-	All  bool     `json:"all,omitempty"` // In has all guests of the sender
-	In   []placed `json:"in,omitempty"`  // they came, or changed their data
-	Out  []placed `json:"out,omitempty"`
-	Says []saying `json:"says,omitempty"`
+	All      bool          `json:"all,omitempty"` // Entered has all guests of the sender
+	Entered  []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
+	Exited   []roomGuest   `json:"out,omitempty"`
+	Messages []roomMessage `json:"says,omitempty"`
 }
 
-type placed struct {
+type roomGuest struct {
 	Room string `json:"room"`
 	Guest
 }
 
-type saying struct {
+type roomMessage struct {
 	Room    string          `json:"room"`
 	From    string          `json:"from,omitempty"`
 	Message json.RawMessage `json:"message"`
 }
 
-// Enter adds a guest at this location, or changes the data of one. The guests of a room that is alone are unknown elsewhere.
-func (h *Hall) Enter(room string, g Guest, alone bool) (r Result) {
-	r.Tell = h.enter(room, g, guest{data: g.Data, alone: alone})
-	if !alone {
-		h.send(&r, &frame{In: []placed{{room, g}}}, nil)
+// Enter adds a guest at this location, or changes the data of one. Other locations do not learn of a local guest.
+func (m *Machine) Enter(room string, g Guest, local bool) (r Result) {
+	r.Events = m.enter(room, g, guest{data: g.Data, local: local})
+	if !local {
+		m.send(&r, &frame{Entered: []roomGuest{{room, g}}}, nil)
 	}
 	return r
 }
 
 // Leave removes a guest at this location.
-func (h *Hall) Leave(room, id string) (r Result) {
-	had := h.rooms[room][id]
-	if r.Tell = h.leave(room, id); r.Tell != nil && !had.alone {
-		h.send(&r, &frame{Out: []placed{{room, Guest{ID: id}}}}, nil)
+func (m *Machine) Leave(room, id string) (r Result) {
+	previous := m.rooms[room][id]
+	if r.Events = m.leave(room, id); r.Events != nil && !previous.local {
+		m.send(&r, &frame{Exited: []roomGuest{{room, Guest{ID: id}}}}, nil)
 	}
 	return r
 }
 
-// Say passes on a message, to the locations that have guests in the room. From may be empty.
-func (h *Hall) Say(room, from string, message json.RawMessage, alone bool) (r Result) {
-	r.Tell = []Event{{Room: room, Kind: Said, Guest: Guest{ID: from}, Message: message}}
-	if !alone {
-		h.send(&r, &frame{Says: []saying{{room, from, message}}}, h.locations(room))
+// Broadcast sends a message to the locations that have guests in the room. from is the id of the sending guest, and may be empty.
+func (m *Machine) Broadcast(room, from string, message json.RawMessage, local bool) (r Result) {
+	r.Events = []Event{{Room: room, Kind: Message, Guest: Guest{ID: from}, Message: message}}
+	if !local {
+		m.send(&r, &frame{Messages: []roomMessage{{room, from, message}}}, m.locations(room))
 	}
 	return r
 }
 
-// Guests lists those in a room, by id.
-func (h *Hall) Guests(room string) []Guest {
-	out := make([]Guest, 0, len(h.rooms[room]))
-	for id, g := range h.rooms[room] {
+// Guests lists the guests of a room, ordered by id.
+func (m *Machine) Guests(room string) []Guest {
+	out := make([]Guest, 0, len(m.rooms[room]))
+	for id, g := range m.rooms[room] {
 		out = append(out, Guest{id, g.data})
 	}
 	slices.SortFunc(out, func(a, b Guest) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 
-// Up is called when frames reach a location from then on.
-func (h *Hall) Up(location string) (r Result) {
-	h.peers[location] = &peer{behind: true}
-	h.catchUp(&r, location)
+// Up records that a location has become reachable.
+func (m *Machine) Up(location string) (r Result) {
+	m.peers[location] = &peer{needsList: true}
+	m.catchUp(&r, location)
 	return r
 }
 
-// Down is called when frames to and from a location are lost.
-func (h *Hall) Down(location string) (r Result) {
-	delete(h.peers, location)
-	r.Tell = h.replace(location, nil)
+// Down records that a location has become unreachable.
+func (m *Machine) Down(location string) (r Result) {
+	delete(m.peers, location)
+	r.Events = m.replace(location, nil)
 	return r
 }
 
-// Lost is called when a frame to a location could not be sent although it is up. CatchUp repairs that.
-func (h *Hall) Lost(location string) {
-	if p := h.peers[location]; p != nil {
-		p.behind = true
+// Lost records that a frame to a reachable location could not be sent. CatchUp repairs that.
+func (m *Machine) Lost(location string) {
+	if p := m.peers[location]; p != nil {
+		p.needsList = true
 	}
 }
 
-// CatchUp tells all guests to the locations that have missed a frame. There is nothing to do without one.
-func (h *Hall) CatchUp() (r Result) {
-	for location, p := range h.peers {
-		if p.behind {
-			h.catchUp(&r, location)
+// CatchUp sends the full list of guests to the locations that have missed a frame.
+func (m *Machine) CatchUp() (r Result) {
+	for location, p := range m.peers {
+		if p.needsList {
+			m.catchUp(&r, location)
 		}
 	}
 	return r
 }
 
-// Heard takes a frame of another location.
-func (h *Hall) Heard(location string, text []byte) (r Result, err error) {
-	if h.peers[location] == nil {
-		return r, nil // it is down: what it says would stay for ever
+// Receive handles a frame from another location.
+func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
+	if m.peers[location] == nil {
+		return r, nil // the location is down, so no Down would remove its guests
 	}
 	var f frame
 	if err := json.Unmarshal(text, &f); err != nil {
 		return r, fmt.Errorf("frame of %s about rooms: %w", location, err)
 	}
 	if f.All {
-		r.Tell = h.replace(location, f.In)
-		if p := h.peers[location]; !p.heard {
-			p.heard = true
-			h.catchUp(&r, location) // it may have been up before the fabric was open there, and have missed the first time
+		r.Events = m.replace(location, f.Entered)
+		if p := m.peers[location]; !p.sentList {
+			p.sentList = true
+			m.catchUp(&r, location) // the peer may have missed the first list because its fabric was not open yet
 		}
 	} else {
-		for _, in := range f.In {
-			r.Tell = append(r.Tell, h.enter(in.Room, in.Guest, guest{at: location, data: in.Data})...)
+		for _, entered := range f.Entered {
+			r.Events = append(r.Events, m.enter(entered.Room, entered.Guest, guest{location: location, data: entered.Data})...)
 		}
 	}
-	for _, out := range f.Out {
-		if h.rooms[out.Room][out.ID].at == location {
-			r.Tell = append(r.Tell, h.leave(out.Room, out.ID)...)
+	for _, out := range f.Exited {
+		if m.rooms[out.Room][out.ID].location == location {
+			r.Events = append(r.Events, m.leave(out.Room, out.ID)...)
 		}
 	}
-	for _, s := range f.Says {
-		r.Tell = append(r.Tell, Event{Room: s.Room, Kind: Said, Guest: Guest{ID: s.From}, Message: s.Message})
+	for _, s := range f.Messages {
+		r.Events = append(r.Events, Event{Room: s.Room, Kind: Message, Guest: Guest{ID: s.From}, Message: s.Message})
 	}
 	return r, nil
 }
 
-func (h *Hall) enter(room string, g Guest, as guest) []Event {
-	guests := h.rooms[room]
+func (m *Machine) enter(room string, g Guest, entry guest) []Event {
+	guests := m.rooms[room]
 	if guests == nil {
 		guests = map[string]guest{}
-		h.rooms[room] = guests
+		m.rooms[room] = guests
 	}
-	had, there := guests[g.ID]
-	if there && had.at != as.at {
-		return nil // ids are drawn at random: this is no other guest of that name, but a location that is wrong
+	previous, exists := guests[g.ID]
+	if exists && previous.location != entry.location {
+		return nil // ids are random, so a second location with this id is faulty
 	}
-	guests[g.ID] = as
+	guests[g.ID] = entry
 	switch {
-	case !there:
+	case !exists:
 		return []Event{{Room: room, Kind: Joined, Guest: g}}
-	case string(had.data) != string(g.Data):
+	case string(previous.data) != string(g.Data):
 		return []Event{{Room: room, Kind: Changed, Guest: g}}
 	}
 	return nil
 }
 
-func (h *Hall) leave(room, id string) []Event {
-	guests := h.rooms[room]
-	had, there := guests[id]
-	if !there {
+func (m *Machine) leave(room, id string) []Event {
+	guests := m.rooms[room]
+	previous, exists := guests[id]
+	if !exists {
 		return nil
 	}
 	if delete(guests, id); len(guests) == 0 {
-		delete(h.rooms, room)
+		delete(m.rooms, room)
 	}
-	return []Event{{Room: room, Kind: Left, Guest: Guest{id, had.data}}}
+	return []Event{{Room: room, Kind: Left, Guest: Guest{id, previous.data}}}
 }
 
-// replace makes these the guests of another location.
-func (h *Hall) replace(location string, all []placed) (tell []Event) {
-	stay := make(map[[2]string]bool, len(all))
-	for _, in := range all {
-		stay[[2]string{in.Room, in.ID}] = true
+// replace replaces all guests of another location.
+func (m *Machine) replace(location string, all []roomGuest) (events []Event) {
+	present := make(map[[2]string]bool, len(all))
+	for _, entered := range all {
+		present[[2]string{entered.Room, entered.ID}] = true
 	}
-	for room, guests := range h.rooms {
+	for room, guests := range m.rooms {
 		for id, g := range guests {
-			if g.at == location && !stay[[2]string{room, id}] {
-				tell = append(tell, h.leave(room, id)...)
+			if g.location == location && !present[[2]string{room, id}] {
+				events = append(events, m.leave(room, id)...)
 			}
 		}
 	}
-	for _, in := range all {
-		tell = append(tell, h.enter(in.Room, in.Guest, guest{at: location, data: in.Data})...)
+	for _, entered := range all {
+		events = append(events, m.enter(entered.Room, entered.Guest, guest{location: location, data: entered.Data})...)
 	}
-	return tell
+	return events
 }
 
-// locations are the others that have guests in a room.
-func (h *Hall) locations(room string) map[string]bool {
+// locations returns the locations that have guests in a room.
+func (m *Machine) locations(room string) map[string]bool {
 	out := map[string]bool{}
-	for _, g := range h.rooms[room] {
-		out[g.at] = true
+	for _, g := range m.rooms[room] {
+		out[g.location] = true
 	}
 	return out
 }
 
-// send tells other locations: those in to, or all without it.
-func (h *Hall) send(r *Result, f *frame, to map[string]bool) {
+// send sends a frame to the recipients, or to all peers if that is nil.
+func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 	var text []byte
-	for location, p := range h.peers {
-		if to != nil && !to[location] {
+	for location, p := range m.peers {
+		if recipients != nil && !recipients[location] {
 			continue
 		}
-		if p.behind && len(f.Says) == 0 {
-			h.catchUp(r, location)
+		if p.needsList && len(f.Messages) == 0 {
+			m.catchUp(r, location)
 			continue
 		}
 		if text == nil {
 			text = encode(f)
 		}
-		r.Send = append(r.Send, Sending{location, text})
+		r.Send = append(r.Send, Envelope{location, text})
 	}
 }
 
-func (h *Hall) catchUp(r *Result, location string) {
+func (m *Machine) catchUp(r *Result, location string) {
 	f := frame{All: true}
-	for room, guests := range h.rooms {
+	for room, guests := range m.rooms {
 		for id, g := range guests {
-			if g.at == "" && !g.alone {
-				f.In = append(f.In, placed{room, Guest{id, g.data}})
+			if g.location == "" && !g.local {
+				f.Entered = append(f.Entered, roomGuest{room, Guest{id, g.data}})
 			}
 		}
 	}
-	h.peers[location].behind = false
-	r.Send = append(r.Send, Sending{location, encode(&f)})
+	m.peers[location].needsList = false
+	r.Send = append(r.Send, Envelope{location, encode(&f)})
 }
 
 func encode(f *frame) []byte {

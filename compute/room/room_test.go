@@ -12,7 +12,7 @@ import (
 // planet is locations whose streams keep the order of frames, break, and lose what does not fit.
 type planet struct {
 	t     *testing.T
-	halls map[string]*Hall
+	halls map[string]*Machine
 	under map[[2]string][][]byte      // frames on their way
 	up    map[[2]string]bool          // streams, in both directions
 	told  map[string]map[string][]any // what guests of a location were told of a room, as a set: id and data
@@ -24,7 +24,7 @@ type planet struct {
 var names = []string{"fra", "syd", "tok"}
 
 func newPlanet(t *testing.T, seed uint64) *planet {
-	p := &planet{t: t, halls: map[string]*Hall{}, under: map[[2]string][][]byte{}, up: map[[2]string]bool{}, told: map[string]map[string][]any{}, said: map[string]int{},
+	p := &planet{t: t, halls: map[string]*Machine{}, under: map[[2]string][][]byte{}, up: map[[2]string]bool{}, told: map[string]map[string][]any{}, said: map[string]int{},
 		rand: rand.New(rand.NewPCG(seed, 1))}
 	for _, name := range names {
 		p.halls[name], p.told[name] = New(), map[string][]any{}
@@ -33,8 +33,8 @@ func newPlanet(t *testing.T, seed uint64) *planet {
 }
 
 func (p *planet) did(at string, r Result) {
-	for _, e := range r.Tell {
-		if e.Kind == Said {
+	for _, e := range r.Events {
+		if e.Kind == Message {
 			p.said[at]++
 			continue
 		}
@@ -61,7 +61,7 @@ func (p *planet) did(at string, r Result) {
 func (p *planet) arrive(way [2]string) {
 	first := p.under[way][0]
 	p.under[way] = p.under[way][1:]
-	r, err := p.halls[way[1]].Heard(way[0], first)
+	r, err := p.halls[way[1]].Receive(way[0], first)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func TestLocationsAgree(t *testing.T) {
 				p.did(at, p.halls[at].Leave(room, id))
 				delete(here[at], room+"/"+id)
 			case 3:
-				p.did(at, p.halls[at].Say(room, id, json.RawMessage(`"hello"`), false))
+				p.did(at, p.halls[at].Broadcast(room, id, json.RawMessage(`"hello"`), false))
 			case 4:
 				for way, frames := range p.under {
 					if len(frames) > 0 && p.rand.IntN(2) == 0 {
@@ -162,7 +162,7 @@ func TestMessagesGoWhereGuestsAre(t *testing.T) {
 	p.settle()
 	p.did("syd", p.halls["syd"].Enter("a", Guest{ID: "kim"}, false))
 	p.settle()
-	r := p.halls["fra"].Say("a", "", json.RawMessage(`1`), false)
+	r := p.halls["fra"].Broadcast("a", "", json.RawMessage(`1`), false)
 	if len(r.Send) != 1 || r.Send[0].To != "syd" {
 		t.Errorf("sent to %v, want syd alone", r.Send)
 	}
@@ -203,7 +203,7 @@ func TestRoomsThatAreAlone(t *testing.T) {
 	p := newPlanet(t, 1)
 	p.settle()
 	p.did("fra", p.halls["fra"].Enter("a", Guest{ID: "kim"}, true))
-	p.did("fra", p.halls["fra"].Say("a", "kim", json.RawMessage(`1`), true))
+	p.did("fra", p.halls["fra"].Broadcast("a", "kim", json.RawMessage(`1`), true))
 	p.link("fra", "syd", false)
 	p.settle()
 	if got := p.halls["syd"].Guests("a"); len(got) != 0 || p.said["syd"] != 0 {
@@ -221,7 +221,7 @@ func FuzzHeard(f *testing.F) {
 		h := New()
 		h.Up("syd")
 		h.Enter("a", Guest{ID: "kim"}, false)
-		_, _ = h.Heard("syd", text)
+		_, _ = h.Receive("syd", text)
 		if got := h.Guests("a"); !slices.ContainsFunc(got, func(g Guest) bool { return g.ID == "kim" }) {
 			t.Errorf("a frame of another location removed a guest of this one: %v", got)
 		}

@@ -13,16 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Serve runs the functions that a Process sends, until the input ends. The folder is that of quickjs.New.
+// Serve runs the functions that a Process sends, until the input ends. folder caches the
+// compiled engine; see quickjs.New.
 func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, folder string) error {
 	debug.SetMaxStack(compilerStack)
-	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), atOnce)) // a function in a long operation keeps one for itself
+	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), maxCalls)) // a function in a long operation occupies a processor
 	c := &child{pool: NewPool(clock, limits), wire: wire{to: out}, calls: map[uint32]*call{}}
 	c.pool.folder = folder
 	if _, err := c.pool.prepare(context.Background()); err != nil {
 		return err
 	}
-	debug.FreeOSMemory() // compiling the engine leaves much behind, and a later collection may have to wait for a function
+	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later collection
 	if err := c.wire.send(noCall, kindAlive, nil); err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 			return nil // functions that still run end with the process
 		}
 		if err == nil {
-			err = c.take(f)
+			err = c.dispatch(f)
 		}
 		if err != nil {
 			return err
@@ -44,7 +45,8 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 	}
 }
 
-// compilerStack bounds what the compiler of TypeScript takes for code that is nested deeply. Beyond it the process ends.
+// compilerStack bounds the stack of the TypeScript compiler on deeply nested code. The
+// process exits beyond it.
 const compilerStack = 128 << 20
 
 type child struct {
@@ -55,23 +57,24 @@ type child struct {
 	calls map[uint32]*call
 }
 
-// call is a call in the child. It is the Host of its function.
+// call is one invocation in the child. It is the Host of its function.
 type call struct {
 	child   *child
 	number  uint32
 	wire    *wire
-	lane    *lane // which the call has for itself; nil for none
+	lane    *lane // the call's dedicated pipes, or nil if it shares the standard input and output
 	ctx     context.Context
 	cancel  context.CancelFunc
-	answers chan []byte // holds the answer to the one question that is open, without a lane
+	answers chan []byte // receives the reply to the pending Ask; nil if the call has a lane
 }
 
-// begin reads the first frame of a call. The lane is nil for one that comes by the standard input.
-func (c *child) begin(f frame, l *lane) (k *call, of *Function, given []byte, err error) {
-	of = &Function{Module: f.kind == kindModule}
-	given = f.content
-	for _, to := range []*string{&of.Key, &of.Name, &of.Export} {
-		if *to, given, err = cut(given); err != nil {
+// begin parses the first frame of a call and registers the call. input is its event, or the
+// source to compile. l, its dedicated pipes, is nil for a call on the standard input.
+func (c *child) begin(f frame, l *lane) (k *call, fn *Function, input []byte, err error) {
+	fn = &Function{Module: f.kind == kindModule}
+	input = f.content
+	for _, field := range []*string{&fn.Key, &fn.Name, &fn.Export} {
+		if *field, input, err = cutText(input); err != nil {
 			return nil, nil, nil, err
 		}
 	}
@@ -85,19 +88,19 @@ func (c *child) begin(f frame, l *lane) (k *call, of *Function, given []byte, er
 	c.mu.Lock()
 	c.calls[f.call] = k
 	c.mu.Unlock()
-	return k, of, given, nil
+	return k, fn, input, nil
 }
 
-func (c *child) take(f frame) error {
+func (c *child) dispatch(f frame) error {
 	if f.kind == kindCall || f.kind == kindCompile || f.kind == kindModule {
-		k, of, given, err := c.begin(f, nil)
+		k, fn, input, err := c.begin(f, nil)
 		if err != nil {
 			return err
 		}
 		if f.kind == kindCompile {
-			go k.compile(of.Name, given)
+			go k.compile(fn.Name, input)
 		} else {
-			go k.run(of, given)
+			go k.run(fn, input)
 		}
 		return nil
 	}
@@ -105,7 +108,7 @@ func (c *child) take(f frame) error {
 	k := c.calls[f.call]
 	c.mu.Unlock()
 	switch {
-	case k == nil: // it has ended meanwhile
+	case k == nil: // the call has already ended
 	case f.kind == kindAnswer:
 		k.answers <- f.content
 	case f.kind == kindCancel:
@@ -118,8 +121,8 @@ func (k *call) run(f *Function, event []byte) {
 	f.Source = func() (string, error) { return string(k.Ask(askSource, nil)), k.ctx.Err() }
 	r, err := k.child.pool.Run(k.ctx, f, event, k)
 	if errors.Is(err, context.Canceled) {
-		// The parent gets other errors as mere texts, and would take this one for an internal error.
-		err = &quickjs.Error{Reason: quickjs.Gone, Message: "the function was stopped, as its caller waits no longer"}
+		// Other errors reach the parent as plain text, and it would report them as internal errors.
+		err = &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, as its caller waits no longer"}
 	}
 	k.end(r, err)
 }
@@ -128,24 +131,25 @@ func (k *call) compile(name string, source []byte) {
 	k.end(quickjs.Result{Value: compile(name, string(source))}, nil)
 }
 
-// end answers the call.
+// end sends the result of the call.
 func (k *call) end(r quickjs.Result, err error) {
 	k.child.mu.Lock()
 	delete(k.child.calls, k.number)
 	k.child.mu.Unlock()
 	k.cancel()
-	rest, texts := done(&r, err)
-	_ = k.wire.send(k.number, kindDone, rest, texts...) // without its parent the process ends
+	rest, texts := encodeDone(&r, err)
+	_ = k.wire.send(k.number, kindDone, rest, texts...) // the process exits if its parent is gone
 }
 
 // askSource asks for the code of the function.
 const askSource = "source"
 
-// Ask passes a question on. After the caller is gone it asks nothing, so there is one answer to come at most.
+// Ask sends a host call to the parent and waits for the reply. It sends nothing once the call
+// is cancelled, so at most one reply is outstanding.
 func (k *call) Ask(what string, arguments []byte) []byte {
 	if k.ctx.Err() == nil && k.wire.send(k.number, kindAsk, arguments, what) == nil {
 		if k.lane != nil {
-			return k.hear()
+			return k.awaitAnswer()
 		}
 		select {
 		case answer := <-k.answers:
@@ -153,12 +157,12 @@ func (k *call) Ask(what string, arguments []byte) []byte {
 		case <-k.ctx.Done():
 		}
 	}
-	return unheard()
+	return cancelledAnswer()
 }
 
-func unheard() []byte {
+func cancelledAnswer() []byte {
 	return (&quickjs.Failure{Message: "the caller waits no longer"}).Answer()
 }
 
-// Alive tells the parent that the function can be stopped.
+// Alive tells the parent that the function is still interruptible.
 func (k *call) Alive() { _ = k.wire.send(k.number, kindAlive, nil) }

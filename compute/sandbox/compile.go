@@ -9,21 +9,21 @@ import (
 	"github.com/selvedge-db/selvedge/compute/typescript"
 )
 
-// compilation is what came of TypeScript.
+// compilation is the result of compiling TypeScript, as sent to the parent.
 type compilation struct {
 	typescript.Compiled
 	Error  *typescript.Error `json:"error,omitempty"`
-	Failed string            `json:"failed,omitempty"` // another error
+	Failed string            `json:"failed,omitempty"` // the text of any other error
 }
 
 func compile(name, source string) []byte {
 	var c compilation
-	made, err := typescript.Compile(name, source)
+	result, err := typescript.Compile(name, source)
 	if err != nil && !errors.As(err, &c.Error) {
 		c.Failed = err.Error()
 	}
-	c.Compiled = made
-	text, _ := json.Marshal(&c) // texts and numbers
+	c.Compiled = result
+	text, _ := json.Marshal(&c) // strings and numbers cannot fail
 	return text
 }
 
@@ -41,7 +41,7 @@ func compiled(text []byte) (typescript.Compiled, error) {
 	return c.Compiled, nil
 }
 
-// Compile makes JavaScript of a module in TypeScript.
+// Compile translates a TypeScript module to JavaScript.
 func (p *Pool) Compile(_ context.Context, _, name, source string) (typescript.Compiled, error) {
 	return compiled(compile(name, source))
 }

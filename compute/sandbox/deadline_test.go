@@ -27,7 +27,7 @@ func TestCallerGoesWhileCodeLoads(t *testing.T) {
 		_, err := p.Run(ctx, f, []byte("1"), host{})
 		cancel()
 		var stopped *quickjs.Error
-		if !errors.Is(err, context.Canceled) && (!errors.As(err, &stopped) || stopped.Reason != quickjs.Gone) {
+		if !errors.Is(err, context.Canceled) && (!errors.As(err, &stopped) || stopped.Reason != quickjs.Canceled) {
 			t.Fatalf("call %d: %#v", i, err)
 		}
 	}

@@ -21,12 +21,12 @@ const (
 	kindCancel                  // to the child: the caller is gone
 	kindAsk                     // from the child: what, arguments
 	kindAlive                   // from the child: the function computes and can be stopped
-	kindDone                    // from the child: see done
+	kindDone                    // from the child: see encodeDone
 	kindCompile                 // to the child: an empty key, name, an empty export, TypeScript; the value of kindDone is a compilation
-	kindModule                  // kindCall for a module in WebAssembly
+	kindModule                  // like kindCall, for a WebAssembly module
 )
 
-// noCall is the number in the first frame of the child, which says that it is ready.
+// noCall is the call number of the child's first frame, which signals readiness.
 const noCall = 0
 
 type frame struct {
@@ -36,18 +36,18 @@ type frame struct {
 }
 
 const (
-	frameHead = 9
-	frameMost = 64 << 20
+	frameHead     = 9
+	maxFrameBytes = 64 << 20
 )
 
-// wire writes frames, each at once.
+// wire writes each frame in a single write.
 type wire struct {
 	mu     sync.Mutex
 	to     io.Writer
 	buffer []byte
 }
 
-// send writes a frame whose content is these texts, each after its length, and the rest.
+// send writes a frame that holds the length-prefixed texts and then rest.
 func (w *wire) send(call uint32, k kind, rest []byte, texts ...string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +73,7 @@ func receive(from io.Reader) (frame, error) {
 		return frame{}, err
 	}
 	size := binary.LittleEndian.Uint32(head[:])
-	if size < frameHead-4 || size > frameMost {
+	if size < frameHead-4 || size > maxFrameBytes {
 		return frame{}, fmt.Errorf("a frame has %d bytes", size)
 	}
 	f := frame{call: binary.LittleEndian.Uint32(head[4:]), kind: kind(head[8]), content: make([]byte, size-(frameHead-4))}
@@ -83,8 +83,8 @@ func receive(from io.Reader) (frame, error) {
 
 var errFrame = errors.New("a frame ends too early")
 
-// cut takes a text with its length off the content.
-func cut(content []byte) (text string, rest []byte, err error) {
+// cutText splits a length-prefixed text off the content.
+func cutText(content []byte) (text string, rest []byte, err error) {
 	if len(content) < 4 {
 		return "", nil, errFrame
 	}
@@ -95,29 +95,30 @@ func cut(content []byte) (text string, rest []byte, err error) {
 	return string(content[:n]), content[n:], nil
 }
 
-// remarks are what a call came to besides its value. Most calls have none.
-type remarks struct {
+// diagnostics holds the logs and the error of a call. Most calls have neither.
+type diagnostics struct {
 	Logs   []quickjs.Line `json:"logs,omitempty"`
 	Error  *quickjs.Error `json:"error,omitempty"`
-	Failed string         `json:"failed,omitempty"` // another error
+	Failed string         `json:"failed,omitempty"` // the text of any other error
 }
 
-// done is the content of kindDone: how long the function computed, remarks as JSON, and the value.
-func done(r *quickjs.Result, err error) (rest []byte, texts []string) {
-	more := remarks{Logs: r.Logs}
-	if err != nil && !errors.As(err, &more.Error) {
-		more.Failed = err.Error()
+// encodeDone returns the content of kindDone: the compute time, the diagnostics as JSON, and
+// the value.
+func encodeDone(r *quickjs.Result, err error) (rest []byte, texts []string) {
+	diag := diagnostics{Logs: r.Logs}
+	if err != nil && !errors.As(err, &diag.Error) {
+		diag.Failed = err.Error()
 	}
-	about := ""
-	if len(more.Logs) > 0 || err != nil {
-		text, _ := json.Marshal(&more) // texts and numbers
-		about = string(text)
+	diagJSON := ""
+	if len(diag.Logs) > 0 || err != nil {
+		text, _ := json.Marshal(&diag) // strings and numbers cannot fail
+		diagJSON = string(text)
 	}
-	return r.Value, []string{string(binary.LittleEndian.AppendUint64(nil, uint64(r.Time))), about}
+	return r.Value, []string{string(binary.LittleEndian.AppendUint64(nil, uint64(r.Time))), diagJSON}
 }
 
-func readDone(content []byte) (r quickjs.Result, err error) {
-	took, content, err := cut(content)
+func decodeDone(content []byte) (r quickjs.Result, err error) {
+	took, content, err := cutText(content)
 	if err == nil && len(took) != 8 {
 		err = errFrame
 	}
@@ -125,21 +126,21 @@ func readDone(content []byte) (r quickjs.Result, err error) {
 		return r, err
 	}
 	r.Time = time.Duration(binary.LittleEndian.Uint64([]byte(took)))
-	about, value, err := cut(content)
-	if err != nil || about == "" {
+	diagJSON, value, err := cutText(content)
+	if err != nil || diagJSON == "" {
 		r.Value = value
 		return r, err
 	}
-	var more remarks
-	if err := json.Unmarshal([]byte(about), &more); err != nil {
+	var diag diagnostics
+	if err := json.Unmarshal([]byte(diagJSON), &diag); err != nil {
 		return r, fmt.Errorf("process of the functions: %w", err)
 	}
-	r.Logs = more.Logs
+	r.Logs = diag.Logs
 	switch {
-	case more.Error != nil:
-		return r, more.Error
-	case more.Failed != "":
-		return r, errors.New(more.Failed)
+	case diag.Error != nil:
+		return r, diag.Error
+	case diag.Failed != "":
+		return r, errors.New(diag.Failed)
 	}
 	r.Value = value
 	return r, nil

@@ -13,22 +13,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A lane is a pair of pipes that one call at a time has for itself. The goroutine of the caller writes and reads them, and a goroutine of the child
-// reads them and runs the function. The standard input and output, which all calls share, need one more goroutine at each end, whose waking costs more
-// than a small function. For the same reason both ends wait in a system call, and not in the poller of the runtime.
+// A lane is a pair of pipes that one call at a time uses exclusively. The caller's goroutine
+// writes and reads it, and one goroutine of the child reads it and runs the function. The
+// shared standard input and output need another goroutine at each end, and waking it costs
+// more than a small function. For the same reason both ends block in a system call instead
+// of the runtime's poller.
 
-// laneCount is how many lanes a process has, where the system can pass them on. Calls that find none free use the standard input and output.
+// laneCount is the number of lanes per process, on systems that can inherit pipes. A call
+// that finds no free lane uses the standard input and output.
 const laneCount = 8
 
 type lane struct {
 	wire    wire
 	from    *bufio.Reader
-	replies *env.Replies // what from reads in the parent; nil in the child
-	frames  uint         // that were received
+	replies *env.Replies // the source of from in the parent; nil in the child
+	frames  uint         // frames received
 }
 
-// yieldEvery is after how many frames the reader of a lane lets other goroutines run. Waiting in system calls, it would never pass the scheduler. The
-// runtime takes such a goroutine off its processor every 10 ms, and after each time its monitor wakes every 20 µs for a while.
+// yieldEvery is the number of frames after which a lane's reader yields. A goroutine that only blocks in system calls
+// never enters the scheduler. The runtime then preempts it every 10 ms, and after each preemption its monitor thread wakes
+// every 20 µs for a while.
 const yieldEvery = 32
 
 // receive reads the next frame.
@@ -41,112 +45,112 @@ func (l *lane) receive() (frame, error) {
 
 func closeAll[T io.Closer](all []T) {
 	for _, f := range all {
-		_ = f.Close() // it only frees
+		_ = f.Close() // nothing is buffered
 	}
 }
 
-// openLanes makes the lanes of a process that is about to start. The caller closes ours when the process has ended, and c.ExtraFiles when it has started;
-// both also after an error.
-func openLanes(c *exec.Cmd) (lanes chan *lane, ours []io.Closer, err error) {
+// openLanes creates the lanes of a process that is about to start. The caller closes
+// c.ExtraFiles after the start and parentEnds after the exit, and both after an error.
+func openLanes(c *exec.Cmd) (lanes chan *lane, parentEnds []io.Closer, err error) {
 	lanes = make(chan *lane, laneCount)
 	for len(lanes) < laneCount && runtime.GOOS != "windows" {
 		calls, to, err := os.Pipe()
 		if err != nil {
-			return nil, ours, err
+			return nil, parentEnds, err
 		}
-		ours, c.ExtraFiles = append(ours, to), append(c.ExtraFiles, calls)
+		parentEnds, c.ExtraFiles = append(parentEnds, to), append(c.ExtraFiles, calls)
 		from, answers, err := os.Pipe()
 		if err != nil {
-			return nil, ours, err
+			return nil, parentEnds, err
 		}
 		c.ExtraFiles = append(c.ExtraFiles, answers)
 		replies, err := env.RepliesOf(from)
 		if err != nil {
-			return nil, ours, err
+			return nil, parentEnds, err
 		}
-		ours = append(ours, replies)
+		parentEnds = append(parentEnds, replies)
 		lanes <- &lane{wire: wire{to: to}, from: bufio.NewReader(replies), replies: replies}
 	}
-	return lanes, ours, nil
+	return lanes, parentEnds, nil
 }
 
-// inheritedLanes are those that openLanes has passed on.
+// inheritedLanes returns the child's ends of the lanes from openLanes.
 func inheritedLanes() (out []*lane) {
-	const first = 3 // behind the standard error
+	const first = 3 // the descriptor after standard error
 	for i := first; i < first+2*laneCount; i += 2 {
 		from, to := env.InheritedPipe(i), env.InheritedPipe(i+1)
 		if from == nil || to == nil {
-			break // an earlier version has started this one
+			break // the parent is an earlier version without lanes
 		}
 		out = append(out, &lane{wire: wire{to: to}, from: bufio.NewReader(from)})
 	}
 	return out
 }
 
-// speak is a call on a lane, from its first frame on.
-func (p *Process) speak(ctx context.Context, r *running, l *lane, number uint32, f *Function, host quickjs.Host) (quickjs.Result, error) {
-	defer context.AfterFunc(ctx, func() { _ = r.wire.send(number, kindCancel, nil) })() // a process that has ended says so
-	heard := silence{clock: p.clock, process: r.pid}
-	var failed error
+// runOnLane drives a call on a lane after its first frame was sent.
+func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number uint32, f *Function, host quickjs.Host) (quickjs.Result, error) {
+	defer context.AfterFunc(ctx, func() { _ = r.wire.send(number, kindCancel, nil) })() // a dead process is noticed by the reader
+	watch := watchdog{clock: p.clock, process: r.pid}
+	var answerErr error
 	for {
-		said, err := l.hear()
+		reply, err := l.awaitFrame()
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			if err := p.doubt(r, f, &heard); err != nil {
+			if err := p.checkSilence(r, f, &watch); err != nil {
 				return quickjs.Result{}, err
 			}
 			continue
 		case err != nil:
 			_ = r.kill() // it may have ended
 			return quickjs.Result{}, r.lost()
-		case said.kind == kindDone:
+		case reply.kind == kindDone:
 			r.lanes <- l
-			if failed != nil {
-				return quickjs.Result{}, failed
+			if answerErr != nil {
+				return quickjs.Result{}, answerErr
 			}
-			return readDone(said.content)
-		case said.kind == kindAsk:
-			if err := r.answer(&l.wire, number, said.content, f, host); err != nil {
-				failed = err
+			return decodeDone(reply.content)
+		case reply.kind == kindAsk:
+			if err := r.answer(&l.wire, number, reply.content, f, host); err != nil {
+				answerErr = err
 			}
 		}
-		if heard.began = false; ctx.Err() != nil {
-			_ = r.wire.send(number, kindCancel, nil) // the first one may have come before the call
+		if watch.began = false; ctx.Err() != nil {
+			_ = r.wire.send(number, kindCancel, nil) // the first cancellation may have overtaken the call
 		}
 	}
 }
 
-// hear waits for a frame, until the silence is suspicious.
-func (l *lane) hear() (frame, error) {
-	l.replies.Within = suspicion
+// awaitFrame waits up to probeAfter for the next frame.
+func (l *lane) awaitFrame() (frame, error) {
+	l.replies.Timeout = probeAfter
 	if _, err := l.from.Peek(frameHead); err != nil {
 		return frame{}, err
 	}
-	l.replies.Within = 0
+	l.replies.Timeout = 0
 	return l.receive()
 }
 
-// serve runs the functions that come on a lane, one after the other.
+// serve runs the calls of one lane in sequence.
 func (c *child) serve(l *lane) {
 	for {
 		f, err := l.receive()
 		if err != nil {
 			return // the process ends
 		}
-		k, of, event, err := c.begin(f, l)
+		k, fn, event, err := c.begin(f, l)
 		if err != nil {
 			return
 		}
-		k.run(of, event)
+		k.run(fn, event)
 	}
 }
 
-// hear waits for the answer to a question of a function. There is always one.
-func (k *call) hear() []byte {
+// awaitAnswer waits for the answer to the function's host call. The parent always sends one.
+func (k *call) awaitAnswer() []byte {
 	f, err := k.lane.receive()
 	if err == nil && f.kind == kindAnswer {
 		return f.content
 	}
 	k.cancel()
-	return unheard()
+	return cancelledAnswer()
 }

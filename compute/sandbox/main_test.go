@@ -1,6 +1,7 @@
 package sandbox_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"testing"
@@ -14,12 +15,33 @@ import (
 const runner = "run-functions"
 
 func TestMain(m *testing.M) {
-	if len(os.Args) == 2 && os.Args[1] == runner {
-		if err := sandbox.Serve(env.Polled(os.Stdin), os.Stdout, env.RealClock(), quickjs.DefaultLimits(), ""); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
+	var err error
+	if len(os.Args) == 3 && os.Args[1] == runner {
+		err = sandbox.Serve(env.Polled(os.Stdin), os.Stdout, env.RealClock(), quickjs.DefaultLimits(), os.Args[2])
+	} else {
+		err = runWithEngine(m)
 	}
-	os.Exit(m.Run())
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// runWithEngine compiles the engine once, and then runs the tests.
+func runWithEngine(m *testing.M) error {
+	folder, err := os.MkdirTemp("", "selvedge-engine")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(folder) }()
+	engine, err := quickjs.New(context.Background(), env.RealClock(), folder)
+	if err != nil {
+		return err
+	}
+	if err := engine.Close(); err != nil {
+		return err
+	}
+	sandbox.EngineFolder = folder
+	m.Run()
+	return nil
 }

@@ -10,106 +10,109 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// modulesKept is how many compiled modules in WebAssembly a process has, besides those that run.
-const modulesKept = 16
+// moduleCacheSize is the number of compiled WebAssembly modules that a process keeps.
+// Running modules may exceed it.
+const moduleCacheSize = 16
 
-// modules are those that were compiled here, by the keys of their functions.
+// modules caches compiled WebAssembly modules by function key.
 type modules struct {
 	mu     sync.Mutex
 	engine *wasi.Engine
 	byKey  map[string]*module
 }
 
-// module is one that is compiled, or being compiled.
+// module is a cache entry, which may still be compiling.
 type module struct {
-	ready chan struct{} // closed when made or err is there
-	made  *wasi.Module
-	err   error
-	users int
-	used  time.Duration // when it was used last
+	ready    chan struct{} // closed when compiled or err is set
+	compiled *wasi.Module
+	err      error
+	users    int
+	lastUsed time.Duration // time of the last use
 }
 
-// run calls a function that is a module in WebAssembly. Without an event it only compiles it.
+// run calls a WebAssembly function. Without an event it only compiles the module.
 func (m *modules) run(ctx context.Context, p *Pool, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
-	engine, one, first, err := m.take(ctx, p, f.Key)
+	engine, entry, first, err := m.acquire(ctx, p, f.Key)
 	if err != nil {
 		return quickjs.Result{}, err
 	}
-	defer m.give(p, f.Key, one)
+	defer m.release(p, f.Key, entry)
 	if first {
-		one.compile(ctx, engine, f, host)
+		entry.compile(ctx, engine, f, host)
 	} else {
-		one.wait(engine, host)
+		entry.wait(engine, host)
 	}
-	if one.err != nil || len(event) == 0 {
-		return quickjs.Result{}, one.err
+	if entry.err != nil || len(event) == 0 {
+		return quickjs.Result{}, entry.err
 	}
-	return one.made.Call(ctx, event, host)
+	return entry.compiled.Call(ctx, event, host)
 }
 
-// compile makes the module for all calls that want it.
-func (one *module) compile(ctx context.Context, engine *wasi.Engine, f *Function, host quickjs.Host) {
-	defer close(one.ready)
+// compile compiles the module for all calls that wait for it.
+func (entry *module) compile(ctx context.Context, engine *wasi.Engine, f *Function, host quickjs.Host) {
+	defer close(entry.ready)
 	var code string
-	if code, one.err = f.Source(); one.err == nil {
-		one.made, one.err = engine.Compile(ctx, []byte(code), host)
+	if code, entry.err = f.Source(); entry.err == nil {
+		entry.compiled, entry.err = engine.Compile(ctx, []byte(code), host)
 	}
 }
 
-// wait waits until another call has compiled the module, which may take seconds. Its host hears of it: a function that is silent for so long is taken
-// for stuck, and killed with its process.
-func (one *module) wait(engine *wasi.Engine, host quickjs.Host) {
+// wait blocks until another call has compiled the module, which may take seconds. It sends
+// keepalives, because the parent kills a process whose function is silent for that long.
+func (entry *module) wait(engine *wasi.Engine, host quickjs.Host) {
 	select {
-	case <-one.ready:
+	case <-entry.ready:
 		return
 	default:
 	}
-	stop := engine.Reassure(host)
+	stop := engine.KeepAlive(host)
 	defer stop()
-	<-one.ready
+	<-entry.ready
 }
 
-// take gives the module of a function, and tells whether this is the first call of it, which compiles it.
-func (m *modules) take(ctx context.Context, p *Pool, key string) (engine *wasi.Engine, one *module, first bool, err error) {
+// acquire returns the cache entry of a function, and whether this call is the first and must
+// compile it.
+func (m *modules) acquire(ctx context.Context, p *Pool, key string) (engine *wasi.Engine, entry *module, first bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.engine == nil {
 		machine := env.Real()
 		machine.Clock = p.clock
-		made, err := wasi.New(context.WithoutCancel(ctx), machine, p.limits)
+		started, err := wasi.New(context.WithoutCancel(ctx), machine, p.limits)
 		if err != nil {
 			return nil, nil, false, err
 		}
-		m.engine, m.byKey = made, map[string]*module{}
+		m.engine, m.byKey = started, map[string]*module{}
 	}
-	if one = m.byKey[key]; one == nil {
-		one, first = &module{ready: make(chan struct{})}, true
-		m.byKey[key] = one
+	if entry = m.byKey[key]; entry == nil {
+		entry, first = &module{ready: make(chan struct{})}, true
+		m.byKey[key] = entry
 	}
-	one.users++
-	return m.engine, one, first, nil
+	entry.users++
+	return m.engine, entry, first, nil
 }
 
-// give forgets a module that could not be compiled, and those that were used longest ago when there are many.
-func (m *modules) give(p *Pool, key string, one *module) {
+// release evicts a module that failed to compile, and the least recently used ones above the
+// cache size.
+func (m *modules) release(p *Pool, key string, entry *module) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	one.users--
-	one.used = p.clock.Monotonic()
-	if one.err != nil && m.byKey[key] == one {
+	entry.users--
+	entry.lastUsed = p.clock.Monotonic()
+	if entry.err != nil && m.byKey[key] == entry {
 		delete(m.byKey, key)
 	}
-	for len(m.byKey) > modulesKept {
+	for len(m.byKey) > moduleCacheSize {
 		oldest := ""
 		for k, other := range m.byKey {
-			if other.users == 0 && (oldest == "" || other.used < m.byKey[oldest].used) {
+			if other.users == 0 && (oldest == "" || other.lastUsed < m.byKey[oldest].lastUsed) {
 				oldest = k
 			}
 		}
 		if oldest == "" {
 			return
 		}
-		m.byKey[oldest].made.Close()
+		m.byKey[oldest].compiled.Close()
 		delete(m.byKey, oldest)
 	}
 }

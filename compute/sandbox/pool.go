@@ -12,43 +12,43 @@ import (
 
 // Limits of a Pool.
 const (
-	keptFor   = 30 * time.Second // that an instance waits for the next call
-	keptBytes = 10 << 20         // memory of an instance that may wait
-	keptTotal = 1 << 30          // memory of all that wait
+	instanceIdleTimeout  = 30 * time.Second // how long an idle instance is kept
+	maxIdleInstanceBytes = 10 << 20         // the largest instance that is kept
+	maxIdleBytes         = 1 << 30          // memory of all idle instances
 )
 
-// Pool runs functions in this process. Instances that have run wait for the next call of the same function for a while.
+// Pool runs functions in this process. It keeps idle instances for the next call of the same function.
 type Pool struct {
 	clock  env.Clock
 	limits quickjs.Limits
 	folder string // see quickjs.New
 
-	making sync.Mutex // held while the engine is made
-	engine *quickjs.Engine
+	engineMu sync.Mutex // held while the engine is created
+	engine   *quickjs.Engine
 
 	modules modules
 
-	mu     sync.Mutex
-	idle   []waiting // the one that was used last at the end
-	kept   int       // bytes of those
-	closed bool
-	calls  sync.WaitGroup
-	swept  chan struct{} // closed when nobody looks after instances that wait; nil at first
-	stop   chan struct{}
+	mu        sync.Mutex
+	idle      []idleInstance // most recently used last
+	idleBytes int            // memory of the idle instances
+	closed    bool
+	calls     sync.WaitGroup
+	swept     chan struct{} // closed when the sweeper exits; nil if none runs
+	stop      chan struct{}
 }
 
-type waiting struct {
-	key      string
-	instance *quickjs.Instance
-	since    time.Duration
+type idleInstance struct {
+	key       string
+	instance  *quickjs.Instance
+	idleSince time.Duration
 }
 
-// NewPool makes a pool. The first call makes the engine.
+// NewPool returns a pool. The first call creates the engine.
 func NewPool(clock env.Clock, limits quickjs.Limits) *Pool {
 	return &Pool{clock: clock, limits: limits, stop: make(chan struct{})}
 }
 
-// Close waits for calls that run, and frees everything.
+// Close waits for running calls and frees all instances.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	if p.closed {
@@ -67,7 +67,7 @@ func (p *Pool) Close() {
 		w.instance.Close()
 	}
 	if p.engine != nil {
-		_ = p.engine.Close() // it only frees
+		_ = p.engine.Close() // it only frees memory
 	}
 	p.modules.close()
 }
@@ -81,7 +81,7 @@ func (p *Pool) Run(ctx context.Context, f *Function, event []byte, host quickjs.
 		defer p.calls.Done()
 		return p.modules.run(ctx, p, f, event, host)
 	}
-	i, err := p.take(f.Key)
+	i, err := p.acquire(f.Key)
 	if err != nil {
 		return quickjs.Result{}, err
 	}
@@ -91,7 +91,7 @@ func (p *Pool) Run(ctx context.Context, f *Function, event []byte, host quickjs.
 			return quickjs.Result{}, err
 		}
 	}
-	defer p.give(f.Key, i)
+	defer p.release(f.Key, i)
 	if len(event) == 0 {
 		return quickjs.Result{}, nil
 	}
@@ -113,21 +113,21 @@ func (p *Pool) load(ctx context.Context, f *Function, host quickjs.Host) (*quick
 	return engine.Load(ctx, host, f.Name, source, p.limits)
 }
 
-// prepare makes the engine, unless it is there.
+// prepare creates the engine on first use.
 func (p *Pool) prepare(ctx context.Context) (*quickjs.Engine, error) {
-	p.making.Lock()
-	defer p.making.Unlock()
+	p.engineMu.Lock()
+	defer p.engineMu.Unlock()
 	if p.engine != nil {
 		return p.engine, nil
 	}
-	made, err := quickjs.New(ctx, p.clock, p.folder)
+	engine, err := quickjs.New(ctx, p.clock, p.folder)
 	if err == nil {
-		p.engine = made
+		p.engine = engine
 	}
-	return made, err
+	return engine, err
 }
 
-// begin counts a call.
+// begin registers a call, so that Close waits for it.
 func (p *Pool) begin() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,8 +138,8 @@ func (p *Pool) begin() error {
 	return nil
 }
 
-// take counts a call, and gives it an instance that waits, or nil.
-func (p *Pool) take(key string) (*quickjs.Instance, error) {
+// acquire registers a call and returns an idle instance, or nil.
+func (p *Pool) acquire(key string) (*quickjs.Instance, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -148,23 +148,23 @@ func (p *Pool) take(key string) (*quickjs.Instance, error) {
 	p.calls.Add(1)
 	for n := len(p.idle) - 1; n >= 0; n-- {
 		if w := p.idle[n]; w.key == key {
-			p.idle, p.kept = slices.Delete(p.idle, n, n+1), p.kept-w.instance.Bytes()
+			p.idle, p.idleBytes = slices.Delete(p.idle, n, n+1), p.idleBytes-w.instance.Bytes()
 			return w.instance, nil
 		}
 	}
 	return nil, nil
 }
 
-// give lets an instance wait for the next call, or frees it.
-func (p *Pool) give(key string, i *quickjs.Instance) {
-	if i.Broken() || i.Bytes() > keptBytes {
+// release keeps an instance for the next call, or frees it if it is broken or too large.
+func (p *Pool) release(key string, i *quickjs.Instance) {
+	if i.Broken() || i.Bytes() > maxIdleInstanceBytes {
 		i.Close()
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.idle, p.kept = append(p.idle, waiting{key, i, p.clock.Monotonic()}), p.kept+i.Bytes()
-	for p.kept > keptTotal {
+	p.idle, p.idleBytes = append(p.idle, idleInstance{key, i, p.clock.Monotonic()}), p.idleBytes+i.Bytes()
+	for p.idleBytes > maxIdleBytes {
 		p.drop(1)
 	}
 	if p.swept == nil && !p.closed {
@@ -173,19 +173,19 @@ func (p *Pool) give(key string, i *quickjs.Instance) {
 	}
 }
 
-// drop frees the instances that have waited longest. It needs the lock.
+// drop frees the n oldest idle instances. The caller holds p.mu.
 func (p *Pool) drop(n int) {
 	for _, w := range p.idle[:n] {
-		p.kept -= w.instance.Bytes()
+		p.idleBytes -= w.instance.Bytes()
 		w.instance.Close()
 	}
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// sweep frees instances that have waited for long, until there are none.
+// sweep frees expired idle instances, and exits when none is left.
 func (p *Pool) sweep(done chan struct{}) {
 	defer close(done)
-	t := p.clock.Timer(keptFor)
+	t := p.clock.Timer(instanceIdleTimeout)
 	defer t.Stop()
 	for {
 		select {
@@ -195,7 +195,7 @@ func (p *Pool) sweep(done chan struct{}) {
 		}
 		p.mu.Lock()
 		n, now := 0, p.clock.Monotonic()
-		for n < len(p.idle) && now-p.idle[n].since >= keptFor {
+		for n < len(p.idle) && now-p.idle[n].idleSince >= instanceIdleTimeout {
 			n++
 		}
 		p.drop(n)
@@ -204,14 +204,14 @@ func (p *Pool) sweep(done chan struct{}) {
 			p.mu.Unlock()
 			return
 		}
-		next := p.idle[0].since + keptFor - now
+		next := p.idle[0].idleSince + instanceIdleTimeout - now
 		p.mu.Unlock()
 		t.Reset(next)
 	}
 }
 
-// Waiting counts the instances that wait for a call.
-func (p *Pool) Waiting() int {
+// IdleInstances returns the number of idle instances.
+func (p *Pool) IdleInstances() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.idle)

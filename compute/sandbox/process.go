@@ -16,66 +16,66 @@ import (
 )
 
 const (
-	// patience is how long a function may be silent: one that computes is heard every aliveEvery of package quickjs, unless it is in a
-	// long operation of the engine.
-	patience = 2 * time.Second
-	// suspicion is the silence after which the time that the process gets from the processors counts instead of that of the clock. On a busy
-	// machine it may get little.
-	suspicion = patience / 4
-	// forgotten is the silence after which a process is given up that gets no time at all.
-	forgotten = 2 * time.Minute
-	// idleFor is how long a process waits for the next call.
-	idleFor = time.Minute
+	// stuckAfter is how long a function may be silent. A running function sends regular
+	// keepalives, except during a long operation of the engine.
+	stuckAfter = 2 * time.Second
+	// probeAfter is the silence after which the watchdog counts the process's CPU time
+	// instead of wall time, because a busy machine may give it little.
+	probeAfter = stuckAfter / 4
+	// starvedAfter is the silence after which a process that gets no CPU time is killed.
+	starvedAfter = 2 * time.Minute
+	// processIdleTimeout is how long a process waits for the next call.
+	processIdleTimeout = time.Minute
 )
 
 // Process runs functions in a child process. It starts with the first call.
 type Process struct {
-	command []string // that calls Serve
+	command []string // a command that calls Serve
 	clock   env.Clock
 	log     *slog.Logger
-	places  places
+	slots   callSlots
 
 	mu     sync.Mutex
-	runs   *running // nil when there is none
-	next   *running // takes its place when it is ready; nil for none
-	all    map[*running]struct{}
+	active *subprocess // nil if no process runs
+	next   *subprocess // replaces active once it is warm; may be nil
+	all    map[*subprocess]struct{}
 	closed bool
 	work   sync.WaitGroup
 }
 
-// running is a child process.
-type running struct {
+// subprocess is the parent's handle on one child process.
+type subprocess struct {
 	wire  wire
-	in    io.Closer
+	stdin io.Closer
 	pid   int
 	kill  func() error
-	lanes chan *lane    // that are free
+	lanes chan *lane    // the free lanes (dedicated pipes for one call; see lanes.go)
 	ready chan struct{} // closed when it takes calls
 	ended chan struct{}
 
-	mu    sync.Mutex
-	last  uint32 // number of a call
-	calls map[uint32]inbox
-	used  time.Duration // when the last call ended
-	left  bool          // it gets no further calls, and ends with the last one
-	code  []Function    // that it has loaded, for the next process
-	bytes int           // of their code
-	warm  chan struct{} // closed when it has loaded what the one before it had
+	mu       sync.Mutex
+	last     uint32 // the last call number
+	calls    map[uint32]pendingCall
+	lastUsed time.Duration // when the last call ended
+	draining bool          // it gets no new calls and exits after the last one
+	code     []Function    // loaded functions, to warm up the successor
+	bytes    int           // size of their code
+	warm     chan struct{} // closed when it has loaded the functions of its predecessor
 }
 
-// inbox has what the child says of a call.
-type inbox struct {
-	number uint32
-	frames chan frame
-	gone   chan struct{} // closed when nobody reads any more
+// pendingCall receives the child's frames for one call.
+type pendingCall struct {
+	number    uint32
+	frames    chan frame
+	abandoned chan struct{} // closed when the caller stops reading
 }
 
-// NewProcess makes one. The command runs Serve with its standard input and output.
+// NewProcess returns a Process. The command must run Serve on its standard input and output.
 func NewProcess(command []string, clock env.Clock, log *slog.Logger) *Process {
-	return &Process{command: command, clock: clock, log: log, all: map[*running]struct{}{}}
+	return &Process{command: command, clock: clock, log: log, all: map[*subprocess]struct{}{}}
 }
 
-// Close ends the process. Calls that run fail.
+// Close kills the process. Running calls fail.
 func (p *Process) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -86,74 +86,74 @@ func (p *Process) Close() {
 	p.work.Wait()
 }
 
-// begin numbers a call for the process that runs, or for one that it starts.
-func (p *Process) begin() (r *running, in inbox, err error) {
+// begin registers a call with the active process, and starts one if needed.
+func (p *Process) begin() (r *subprocess, pending pendingCall, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		return nil, in, ErrClosed
+		return nil, pending, ErrClosed
 	}
-	p.change()
-	if r = p.runs; r == nil {
+	p.switchOver()
+	if r = p.active; r == nil {
 		if r, err = p.start(); err != nil {
-			return nil, in, err
+			return nil, pending, err
 		}
-		p.runs = r
+		p.active = r
 	}
 	return r, r.begin(), nil
 }
 
-// begin numbers a call.
-func (r *running) begin() inbox {
+// begin registers a call under the next number.
+func (r *subprocess) begin() pendingCall {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last++
-	in := inbox{r.last, make(chan frame, 1), make(chan struct{})}
-	r.calls[in.number] = in
-	return in
+	pending := pendingCall{r.last, make(chan frame, 1), make(chan struct{})}
+	r.calls[pending.number] = pending
+	return pending
 }
 
-func (r *running) end(in inbox, now time.Duration) {
-	close(in.gone)
+func (r *subprocess) end(pending pendingCall, now time.Duration) {
+	close(pending.abandoned)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.calls, in.number)
-	r.used = now
-	r.endLeft()
+	delete(r.calls, pending.number)
+	r.lastUsed = now
+	r.stopIfDrained()
 }
 
-// start starts a process. It needs the lock.
-func (p *Process) start() (*running, error) {
+// start starts a child process. The caller holds p.mu.
+func (p *Process) start() (*subprocess, error) {
 	c := exec.Command(p.command[0], p.command[1:]...)
-	c.Env = []string{} // nothing of the location's, which may have secrets
-	said := &complaint{}
-	c.Stderr = said
-	in, err := c.StdinPipe()
+	c.Env = []string{} // the location's environment may hold secrets
+	output := &stderrHead{}
+	c.Stderr = output
+	stdin, err := c.StdinPipe()
 	if err != nil {
 		return nil, errors.Join(ErrStart, err)
 	}
 	out, err := c.StdoutPipe()
 	var lanes chan *lane
-	var ours []io.Closer
+	var parentEnds []io.Closer
 	if err == nil {
-		lanes, ours, err = openLanes(c)
+		lanes, parentEnds, err = openLanes(c)
 	}
 	if err == nil {
 		err = c.Start()
 	}
 	closeAll(c.ExtraFiles)
 	if err != nil {
-		closeAll(ours)
-		return nil, errors.Join(ErrStart, err, in.Close())
+		closeAll(parentEnds)
+		return nil, errors.Join(ErrStart, err, stdin.Close())
 	}
-	r := &running{lanes: lanes, wire: wire{to: in}, in: in, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), ended: make(chan struct{}), calls: map[uint32]inbox{}, used: p.clock.Monotonic()}
+	r := &subprocess{lanes: lanes, wire: wire{to: stdin}, stdin: stdin, pid: c.Process.Pid, kill: c.Process.Kill, ready: make(chan struct{}), warm: make(chan struct{}), ended: make(chan struct{}), calls: map[uint32]pendingCall{}, lastUsed: p.clock.Monotonic()}
 	p.work.Go(func() {
-		defer closeAll(ours)
+		defer closeAll(parentEnds)
 		r.listen(out)
-		_ = c.Process.Kill() // after a frame that nobody understands it may still run
-		_ = c.Wait()         // it says that it was killed
-		if len(said.text) > 0 {
-			p.log.Warn("the process of the functions has failed", "output", string(said.text))
+		_ = c.Process.Kill() // it may still run after a malformed frame
+		_ = c.Wait()         // the error only says that it was killed
+		if len(output.text) > 0 {
+			p.log.Warn("the process of the functions has failed", "output", string(output.text))
 		}
 		p.mu.Lock()
 		p.forget(r)
@@ -166,19 +166,19 @@ func (p *Process) start() (*running, error) {
 	return r, nil
 }
 
-// complaint is the beginning of what a process writes to its standard error.
-type complaint struct{ text []byte }
+// stderrHead captures the beginning of a process's standard error.
+type stderrHead struct{ text []byte }
 
-const complaintMost = 8 << 10
+const maxStderrBytes = 8 << 10
 
 // Write implements io.Writer.
-func (c *complaint) Write(b []byte) (int, error) {
-	c.text = append(c.text, b[:min(len(b), complaintMost-len(c.text))]...)
+func (c *stderrHead) Write(b []byte) (int, error) {
+	c.text = append(c.text, b[:min(len(b), maxStderrBytes-len(c.text))]...)
 	return len(b), nil
 }
 
-// listen passes on what the child says until it ends.
-func (r *running) listen(out io.Reader) {
+// listen routes the child's frames to their calls until the child exits.
+func (r *subprocess) listen(out io.Reader) {
 	buffered := bufio.NewReader(out)
 	for began := false; ; {
 		f, err := receive(buffered)
@@ -194,21 +194,21 @@ func (r *running) listen(out io.Reader) {
 			continue
 		}
 		r.mu.Lock()
-		to, open := r.calls[f.call]
+		pending, open := r.calls[f.call]
 		r.mu.Unlock()
 		if !open {
 			continue
 		}
 		select {
-		case to.frames <- f:
-		case <-to.gone:
+		case pending.frames <- f:
+		case <-pending.abandoned:
 		}
 	}
 }
 
-// retire ends the process when nobody has called it for a while.
-func (p *Process) retire(r *running) {
-	t := p.clock.Timer(idleFor)
+// retire stops the process once it has been idle for processIdleTimeout.
+func (p *Process) retire(r *subprocess) {
+	t := p.clock.Timer(processIdleTimeout)
 	defer t.Stop()
 	for {
 		select {
@@ -218,57 +218,57 @@ func (p *Process) retire(r *running) {
 		}
 		p.mu.Lock()
 		r.mu.Lock()
-		left := r.used + idleFor - p.clock.Monotonic()
-		over := len(r.calls) == 0 && left <= 0
-		if over {
+		remaining := r.lastUsed + processIdleTimeout - p.clock.Monotonic()
+		idle := len(r.calls) == 0 && remaining <= 0
+		if idle {
 			p.forget(r)
 		}
 		r.mu.Unlock()
 		p.mu.Unlock()
-		if over {
-			_ = r.in.Close() // which ends it
+		if idle {
+			_ = r.stdin.Close() // the child exits at EOF
 			<-r.ended
 			return
 		}
-		t.Reset(max(left, time.Second))
+		t.Reset(max(remaining, time.Second))
 	}
 }
 
 // Run calls a function. Without an event it only loads it.
 func (p *Process) Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	if f.Module {
-		return p.ask(ctx, kindModule, f, event, host)
+		return p.invoke(ctx, kindModule, f, event, host)
 	}
-	return p.ask(ctx, kindCall, f, event, host)
+	return p.invoke(ctx, kindCall, f, event, host)
 }
 
-// Compile makes JavaScript of a module in TypeScript.
+// Compile translates a TypeScript module to JavaScript.
 func (p *Process) Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error) {
-	r, err := p.ask(ctx, kindCompile, &Function{Name: name, Owner: owner}, []byte(source), nil)
+	r, err := p.invoke(ctx, kindCompile, &Function{Name: name, Owner: owner}, []byte(source), nil)
 	if err != nil {
 		return typescript.Compiled{}, err
 	}
 	return compiled(r.Value)
 }
 
-// ask sends the first frame of a call, and does what the child says until the call ends.
-func (p *Process) ask(ctx context.Context, what kind, f *Function, content []byte, host quickjs.Host) (quickjs.Result, error) {
-	if !f.Inner {
-		if err := p.places.take(ctx, f.Owner); err != nil {
+// invoke acquires a slot and runs a call in the active process.
+func (p *Process) invoke(ctx context.Context, frameKind kind, f *Function, content []byte, host quickjs.Host) (quickjs.Result, error) {
+	if !f.Nested {
+		if err := p.slots.acquire(ctx, f.Owner); err != nil {
 			return quickjs.Result{}, err
 		}
-		defer p.places.give(f.Owner)
+		defer p.slots.release(f.Owner)
 	}
-	r, in, err := p.begin()
+	r, pending, err := p.begin()
 	if err != nil {
 		return quickjs.Result{}, err
 	}
-	return p.askIn(ctx, r, in, what, f, content, host)
+	return p.invokeIn(ctx, r, pending, frameKind, f, content, host)
 }
 
-// askIn is a call in a process that has numbered it.
-func (p *Process) askIn(ctx context.Context, r *running, in inbox, what kind, f *Function, content []byte, host quickjs.Host) (quickjs.Result, error) {
-	defer func() { r.end(in, p.clock.Monotonic()) }()
+// invokeIn sends the first frame of a registered call, and answers the child until the call ends.
+func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCall, frameKind kind, f *Function, content []byte, host quickjs.Host) (quickjs.Result, error) {
+	defer func() { r.end(pending, p.clock.Monotonic()) }()
 	select {
 	case <-r.ready:
 	case <-r.ended:
@@ -276,82 +276,83 @@ func (p *Process) askIn(ctx context.Context, r *running, in inbox, what kind, f 
 	case <-ctx.Done():
 		return quickjs.Result{}, ctx.Err()
 	}
-	if what == kindCall {
+	if frameKind == kindCall {
 		select {
 		case l := <-r.lanes:
-			if err := l.wire.send(in.number, what, content, f.Key, f.Name, f.Export); err != nil {
+			if err := l.wire.send(pending.number, frameKind, content, f.Key, f.Name, f.Export); err != nil {
 				return quickjs.Result{}, r.lost()
 			}
-			return p.speak(ctx, r, l, in.number, f, host)
+			return p.runOnLane(ctx, r, l, pending.number, f, host)
 		default:
 		}
 	}
-	if err := r.wire.send(in.number, what, content, f.Key, f.Name, f.Export); err != nil {
+	if err := r.wire.send(pending.number, frameKind, content, f.Key, f.Name, f.Export); err != nil {
 		return quickjs.Result{}, r.lost()
 	}
-	heard := silence{clock: p.clock, process: r.pid}
-	silent := p.clock.Timer(suspicion)
+	watch := watchdog{clock: p.clock, process: r.pid}
+	silent := p.clock.Timer(probeAfter)
 	defer silent.Stop()
-	for gone := ctx.Done(); ; {
+	for canceled := ctx.Done(); ; {
 		select {
-		case said := <-in.frames:
-			if said.kind == kindDone {
-				return readDone(said.content)
+		case output := <-pending.frames:
+			if output.kind == kindDone {
+				return decodeDone(output.content)
 			}
-			if said.kind == kindAsk {
-				if err := r.answer(&r.wire, in.number, said.content, f, host); err != nil {
+			if output.kind == kindAsk {
+				if err := r.answer(&r.wire, pending.number, output.content, f, host); err != nil {
 					return quickjs.Result{}, err
 				}
 			}
-			heard.began = false
-			silent.Reset(suspicion)
-		case <-gone:
-			gone = nil
-			_ = r.wire.send(in.number, kindCancel, nil) // a process that has ended says so
+			watch.began = false
+			silent.Reset(probeAfter)
+		case <-canceled:
+			canceled = nil
+			_ = r.wire.send(pending.number, kindCancel, nil) // a dead process is noticed through r.ended
 		case <-silent.C():
-			if err := p.doubt(r, f, &heard); err != nil {
+			if err := p.checkSilence(r, f, &watch); err != nil {
 				return quickjs.Result{}, err
 			}
-			silent.Reset(suspicion)
+			silent.Reset(probeAfter)
 		case <-r.ended:
 			return quickjs.Result{}, r.lost()
 		}
 	}
 }
 
-// doubt looks at a process in which a function is silent, and kills it when that lasts. Then there is an error.
-func (p *Process) doubt(r *running, f *Function, heard *silence) error {
-	stuck, starved := heard.judge()
+// checkSilence examines a process whose function is silent. If the silence lasts, it kills
+// the process and returns an error.
+func (p *Process) checkSilence(r *subprocess, f *Function, watch *watchdog) error {
+	stuck, starved := watch.check()
 	switch {
 	case !stuck:
-		if heard.worked >= suspicion {
-			p.succeed(r)
+		if watch.worked >= probeAfter {
+			p.startSuccessor(r)
 		}
 		return nil
 	case starved:
-		p.log.Warn("the process of the functions is killed: it gets no time from the processors", "silent", forgotten)
-		p.end(r)
+		p.log.Warn("the process of the functions is killed: it gets no time from the processors", "silent", starvedAfter)
+		p.kill(r)
 		return r.lost()
 	}
 	p.log.Warn("the process of the functions is killed: a function does not stop", "function", f.Name)
-	p.end(r)
-	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: an operation of it took longer than " + patience.String()}
+	p.kill(r)
+	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: an operation of it took longer than " + stuckAfter.String()}
 }
 
-// answer does what a function asks for.
-func (r *running) answer(to *wire, number uint32, question []byte, f *Function, host quickjs.Host) error {
-	what, arguments, err := cut(question)
+// answer serves one host call of a function.
+func (r *subprocess) answer(to *wire, number uint32, question []byte, f *Function, host quickjs.Host) error {
+	method, arguments, err := cutText(question)
 	var out []byte
 	switch {
 	case err != nil:
-	case what == askSource:
+	case method == askSource:
 		var source string
 		if source, err = f.Source(); err == nil {
 			r.loaded(f, source)
 			out = []byte(source)
 		}
 	default:
-		out = host.Ask(what, arguments)
+		out = host.Ask(method, arguments)
 	}
 	if err != nil {
 		_ = to.send(number, kindCancel, nil)
@@ -363,24 +364,24 @@ func (r *running) answer(to *wire, number uint32, question []byte, f *Function, 
 	return nil
 }
 
-// lost is the error of a call whose process has ended, or is about to.
-func (r *running) lost() error {
+// lost waits for the process to exit and returns ErrLost.
+func (r *subprocess) lost() error {
 	<-r.ended
 	return ErrLost
 }
 
-// silence is a time in which nothing is heard of a function, from suspicion on.
-type silence struct {
+// watchdog measures the silence of a function, starting at probeAfter.
+type watchdog struct {
 	clock   env.Clock
 	process int
 	began   bool
 	at      time.Duration
-	used    time.Duration // by the process until then
-	worked  time.Duration // by the process since then
+	used    time.Duration // CPU time of the process at the start
+	worked  time.Duration // CPU time since then
 }
 
-// judge says whether the silence is too long: the function is stuck in an operation, or its process is starved.
-func (s *silence) judge() (stuck, starved bool) {
+// check reports whether the silence is too long, and whether the cause is a starved process.
+func (s *watchdog) check() (stuck, starved bool) {
 	now := s.clock.Monotonic()
 	used, known := env.ProcessorTimeOf(s.process)
 	if !s.began {
@@ -388,9 +389,9 @@ func (s *silence) judge() (stuck, starved bool) {
 		return false, false
 	}
 	s.worked = now - s.at
-	if starved = s.worked >= forgotten; known {
+	if starved = s.worked >= starvedAfter; known {
 		s.worked = min(s.worked, used-s.used)
 	}
-	stuck = s.worked >= patience-suspicion
+	stuck = s.worked >= stuckAfter-probeAfter
 	return stuck || starved, starved && !stuck
 }

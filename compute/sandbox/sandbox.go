@@ -1,18 +1,19 @@
-// Package sandbox runs functions: package quickjs with instances that are kept between calls, and package wasi, in this process (Pool) or in
-// a process of its own (Process), which can be killed.
+// Package sandbox runs functions with the engines of packages quickjs and wasi. A Pool runs
+// them in this process and reuses instances. A Process runs them in a child process, which
+// can be killed.
 //
 // # Guarantees
 //
 //   - Only calls of functions with the same key share an instance, one after another.
-//   - A Process answers within its limits whatever a function does: one that does not stop when it is told to is killed with the process.
-//     Other functions that ran in it get ErrLost: they have answered nothing, and can be called again in a new one.
-//   - Owners of functions get places in a Process in turn, so none keeps others from running.
+//   - A Process answers within its limits whatever a function does: a function that ignores a stop is killed with the process.
+//     Other functions that ran in it get ErrLost: they have returned no result, and can be called again in a new process.
+//   - Owners of functions get call slots in a Process in turn, so none keeps others from running.
 //   - A function that nobody has called for 30 seconds has no instance. A Process that nobody has called for a minute has ended.
 //
 // # Frames
 //
-// Process and its child talk in frames. Most calls have a pair of pipes for themselves, a lane; the others share the standard input and output, by which
-// callers who are gone are told as well.
+// A Process and its child exchange frames. Most calls have their own pair of pipes, a lane.
+// The others share the standard input and output, which also carry cancellations.
 //
 //	| length of the rest | call    | kind   | content |
 //	| 4 bytes            | 4 bytes | 1 byte |         |
@@ -25,13 +26,13 @@ import "errors"
 
 // Function is code that can be called.
 type Function struct {
-	Key    string                 // names the code and its owner
-	Name   string                 // of the module, in errors
-	Owner  string                 // shares the process with others
-	Export string                 // what is called, with a JSON array of arguments; empty for the default export with an event and the database
-	Module bool                   // the code is a module in WebAssembly, and no JavaScript
-	Inner  bool                   // another function waits for the call, so that it does not wait for a place
-	Source func() (string, error) // is called when there is no instance
+	Key    string                 // identifies the code and its owner
+	Name   string                 // the module name in errors
+	Owner  string                 // call slots are shared fairly among owners
+	Export string                 // the export to call with a JSON array of arguments; empty for the default export
+	Module bool                   // the code is WebAssembly instead of JavaScript
+	Nested bool                   // a nested call, which needs no slot of its own
+	Source func() (string, error) // called if no instance exists
 }
 
 // Errors besides those of package quickjs.

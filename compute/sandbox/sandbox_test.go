@@ -33,7 +33,7 @@ func process(t *testing.T) *sandbox.Process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := sandbox.NewProcess([]string{program, runner}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := sandbox.NewProcess([]string{program, runner, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	t.Cleanup(p.Close)
 	return p
 }
@@ -42,7 +42,7 @@ func process(t *testing.T) *sandbox.Process {
 func both(t *testing.T, test func(t *testing.T, r runs)) {
 	t.Run("pool", func(t *testing.T) {
 		t.Parallel()
-		p := sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
+		p := sandbox.NewCachedPool(quickjs.DefaultLimits())
 		t.Cleanup(p.Close)
 		test(t, p)
 	})
@@ -92,7 +92,7 @@ func TestModules(t *testing.T) {
 // TestModuleForTwoCalls has a call that waits for the compiler beside the one that has begun it: it reports that it waits, so the pool does not kill it.
 func TestModuleForTwoCalls(t *testing.T) {
 	t.Parallel()
-	p := sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
+	p := sandbox.NewCachedPool(quickjs.DefaultLimits())
 	t.Cleanup(p.Close)
 	begun, heard := make(chan struct{}), make(chan struct{})
 	echo := &sandbox.Function{Key: "echo", Name: "echo", Module: true, Source: func() (string, error) {
@@ -260,19 +260,19 @@ func (holding) Alive() {}
 func TestIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := sandbox.NewPool(env.RealClock(), quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, Asks: 1})
+		p := sandbox.NewCachedPool(quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})
 		defer p.Close()
 		for _, key := range []string{"a", "b"} {
 			if _, err := p.Run(t.Context(), code(key, `export default () => 1`), []byte(`{}`), host{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if n := p.Waiting(); n != 2 {
+		if n := p.IdleInstances(); n != 2 {
 			t.Errorf("%d instances wait, want 2", n)
 		}
 		time.Sleep(31 * time.Second)
 		synctest.Wait()
-		if n := p.Waiting(); n != 0 {
+		if n := p.IdleInstances(); n != 0 {
 			t.Errorf("%d instances wait, want none", n)
 		}
 	})
@@ -283,7 +283,7 @@ func BenchmarkProcess(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	p := sandbox.NewProcess([]string{program, runner}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := sandbox.NewProcess([]string{program, runner, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	defer p.Close()
 	f := code("f", `export default event => ({sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0), id: event.id})`)
 	event := []byte(`{"id":"o-1872","items":[{"sku":"a-1","count":2,"price":10},{"sku":"b-2","count":1,"price":3},{"sku":"c-3","count":3,"price":10}],"paid":true,"created":"2026-01-31T12:00:00Z"}`)

@@ -24,7 +24,7 @@ func TestSilence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewProcess([]string{program, "run-functions"}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := NewProcess([]string{program, "run-functions", EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	t.Cleanup(p.Close)
 	f := Function{Name: "f", Source: func() (string, error) { return "export default () => 1", nil }}
 	if _, err := p.Run(t.Context(), &f, []byte("{}"), nil); err != nil {
@@ -34,21 +34,21 @@ func TestSilence(t *testing.T) {
 		return // then the clock counts
 	}
 	clock := &jumping{}
-	s := silence{clock: clock, process: p.runs.pid}
+	s := watchdog{clock: clock, process: p.active.pid}
 	for _, step := range []struct {
 		now            time.Duration
 		stuck, starved bool
-	}{{suspicion, false, false}, {suspicion + 10*time.Second, false, false}, {suspicion + forgotten, true, true}} {
+	}{{probeAfter, false, false}, {probeAfter + 10*time.Second, false, false}, {probeAfter + starvedAfter, true, true}} {
 		clock.now = step.now
-		if stuck, starved := s.judge(); stuck != step.stuck || starved != step.starved {
+		if stuck, starved := s.check(); stuck != step.stuck || starved != step.starved {
 			t.Errorf("after %s: stuck %v, starved %v", step.now, stuck, starved)
 		}
 	}
-	s = silence{clock: clock, process: os.Getpid()}
-	s.judge()
+	s = watchdog{clock: clock, process: os.Getpid()}
+	s.check()
 	s.used = -time.Hour // as if this process had worked since
-	clock.now += patience
-	if stuck, starved := s.judge(); !stuck || starved {
+	clock.now += stuckAfter
+	if stuck, starved := s.check(); !stuck || starved {
 		t.Errorf("a function that keeps its process busy: stuck %v, starved %v", stuck, starved)
 	}
 }

@@ -6,42 +6,45 @@ import (
 	"slices"
 )
 
-// A function that does not stop is killed with its process. Before that, another process is prepared, and loads the functions that the old one has:
-// calls then go on there, so that they neither wait for a new process nor are lost with the old one.
+// A function that does not stop is killed with its process. Before that, a successor process
+// starts and loads the same functions. New calls move there, so they neither wait for a cold
+// start nor die with the old process.
 
-// rememberedBytes bounds the code that a process remembers for the next one. Functions beyond it are loaded when they are called.
-const rememberedBytes = 8 << 20
+// maxWarmupBytes bounds the code kept for the successor. Other functions are loaded on their
+// first call.
+const maxWarmupBytes = 8 << 20
 
-// loaded remembers the code of a function. Modules in WebAssembly take long to compile, and are not remembered.
-func (r *running) loaded(f *Function, source string) {
+// loaded keeps a function's code for the successor. It skips WebAssembly modules, which take
+// long to compile.
+func (r *subprocess) loaded(f *Function, source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if f.Module || r.bytes+len(source) > rememberedBytes || slices.ContainsFunc(r.code, func(known Function) bool { return known.Key == f.Key }) {
+	if f.Module || r.bytes+len(source) > maxWarmupBytes || slices.ContainsFunc(r.code, func(known Function) bool { return known.Key == f.Key }) {
 		return
 	}
 	r.bytes += len(source)
 	r.code = append(r.code, Function{Key: f.Key, Name: f.Name, Owner: f.Owner, Source: func() (string, error) { return source, nil }})
 }
 
-// warmUp loads the functions of one process in the next one.
-func (p *Process) warmUp(old, next *running) {
+// warmUp loads the functions of a process into its successor.
+func (p *Process) warmUp(old, next *subprocess) {
 	defer close(next.warm)
 	old.mu.Lock()
 	all := slices.Clone(old.code)
 	old.mu.Unlock()
 	for i := range all {
-		_, err := p.askIn(context.Background(), next, next.begin(), kindCall, &all[i], nil, nil)
+		_, err := p.invokeIn(context.Background(), next, next.begin(), kindCall, &all[i], nil, nil)
 		if errors.Is(err, ErrLost) || errors.Is(err, ErrStart) {
 			return
 		}
 	}
 }
 
-// succeed prepares the process that follows another one.
-func (p *Process) succeed(r *running) {
+// startSuccessor starts and warms up the process that replaces r.
+func (p *Process) startSuccessor(r *subprocess) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.runs != r || p.next != nil || p.closed {
+	if p.active != r || p.next != nil || p.closed {
 		return
 	}
 	next, err := p.start()
@@ -53,21 +56,21 @@ func (p *Process) succeed(r *running) {
 	p.work.Go(func() { p.warmUp(r, next) })
 }
 
-// change passes on to the next process when it is warm, or when there is no other one. It needs the lock.
-func (p *Process) change() {
-	if p.next == nil || p.runs != nil && !p.next.isWarm() {
+// switchOver activates the successor if it is warm or no process is active. The caller holds p.mu.
+func (p *Process) switchOver() {
+	if p.next == nil || p.active != nil && !p.next.isWarm() {
 		return
 	}
-	if old := p.runs; old != nil {
+	if old := p.active; old != nil {
 		old.mu.Lock()
-		old.left = true
-		old.endLeft()
+		old.draining = true
+		old.stopIfDrained()
 		old.mu.Unlock()
 	}
-	p.runs, p.next = p.next, nil
+	p.active, p.next = p.next, nil
 }
 
-func (r *running) isWarm() bool {
+func (r *subprocess) isWarm() bool {
 	select {
 	case <-r.warm:
 		return true
@@ -76,25 +79,25 @@ func (r *running) isWarm() bool {
 	}
 }
 
-// endLeft ends a process that was left, unless there are calls in it. It needs the lock.
-func (r *running) endLeft() {
-	if r.left && len(r.calls) == 0 {
-		_ = r.in.Close() // which ends it
+// stopIfDrained stops a draining process that has no calls. The caller holds r.mu.
+func (r *subprocess) stopIfDrained() {
+	if r.draining && len(r.calls) == 0 {
+		_ = r.stdin.Close() // the child exits at EOF
 	}
 }
 
-// forget sees to it that a process gets no further calls. It needs the lock.
-func (p *Process) forget(r *running) {
-	if p.runs == r {
-		p.runs = nil
+// forget keeps new calls away from a process. The caller holds p.mu.
+func (p *Process) forget(r *subprocess) {
+	if p.active == r {
+		p.active = nil
 	}
 	if p.next == r {
 		p.next = nil
 	}
 }
 
-// end kills a process.
-func (p *Process) end(r *running) {
+// kill kills a process.
+func (p *Process) kill(r *subprocess) {
 	p.mu.Lock()
 	p.forget(r)
 	p.mu.Unlock()

@@ -25,7 +25,7 @@ func TestSuccession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewProcess([]string{program, "run-functions"}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := NewProcess([]string{program, "run-functions", EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	t.Cleanup(p.Close)
 	f := Function{Key: "f", Name: "f", Source: func() (string, error) { return "export default (event, db) => db.get('a', 'b')", nil }}
 	held := answering{make(chan struct{}), make(chan struct{})}
@@ -38,9 +38,9 @@ func TestSuccession(t *testing.T) {
 		result <- string(r.Value)
 	}()
 	<-held.asked
-	old := p.runs
-	p.succeed(old)
-	p.succeed(old) // which does nothing
+	old := p.active
+	p.startSuccessor(old)
+	p.startSuccessor(old) // which does nothing
 	next := p.next
 	<-next.warm
 	done := make(chan struct{})
@@ -49,7 +49,7 @@ func TestSuccession(t *testing.T) {
 		t.Error("the next process has not loaded the function")
 		return "", nil
 	}
-	if r, err := p.Run(t.Context(), &f, []byte("{}"), answering{make(chan struct{}), done}); err != nil || string(r.Value) != "7" || p.runs != next || next == old {
+	if r, err := p.Run(t.Context(), &f, []byte("{}"), answering{make(chan struct{}), done}); err != nil || string(r.Value) != "7" || p.active != next || next == old {
 		t.Errorf("in the next process: %s, %v", r.Value, err)
 	}
 	close(held.answer)

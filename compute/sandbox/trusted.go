@@ -7,16 +7,16 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// Trusting runs the JavaScript of some owners in a Pool, which saves the way to the Process and back. Everything else runs there: the compiler, and
-// modules in WebAssembly.
-type Trusting struct {
+// HybridRunner runs the JavaScript of trusted owners in a Pool, which saves the round trip to the Process. The compiler,
+// WebAssembly modules and all other owners use the Process.
+type HybridRunner struct {
 	*Process
 	Pool   *Pool
 	Owners []string
 }
 
 // Run calls a function. Without an event it only loads it.
-func (t Trusting) Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
+func (t HybridRunner) Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	if !f.Module && slices.Contains(t.Owners, f.Owner) {
 		return t.Pool.Run(ctx, f, event, host)
 	}

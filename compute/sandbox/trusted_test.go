@@ -5,19 +5,18 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 func TestOnlyTrustedOwnersRunInThisProcess(t *testing.T) {
 	t.Parallel()
-	pool := sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits())
+	pool := sandbox.NewCachedPool(quickjs.DefaultLimits())
 	t.Cleanup(pool.Close)
-	r := sandbox.Trusting{Process: process(t), Pool: pool, Owners: []string{"own"}}
+	r := sandbox.HybridRunner{Process: process(t), Pool: pool, Owners: []string{"own"}}
 	for here, owner := range []string{"other", "own"} {
 		f := code(owner, `export default e => e + 1`)
 		f.Owner = owner
-		if got, err := r.Run(t.Context(), f, []byte(`1`), host{}); err != nil || string(got.Value) != "2" || pool.Waiting() != here {
-			t.Errorf("%s: %s, %v, with %d instances in this process; want 2, and %d", owner, got.Value, err, pool.Waiting(), here)
+		if got, err := r.Run(t.Context(), f, []byte(`1`), host{}); err != nil || string(got.Value) != "2" || pool.IdleInstances() != here {
+			t.Errorf("%s: %s, %v, with %d instances in this process; want 2, and %d", owner, got.Value, err, pool.IdleInstances(), here)
 		}
 	}
 }

@@ -32,6 +32,7 @@ func TestNext(t *testing.T) {
 		{"0 0 * * 7", "2026-03-02 00:00:00", "2026-03-08 00:00:00"},
 		{"59 23 31 12 *", "2026-12-31 23:59:00", "2027-12-31 23:59:00"},
 		{"7/20 * * * *", "2026-03-01 10:08:00", "2026-03-01 10:27:00"},
+		{"1/9223372036854775807 * * * *", "2026-03-01 10:08:00", "2026-03-01 11:01:00"},
 	} {
 		s, err := schedule.Parse(c.schedule)
 		if err != nil {
@@ -48,8 +49,10 @@ func TestBadSchedules(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"": "five fields", "every": "five fields", "every day": "duration", "every 10ms": "1s or more", "every -1h": "1s or more", "* * * *": "five fields",
-		"60 * * * *": "minute: \"60\"", "* * 0 * *": "day of the month", "* * * * sunday": "day of the week", "*/0 * * * *": "step", "9-5 * * * *": "ends before",
+		"60 * * * *": "minute: \"60\"", "* * 0 * *": "day of the month", "* * * * sund": "day of the week", "*/0 * * * *": "step", "9-5 * * * *": "ends before",
 		"0 0 30 2 *": "no month has this day", "a * * * *": "minute", "1, * * * *": "minute: \"\"", "99999999999999999999 * * * *": "minute", "* * * foo *": "month",
+		"@reboot": "unknown macro", "@daily 5": "five fields", "@every": "five fields", "CRON_TZ=Europe/Berlin": "five fields", "CRON_TZ=Mars/Olympus @daily": "unknown time zone",
+		"CRON_TZ= @daily": "unknown time zone", "TZ=Local @daily": "unknown time zone", "ZONE=UTC @daily": "unknown time zone", "CRON_TZ=Asia/Tokyo every 24h": "no effect",
 	} {
 		if _, err := schedule.Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
@@ -60,7 +63,7 @@ func TestBadSchedules(t *testing.T) {
 // TestLatest compares the last time that has passed with all of them, one after another.
 func TestLatest(t *testing.T) {
 	t.Parallel()
-	texts := []string{"every 7m", "*/13 * * * *", "0 */5 * * *", "15 10 * * mon,thu", "0 0 1 * *"}
+	texts := []string{"every 7m", "*/13 * * * *", "0 */5 * * *", "15 10 * * mon,thu", "0 0 1 * *", "CRON_TZ=Europe/Berlin 30 2 * * *"}
 	for seed := range uint64(300) {
 		r := env.Seeded(seed)
 		s, err := schedule.Parse(texts[env.Below(r, uint64(len(texts)))])
@@ -80,7 +83,7 @@ func TestLatest(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{"every 10m", "30 3 * * mon", "0 0 29 2 *", "*/15 1-5,7 1/3 jan *", "0 0 31 2,4 *"} {
+	for _, text := range []string{"every 10m", "30 3 * * mon", "0 0 29 2 *", "*/15 1-5,7 1/3 jan *", "0 0 31 2,4 *", "TZ=Australia/Lord_Howe @hourly", "0 0 * nov-feb fri-mon/2"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -1,14 +1,14 @@
-// Package typescript makes JavaScript of functions in TypeScript, and finds places in the one for places in the other.
+// Package typescript compiles TypeScript functions to JavaScript, and maps positions back.
 //
 // # Guarantees
 //
-//   - Types are taken away, and what JavaScript does not have is written as JavaScript. Types are not checked: editors and tsc do that.
+//   - Types are removed, and TypeScript-only constructs are translated to JavaScript. Types are not checked: editors and tsc do that.
 //   - Errors name the line and column in the TypeScript.
 //
-// # What it does not give
+// # Limits
 //
-// The compiler has no limit of time or memory, and code that is nested very deeply can end the process. Package sandbox runs it in one that may
-// end.
+// The compiler has no time or memory limit, and deeply nested code can crash the process.
+// Package sandbox therefore runs it in a child process.
 package typescript
 
 import (
@@ -26,13 +26,13 @@ type Compiled struct {
 	Map  Map    `json:"map"`
 }
 
-// Error is what is wrong with the TypeScript.
+// Error is a compile error.
 type Error struct {
-	Line, Column int // from 1
+	Line, Column int // 1-based
 	Text         string
 }
 
-// Error is the text with the place.
+// Error returns the message and the position.
 func (e *Error) Error() string {
 	if e.Line == 0 {
 		return e.Text
@@ -40,28 +40,28 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (line %d, column %d)", e.Text, e.Line, e.Column)
 }
 
-// excerptMost is how many bytes of a line an error shows.
-const excerptMost = 80
+// maxExcerptBytes is the longest source line that an error quotes.
+const maxExcerptBytes = 80
 
-// Compile makes JavaScript of a module. The name stands in errors.
+// Compile translates a module to JavaScript. name appears in errors.
 func Compile(name, source string) (Compiled, error) {
-	made := api.Transform(source, api.TransformOptions{
+	result := api.Transform(source, api.TransformOptions{
 		Sourcefile: name, Loader: api.LoaderTS, Format: api.FormatESModule, Platform: api.PlatformNeutral, Target: api.ES2023, Charset: api.CharsetUTF8,
 		Sourcemap: api.SourceMapExternal, SourcesContent: api.SourcesContentExclude, TsconfigRaw: `{}`,
 	})
-	if len(made.Errors) > 0 {
-		return Compiled{}, wrong(&made.Errors[0])
+	if len(result.Errors) > 0 {
+		return Compiled{}, compileError(&result.Errors[0])
 	}
-	mappings, err := mappingsOf(made.Map)
-	return Compiled{string(made.Code), mappings}, err
+	mappings, err := mappingsOf(result.Map)
+	return Compiled{string(result.Code), mappings}, err
 }
 
-// wrong describes the first error, with the line that it is in.
-func wrong(m *api.Message) error {
+// compileError converts a message of esbuild, and quotes its source line.
+func compileError(m *api.Message) error {
 	e := &Error{Text: "SyntaxError: " + m.Text}
 	if at := m.Location; at != nil {
 		e.Line, e.Column = at.Line, len([]rune(at.LineText[:min(at.Column, len(at.LineText))]))+1
-		if line := strings.TrimSpace(at.LineText); line != "" && len(line) <= excerptMost {
+		if line := strings.TrimSpace(at.LineText); line != "" && len(line) <= maxExcerptBytes {
 			e.Text += " in `" + line + "`"
 		}
 		if at.Suggestion != "" && !strings.Contains(m.Text, at.Suggestion) {
@@ -74,17 +74,17 @@ func wrong(m *api.Message) error {
 	return e
 }
 
-// Places puts the places of a module in a text, such as a stack, where they are in the TypeScript.
-func (m Map) Places(name, text string) string {
+// RewritePositions rewrites a module's positions in a text, such as a stack trace, to TypeScript positions.
+func (m Map) RewritePositions(name, text string) string {
 	if !strings.Contains(text, name+":") {
 		return text
 	}
-	place := regexp.MustCompile(regexp.QuoteMeta(name) + `:(\d+):(\d+)`)
-	return place.ReplaceAllStringFunc(text, func(found string) string {
-		parts := place.FindStringSubmatch(found)
+	position := regexp.MustCompile(regexp.QuoteMeta(name) + `:(\d+):(\d+)`)
+	return position.ReplaceAllStringFunc(text, func(found string) string {
+		parts := position.FindStringSubmatch(found)
 		line, _ := strconv.Atoi(parts[1])
 		column, _ := strconv.Atoi(parts[2])
-		line, column = m.Place(line, column)
+		line, column = m.Position(line, column)
 		return fmt.Sprintf("%s:%d:%d", name, line, column)
 	})
 }

@@ -36,10 +36,10 @@ func TestPlaces(t *testing.T) {
 		if at < 0 {
 			continue
 		}
-		if l, c := made.Map.Place(n+1, at+6); l != 11 || c != 10 && c != 15 {
+		if l, c := made.Map.Position(n+1, at+6); l != 11 || c != 10 && c != 15 {
 			t.Errorf("line %d, column %d, want line 11 with what is called", l, c)
 		}
-		if got := made.Map.Places("greet.ts", "at f (greet.ts:"+itoa(n+1)+":"+itoa(at+1)+")\nat g (other.ts:1:1)"); got != "at f (greet.ts:11:10)\nat g (other.ts:1:1)" {
+		if got := made.Map.RewritePositions("greet.ts", "at f (greet.ts:"+itoa(n+1)+":"+itoa(at+1)+")\nat g (other.ts:1:1)"); got != "at f (greet.ts:11:10)\nat g (other.ts:1:1)" {
 			t.Errorf("the stack is %s", got)
 		}
 		return
@@ -72,6 +72,6 @@ func FuzzPlace(f *testing.F) {
 	f.Add(string(made.Map), 3, 5)
 	f.Add("AAAA;;gggggggggggggggggB,DDDD", 9, 0)
 	f.Fuzz(func(_ *testing.T, mappings string, line, column int) {
-		typescript.Map(mappings).Place(line, column) // it must end
+		typescript.Map(mappings).Position(line, column) // it must end
 	})
 }

@@ -19,89 +19,89 @@ import (
 )
 
 const (
-	aliveEvery = 100 * time.Millisecond
-	lookEvery  = 20 * time.Millisecond // at the time that a program has computed
+	keepaliveInterval = 100 * time.Millisecond
+	pollInterval      = 20 * time.Millisecond // between checks of the compute time
 )
 
-// errOver and errGone are why a program is stopped.
+// The causes for stopping a program.
 var (
-	errOver = errors.New("it has computed for too long")
-	errGone = errors.New("its caller waits no longer")
+	errTimeLimit  = errors.New("it has computed for too long")
+	errCallerGone = errors.New("its caller waits no longer")
 )
 
 // Call runs the program with an event, which is JSON.
 func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (quickjs.Result, error) {
-	runtime.LockOSThread() // whose processor time is counted
+	runtime.LockOSThread() // the thread's processor time is measured
 	defer runtime.UnlockOSThread()
 	e := m.engine
 	used := env.ThreadClock(e.machine.Clock)
-	r := &run{host: host, limits: e.limits, asks: e.limits.Asks, clock: func() int64 { return int64(used()) }}
+	r := &run{host: host, limits: e.limits, asks: e.limits.HostCalls, clock: func() int64 { return int64(used()) }}
 	began := used()
-	computed := func() time.Duration { return used() - began - time.Duration(r.asked.Load()) }
-	inner, stop := context.WithCancelCause(experimental.WithMemoryAllocator(context.WithValue(context.Background(), runKey{}, r), experimental.MemoryAllocatorFunc(quickjs.Allocate)))
-	watched := make(chan struct{})
+	computed := func() time.Duration { return used() - began - time.Duration(r.hostTime.Load()) }
+	runCtx, stop := context.WithCancelCause(experimental.WithMemoryAllocator(context.WithValue(context.Background(), runKey{}, r), experimental.MemoryAllocatorFunc(quickjs.Allocate)))
+	watchDone := make(chan struct{})
 	go func() {
-		defer close(watched)
-		r.watch(ctx, inner, stop, e.machine.Clock, computed)
+		defer close(watchDone)
+		r.watch(ctx, runCtx, stop, e.machine.Clock, computed)
 	}()
-	out, logs := &output{most: e.limits.Result}, &quickjs.Log{}
+	out, logs := &output{limit: e.limits.Result}, &quickjs.Log{}
 	lines := &logWriter{to: logs}
 	config := wazero.NewModuleConfig().WithName("").WithStdin(bytes.NewReader(event)).WithStdout(out).WithStderr(lines).WithRandSource(random{e.machine.Rand}).
 		WithWalltime(func() (int64, int32) { ms := e.machine.Clock.WallMs(); return ms / 1000, int32(ms%1000) * 1e6 }, sys.ClockResolution(time.Millisecond)).
 		WithNanotime(func() int64 { return int64(e.machine.Clock.Monotonic()) }, 1)
-	instance, err := e.runtime.InstantiateModule(inner, m.compiled, config) // which runs _start
+	instance, err := e.runtime.InstantiateModule(runCtx, m.compiled, config) // this runs _start
 	took := computed()
-	why := context.Cause(inner)
+	stopCause := context.Cause(runCtx)
 	stop(nil)
-	<-watched
+	<-watchDone
 	if instance != nil {
-		_ = instance.Close(context.Background()) // it only frees
+		_ = instance.Close(context.Background()) // it only frees memory
 	}
 	lines.end()
 	result := quickjs.Result{Value: bytes.TrimSpace(out.text), Logs: logs.Lines(), Time: took}
-	return result, e.outcome(&result, out, lines, err, why)
+	return result, e.outcome(&result, out, lines, err, stopCause)
 }
 
-// watch stops a program that computes for too long, or whose caller is gone. While the host answers, its time does not count, and it is told nothing:
-// it would not listen.
-func (r *run) watch(caller, inner context.Context, stop context.CancelCauseFunc, clock env.Clock, computed func() time.Duration) {
-	told := clock.Monotonic()
-	for env.Sleep(inner, clock, lookEvery) == nil {
+// watch stops a program that exceeds its time or whose caller is gone. During a host call it
+// neither counts time nor sends keepalives, which the host would not read.
+func (r *run) watch(caller, runCtx context.Context, stop context.CancelCauseFunc, clock env.Clock, computed func() time.Duration) {
+	aliveAt := clock.Monotonic()
+	for env.Sleep(runCtx, clock, pollInterval) == nil {
 		switch now := clock.Monotonic(); {
 		case caller.Err() != nil:
-			stop(errGone)
-		case r.asking.Load():
+			stop(errCallerGone)
+		case r.inHostCall.Load():
 		case computed() > r.limits.Time:
-			stop(errOver)
-		case now-told >= aliveEvery:
-			told = now
+			stop(errTimeLimit)
+		case now-aliveAt >= keepaliveInterval:
+			aliveAt = now
 			r.host.Alive()
 		}
 	}
 }
 
-// outcome is the error of a call, nil when it has a result.
-func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, why error) error {
+// outcome returns the error of a call, or nil if it has a result.
+func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, stopCause error) error {
 	var exit *sys.ExitError
 	switch {
-	case errors.Is(why, errGone):
-		return &quickjs.Error{Reason: quickjs.Gone, Message: "the function was stopped, as its caller waits no longer"}
-	case errors.Is(why, errOver):
+	case errors.Is(stopCause, errCallerGone):
+		return &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, as its caller waits no longer"}
+	case errors.Is(stopCause, errTimeLimit):
 		return &quickjs.Error{Reason: quickjs.Time, Message: fmt.Sprintf("the function was stopped: it computed for more than %s", e.limits.Time)}
-	case out.over:
-		return &quickjs.Error{Reason: quickjs.TooMuch, Message: fmt.Sprintf("the function gives more than %d bytes", out.most)}
+	case out.exceeded:
+		return &quickjs.Error{Reason: quickjs.TooLarge, Message: fmt.Sprintf("the function gives more than %d bytes", out.limit)}
 	case errors.As(err, &exit):
-		said := lines.last
-		if said == "" {
-			said = "it says nothing on its standard error"
+		message := lines.last
+		if message == "" {
+			message = "it says nothing on its standard error"
 		}
-		return &quickjs.Error{Message: fmt.Sprintf("%s (exit code %d)", said, exit.ExitCode())}
+		return &quickjs.Error{Message: fmt.Sprintf("%s (exit code %d)", message, exit.ExitCode())}
 	case err != nil:
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		return &quickjs.Error{Message: first}
 	case len(r.Value) == 0:
 		r.Value = []byte("null")
-	case r.Value[0] == '!': // the program gives what its host answered
+	case r.Value[0] == '!': // the program returned a failure of its host
 		var f quickjs.Failure
 		if json.Unmarshal(r.Value[1:], &f) == nil {
 			return &quickjs.Error{Name: "DatabaseError", Message: f.Message, Code: f.Code}
@@ -113,25 +113,25 @@ func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, 
 	return nil
 }
 
-// output is the standard output, up to a limit.
+// output captures the standard output, up to a limit.
 type output struct {
-	text []byte
-	most int
-	over bool
+	text     []byte
+	limit    int
+	exceeded bool
 }
 
 var errFull = errors.New("the output is too long")
 
 // Write implements io.Writer.
 func (o *output) Write(b []byte) (int, error) {
-	if o.over = o.over || len(o.text)+len(b) > o.most; o.over {
+	if o.exceeded = o.exceeded || len(o.text)+len(b) > o.limit; o.exceeded {
 		return 0, errFull
 	}
 	o.text = append(o.text, b...)
 	return len(b), nil
 }
 
-// logWriter makes lines of a log of what is written.
+// logWriter splits the standard error into log lines.
 type logWriter struct {
 	to      *quickjs.Log
 	partial []byte
@@ -142,11 +142,11 @@ type logWriter struct {
 func (l *logWriter) Write(b []byte) (int, error) {
 	n := len(b)
 	for len(b) > 0 {
-		line, rest, whole := bytes.Cut(b, []byte("\n"))
-		if room := quickjs.LogBytes - len(l.partial); room > 0 {
-			l.partial = append(l.partial, line[:min(len(line), room)]...)
+		line, rest, complete := bytes.Cut(b, []byte("\n"))
+		if remaining := quickjs.LogBytes - len(l.partial); remaining > 0 {
+			l.partial = append(l.partial, line[:min(len(line), remaining)]...)
 		}
-		if whole {
+		if complete {
 			l.end()
 		}
 		b = rest
@@ -154,7 +154,7 @@ func (l *logWriter) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// end ends a line.
+// end flushes the current line.
 func (l *logWriter) end() {
 	if len(l.partial) > 0 {
 		l.last = strings.ToValidUTF8(string(l.partial), "\uFFFD")
@@ -163,7 +163,7 @@ func (l *logWriter) end() {
 	l.partial = l.partial[:0]
 }
 
-// random is the randomness of a program.
+// random adapts env.Rand to an io.Reader.
 type random struct{ from env.Rand }
 
 // Read implements io.Reader.

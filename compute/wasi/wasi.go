@@ -1,19 +1,22 @@
-// Package wasi runs functions that are modules in WebAssembly: programs for WASI preview 1, as the compilers of Go, Rust, C and others make them.
+// Package wasi runs WebAssembly functions: programs for WASI preview 1, as produced by the
+// compilers of Go, Rust, C and others.
 //
-// A call runs the program once, from its beginning. It reads the event from its standard input and writes the result to its standard output, both JSON.
-// Lines on its standard error are its log. It fails with an exit code that is not 0. What functions in JavaScript ask of their host, it asks with two
-// functions of the module "selvedge":
+// Each call runs the program from the start. The program reads the event from its standard
+// input and writes the result to its standard output, both as JSON. Its standard error is
+// its log, and a nonzero exit code is a failure. It makes host calls through two imports of
+// the module "selvedge":
 //
 //	ask(what, whatBytes, arguments, argumentsBytes i32) -> i32    asks for a method or property of package binding with a JSON array, and gives the size of the answer
 //	answer(to i32)                                                writes the answer: JSON, or the description of an error after an exclamation mark
 //
-// A program that gives such a description as its result fails with that error.
+// A program that returns such a description as its result fails with that error.
 //
 // There is no file system, network, argument or environment.
 //
 // # Guarantees
 //
-// A program has at most Limits.Memory, and is stopped soon after it has computed for Limits.Time. Each call has a memory of its own.
+// A program uses at most Limits.Memory, and is stopped soon after it has computed for
+// Limits.Time. Each call has its own memory.
 package wasi
 
 import (
@@ -36,12 +39,12 @@ const pageBytes = 64 << 10
 
 // Engine compiles modules. It is safe for concurrent use.
 type Engine struct {
-	machine env.Env // its clock and randomness
+	machine env.Env // supplies the clock and randomness
 	limits  quickjs.Limits
 	runtime wazero.Runtime
 }
 
-// New makes one.
+// New returns an Engine whose programs run within limits.
 func New(ctx context.Context, machine env.Env, limits quickjs.Limits) (*Engine, error) {
 	e := &Engine{machine: machine, limits: limits, runtime: wazero.NewRuntimeWithConfig(ctx,
 		wazero.NewRuntimeConfig().WithMemoryLimitPages(uint32(limits.Memory/pageBytes)).WithCloseOnContextDone(true).WithDebugInfoEnabled(false))}
@@ -60,7 +63,7 @@ func New(ctx context.Context, machine env.Env, limits quickjs.Limits) (*Engine, 
 }
 
 // Close frees the engine with all modules. None may be running.
-func (e *Engine) Close() { _ = e.runtime.Close(context.Background()) } // it only frees
+func (e *Engine) Close() { _ = e.runtime.Close(context.Background()) } // it only frees memory
 
 // Module is a program that is ready to run.
 type Module struct {
@@ -68,12 +71,12 @@ type Module struct {
 	compiled wazero.CompiledModule
 }
 
-// Close frees it. It may not be running.
-func (m *Module) Close() { _ = m.compiled.Close(context.Background()) } // it only frees
+// Close frees the module, which must not be running.
+func (m *Module) Close() { _ = m.compiled.Close(context.Background()) } // it only frees memory
 
-// Compile reads a module. Its errors say what is wrong with it.
+// Compile compiles and validates a module.
 func (e *Engine) Compile(ctx context.Context, code []byte, host quickjs.Host) (*Module, error) {
-	stop := e.Reassure(host)
+	stop := e.KeepAlive(host)
 	defer stop()
 	compiled, err := e.runtime.CompileModule(ctx, code)
 	if err != nil {
@@ -88,16 +91,17 @@ func (e *Engine) Compile(ctx context.Context, code []byte, host quickjs.Host) (*
 	return m, nil
 }
 
-// compileMost is how many times the host hears that a module is still compiled, every aliveEvery. After that it may end the process.
-const compileMost = 1200
+// maxCompileKeepalives bounds the keepalives during a compilation. After the last, the host
+// may kill the process.
+const maxCompileKeepalives = 1200
 
-// Reassure tells the host of a call that something is going on, until it is stopped: a module is being compiled, for this call or for another one.
-func (e *Engine) Reassure(host quickjs.Host) (stop func()) {
+// KeepAlive sends keepalives to the host until stop is called. Callers use it while a module compiles.
+func (e *Engine) KeepAlive(host quickjs.Host) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		for n := 0; n < compileMost && env.Sleep(ctx, e.machine.Clock, aliveEvery) == nil; n++ {
+		for n := 0; n < maxCompileKeepalives && env.Sleep(ctx, e.machine.Clock, keepaliveInterval) == nil; n++ {
 			host.Alive()
 		}
 	}()
@@ -108,10 +112,10 @@ func invalid(format string, arguments ...any) error {
 	return &quickjs.Error{Reason: quickjs.Thrown, Message: fmt.Sprintf(format, arguments...)}
 }
 
-// provided are the modules that a program can import from.
+// provided lists the modules that a program may import from.
 var provided = map[string]bool{"selvedge": true, wasi_snapshot_preview1.ModuleName: true}
 
-// check refuses modules that are no programs, or need what is not there.
+// check refuses libraries, and modules with unknown imports.
 func check(m wazero.CompiledModule) error {
 	for _, f := range m.ImportedFunctions() {
 		from, name, _ := f.Import()
@@ -126,47 +130,47 @@ func check(m wazero.CompiledModule) error {
 	return nil
 }
 
-// run is a call that is under way.
+// run is the state of one call.
 type run struct {
-	host   quickjs.Host
-	limits quickjs.Limits
-	asks   int
-	answer []byte
-	clock  func() (used int64)
-	asked  atomic.Int64 // processor time that the host took, in nanoseconds
-	asking atomic.Bool  // the host is at it
+	host       quickjs.Host
+	limits     quickjs.Limits
+	asks       int
+	answer     []byte
+	clock      func() (used int64)
+	hostTime   atomic.Int64 // processor time of host calls, in nanoseconds
+	inHostCall atomic.Bool  // a host call is running
 }
 
 type runKey struct{}
 
 func ask(ctx context.Context, m api.Module, s []uint64) {
 	r, _ := ctx.Value(runKey{}).(*run)
-	what, found := m.Memory().Read(uint32(s[0]), uint32(s[1]))
-	arguments, also := m.Memory().Read(uint32(s[2]), uint32(s[3]))
-	fail := func(format string, of ...any) {
-		r.answer = (&quickjs.Failure{Message: fmt.Sprintf(format, of...)}).Answer()
+	method, found := m.Memory().Read(uint32(s[0]), uint32(s[1]))
+	arguments, argumentsFound := m.Memory().Read(uint32(s[2]), uint32(s[3]))
+	fail := func(format string, args ...any) {
+		r.answer = (&quickjs.Failure{Message: fmt.Sprintf(format, args...)}).Answer()
 	}
 	switch r.asks--; {
-	case !found || !also:
+	case !found || !argumentsFound:
 		fail("the arguments of selvedge.ask are not in the memory of the module")
-	case binding.Find(string(what)) == nil && !binding.IsProperty(string(what)):
-		fail("functions have no %.60q", what)
+	case binding.Find(string(method)) == nil && !binding.IsProperty(string(method)):
+		fail("functions have no %.60q", method)
 	case r.asks < 0:
-		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.Asks)
+		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.HostCalls)
 	case len(arguments) > r.limits.Result:
 		fail("the function gives %d bytes at once: at most %d are possible", len(arguments), r.limits.Result)
 	default:
-		r.asking.Store(true)
+		r.inHostCall.Store(true)
 		began := r.clock()
-		r.answer = r.host.Ask(string(what), arguments)
-		r.asked.Add(r.clock() - began)
-		r.asking.Store(false)
+		r.answer = r.host.Ask(string(method), arguments)
+		r.hostTime.Add(r.clock() - began)
+		r.inHostCall.Store(false)
 	}
 	s[0] = uint64(len(r.answer))
 }
 
 func answer(ctx context.Context, m api.Module, s []uint64) {
 	r, _ := ctx.Value(runKey{}).(*run)
-	m.Memory().Write(uint32(s[0]), r.answer) // a module that has no room for it has asked for its size
+	m.Memory().Write(uint32(s[0]), r.answer) // ask has told the module the size, so a failed write is its own fault
 	r.answer = nil
 }

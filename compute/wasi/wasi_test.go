@@ -36,7 +36,7 @@ func engine(t *testing.T, limits quickjs.Limits) *wasi.Engine {
 
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 100, Asks: 3}
+	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 100, HostCalls: 3}
 	e := engine(t, limits)
 	again := wasitest.Program(wasitest.Code([]byte{0x03, 0x40}, wasitest.Call(wasitest.Ask, 0, 0, 0, 0), wasitest.Drop, []byte{0x0c, 0, 0x0b}), 0, "")
 	for name, c := range map[string]struct {
@@ -80,7 +80,7 @@ func TestPrograms(t *testing.T) {
 func TestSlowHost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		e, err := wasi.New(t.Context(), env.Real(), quickjs.Limits{Memory: 16 << 20, Time: time.Second, Result: 100, Asks: 3})
+		e, err := wasi.New(t.Context(), env.Real(), quickjs.Limits{Memory: 16 << 20, Time: time.Second, Result: 100, HostCalls: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +113,7 @@ func (h *slowHost) Alive() { h.alive.Add(1) }
 
 func TestBadModules(t *testing.T) {
 	t.Parallel()
-	e := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Second, Result: 100, Asks: 3})
+	e := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Second, Result: 100, HostCalls: 3})
 	for want, code := range map[string][]byte{
 		"the module is not valid":                       []byte("export default () => 1"),
 		`imports "ask" from "env"`:                      wasitest.Module("env", "_start", 1, nil, 0, ""),
@@ -128,7 +128,7 @@ func TestBadModules(t *testing.T) {
 
 func TestGoneCaller(t *testing.T) {
 	t.Parallel()
-	m, err := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 100, Asks: 3}).Compile(t.Context(), wasitest.Program(wasitest.Forever, 0, ""), host{})
+	m, err := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 100, HostCalls: 3}).Compile(t.Context(), wasitest.Program(wasitest.Forever, 0, ""), host{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import { Attempt, seen } from './attempt.js'
 import { ApiError, aborted, ofNetwork, ofReply } from './errors.js'
 import { events } from './eventstream.js'
 import * as session from './session.js'
+import { fetchWithProgress } from './uploadprogress.js'
 
 export { ApiError, aborted } from './errors.js'
 
@@ -44,7 +45,7 @@ export function api(fabric, origin = '') {
     origin,
     // call answers the parsed JSON, with raw the text. A string as body is sent
     // as it is. timeout is in milliseconds, 0 for none. With keepalive it is sent
-    // even when the tab is closed then.
+    // even when the tab is closed then. onUpload gets how many bytes of the body are sent.
     call: (method, path, options = {}) => call(context, method, path, options),
     // response is for those who read the answer as it comes.
     response: (method, path, options = {}) => request(context, method, path, options),
@@ -72,7 +73,7 @@ function limited(signal, timeout) {
   return all.length > 1 ? AbortSignal.any(all) : all[0]
 }
 
-async function send(context, method, path, { body, query, signal, headers, timeout = patience, keepalive = false, authorization }) {
+async function send(context, method, path, { body, query, signal, headers, timeout = patience, keepalive = false, authorization, onUpload }) {
   const all = new Headers(headers)
   if (authorization) all.set('Authorization', authorization)
   let content
@@ -81,7 +82,7 @@ async function send(context, method, path, { body, query, signal, headers, timeo
     if (!all.has('Content-Type')) all.set('Content-Type', 'application/json')
   }
   try {
-    const response = await fetch(address(context.base, path, query), { ...manners, method, headers: all, body: content, keepalive, signal: limited(signal, timeout) })
+    const response = await (onUpload ? fetchWithProgress : fetch)(address(context.base, path, query), { ...manners, method, headers: all, body: content, keepalive, signal: limited(signal, timeout) }, onUpload)
     if (!context.origin) region = response.headers.get('X-Gdn-Region') || region
     return response
   } catch (cause) {

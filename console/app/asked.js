@@ -1,9 +1,9 @@
-// Queries that the console itself wrote for a click, and that only read: the Query page runs them at once. Any other text in
-// an address may be from a link somewhere else, and waits for its reader.
+// These are read-only queries that the console itself wrote for a click, and that the Query page runs immediately. Any other
+// query in an address may come from an external link, so the user must start it.
 const asked = new Set()
 
-/** Notes a query that is about to be opened; it runs once. */
+/** Marks a query that is about to be opened, so that it runs once. */
 export const ask = text => { asked.add(text) }
 
-/** Tells whether a text was noted, and forgets it. */
+/** Reports whether a query was marked, and clears the mark. */
 export const wasAsked = text => asked.delete(text)

@@ -1,6 +1,6 @@
-// The data of charts, out of what a location keeps. Without the browser, so that tests can use it.
+// Converts a location's recorded figures to chart data. It uses no browser API, so that tests can import it.
 
-// dataOf gives what a chart takes, [times, values of the first line, ...].
+// dataOf returns the input of a chart: [times, values of the first line, ...].
 export function dataOf(group, kept) {
   return [kept.at, ...group.lines.map((one) => kept.figures[one.of] ?? kept.at.map(() => null))]
 }

@@ -1,7 +1,7 @@
-// Charts of figures over a span of time, in cards, which are loaded again as long as they are looked at.
+// Cards with charts of figures over a span of time. They reload while the page is visible.
 //
-// A group is {id, title, unit, bytes, lines: [{label, color, of}], total}: of is the name of a figure, and total, when given, makes of
-// the values of a line the one that stands above the chart in place of the latest.
+// A group is {id, title, unit, bytes, lines: [{label, color, of}], total}. `of` is the name of a figure. `total`, if given, reduces a
+// line's values to the number above the chart, which is otherwise the latest.
 
 import { aborted } from './api.js'
 import { chart } from './chart.js'
@@ -11,7 +11,7 @@ import { spanPicker } from './history.js'
 import { busy, failure } from './states.js'
 import { bytes } from './text.js'
 
-const everyMs = 5_000
+const pollMs = 5_000
 
 export class Charts {
   /** @param {{groups: any[], read: (span: string, signal: AbortSignal) => Promise<any>, testid: string, title?: string, spans?: string[][], beside?: any}} what @param {AbortSignal} signal */
@@ -59,7 +59,7 @@ export class Charts {
     if (this.kept) set(this.kept)
   }
 
-  // load asks for the span, and again as long as the page is looked at.
+  // load requests the span, and polls while the page is visible.
   async load() {
     clearTimeout(this.timer)
     const turn = (this.turn = {})
@@ -73,7 +73,7 @@ export class Charts {
       if (this.signal.aborted || turn !== this.turn || aborted(error)) return
       replace(this.trouble, failure(error, () => this.load()))
     }
-    if (!this.signal.aborted) this.timer = setTimeout(() => this.again(), everyMs)
+    if (!this.signal.aborted) this.timer = setTimeout(() => this.again(), pollMs)
   }
 
   again() {

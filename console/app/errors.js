@@ -2,15 +2,16 @@
 
 // ApiError is how every failed request ends. status is the HTTP status, 0 when
 // no answer came; num and code are the server's errorNum and errorCode; next
-// says what to do. body has the server's answer, when it was JSON.
+// says what to do. body has the server's answer, when it was JSON, and text has it as it came.
 export class ApiError extends Error {
-  constructor({ status, num = 0, code = '', message, next, body = null, retryAfter = 0 }) {
+  constructor({ status, num = 0, code = '', message, next, body = null, text = '', retryAfter = 0 }) {
     super(message)
     this.name = 'ApiError'
     this.status = status
     this.num = num
     this.code = code
     this.body = body
+    this.text = text
     this.retryAfter = retryAfter
     this.next = next ?? nextStep(status, code)
   }
@@ -20,6 +21,7 @@ const steps = {
   'bad-parameter': 'Correct the value that the message names.',
   'bad-json': 'Correct the text at the line and column that the message names.',
   'bad-document': 'A document is a JSON object: it begins with { and ends with }.',
+  'bad-file': 'Correct the file, or change how it is read.',
   'bad-key': "Use a key of 1 to 254 letters, digits and _ - : . @ ( ) + , = ; $ ! * ' %.",
   'bad-name': 'Use a name of up to 64 letters, digits, _ and -, starting with a letter.',
   'bad-edge': 'Give _from and _to, each as collection/key.',
@@ -104,6 +106,7 @@ export function ofReply(response, text) {
     code: typeof said.errorCode === 'string' ? said.errorCode : '',
     message: typeof said.errorMessage === 'string' && said.errorMessage ? said.errorMessage : `the location answered with status ${response.status}`,
     body,
+    text,
     retryAfter: Number(response.headers.get('Retry-After')) || 0,
   })
 }

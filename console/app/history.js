@@ -1,13 +1,13 @@
-// How the figures of a location went: the location keeps them itself, over restarts.
+// The history of a location's figures, which the location stores across restarts.
 
 import { h } from './dom.js'
 
-// spans are what can be asked for, with what stands after "last".
+// spans are the available time ranges, each with the label that follows "last".
 export const spans = [['minutes', '10 min'], ['hour', 'hour'], ['day', 'day'], ['month', 'month']]
 
-const least = 30 // steps, however young the location is
+const least = 30 // steps that a chart shows, even for a new location
 
-// history asks for a span: {at, figures}, times in seconds. It begins where something is known.
+// history requests a span and returns {at, figures}, with times in seconds. It starts at the first known value.
 export async function history(api, span, signal) {
   const reply = await api.call('GET', '/mesh/history', { query: { span }, signal, timeout: 10_000 })
   const known = reply.figures.memoryBytes.findIndex((one) => one !== null)
@@ -18,7 +18,7 @@ export async function history(api, span, signal) {
   }
 }
 
-// spanPicker chooses one.
+// spanPicker is the control that selects a span.
 export function spanPicker(selected, testid, changed, all = spans) {
   const node = h('select', { aria: { label: 'Time shown' }, data: { testid }, onchange: () => changed(node.value) },
     all.map(([value, words]) => h('option', { value }, `last ${words}`)))

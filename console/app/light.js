@@ -1,4 +1,4 @@
-// What was written a moment ago lights up in the colour of the location that wrote it.
+// Highlights a recent write in the colour of the location that made it.
 
 const LONG = 1600 // milliseconds; style.css has the same
 
@@ -6,7 +6,7 @@ const LONG = 1600 // milliseconds; style.css has the same
 const FIRST = 45, ROUND = 280, BLUE = 215
 
 /**
- * A colour of its own for each location, spread over those that there are.
+ * Returns a distinct colour for each location, spread evenly over the hues.
  * @param {any} context
  * @param {string} location
  */
@@ -22,7 +22,7 @@ export function colour(context, location) {
 }
 
 /**
- * Lights a node up. People who ask for less motion see the colour stand, and go.
+ * Highlights a node. With reduced motion, the colour appears and disappears without fading.
  * @param {HTMLElement} node
  * @param {any} context
  * @param {string} location

@@ -3,10 +3,10 @@
 import { ofReply } from './errors.js'
 
 /**
- * Follows a query until the signal ends it. body is the text of the request. onRows gets all rows, and which of them are different
- * since the last time: null after a connection, when all of them are new. The rows that stay are the same objects. onState and onError
- * are those of api.stream: it connects again by itself, and onError gets what trying again would not change. read parses JSON.
- * every is how often the query runs, in seconds, even when the data has not changed.
+ * Follows a query until the signal aborts. body is the text of the request. onRows gets all rows and those that changed, or null
+ * after a new connection, when all are new. Unchanged rows keep their object identity. onState and onError are those of api.stream,
+ * which reconnects by itself and reports only permanent errors. read parses JSON. every is how often the query runs, in seconds, even
+ * when the data has not changed.
  * @param {any} api
  * @param {any} body
  * @param {{signal: AbortSignal, onRows: (rows: any[], fresh: Set<any> | null) => void, onState?: (state: string) => void, onError: (error: any) => void, every?: number, read?: (text: string) => any}} how

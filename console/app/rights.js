@@ -1,4 +1,4 @@
-// The rights of counters with bounds: by how much each location can change one without asking the others.
+// The escrow of bounded counters: by how much each location can change one without coordination.
 
 import { segment } from './api.js'
 

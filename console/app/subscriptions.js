@@ -1,8 +1,9 @@
-// The subscriptions of a stream at all locations: each belongs to one, which alone knows its backlog, or is global.
+// The subscriptions of a stream at all locations. A subscription is global, or belongs to one location, which alone
+// knows its backlog.
 
 import { segment } from './api.js'
 
-const atOnce = 8 // locations that are asked at the same time
+const concurrency = 8 // concurrent requests
 
 /** The members of the fabric that can be asked, this location first: [{name, city, api}]. */
 export function places(context, local = false) {
@@ -16,25 +17,27 @@ export function places(context, local = false) {
 }
 
 /**
- * What each location says: [{place, list}], with an error in place of the list where it did not answer.
- * @returns {Promise<{place: any, list?: any[], error?: any}[]>}
+ * Returns each location's subscriptions as [{place, list}], with an error in place of the list if it did not answer.
+ * @returns {Promise<{place: any, list?: any[], more?: number, error?: any}[]>}
  */
 export async function subscriptions(context, stream, { local = false, signal }) {
   const waiting = places(context, local)
-  /** @type {{place: any, list?: any[], error?: any}[]} */
+  /** @type {{place: any, list?: any[], more?: number, error?: any}[]} */
   const out = waiting.map((place) => ({ place }))
   const rest = [...out]
   const work = async () => {
     for (let one = rest.shift(); one; one = rest.shift()) {
       try {
-        one.list = (await one.place.api.call('GET', `/streams/${segment(stream)}/backlog`, { signal, timeout: 8000 })).result
+        const reply = await one.place.api.call('GET', `/streams/${segment(stream)}/backlog`, { signal, timeout: 8000 })
+        one.list = reply.result
+        one.more = reply.moreSessions
       } catch (error) {
         signal.throwIfAborted()
         one.error = error
       }
     }
   }
-  await Promise.all(Array.from({ length: atOnce }, work))
+  await Promise.all(Array.from({ length: concurrency }, work))
   const told = out.find(one => one.list)
   for (const one of out) if (one !== told && one.list) one.list = one.list.filter(s => s.scope !== 'global') // every location lists those
   return out

@@ -1,10 +1,10 @@
-// The line above the page while somebody looks at the console as a role sees it.
+// The bar above the page while the console is viewed as a role.
 
 import { h, replace } from './dom.js'
 import { icon } from './icons.js'
 import { visible } from './text.js'
 
-// viewingBar gives {node, set(as)}: as is {role, fabric, attributes}, or nothing when everybody is themselves.
+// viewingBar returns {node, set(as)}. `as` is {role, fabric, attributes}, or nothing to hide the bar.
 export function viewingBar(back) {
   const words = h('span', { class: 'grow', role: 'status' })
   const leave = h('button', { class: 'button', type: 'button', data: { testid: 'viewing-back' }, onclick: back }, 'Back to your own view')

@@ -45,7 +45,7 @@ type Change struct {
 	Stamp      clock.Stamp // newest stamp of the document after it
 	Hash       uint32      // of its visible content
 	Text       []byte      // content while it is at hand; not stored
-	Before     []byte      // content before the change, empty when the document did not show; nil when not at hand; not stored
+	Before     []byte      // content before the change, empty when the document did not show; nil when not at hand; stored only if empty, for a Write
 	Points     Span        // of Points
 }
 
@@ -71,12 +71,16 @@ type Record struct {
 
 const recordVersion = 1
 
-// AppendRecord appends the stored form of a record: version, log bytes, time, then the transactions.
+// AppendRecord appends the stored form of a record: version, log bytes, time, the transactions, and the trailer of its inserts.
 func AppendRecord(dst []byte, r *Record) []byte {
 	dst = append(dst, recordVersion)
 	dst = codec.AppendUvarint(dst, r.LogBytes)
 	dst = codec.AppendUvarint(dst, uint64(r.At))
-	dst = codec.AppendUvarint(dst, uint64(len(r.Transactions)))
+	count, inserts := len(r.Transactions), insertBits(r.Transactions)
+	if len(inserts) > 0 {
+		count++
+	}
+	dst = codec.AppendUvarint(dst, uint64(count))
 	var last clock.Stamp
 	for i := range r.Transactions {
 		t := &r.Transactions[i]
@@ -88,6 +92,9 @@ func AppendRecord(dst []byte, r *Record) []byte {
 		for j := range t.Changes {
 			dst = appendChange(dst, &t.Changes[j], t.Stamp)
 		}
+	}
+	if len(inserts) > 0 {
+		dst = appendTrailer(dst, inserts, last)
 	}
 	return dst
 }
@@ -142,6 +149,7 @@ func DecodeRecord(order uint64, data []byte) (Record, error) {
 		}
 		out.Transactions = append(out.Transactions, t)
 	}
+	out.Transactions = applyTrailer(out.Transactions)
 	return out, r.Done()
 }
 

@@ -73,3 +73,13 @@ func (t *Tail) After(order uint64) (r Record, found bool, newest uint64, wake <-
 	}
 	return Record{}, false, t.mu.newest, t.mu.wake
 }
+
+// Oldest returns the order of the oldest record in memory, or of the next record if there is none.
+func (t *Tail) Oldest() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.mu.records) == 0 {
+		return t.mu.newest + 1
+	}
+	return t.mu.records[0].Order
+}

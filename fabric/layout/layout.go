@@ -68,6 +68,7 @@ const (
 	StateLine       = 'f' // which run of order records: a snapshot begins another
 	StatePositions  = 'u' // + identity of a stream, 0 and a name: how far the one with that name has come
 	StateSkipped    = 'U' // likewise: how many messages went before the reader had passed them
+	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
 	StateStrippable = 'e' // there when every member reads entries whose payloads can leave the log
 )
 

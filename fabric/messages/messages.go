@@ -1,21 +1,21 @@
-// Package messages is how a location keeps the messages of a stream: batch by batch, in the order in which they arrived. The
-// batches of one transaction have the same stamp everywhere and a number of their own at each location.
+// Package messages stores the messages of a stream at one location, as batches in order of arrival. A batch has the same
+// stamp at every location, and a different number at each.
 //
-// Keys, behind the space of the collection:
+// Keys, after the prefix of the collection:
 //
 //	+---+------------+-----------------------------------------------------------------+
 //	| b | number u64 | time of arrival u64 (Unix ms), stamp, batch (codec/messages.go) |
 //	| s | stamp      | number u64                                                      |
 //	| h |            | head: what upkeep has done                                      |
 //	| k | ...        | the last message of each key, see Compaction                    |
-//	| x | stamp      | hash u64 of a batch that is gone, see Gone                      |
+//	| x | stamp      | hash u64 of a batch that is gone, see Tombstone                 |
 //	+---+------------+-----------------------------------------------------------------+
 //
-// Numbers rise by one from 1 and are never used again, also when all batches are gone. Times of arrival never fall from one number
-// to the next. A batch goes with its entry by stamp. Compaction divides a batch into records that can go one by one: behind the number
-// each has the index of its first message (u32).
+// Numbers start at 1, increase by one and are never reused, even when all batches are deleted. Arrival times never decrease from one
+// number to the next. A batch is deleted together with its entry under s. Compaction splits a batch into records that can be deleted
+// separately; their keys have the index of their first message (u32) after the number.
 //
-// The package is pure: it reads what it is given, and says what is to be written.
+// The package is pure: it reads from a given reader, and returns the writes for the caller to commit.
 package messages
 
 import (
@@ -29,10 +29,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Batch is what one transaction published to a stream.
+// Batch holds the messages that one transaction published to a stream.
 type Batch struct {
-	Number uint64 // rises by arrival at this location
-	First  uint32 // index of the first message in Data: what compaction keeps of a batch comes as several, with gaps between
+	Number uint64 // increases in order of arrival at this location
+	First  uint32 // index of the first message in Data; a compacted batch has several records, with gaps between them
 	Stamp  clock.Stamp
 	At     int64  // when it arrived, Unix milliseconds
 	Data   []byte // see codec.ReadMessages; valid during the visit only
@@ -45,11 +45,11 @@ func (b *Batch) End() uint32 {
 	return b.First + uint32(r.Messages)
 }
 
-// Divided says that compaction has divided the batch: others with the same number may follow.
+// Divided reports whether compaction has split the batch, so that more records with the same number may follow.
 func (b *Batch) Divided() bool { return b.part }
 
-// Place is where a message lies in a stream at this location.
-type Place struct {
+// Position is the position of a message in a stream at this location.
+type Position struct {
 	Number uint64
 	Index  uint32
 }
@@ -61,10 +61,10 @@ type Log struct {
 }
 
 const (
-	byNumber = 'b'
-	byStamp  = 's'
-	headOf   = 'h'
-	goneOf   = 'x'
+	byNumber       = 'b'
+	byStamp        = 's'
+	headSpace      = 'h'
+	tombstoneSpace = 'x'
 
 	lastMessages = 'k'
 
@@ -79,22 +79,22 @@ func (l Log) key(letter byte) []byte {
 func (l Log) numbered(n uint64) []byte { return layout.Long(l.key(byNumber), n) }
 
 // part is the key of a record that begins at a message, after compaction has divided the batch.
-func (l Log) part(at Place) []byte { return layout.Number(l.numbered(at.Number), at.Index) }
+func (l Log) part(at Position) []byte { return layout.Number(l.numbered(at.Number), at.Index) }
 
 func (l Log) keyOf(b *Batch) []byte {
 	if b.part {
-		return l.part(Place{b.Number, b.First})
+		return l.part(Position{b.Number, b.First})
 	}
 	return l.numbered(b.Number)
 }
 
-// Arriving is a batch that is being written. What is not known before it is sequenced stands in its puts later.
-type Arriving struct{ batch, stamp sequencer.Put }
+// PendingBatch is a batch before it is sequenced. Number then completes its records in place.
+type PendingBatch struct{ batch, stamp sequencer.Put }
 
-// Arrive makes the records of a batch. A zero stamp is that of the commit.
-func (l Log) Arrive(stamp clock.Stamp, data []byte) Arriving {
+// NewBatch makes the records of a batch. A zero stamp stands for the stamp of the commit.
+func (l Log) NewBatch(stamp clock.Stamp, data []byte) PendingBatch {
 	record := append(codec.AppendStamp(make([]byte, stampAt, dataAt+len(data)), stamp), data...)
-	a := Arriving{batch: sequencer.Put{Key: l.numbered(0), Value: record}}
+	a := PendingBatch{batch: sequencer.Put{Key: l.numbered(0), Value: record}}
 	a.stamp.Key = l.key(byStamp)
 	at := len(a.stamp.Key)
 	a.stamp.Key, a.stamp.Value = codec.AppendStamp(a.stamp.Key, stamp), make([]byte, 8)
@@ -104,67 +104,68 @@ func (l Log) Arrive(stamp clock.Stamp, data []byte) Arriving {
 	return a
 }
 
-// Puts are the records of the batch. They share their bytes with it.
-func (a Arriving) Puts() []sequencer.Put { return []sequencer.Put{a.batch, a.stamp} }
+// Puts returns the records of the batch. They share memory with it, so a later call of Number updates them.
+func (a PendingBatch) Puts() []sequencer.Put { return []sequencer.Put{a.batch, a.stamp} }
 
-// Number sets the place of the batch in the stream, and when it arrived.
-func (a Arriving) Number(n uint64, wallMs int64) {
+// Number sets the batch's number in the stream and its arrival time.
+func (a PendingBatch) Number(n uint64, wallMs int64) {
 	binary.BigEndian.PutUint64(a.batch.Key[len(a.batch.Key)-8:], n)
 	binary.BigEndian.PutUint64(a.stamp.Value, n)
 	binary.BigEndian.PutUint64(a.batch.Value, uint64(wallMs))
 }
 
-// Head is what upkeep has done with a stream.
+// Head records the progress of upkeep in a stream.
 type Head struct {
 	First uint64      // batches before this one are gone
 	Swept clock.Stamp // batches that the truncation with this stamp removes are gone
-	Next  uint64      // comes after all that are gone: a truncation may remove the last batch and leave earlier ones
+	Next  uint64      // above the number of every deleted batch; a truncation may remove the last batch and leave earlier ones
 
-	Since     int64 // Compaction.Since; 0 for a stream that is not compacted
-	Compacted Place // what comes before is compacted
-	Emptied   Emptied
+	Since        int64    // Compaction.Since; 0 for a stream that is not compacted
+	Compacted    Position // all messages before it are compacted
+	EmptyHorizon EmptyHorizon
 }
 
-// Emptied says from when on empty messages may go: when all is compacted that came before a batch, no message stamped up to a time is left
-// to be compacted, and none can arrive. It is zero when there is no empty message.
-type Emptied struct {
+// EmptyHorizon determines when empty messages may be deleted: once all batches before Before are compacted, no message stamped
+// up to Until is left to compact or can arrive. It is zero without empty messages.
+type EmptyHorizon struct {
 	Until  clock.Time
 	Before uint64
 }
 
 // Head reads the head. It is zero before upkeep has done anything.
 func (l Log) Head(r kv.Reader) (h Head, err error) {
-	key := l.key(headOf)
+	key := l.key(headSpace)
 	data, found, err := r.Get(key)
 	if err != nil || !found {
 		return h, err
 	}
-	in := codec.NewReader("head of a stream", data)
-	h.First, h.Swept = in.Uvarint(), in.Stamp()
-	if h.Next = h.First; in.Len() > 0 { // the first heads ended here
-		h.Next = in.Uvarint()
+	dec := codec.NewReader("head of a stream", data)
+	h.First, h.Swept = dec.Uvarint(), dec.Stamp()
+	if h.Next = h.First; dec.Len() > 0 { // the oldest format ends here
+		h.Next = dec.Uvarint()
 	}
-	if in.Len() > 0 { // those of streams without compaction end here
-		h.Since = in.Varint()
-		h.Compacted = Place{in.Uvarint(), in.Uint32()}
-		h.Emptied = Emptied{in.Time(), in.Uvarint()}
+	if dec.Len() > 0 { // the head of a stream without compaction ends here
+		h.Since = dec.Varint()
+		h.Compacted = Position{dec.Uvarint(), dec.Uint32()}
+		h.EmptyHorizon = EmptyHorizon{dec.Time(), dec.Uvarint()}
 	}
-	return h, in.Done()
+	return h, dec.Done()
 }
 
-// SetHead gives the record of a head.
+// SetHead returns the record of a head.
 func (l Log) SetHead(h Head) sequencer.Put {
 	data := codec.AppendStamp(codec.AppendUvarint(nil, h.First), h.Swept)
 	data = codec.AppendUvarint(data, h.Next)
 	if h.Since != 0 {
 		data = codec.AppendUvarint(codec.AppendVarint(data, h.Since), h.Compacted.Number)
 		data = codec.AppendUint32(data, h.Compacted.Index)
-		data = codec.AppendUvarint(codec.AppendTime(data, h.Emptied.Until), h.Emptied.Before)
+		data = codec.AppendUvarint(codec.AppendTime(data, h.EmptyHorizon.Until), h.EmptyHorizon.Before)
 	}
-	return sequencer.Put{Key: l.key(headOf), Value: data}
+	return sequencer.Put{Key: l.key(headSpace), Value: data}
 }
 
-// Deletes removes a batch, or one record of a divided one: then all others of it must go as well.
+// Deletes returns the deletions of a batch, or of one record of a divided batch. The caller must then delete its other records
+// too.
 func (l Log) Deletes(b *Batch) []sequencer.Put {
 	return []sequencer.Put{{Key: l.keyOf(b)}, {Key: codec.AppendStamp(l.key(byStamp), b.Stamp)}}
 }
@@ -237,7 +238,7 @@ func (l Log) Tail(r kv.Reader) (t Tail, err error) {
 	return t, it.Close()
 }
 
-// ArrivedAt is the number of the first batch that did not arrive before a time, or of the next one when there is none.
+// ArrivedAt returns the number of the first batch that arrived at or after a time, or the next unused number if there is none.
 func (l Log) ArrivedAt(r kv.Reader, wallMs int64) (uint64, error) {
 	t, err := l.Tail(r)
 	if err != nil {
@@ -295,8 +296,8 @@ func (l Log) Stamps(r kv.Reader, visit func(stamp clock.Stamp, number uint64) bo
 	return it.Close()
 }
 
-// Of finds the number of the batch that a transaction published.
-func (l Log) Of(r kv.Reader, stamp clock.Stamp) (number uint64, found bool, err error) {
+// NumberOf finds the number of the batch that a transaction published.
+func (l Log) NumberOf(r kv.Reader, stamp clock.Stamp) (number uint64, found bool, err error) {
 	key := codec.AppendStamp(l.key(byStamp), stamp)
 	data, found, err := r.Get(key)
 	if err == nil && found && len(data) != 8 {
@@ -308,8 +309,8 @@ func (l Log) Of(r kv.Reader, stamp clock.Stamp) (number uint64, found bool, err 
 	return binary.BigEndian.Uint64(data), true, nil
 }
 
-// Upto finds the last message that is left up to a place.
-func (l Log) Upto(r kv.Reader, at Place) (stamp clock.Stamp, index uint32, found bool, err error) {
+// LastAtOrBefore finds the last remaining message at or before a position.
+func (l Log) LastAtOrBefore(r kv.Reader, at Position) (stamp clock.Stamp, index uint32, found bool, err error) {
 	it, err := r.Scan(l.numbered(0), append(l.part(at), 0))
 	if err != nil {
 		return stamp, 0, false, err

@@ -1,12 +1,12 @@
 package overlay
 
-// Version is a tree as it was at one moment. Later changes copy the nodes that they touch, so it costs nothing to keep.
+// Version is a snapshot of a tree. Later changes copy the nodes that they touch, so it costs nothing to keep.
 type Version struct {
 	root  *node
 	bytes int
 }
 
-// Version gives the tree as it is now.
+// Version returns an immutable picture of the tree as it is now.
 func (t *Tree) Version() Version { return Version{t.picture(), t.bytes} }
 
 // Restore undoes the changes since a version.

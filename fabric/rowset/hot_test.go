@@ -10,22 +10,23 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const (
-	clients = 16
-	each    = 250
-)
+const clients = 16
+
+// each is how many queries a client runs.
+func each() int { return testsize.Of(50, 250) }
 
 // hot has clients ask queries side by side until each of them has asked all of its own. None may fail.
 func hot(w *world, text func(client, n int) string) {
 	w.Helper()
 	e := query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)})
 	together(func(client int) {
-		for n := range each {
+		for n := range each() {
 			x, err := e.Start(w.ctx, query.Request{Text: text(client, n), Fabric: "f", Store: w.store})
 			if err != nil {
 				w.Errorf("client %d, query %d: %v", client, n, err)
@@ -52,7 +53,7 @@ func TestHotDocument(t *testing.T) {
 	hot(w, func(int, int) string {
 		return `FOR d IN places FILTER d._key == "a" UPDATE d WITH {n: d.n + 1} IN places`
 	})
-	if got, want := w.now("places", "a"), fmt.Sprintf(`{"n":%d}`, clients*each); got != want {
+	if got, want := w.now("places", "a"), fmt.Sprintf(`{"n":%d}`, clients*each()); got != want {
 		t.Fatalf("%s instead of %s", got, want)
 	}
 }
@@ -79,7 +80,7 @@ func TestHotDocuments(t *testing.T) {
 		n, _ := v.Int64()
 		sum += n
 	}
-	if want := int64(500 + clients*each/50*5); sum != want {
+	if want := int64(500 + clients*each()/50*5); sum != want {
 		t.Fatalf("the sum is %d instead of %d", sum, want)
 	}
 }
@@ -142,7 +143,7 @@ func TestHotDocumentOfAll(t *testing.T) {
 	counted := make([]int, clients)
 	together(func(client int) {
 		own := fmt.Sprintf(`{"of%d":%%d}`, client)
-		for n := range each / 5 {
+		for n := range each() / 5 {
 			update := fabric.NewWrite(fabric.Update, "places", "a", parse(t, fmt.Sprintf(own, n)))
 			var err error
 			switch client % 4 {
@@ -175,7 +176,7 @@ func TestHotDocumentOfAll(t *testing.T) {
 		t.Errorf("n is %s after %d increments", n, sum)
 	}
 	for client := range clients {
-		if n, _ := got.Get(fmt.Sprintf("of%d", client)); client%4 > 1 && n.String() != fmt.Sprint(each/5-1) {
+		if n, _ := got.Get(fmt.Sprintf("of%d", client)); client%4 > 1 && n.String() != fmt.Sprint(each()/5-1) {
 			t.Errorf("the last write of client %d is %s", client, n)
 		}
 	}

@@ -10,30 +10,30 @@ import (
 // ExtraActive is the name of Activation in CollectionSpec.Extra, as JSON. The owner of the promises writes it.
 const ExtraActive = "active"
 
-// Activation says which promises hold at every location that has applied it. Each is told by the number of its declaration,
-// so that one that was taken back and declared again is not taken for active.
+// Activation lists the promises (declared constraints) that hold at every location that has applied it. It identifies each by the
+// number of its declaration, so that a promise that is withdrawn and declared again does not count as active.
 type Activation struct {
 	Active map[string]uint64     // by name
 	Since  map[string]int64      // when they became active, Unix milliseconds, by name
-	Broken map[string]Violations // promises that documents from before break, by name
+	Broken map[string]Violations // promises that existing documents violate, by name
 }
 
 // Violations are the documents that break a promise.
 type Violations struct {
-	Number uint64 // of the declaration
+	Number uint64 // the number of the promise's declaration
 	Count  int64
-	Keys   []string // the first of them
+	Keys   []string // the keys of the first few documents
 }
 
-// State is how far a promise is.
+// State is the activation state of a promise.
 type State struct {
 	Name   string
 	Active bool
-	Since  int64      // when it became active, Unix milliseconds; 0 when that was not written down
-	Broken Violations // why it is not active yet, zero when it only has to become known everywhere
+	Since  int64      // when it became active, Unix milliseconds; 0 if that was not recorded
+	Broken Violations // why it is not active yet; zero if it only waits for other locations to learn of it
 }
 
-// States tells how far each promise is, in the order of Names.
+// States returns the state of each promise, in the order of Names.
 func (c *Collection) States() []State {
 	var out []State
 	for _, name := range c.Promises.Names() {
@@ -49,7 +49,7 @@ func (c *Collection) States() []State {
 	return out
 }
 
-// Building says whether a promise is a unique key whose index is not filled yet at this location, so that new values are refused here.
+// Building reports whether a promise is a unique key whose index is not filled yet at this location, so that new values are refused here.
 func (c *Collection) Building(name string) bool {
 	return slices.ContainsFunc(c.Promises.Unique, func(fields []string) bool {
 		x, ok := c.IndexNamed(UniqueName(fields))
@@ -57,13 +57,13 @@ func (c *Collection) Building(name string) bool {
 	})
 }
 
-// Active says whether a promise holds here: no document breaks it, and none from elsewhere can any more.
+// Active reports whether a promise holds here: no document breaks it, and no write that breaks it can still arrive.
 func (c *Collection) Active(name string) bool {
-	number, there := c.Activation.Active[name]
-	return there && number == c.Promises.Numbers[name]
+	number, exists := c.Activation.Active[name]
+	return exists && number == c.Promises.Numbers[name]
 }
 
-// Text is the form that CollectionSpec.Extra keeps.
+// Text returns the form that CollectionSpec.Extra stores.
 func (a *Activation) Text() string {
 	p := Promises{Numbers: a.Active}
 	var broken []value.Member
@@ -83,7 +83,7 @@ func (a *Activation) Text() string {
 	return string(value.AppendJSON(nil, value.Object(all...)))
 }
 
-// readActivation reads what Text wrote; what cannot be read activates nothing.
+// readActivation is the inverse of Text. An unreadable text activates nothing.
 func readActivation(text string) Activation {
 	var a Activation
 	v, err := value.Parse([]byte(text), value.DefaultLimits)

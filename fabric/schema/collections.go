@@ -9,8 +9,8 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
-// Schema is all collections of a fabric at one moment. It never changes. A schema shares all that it has in common with the one
-// that it was made from, so a change takes about as long in a fabric with 50,000 collections as in one with ten.
+// Schema is all collections of a fabric at one moment. It never changes. A schema shares its unchanged parts with the schema that
+// it was derived from, so a change takes about as long in a fabric with 50,000 collections as in one with ten.
 type Schema struct {
 	byName   *btreemap.BTreeMap[string, nameEntry]
 	byNumber *btreemap.BTreeMap[uint32, *Collection]
@@ -25,13 +25,14 @@ type Schema struct {
 // nameEntry is what the schema knows of a name.
 type nameEntry struct {
 	newest uint32 // highest generation, dropped ones included
-	// live has the live collections with that name, the one that the name stands for first. It is replaced, never changed.
+	// live lists the live collections with that name; the name resolves to the first. The slice is replaced, never
+	// modified.
 	live []*Collection
-	// moved has the live collections that were created with that name and have another one. It is replaced, never changed.
+	// moved has the live collections that were created with that name and later renamed. It is replaced, never changed.
 	moved []*Collection
 }
 
-// reference says that a collection declares a reference to a name.
+// reference is a declared reference from a collection to a name.
 type reference struct {
 	to   string
 	from uint32 // number of the collection
@@ -73,8 +74,8 @@ func (s *Schema) Identified(id Identity) (*Collection, bool) {
 }
 
 // Described finds the live collection that a schema document describes, by the document's collection and key.
-func (s *Schema) Described(in, key string) (*Collection, bool) {
-	id, ok := IdentityOf(in, key)
+func (s *Schema) Described(schemaCollection, key string) (*Collection, bool) {
+	id, ok := IdentityOf(schemaCollection, key)
 	if !ok {
 		return nil, false
 	}
@@ -101,15 +102,15 @@ func (s *Schema) Names() []string {
 // All lists the live collections of users, every generation of them, in order of number.
 func (s *Schema) All() []*Collection { return list(s.byNumber) }
 
-// WithUpkeep lists, in order of number, the collections that background work may have something to do for: those whose documents
-// expire, time series, and those with declared promises, pending rights or indexes that are being filled.
+// WithUpkeep lists, in order of number, the collections that may need background work: those whose documents
+// expire, time series, and those with declared promises (constraints), pending escrow or indexes that are being filled.
 func (s *Schema) WithUpkeep() []*Collection { return list(s.upkeep) }
 
-// Streams lists up to a number of streams in order of number, from one on.
-func (s *Schema) Streams(from uint32, most int) []*Collection {
+// Streams lists up to limit streams in order of number, starting at from.
+func (s *Schema) Streams(from uint32, limit int) []*Collection {
 	var out []*Collection
 	for _, c := range s.streams.Ascend(btreemap.GE(from), btreemap.Max[uint32]()) {
-		if len(out) == most {
+		if len(out) == limit {
 			break
 		}
 		out = append(out, c)
@@ -127,7 +128,7 @@ func list(t *btreemap.BTreeMap[uint32, *Collection]) []*Collection {
 
 // needsUpkeep decides what WithUpkeep lists.
 func (c *Collection) needsUpkeep() bool {
-	return c.Series != nil || c.Expiring() || !c.Promises.Empty() || len(c.PendingRights) > 0 ||
+	return c.Series != nil || c.Expiring() || !c.Promises.Empty() || len(c.PendingEscrow) > 0 ||
 		slices.ContainsFunc(c.Indexes, func(x Index) bool { return !x.Ready })
 }
 
@@ -145,7 +146,7 @@ func (s *Schema) Newest(name string) uint32 {
 	return n.newest
 }
 
-// Builder makes a Schema, from nothing or from another one.
+// Builder builds a Schema, from scratch or from an existing one.
 type Builder struct {
 	schema *Schema
 	// own has the collections that are in no other schema, and may still be changed.
@@ -169,7 +170,7 @@ func NewBuilder() *Builder {
 	return b
 }
 
-// Edit starts a schema that holds what s does. One goroutine at a time may call it, while others read s.
+// Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
 	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(),
 		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone()}}
@@ -178,8 +179,8 @@ func (s *Schema) Edit() *Builder {
 // Reserved finds a reserved collection.
 func (b *Builder) Reserved(name string) (*Collection, bool) { return b.schema.Collection(name) }
 
-// Add puts in a live collection, in place of the one with the same identity. When a name has several the local one carries the
-// name here until it is dropped, and of others the highest generation.
+// Add adds a live collection, replacing the one with the same identity. If several share a name, it resolves to the local one,
+// or else to the highest generation.
 func (b *Builder) Add(c *Collection) {
 	b.Remove(c.Identity())
 	b.Seen(c.StoredName(), c.Generation)
@@ -204,7 +205,7 @@ func (b *Builder) Add(c *Collection) {
 		b.schema.references.ReplaceOrInsert(reference{r.Collection, c.Number}, c)
 	}
 	if c.EventStream != nil {
-		events := *c.EventStream // an earlier schema may have it
+		events := *c.EventStream // copied, because an earlier schema may share it
 		c.EventStream = &events
 		b.Add(c.EventStream)
 	}
@@ -249,13 +250,13 @@ func (b *Builder) Seen(name string, generation uint32) {
 	}
 }
 
-// Schema ends the building. It also returns, in order of number, the collections that are in no earlier schema. They may be
-// changed until the schema is given to others.
+// Schema returns the finished schema. It also returns, in order of number, the collections that are in no earlier schema. They may be
+// changed until the schema is published to other goroutines.
 func (b *Builder) Schema() (*Schema, []*Collection) {
 	b.schema.link(b.linked())
-	fresh := make([]*Collection, 0, len(b.own))
+	changed := make([]*Collection, 0, len(b.own))
 	for c := range b.own {
-		fresh = append(fresh, c)
+		changed = append(changed, c)
 		if c.Number >= FirstNumber && c.needsUpkeep() {
 			b.schema.upkeep.ReplaceOrInsert(c.Number, c)
 		}
@@ -263,14 +264,14 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 			b.schema.streams.ReplaceOrInsert(c.Number, c)
 		}
 	}
-	slices.SortFunc(fresh, byNumber)
-	return b.schema, fresh
+	slices.SortFunc(changed, byNumber)
+	return b.schema, changed
 }
 
 func byNumber(a, b *Collection) int { return cmp.Compare(a.Number, b.Number) }
 
-// linked lists the collections that references connect with those that were added or removed, in order of number. They are made
-// anew, without foreign keys, as a foreign key points to both of its ends.
+// linked lists, in order of number, the collections that references connect with the added or removed ones. It replaces them
+// with copies without foreign keys, because a foreign key points to both of its ends.
 func (b *Builder) linked() (out []*Collection) {
 	seen := map[string]bool{}
 	for len(b.relink) > 0 {

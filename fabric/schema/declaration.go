@@ -10,12 +10,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Declaration is what a request changes about the promises of a collection. What is nil stays.
+// Declaration is a requested change to the promises (declared constraints) of a collection. A nil field is unchanged.
 type Declaration struct {
 	By     clock.Origin // the location that declares
-	Number uint64       // of this declaration, unlike that of any other
-	Home   *string      // as Promises.Home, "" takes it back
-	// Invariants replaces the kinds that Kinds names. A kind with nothing in it is taken back.
+	Number uint64       // identifies this declaration uniquely
+	Home   *string      // as in Promises.Home; "" withdraws the strong declaration
+	// Invariants replaces the kinds that Kinds names. An empty kind is withdrawn.
 	Invariants *Promises
 	Kinds      []string
 }
@@ -30,7 +30,8 @@ const (
 
 var kinds = [...]string{Unique, Check, Referring, Increasing}
 
-// Declare reads what a request says as "strong" and "invariants"; nil for what it does not say. null takes back.
+// Declare parses the members "strong" and "invariants" of a request. A nil argument is unchanged, and JSON null
+// withdraws the promise.
 func Declare(strong, invariants *value.Value) (Declaration, error) {
 	var d Declaration
 	if strong != nil {
@@ -43,18 +44,18 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	if invariants == nil {
 		return d, nil
 	}
-	said := *invariants
+	declared := *invariants
 	d.Kinds = kinds[:]
-	if !said.IsNull() {
+	if !declared.IsNull() {
 		d.Kinds = nil
 	}
 	for _, m := range invariants.Members() {
 		d.Kinds = append(d.Kinds, m.Name)
 		if m.Value.IsNull() {
-			said = said.Without(m.Name)
+			declared = declared.Without(m.Name)
 		}
 	}
-	p, err := ParseInvariants(said)
+	p, err := ParseInvariants(declared)
 	d.Invariants = &p
 	for _, kind := range d.Kinds {
 		if err == nil && !slices.Contains(kinds[:], kind) {
@@ -64,7 +65,7 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	return d, err
 }
 
-// Declared gives the promises after a declaration. Those that stood before keep their numbers, and the owner stays.
+// Declared returns the promises after a declaration. Existing promises keep their numbers, and the owner is unchanged.
 func (p *Promises) Declared(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {
@@ -122,10 +123,12 @@ func (p *Promises) Names() []string {
 	return out
 }
 
-// NameOf is the name of an invariant.
-func NameOf(kind string, of ...string) string { return kind + "(" + strings.Join(of, ",") + ")" }
+// NameOf returns the name of an invariant.
+func NameOf(kind string, arguments ...string) string {
+	return kind + "(" + strings.Join(arguments, ",") + ")"
+}
 
-// StrongValue gives the home in the shape that users write.
+// StrongValue returns the home in the shape that users write.
 func (p *Promises) StrongValue() value.Value {
 	if p.Home == "" || p.Home == HomeDocument {
 		return value.Bool(p.Strong())
@@ -133,7 +136,7 @@ func (p *Promises) StrongValue() value.Value {
 	return value.Object(value.Member{Name: "home", Value: value.String(p.Home)})
 }
 
-// numbersValue is how Text keeps the numbers.
+// numbersValue returns Numbers in the form that Text stores.
 func (p *Promises) numbersValue() value.Value {
 	var out []value.Member
 	for _, name := range slices.Sorted(maps.Keys(p.Numbers)) {

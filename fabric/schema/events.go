@@ -5,19 +5,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A collection that publishes its changes has a stream for them: another Collection, which no schema document of its own describes. It comes
-// and goes with the option, so that a merge never leaves one without the other. Each time that the option is turned on there is another
-// stream, with another generation: some locations may have deleted messages of the one before.
+// A collection with events has a stream for them: a Collection without a schema document of its own. The stream is derived from
+// the option, so a merge never leaves one without the other. Each time the option is turned on, the stream gets a new
+// generation, because some locations may have deleted the messages of the previous one.
 
-// ExtraEvents has the option, by the name that it has in CollectionSpec.Extra: {"turn": NUMBER, "stream": "as ExtraStream"}, with "" for the
-// stream when changes are not published. The turn counts how often they began to be.
+// ExtraEvents is the key of the option in CollectionSpec.Extra: {"turn": NUMBER, "stream": "as ExtraStream"}, with "" for the stream if
+// changes are not published. The turn counts how often the option was turned on.
 const ExtraEvents = "events"
 
-// ExtraEventsKept has another declaration of the stream, in the form of ExtraEvents, for the turn that it names. It is a register of its own, so that
-// it never turns the option on again that another location has turned off.
+// ExtraEventsKept holds changed settings of the stream, in the form of ExtraEvents, for the turn that it names. It is a separate
+// register, so that changing the settings never turns events back on after another location has turned them off.
 const ExtraEventsKept = "eventsKept"
 
-// turnBits of the generation of a stream tell which turn it is from, the others the generation of the collection.
+// turnBits is how many low bits of a stream's generation hold the turn. The other bits hold the generation of the collection.
 const turnBits = 12
 
 func eventsText(turn int64, stream *StreamSpec) string {
@@ -48,9 +48,9 @@ func (c *Collection) readEvents(numbers Numbers) {
 	if stream == nil || !c.HoldsDocuments() || c.Derived {
 		return
 	}
-	if of, kept := readEventsText(c.Extra[ExtraEventsKept]); kept != nil && of == turn {
-		kept.Whole = max(kept.Whole, stream.Whole)
-		stream = kept
+	if settingsTurn, settings := readEventsText(c.Extra[ExtraEventsKept]); settings != nil && settingsTurn == turn {
+		settings.Whole = max(settings.Whole, stream.Whole)
+		stream = settings
 	}
 	c.Events = true
 	c.EventStream = &Collection{CollectionSpec: CollectionSpec{Name: rows.EventsOf(c.Name), Type: DocumentCollection, Model: "DOC", Local: c.Local, System: c.System,
@@ -58,8 +58,7 @@ func (c *Collection) readEvents(numbers Numbers) {
 	c.EventStream.Number = numbers.CollectionNumber(c.EventStream.Identity())
 }
 
-// Publishing is the ExtraEvents of the collection when it begins to publish its changes, or no longer does. The clocks of locations differ by
-// less than aheadMs.
+// Publishing returns the ExtraEvents that turn the collection's events on or off. The clocks of locations differ by less than aheadMs.
 func (c *Collection) Publishing(on bool, wallMs, aheadMs int64) string {
 	if !on {
 		return eventsText(c.turn(), nil)
@@ -68,7 +67,7 @@ func (c *Collection) Publishing(on bool, wallMs, aheadMs int64) string {
 	return eventsText(c.turn()+1, &StreamSpec{Whole: wallMs + aheadMs})
 }
 
-// KeepingEvents is the ExtraEventsKept of the collection with another declaration of the stream, as StreamSpec.Changed gives it.
+// KeepingEvents returns the value of ExtraEventsKept for a new declaration of the stream, which StreamSpec.Changed produces.
 func (c *Collection) KeepingEvents(stream string) string {
 	return eventsText(c.turn(), readStream(stream))
 }

@@ -12,12 +12,13 @@ import (
 type ForeignKey struct {
 	Field    string
 	From, To *Collection
-	// ChildGoes is the rule for a document that is removed while another location refers to it, see Reference. A chain of
-	// foreign keys has one rule, also when a merge of concurrent declarations left two: then it is the default.
-	ChildGoes bool
-	// Since is when the foreign key was declared, 0 when its collection came with it. What had been removed by then stays removed.
+	// HideChild is the rule for a document that is removed while another location refers to it, see Reference. A chain of foreign keys
+	// has one rule. If a merge of concurrent declarations leaves two, the default (false) applies.
+	HideChild bool
+	// Since is when the foreign key was declared, or 0 if it was declared with its collection. Documents removed before then
+	// stay removed.
 	Since clock.Time
-	// Index has the references that documents make. Its entries are complete from the moment when the declaration is applied.
+	// Index is the index on the referring field. Its entries are complete from the moment when the declaration is applied.
 	Index *Index
 	path  value.Path
 }
@@ -25,10 +26,10 @@ type ForeignKey struct {
 // Between makes the foreign key of a declaration, without an index.
 func (r Reference) Between(from, to *Collection) (*ForeignKey, error) {
 	path, err := fieldOf(r.Field)
-	return &ForeignKey{Field: r.Field, From: from, To: to, ChildGoes: r.ChildGoes, Since: r.Since, path: path}, err
+	return &ForeignKey{Field: r.Field, From: from, To: to, HideChild: r.HideChild, Since: r.Since, path: path}, err
 }
 
-// Same says whether two declarations are the same, whenever they were made.
+// Same reports whether two declarations are equal, ignoring when they were made.
 func (r Reference) Same(other Reference) bool {
 	r.Since = other.Since
 	return r == other
@@ -40,7 +41,7 @@ func (f *ForeignKey) Target(doc value.Value) (key string, ok bool) {
 	if v.Kind() != value.KindString {
 		return "", false
 	}
-	if collection, key, handle := strings.Cut(v.Str(), "/"); handle {
+	if collection, key, isID := strings.Cut(v.Str(), "/"); isID {
 		return key, collection == f.To.Name && key != ""
 	}
 	return v.Str(), v.Str() != ""
@@ -60,12 +61,12 @@ func (f *ForeignKey) Forms(key string) [2]value.Value {
 // Name returns the collection and the field, as in orders.customer.
 func (f *ForeignKey) Name() string { return f.From.Name + "." + f.Field }
 
-// Linked says whether foreign keys begin or end at the collection.
+// Linked reports whether foreign keys begin or end at the collection.
 func (c *Collection) Linked() bool { return len(c.References)+len(c.ReferencedBy) > 0 }
 
-// Retains says whether documents of the collection stay while others refer to them.
+// Retains reports whether documents of the collection stay while others refer to them.
 func (c *Collection) Retains() bool {
-	return slices.ContainsFunc(c.ReferencedBy, func(f *ForeignKey) bool { return !f.ChildGoes })
+	return slices.ContainsFunc(c.ReferencedBy, func(f *ForeignKey) bool { return !f.HideChild })
 }
 
 // ReferenceIndex is the name of the index that comes with a reference.
@@ -83,10 +84,11 @@ func (c *Collection) addReferenceIndexes(numbers Numbers) {
 	}
 }
 
-// link sets the foreign keys among some collections, which are in order of number. No foreign key leads to another one.
-func (s *Schema) link(among []*Collection) {
+// link sets the foreign keys among the given collections, which are sorted by number. None of their foreign keys may lead outside
+// the list.
+func (s *Schema) link(collections []*Collection) {
 	var all []*ForeignKey
-	for _, c := range among {
+	for _, c := range collections {
 		for _, r := range c.Promises.Reference {
 			to := s.parent(r.Collection, c.Local)
 			if to == nil || !c.HoldsDocuments() || !to.HoldsDocuments() {
@@ -111,16 +113,16 @@ func (s *Schema) link(among []*Collection) {
 	for changed := true; changed; {
 		changed = false
 		for _, f := range all {
-			if f.ChildGoes && (f.To.Retains() || slices.ContainsFunc(f.To.References, keeps) || slices.ContainsFunc(f.From.ReferencedBy, keeps)) {
-				f.ChildGoes, changed = false, true
+			if f.HideChild && (f.To.Retains() || slices.ContainsFunc(f.To.References, retainsParent) || slices.ContainsFunc(f.From.ReferencedBy, retainsParent)) {
+				f.HideChild, changed = false, true
 			}
 		}
 	}
 }
 
-func keeps(f *ForeignKey) bool { return !f.ChildGoes }
+func retainsParent(f *ForeignKey) bool { return !f.HideChild }
 
-// parent finds the newest live collection with a name, among those that are local or those that are not.
+// parent finds the newest live collection with a name, among either the local or the replicated ones.
 func (s *Schema) parent(name string, local bool) *Collection {
 	n, _ := s.named(name)
 	if i := slices.IndexFunc(n.live, func(c *Collection) bool { return c.Local == local && c.Generation > 0 }); i >= 0 {

@@ -7,12 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A field that only increases merges as a maximum. "level" is a maximum itself. "highest.amount" makes the object highest one,
-// compared by its member amount, so that the winner of an auction comes with its bid; unless highest.amount is declared as a
-// maximum of its own.
+// An increasing field merges as a maximum. A field "level" is a maximum itself. A field "highest.amount" makes the whole
+// object highest a maximum, compared by its member amount, so that the winner of an auction stays with its bid. That does not
+// apply if highest.amount is itself declared as a maximum.
 
-// IncreasingAt gives the place that merges for a field that is declared as increasing, and the member by which it is compared.
-func IncreasingAt(declared crdt.Declarations, field string) (path value.Path, by string, err error) {
+// IncreasingAt returns the path that merges as a maximum for an increasing field, and the member by which its values are compared.
+func IncreasingAt(declared crdt.Declarations, field string) (path value.Path, orderBy string, err error) {
 	if path, err = fieldOf(field); err != nil {
 		return nil, "", err
 	}
@@ -26,35 +26,36 @@ func IncreasingAt(declared crdt.Declarations, field string) (path value.Path, by
 // WithIncreasing adds an increasing field to what a collection declares about merging. It fails when the field is declared to merge
 // otherwise.
 func WithIncreasing(declared crdt.Declarations, field string) (crdt.Declarations, error) {
-	path, by, err := IncreasingAt(declared, field)
+	path, orderBy, err := IncreasingAt(declared, field)
 	if err != nil {
 		return declared, err
 	}
 	switch old := declared.At(path); {
 	case old.Type == crdt.Register:
-	case old.Disputed || old.By != by || old.Type != crdt.Max && old.Type != crdt.Increasing:
+	case old.Disputed || old.By != orderBy || old.Type != crdt.Max && old.Type != crdt.Increasing:
 		return declared, fmt.Errorf("%s can only increase if %s merges as a maximum%s, and it is declared otherwise: %s", field, path,
-			map[bool]string{true: " by " + by}[by != ""], old.Value())
+			map[bool]string{true: " by " + orderBy}[orderBy != ""], old.Value())
 	}
-	return declared.With(path, crdt.Declaration{Type: crdt.Increasing, By: by})
+	return declared.With(path, crdt.Declaration{Type: crdt.Increasing, By: orderBy})
 }
 
-// addIncreasing makes the collection merge as its promises say. A field that contradicts a concurrent declaration stays what that
-// one says, at every location.
+// addIncreasing adds the merge rules that the declared increasing fields imply. If a concurrent declaration gave a field a
+// conflicting rule, that rule wins at every location.
 func (c *Collection) addIncreasing() {
 	c.Declared = c.CRDT
 	for _, field := range c.Promises.Increasing {
-		if with, err := WithIncreasing(c.CRDT, field); err == nil {
-			c.CRDT = with
+		if extended, err := WithIncreasing(c.CRDT, field); err == nil {
+			c.CRDT = extended
 		}
 	}
 }
 
-// IncreasingField finds the declared field that a caller means: by its name, by that of the object that it is in, or the only one.
+// IncreasingField finds the declared field by its name or by the name of the object that contains it. An empty name selects the
+// only one.
 func (c *Collection) IncreasingField(name string) (field string, path value.Path, found bool) {
 	for _, f := range c.Promises.Increasing {
-		at, by, err := IncreasingAt(c.Declared, f)
-		if err != nil || c.CRDT.At(at) != (crdt.Declaration{Type: crdt.Increasing, By: by}) {
+		at, orderBy, err := IncreasingAt(c.Declared, f)
+		if err != nil || c.CRDT.At(at) != (crdt.Declaration{Type: crdt.Increasing, By: orderBy}) {
 			continue
 		}
 		if name == f || name == at.String() || name == "" && len(c.Promises.Increasing) == 1 {

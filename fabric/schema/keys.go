@@ -4,24 +4,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ExtraKeyOptions is the name of KeyOptions in CollectionSpec.Extra, as JSON.
+// ExtraKeyOptions is the key in CollectionSpec.Extra under which KeyOptions are stored as JSON.
 const ExtraKeyOptions = "keyOptions"
 
 // The kinds of keys that the database generates.
 const (
-	TraditionalKeys = "traditional"   // sort by time, and are unique at all locations
-	PaddedKeys      = "padded"        // the same: traditional keys have one length
+	TraditionalKeys = "traditional"   // ordered by time, and unique across locations
+	PaddedKeys      = "padded"        // same as traditional, whose keys already have a fixed length
 	UUIDKeys        = "uuid"          // random
-	NumberedKeys    = "autoincrement" // counted, which one location can do
+	NumberedKeys    = "autoincrement" // sequential; for local collections only, as two locations would collide
 )
 
 // KeyOptions say how the keys of new documents are generated.
 type KeyOptions struct {
 	Type              string
-	Offset, Increment uint64 // of numbered keys
+	Offset, Increment uint64 // used for NumberedKeys only
 }
 
-// ParseKeyOptions reads options that were checked before; what is absent has its default.
+// ParseKeyOptions parses options that were validated before. Absent members get their defaults.
 func ParseKeyOptions(v value.Value) KeyOptions {
 	out := KeyOptions{Type: TraditionalKeys, Increment: 1}
 	if t, _ := v.Get("type"); t.Str() != "" {
@@ -40,7 +40,7 @@ func ParseKeyOptions(v value.Value) KeyOptions {
 	return out
 }
 
-// After gives the number of the key that follows the last one; false when there is none.
+// After returns the first number of the sequence Offset, Offset+Increment, ... that is greater than last. ok is false on overflow.
 func (o KeyOptions) After(last uint64) (next uint64, ok bool) {
 	if o.Offset > last {
 		return o.Offset, true

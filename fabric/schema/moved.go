@@ -6,7 +6,7 @@ import (
 )
 
 // ExtraMovedTo is the option that gives a collection another name. Its identity stays: entries, store keys and digests keep the
-// name that it was created with. So a move copies nothing, and a location that does not know the option goes on replicating the
+// name that it was created with. So a move copies nothing, and a location that does not know the option keeps replicating the
 // collection under the old name.
 const ExtraMovedTo = "movedTo"
 
@@ -22,7 +22,7 @@ func (c *Collection) StoredName() string { return cmp.Or(c.MovedFrom, c.Name) }
 // Key is the key of the collection's schema document.
 func (c *Collection) Key() string { return Key(c.StoredName(), c.Generation) }
 
-// NameOf gives the name by which users know the collection that an entry names.
+// NameOf returns the name by which users know the collection that an entry names.
 func (s *Schema) NameOf(stored string, generation uint32) string {
 	if c, ok := s.Identified(Identity{Name: stored, Generation: generation}); ok {
 		return c.Name

@@ -16,19 +16,20 @@ import (
 // two declarations.
 const ExtraPromises = "promises"
 
-// Promises are what a collection declares beyond merging. The zero value declares nothing.
+// Promises are the constraints that a collection declares in addition to its merge rules. The zero value declares nothing.
 type Promises struct {
-	// Owner decides about everything that no location was given yet: the home of absent documents, unique values that nobody
-	// has reserved, rights of counters that were there before. It is the location that declared the promises.
+	// Owner is the location that declared the promises. It is the default owner of everything that was not transferred: the
+	// homes of absent documents (a home is the one location that may write a strong document) and unreserved unique values.
 	Owner      clock.Origin
 	Home       string      // of strong documents: HomeDocument, HomeCollection, or the field that names a location; "" when they are not strong
 	Unique     [][]string  // the fields of each unique key
 	Check      []string    // predicates over one document
 	Reference  []Reference // by field
 	Increasing []string    // fields that only grow until they are sealed
-	// Numbers tells by name in which declaration each promise came.
+	// Numbers maps the name of each promise to the number of its declaration.
 	Numbers map[string]uint64
-	// Named has the fields that each check names, so that all locations merge them alike, whatever they make of its text.
+	// Named lists the fields of each check, so that all locations merge them alike even if they parse its text
+	// differently.
 	Named map[string][]string
 }
 
@@ -38,23 +39,23 @@ const (
 	HomeCollection = "collection"
 )
 
-// Reference says that a field holds the key or the id of a document of another collection.
+// Reference declares that a field holds the key or the id of a document of another collection.
 type Reference struct {
 	Field, Collection string
-	// ChildGoes says what a merge does when a document is removed while another location refers to it: the one that refers
-	// goes too. Otherwise the removed one stays until the last reference is gone.
-	ChildGoes bool
-	// Since is when the reference was declared on a collection that was there already. The database sets it.
+	// HideChild selects the outcome when a document is removed while another location adds a reference to it. If true, the
+	// referring document is hidden. Otherwise the removed one stays until its last reference is gone.
+	HideChild bool
+	// Since is when the reference was declared on an existing collection. The database sets it.
 	Since clock.Time
 }
 
-// Strong says whether documents have a home, where alone they are written.
+// Strong reports whether each document is written only at its home.
 func (p *Promises) Strong() bool { return p.Home != "" }
 
-// Synced says whether writes must be on disk before they are acknowledged.
+// Synced reports whether writes must be on disk before they are acknowledged.
 func (p *Promises) Synced() bool { return p.Strong() || len(p.Unique) > 0 }
 
-// Empty says whether nothing is declared.
+// Empty reports whether nothing is declared.
 func (p *Promises) Empty() bool {
 	return p.Home == "" && len(p.Unique)+len(p.Check)+len(p.Reference)+len(p.Increasing) == 0
 }
@@ -145,11 +146,11 @@ func parseReferences(v value.Value) ([]Reference, error) {
 		r := Reference{Field: m.Name, Collection: m.Value.Str()}
 		if m.Value.Kind() == value.KindObject {
 			to, _ := m.Value.Get("collection")
-			goes, _ := m.Value.Get("onConflict")
-			if r.Collection = to.Str(); goes.Str() != "" && goes.Str() != "parent" && goes.Str() != "child" {
-				return nil, fmt.Errorf("%s.onConflict is %s, want parent or child", m.Name, goes)
+			onConflict, _ := m.Value.Get("onConflict")
+			if r.Collection = to.Str(); onConflict.Str() != "" && onConflict.Str() != "parent" && onConflict.Str() != "child" {
+				return nil, fmt.Errorf("%s.onConflict is %s, want parent or child", m.Name, onConflict)
 			}
-			r.ChildGoes = goes.Str() == "child"
+			r.HideChild = onConflict.Str() == "child"
 		}
 		if r.Collection == "" {
 			return nil, fmt.Errorf(`%s is %s: want the name of a collection, or {"collection": NAME, "onConflict": "parent" or "child"}`, m.Name, m.Value)
@@ -167,7 +168,7 @@ func texts(v value.Value) ([]string, error) {
 	var out []string
 	for _, item := range v.Items() {
 		if strings.TrimSpace(item.Str()) == "" {
-			return nil, fmt.Errorf("%s stands where a text is wanted", item)
+			return nil, fmt.Errorf("want a text, not %s", item)
 		}
 		out = append(out, item.Str())
 	}
@@ -190,16 +191,16 @@ func fieldOf(name string) (value.Path, error) {
 	case err != nil:
 		return nil, err
 	case strings.ContainsAny(name, "()<>=+*/ ") && !strings.Contains(name, "`"):
-		return nil, fmt.Errorf("%q is no field: want its name, or a path such as address.zip", name)
+		return nil, fmt.Errorf("%q is not a field: want its name, or a path such as address.zip", name)
 	case len(path) == 0 || Expands(name):
-		return nil, fmt.Errorf("%q is no field: a promise is about a field or one below an object, not about elements of arrays", name)
+		return nil, fmt.Errorf("%q is not a field: a promise is about a field or one below an object, not about elements of arrays", name)
 	case path[0] == "_key" || path[0] == "_id" || path[0] == "_rev":
 		return nil, fmt.Errorf("%s is given by the database and needs no promise", path[0])
 	}
 	return path, nil
 }
 
-// Invariants gives the invariants in the shape that users write.
+// Invariants returns the invariants in the shape that users write.
 func (p *Promises) Invariants() value.Value {
 	var out []value.Member
 	add := func(name string, v value.Value) { out = append(out, value.Member{Name: name, Value: v}) }
@@ -217,7 +218,7 @@ func (p *Promises) Invariants() value.Value {
 		var fields []value.Member
 		for _, r := range p.Reference {
 			to := value.String(r.Collection)
-			if r.ChildGoes {
+			if r.HideChild {
 				to = value.Object(value.Member{Name: "collection", Value: to}, value.Member{Name: "onConflict", Value: value.String("child")})
 			}
 			fields = append(fields, value.Member{Name: r.Field, Value: to})
@@ -238,7 +239,7 @@ func listOf(texts []string) value.Value {
 	return value.Array(out...)
 }
 
-// Text is the form that CollectionSpec.Extra keeps, "" for no promises.
+// Text returns the form that CollectionSpec.Extra stores, or "" if there are no promises.
 func (p *Promises) Text() string {
 	if p.Empty() {
 		return ""
@@ -257,11 +258,11 @@ func (p *Promises) Text() string {
 	return string(value.AppendJSON(nil, value.Object(members...)))
 }
 
-// PromisesOf reads the promises among further options.
+// PromisesOf reads the promises from the options in CollectionSpec.Extra.
 func PromisesOf(extra map[string]string) Promises { return readPromises(extra[ExtraPromises]) }
 
-// readPromises reads what Text wrote. What a newer version wrote and this one cannot read is passed over, as no location of
-// this version takes part in a fabric that has such a promise.
+// readPromises is the inverse of Text. It skips the parts that only a newer version can read, because a location of this
+// version never joins a fabric with such a promise.
 func readPromises(text string) Promises {
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if text == "" || err != nil {
@@ -284,7 +285,7 @@ func readPromises(text string) Promises {
 	return p
 }
 
-// UniqueName names the index that comes with a unique key. No user can give such a name, and no two keys have the same.
+// UniqueName names the index that comes with a unique key. Users cannot choose such a name, and each key gets a different one.
 func UniqueName(fields []string) string {
 	names := make([]string, len(fields))
 	for i, field := range fields {
@@ -295,8 +296,8 @@ func UniqueName(fields []string) string {
 	return "unique:" + strings.Join(names, ",")
 }
 
-// addUniqueIndexes gives each unique key an index, by which its values are found. It is not a unique one: until the promise
-// is active, two documents may have a value.
+// addUniqueIndexes adds an index for the values of each unique key. The index itself is not unique, because two documents
+// may share a value until the promise is active.
 func (c *Collection) addUniqueIndexes(numbers Numbers) {
 	for _, fields := range c.Promises.Unique {
 		c.addIndex(Index{IndexSpec: IndexSpec{Name: UniqueName(fields), Type: Persistent, Fields: fields, Sparse: true}}, numbers)

@@ -25,7 +25,7 @@ func TestPromisesSurviveTheirText(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Owner, p.Home, p.Reference[1].Since = 7, HomeCollection, 1_800_000_000_123<<16
-	if got := readPromises(p.Text()); !reflect.DeepEqual(got, p) || len(p.Unique) != 2 || !p.Reference[1].ChildGoes {
+	if got := readPromises(p.Text()); !reflect.DeepEqual(got, p) || len(p.Unique) != 2 || !p.Reference[1].HideChild {
 		t.Errorf("%+v became %+v", p, got)
 	}
 	if none := (&Promises{Owner: 7}).Text(); none != "" {

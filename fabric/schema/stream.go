@@ -6,29 +6,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ExtraStream declares a stream, by the name that it has in CollectionSpec.Extra: {"retention": MILLISECONDS, "whole": UNIX MILLISECONDS,
+// ExtraStream is the key in CollectionSpec.Extra that declares a stream: {"retention": MILLISECONDS, "whole": UNIX MILLISECONDS,
 // "compact": UNIX MILLISECONDS}.
 const ExtraStream = "stream"
 
 // StreamSpec declares a stream.
 type StreamSpec struct {
-	// Retention is how long messages stay in any case. After it they stay until all stored positions have passed them, at most as
-	// long again. 0 is DefaultRetention.
+	// Retention is the minimum time for which messages are kept. They then stay until all stored positions have passed them, but at
+	// most for twice the retention. 0 means DefaultRetention.
 	Retention time.Duration
 	// Whole is the Unix time in milliseconds since which no location has deleted a message because of an earlier, shorter retention.
 	Whole int64
-	// Compact keeps the last message of each key beyond the retention. It is the Unix time in milliseconds from which on messages are kept
-	// so: no location has deleted one that was published since. 0 is for streams that are not compacted.
+	// Compact keeps the last message of each key beyond the retention. It is the Unix time in milliseconds from which this holds: no
+	// location has deleted such a message that was published since. It is 0 for a stream that is not compacted.
 	Compact int64
 }
 
 // CompactAll is the StreamSpec.Compact of a new stream.
 const CompactAll = 1
 
-// DefaultRetention is the retention of streams that do not say.
+// DefaultRetention is the retention of streams that declare none.
 const DefaultRetention = 3 * 24 * time.Hour
 
-// Kept is the retention, the default included.
+// Kept returns the retention, or DefaultRetention if none is declared.
 func (s *StreamSpec) Kept() time.Duration {
 	if s.Retention <= 0 {
 		return DefaultRetention
@@ -36,7 +36,7 @@ func (s *StreamSpec) Kept() time.Duration {
 	return s.Retention
 }
 
-// text is one register: a merge takes one declaration or the other, whole.
+// text encodes the declaration as one register, so that a merge never mixes two declarations.
 func (s *StreamSpec) text() string {
 	members := []value.Member{{Name: "retention", Value: value.Int(s.Retention.Milliseconds())}}
 	if s.Whole != 0 {
@@ -48,7 +48,7 @@ func (s *StreamSpec) text() string {
 	return string(value.AppendJSON(nil, value.Object(members...)))
 }
 
-// readStream gives nil for what is no stream.
+// readStream returns nil if the text declares no stream.
 func readStream(text string) *StreamSpec {
 	if text == "" {
 		return nil
@@ -60,7 +60,7 @@ func readStream(text string) *StreamSpec {
 	return &StreamSpec{Retention: time.Duration(max(ms, 0)) * time.Millisecond, Whole: whole, Compact: compact}
 }
 
-// Changed is the declaration with another retention and with or without compaction, as the text that it has in CollectionSpec.Extra. The
+// Changed returns the text for CollectionSpec.Extra that declares the stream with a new retention and compaction setting. The
 // clocks of locations differ by less than aheadMs.
 func (s *StreamSpec) Changed(retention time.Duration, compact bool, wallMs, aheadMs int64) string {
 	next := StreamSpec{Retention: retention, Whole: max(s.Whole, wallMs+aheadMs-s.Kept().Milliseconds())}

@@ -7,14 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Unit is a group of fields that merge as one: who writes one of them writes all, so that the latest write wins them together.
-// Else a merge could make a document that breaks a promise of two that keep it.
+// Unit is a group of fields that merge as one: writing one field writes them all, so the latest write wins for the whole group.
+// Otherwise a merge of two valid documents could violate a declared constraint.
 type Unit struct {
 	Tops  []string     // the members of the document that hold the fields, in order; each is written whole
 	Paths []value.Path // the fields
 }
 
-// units puts the fields of each check and of each unique key together. Units that share a member are one.
+// units puts the fields of each check and of each unique key together. Units that share a top-level member are joined.
 func (p *Promises) units() []Unit {
 	groups := slices.Clone(p.Unique)
 	for _, text := range p.Check {
@@ -71,7 +71,7 @@ func readNamed(promises value.Value) map[string][]string {
 	return out
 }
 
-// Name notes which fields a check names.
+// Name records which fields a check names.
 func (p *Promises) Name(check string, fields []value.Path) error {
 	if p.Named == nil {
 		p.Named = map[string][]string{}

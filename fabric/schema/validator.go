@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Further options, by the names that they have in CollectionSpec.Extra.
+// These are the keys of further options in CollectionSpec.Extra.
 const (
 	ExtraGeneratesKeys = "generatesKeys"
 	ExtraSchema        = "schema"       // what documents must look like, see package validation; "" for anything
@@ -17,9 +17,9 @@ const (
 
 // Validator checks documents before they are written here. It may be used from many goroutines.
 type Validator struct {
-	definition func() (*validation.Definition, error) // read when it is needed first, as collections are many
-	rules      sync.Pool                              // of *validation.Rule, one for each check that runs
-	hides      string                                 // a member that belongs to the system
+	definition    func() (*validation.Definition, error) // parsed on first use, because there can be many collections
+	rules         sync.Pool                              // of *validation.Rule, one for each check that runs
+	ignoredMember string                                 // a system member that the check ignores
 }
 
 func (c *Collection) readExtra() {
@@ -32,20 +32,20 @@ func (c *Collection) readExtra() {
 			return validation.Parse(v)
 		})}
 		if c.Model == "KV" {
-			c.Validator.hides = "expireAt"
+			c.Validator.ignoredMember = "expireAt"
 		}
 	}
 	c.GeneratesKeys = c.Extra[ExtraGeneratesKeys] != ""
 	c.Derived = c.Local && c.Extra[ExtraMaterialized] != ""
-	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // none: the defaults
+	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)
-	c.readRights()
+	c.readEscrow()
 	c.Promises, c.Activation = readPromises(c.Extra[ExtraPromises]), readActivation(c.Extra[ExtraActive])
 	c.Units = c.Promises.units()
 }
 
-// Check says how a write violates the schema, "" when it does not. An error means that the schema itself cannot be applied,
-// as when a newer version of the database wrote it. old is the document before, if there was one.
+// Check describes how a write violates the schema, or returns "". An error means that the schema itself cannot be applied,
+// for example because a newer version wrote it. old is the previous document, if one existed.
 func (v *Validator) Check(old value.Value, existed bool, next value.Value) (violation string, err error) {
 	d, err := v.definition()
 	if err != nil || d == nil || d.Level == validation.None || d.Level == validation.New && existed {
@@ -58,8 +58,8 @@ func (v *Validator) Check(old value.Value, existed bool, next value.Value) (viol
 		}
 	}
 	defer v.rules.Put(rule)
-	reason := rule.Check(v.shown(next))
-	if reason == nil || d.Level == validation.Moderate && existed && rule.Check(v.shown(old)) != nil {
+	reason := rule.Check(v.withoutIgnored(next))
+	if reason == nil || d.Level == validation.Moderate && existed && rule.Check(v.withoutIgnored(old)) != nil {
 		return "", nil
 	}
 	if d.Message == "" {
@@ -68,9 +68,9 @@ func (v *Validator) Check(old value.Value, existed bool, next value.Value) (viol
 	return fmt.Sprintf("%s (%v)", d.Message, reason), nil
 }
 
-func (v *Validator) shown(doc value.Value) value.Value {
-	if v.hides == "" {
+func (v *Validator) withoutIgnored(doc value.Value) value.Value {
+	if v.ignoredMember == "" {
 		return doc
 	}
-	return doc.Without(v.hides)
+	return doc.Without(v.ignoredMember)
 }

@@ -50,7 +50,20 @@ func (m *Machine) Seal(wallMs int64, ceiling clock.Time, renew bool) *Group {
 
 // Record adds a transaction to the open group's order record that has no entry (an expiry round).
 func (m *Machine) Record(changes []changelog.Change) {
-	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Changes: changes})
+	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Changes: m.withoutShadowed(changes)})
+}
+
+// withoutShadowed returns the changes that belong in the changelog. It leaves its argument unchanged.
+func (m *Machine) withoutShadowed(changes []changelog.Change) []changelog.Change {
+	if m.shadowed == nil {
+		return changes
+	}
+	for i := range changes {
+		if (i == 0 || changes[i].Collection != changes[i-1].Collection) && m.shadowed(changes[i].Name, changes[i].Collection) {
+			return slices.DeleteFunc(slices.Clone(changes), func(ch changelog.Change) bool { return m.shadowed(ch.Name, ch.Collection) })
+		}
+	}
+	return changes
 }
 
 // Become gives this location its origin, before it commits.
@@ -83,7 +96,7 @@ func (m *Machine) Amend(changes []changelog.Change) {
 		return
 	}
 	last := &m.record.Transactions[n-1]
-	for _, ch := range changes {
+	for _, ch := range m.withoutShadowed(changes) {
 		if ch.Stamp.IsZero() {
 			ch.Stamp = last.Stamp
 		}

@@ -9,15 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// StoredHead is the state record that every group writes.
+// StoredHead is the state record that every group commit writes.
 type StoredHead struct {
 	Order    uint64
 	LogBytes uint64
-	Mark     clock.Time // the clock's high-water mark: vectors forget closed incarnations, it does not
-	Ceiling  clock.Time // nothing was stamped or vouched above it
+	Mark     clock.Time // the clock's high-water mark; unlike a vector, it covers closed incarnations
+	Ceiling  clock.Time // upper bound of all stamps and of the times vouched to other locations
 	Vector   clock.Vector
-	// Partial says that Vector has only the rows that are above the base vector, a record of its own. Among hundreds of locations the whole
-	// vector would be most of what a group writes.
+	// Partial means that Vector has only the rows above the base vector, which is a separate record. With hundreds of locations the
+	// whole vector would be most of a group's writes.
 	Partial bool
 }
 
@@ -27,8 +27,8 @@ const (
 )
 
 const (
-	wholeRows = 64 // a head has a vector of up to so many rows whole
-	baseShare = 8  // the base is written again when more than one of so many rows is above it
+	wholeRows     = 64 // a vector of up to this many rows is stored whole
+	rebaseDivisor = 8  // the base is rewritten when more than 1/rebaseDivisor of the rows are above it
 )
 
 // storeHead adds the head to the open group, and a new base vector when that is due.
@@ -46,7 +46,8 @@ func (m *Machine) storeHead(ceiling clock.Time) {
 	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
 }
 
-// findRisen lists the rows of the vector that are above the base. False when they are many, or when rows have come or gone.
+// findRisen lists the rows of the vector that are above the base. It returns false if there are many, or if rows were added
+// or removed.
 func (m *Machine) findRisen() bool {
 	if len(m.base) != len(m.vector) {
 		return false
@@ -59,7 +60,7 @@ func (m *Machine) findRisen() bool {
 			m.risen = append(m.risen, row)
 		}
 	}
-	return len(m.risen)*baseShare <= len(m.vector)
+	return len(m.risen)*rebaseDivisor <= len(m.vector)
 }
 
 // ReadHead reads the head of a fabric, with its whole vector. Found is false in an empty fabric.

@@ -113,6 +113,7 @@ type Machine struct {
 	record   changelog.Record
 	fresh    bool // the vector or clock changed, a head must be written
 	distort  func(clock.Time) clock.Time
+	shadowed func(name string, collection uint32) bool
 	witness  witness
 	promised clock.Time // the highest ceiling in a sealed group, durable or not
 	key, buf []byte
@@ -142,13 +143,15 @@ type State struct {
 	Oldest func() uint64
 	// RecentKeys is how many written keys are remembered at least, zero for the default. A commit that was prepared before those is stale.
 	RecentKeys int
+	// Shadowed reports whether the name of a collection stands for another one, so that the changelog omits its changes; nil for never.
+	Shadowed func(name string, collection uint32) bool
 }
 
 // New makes the sequencer of a fabric.
 func New(keys layout.Keys, s State) *Machine {
 	m := &Machine{keys: keys, self: s.Self, clock: s.Clock, vector: s.Vector, heads: s.Heads, order: s.Order,
 		logBytes: s.LogBytes, counts: s.Counts, changed: map[uint32]bool{}, recent: newRecent(cmp.Or(s.RecentKeys, recentLimit)), distort: s.Distort,
-		number: s.Number, promised: s.Clock.Ceiling(), witness: witness{system: s.System}}
+		number: s.Number, promised: s.Clock.Ceiling(), witness: witness{system: s.System}, shadowed: s.Shadowed}
 	m.recent.written.oldest, m.recent.written.floor = s.Oldest, s.Number
 	m.lookBack()
 	return m
@@ -228,10 +231,8 @@ func (m *Machine) Sequence(p *Prepared, wallMs int64) (clock.Stamp, error) {
 			return clock.Stamp{}, err
 		}
 	}
-	for _, hash := range p.Reads {
-		if m.recent.since(hash, p.Snapshot) {
-			return clock.Stamp{}, ErrStale
-		}
+	if m.Stale(p.Reads, p.Snapshot) {
+		return clock.Stamp{}, ErrStale
 	}
 	if p.Quiet {
 		if len(p.Puts)+len(p.Deletes)+len(p.Counts) == 0 {
@@ -253,8 +254,18 @@ func (m *Machine) Sequence(p *Prepared, wallMs int64) (clock.Stamp, error) {
 			p.Changes[i].Stamp = stamp
 		}
 	}
-	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Stamp: stamp, Changes: p.Changes})
+	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Stamp: stamp, Changes: m.withoutShadowed(p.Changes)})
 	return stamp, nil
+}
+
+// Stale says whether a commit after the one with a number may have written one of the keys that were read.
+func (m *Machine) Stale(reads []uint64, number uint64) bool {
+	for _, hash := range reads {
+		if m.recent.since(hash, number) {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *Machine) stamp(p *Prepared, wallMs int64) (clock.Stamp, error) {

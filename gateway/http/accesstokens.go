@@ -8,8 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// accessTokenMembers describes an access token as drivers of the AQL family read it. The fingerprint tells tokens apart for
-// people.
+// accessTokenMembers describes an access token for drivers of the AQL family. The fingerprint helps people tell tokens apart.
 func accessTokenMembers(t *api.AccessToken) []value.Member {
 	return []value.Member{member("id", value.Int(t.Number)), str("name", t.Label), member("valid_until", value.Int(t.Until)),
 		member("created_at", value.Int(t.CreatedAt/1000)), str("fingerprint", "v1."+t.Tenant+"."+t.ID+"..."), member("active", value.Bool(t.Active))}
@@ -48,7 +47,7 @@ func (q *request) listAccessTokens() error {
 func (q *request) removeAccessToken() error {
 	number, err := strconv.ParseInt(q.path.at(2), 10, 64)
 	if err != nil {
-		return api.Fail(api.BadParameter, "%s is no number of an access token", quote(q.path.at(2)))
+		return api.Fail(api.BadParameter, "%s is not the number of an access token", quote(q.path.at(2)))
 	}
 	if err := q.server.service.DropAccessToken(q.ctx, &q.call, q.path.at(1), number); err != nil {
 		return err

@@ -107,6 +107,7 @@ func decodeUserChange(body value.Value, whole bool) (api.UserChange, error) {
 	f.refuse("roles", "set them with PUT /user/NAME/roles")
 	f.refuse("attributes", "set them with PUT /user/NAME/attributes")
 	c := api.UserChange{Email: f.textOr("newEmail"), DisplayName: f.textOr("displayName"), Password: f.textOr("passwd"), Active: f.flagOr("active")}
+	c.Unlink = f.flag("unlink", false)
 	if c.Email == nil {
 		c.Email = f.textOr("email")
 	}

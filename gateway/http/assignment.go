@@ -30,7 +30,8 @@ func (q *request) assignment(body value.Value) (api.Assignment, error) {
 	return as, f.err
 }
 
-// assigned are the members of a reply that confirm an assignment. Clients check them, because earlier versions ignore roles.
+// assigned returns the members of a reply that confirm an assignment. Clients
+// check them, because earlier versions ignore roles.
 func assigned(body value.Value) []value.Member {
 	roles, _ := body.Get("roles")
 	out := []value.Member{member("unlimited", value.Bool(roles.IsNull()))}

@@ -1,35 +1,28 @@
 package http
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// audited leaves an entry in the audit log for a request that has ended, when its operation wants one or when it was refused.
-// Nothing else writes there.
-func (q *request) audited() {
-	o := q.operation
-	refused := !q.visited && (q.status == http.StatusUnauthorized || q.status == http.StatusForbidden)
-	if q.forwarded || !refused && (o == nil || o.Audit != openapi.Noted) {
-		return
+// Describe implements api.Codec.
+func (q *request) Describe(e *api.AuditEntry) {
+	e.Address, e.Fabric = q.address(), cmp.Or(q.path.fabric, e.Fabric) // the envelope is empty if ReadHeader failed or did not run
+	if e.User == "" {
+		e.Tenant, e.User = q.signing.tenant, q.signing.user
 	}
-	e := api.AuditEntry{Tenant: q.signing.tenant, User: q.signing.user, Status: q.status, Fabric: q.path.fabric, Address: q.address()}
-	if o != nil {
-		e.Operation, e.Together = o.ID, o.Right == openapi.Open
-		if e.Fabric == "" && o.Fabric {
-			e.Fabric = api.SystemFabric
-		}
-		e.Collection, e.Name = q.touched()
+	if q.operation != nil {
+		e.Collection, e.Name = q.auditTarget()
 	}
-	q.server.service.Audited(&q.call, e)
 }
 
-// namesDefinition tells whether a parameter of a path may stand in the audit log. The log reaches locations that do not hold the
-// fabric, so it has no document keys, rooms or subscriptions, and no parameter that is missing from this list.
+// namesDefinition reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the fabric, so it
+// must not contain document keys, rooms or subscriptions.
 func namesDefinition(parameter string) bool {
 	switch parameter {
 	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",
@@ -39,8 +32,8 @@ func namesDefinition(parameter string) bool {
 	return false
 }
 
-// touched names what a request was about: from its path, else from the member of the body that has the name.
-func (q *request) touched() (collection, name string) {
+// auditTarget names what a request acted on. It uses the path, and the body for what the request creates.
+func (q *request) auditTarget() (collection, name string) {
 	var names []string
 	for i, part := range strings.Split(q.operation.Path, "/")[1:] {
 		switch {
@@ -50,29 +43,29 @@ func (q *request) touched() (collection, name string) {
 			names = append(names, q.path.at(i))
 		}
 	}
-	if collection == "" && q.operation.Scope == openapi.OfCollection {
+	if collection == "" && q.operation.Scope == operation.OfCollection {
 		collection = q.query.get("collection")
 	}
 	collection, _, _ = strings.Cut(collection, "/") // a caller may send the id of a document in its place
 	if q.operation.Names == "" || !q.whole {
 		return collection, strings.Join(names, "/")
 	}
-	made, err := value.Parse(q.body, value.DefaultLimits)
+	body, err := value.Parse(q.body, value.DefaultLimits)
 	if err != nil {
 		return collection, ""
 	}
 	for path := range strings.FieldsSeq(q.operation.Names) {
-		of := made
+		field := body
 		for member := range strings.SplitSeq(path, ".") {
-			of, _ = of.Get(member)
+			field, _ = field.Get(member)
 		}
-		if of.Str() != "" {
-			names = append(names, of.Str())
+		if field.Str() != "" {
+			names = append(names, field.Str())
 			break
 		}
 	}
 	name = strings.Join(names, "/")
-	if q.operation.Scope == openapi.OfContent { // a collection is made
+	if q.operation.Scope == operation.OfContent { // the request creates a collection
 		return name, ""
 	}
 	return collection, name

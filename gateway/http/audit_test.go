@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -113,7 +114,7 @@ func TestWhatIsNoted(t *testing.T) {
 	t.Parallel()
 	noted := map[string]bool{}
 	for _, o := range openapi.All() {
-		noted[o.ID] = o.Audit == openapi.Noted
+		noted[o.ID] = o.Audit == operation.AuditAlways
 	}
 	for id, want := range map[string]bool{"signIn": true, "createUser": true, "updateUser": true, "removeKey": true, "createKey": true, "dropFabric": true, "setCollectionProperties": true,
 		"truncateCollection": true, "setLink": true, "evictLocation": true, "backUp": true, "createIndex": true, "insertDocument": false, "listUsers": false, "runQuery": false, "getMetrics": false} {

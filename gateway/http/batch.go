@@ -40,7 +40,7 @@ func decodeOperation(item value.Value) (api.Operation, error) {
 		}
 		return op, f.err
 	case "ack":
-		return api.Operation{Kind: "ack", Handled: api.Handled{Stream: f.want("stream"), Subscription: f.want("subscription"), Lease: f.want("lease"), IDs: f.texts("ids")}}, f.err
+		return api.Operation{Kind: "ack", Handled: api.PulledAcks{Stream: f.want("stream"), Subscription: f.want("subscription"), Lease: f.want("lease"), IDs: f.texts("ids")}}, f.err
 	}
 	op := api.Operation{Kind: f.want("op"), Collection: f.want("collection"), Key: f.text("key"), Rev: f.text("rev"), Options: api.DefaultWriteOptions()}
 	op.Document = f.sub("document")

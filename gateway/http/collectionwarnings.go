@@ -21,8 +21,8 @@ func misspeltProperties(body value.Value) (warnings []string) {
 		case slices.Contains([]string{"unique", "check", "reference", "increasing"}, m.Name):
 			warnings = append(warnings, fmt.Sprintf(`%q has no effect here; put it into "invariants"`, m.Name))
 		default:
-			if near := api.SimilarName(m.Name, collectionProperties); near != "" {
-				warnings = append(warnings, fmt.Sprintf("%q is unknown and has no effect; did you mean %q?", m.Name, near))
+			if similar := api.SimilarName(m.Name, collectionProperties); similar != "" {
+				warnings = append(warnings, fmt.Sprintf("%q is unknown and has no effect; did you mean %q?", m.Name, similar))
 			}
 		}
 	}

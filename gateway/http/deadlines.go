@@ -8,19 +8,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
-// byDefault is the context of a request whose caller has set no deadline.
-func (q *request) byDefault(span time.Duration) (ctx context.Context, cancel context.CancelFunc) {
-	if q.operation != nil && visitsCollection(q.operation.ID) {
-		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, span)
+// defaultDeadline returns the context of a request whose caller has set no deadline.
+func (q *request) defaultDeadline(timeout time.Duration) (ctx context.Context, cancel context.CancelFunc) {
+	if q.operation != nil && scansCollection(q.operation.ID) {
+		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, timeout)
 	} else {
-		ctx, cancel = context.WithTimeout(q.hr.Context(), span)
+		ctx, cancel = context.WithTimeout(q.hr.Context(), timeout)
 	}
 	return api.FailFast(ctx), cancel
 }
 
-// visitsCollection says whether an operation may have to visit every document of a collection. That time does not count towards the
-// default deadline, or the operation could never finish on a large collection.
-func visitsCollection(id string) bool {
+// scansCollection reports whether an operation may have to scan a whole collection. The scan does not count towards the default deadline, or
+// the operation could never finish on a large collection.
+func scansCollection(id string) bool {
 	switch id {
 	case "truncateCollection", "truncateKeyValues", "importLines", "importRows", "createIndex", "createIndexOfType", "setCollectionProperties":
 		return true

@@ -1,11 +1,17 @@
 package http
 
 import (
+	"context"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -80,13 +86,28 @@ func TestDerivedStreamsFollowTheirSources(t *testing.T) {
 func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
 	t.Parallel()
 	w := derivedWorld(t)
-	for _, stream := range strings.Fields("customers-events-a-DLQ buried p-faults p-log late joins-faults f-faults g-timers g-requests g-faults web-http web-faults") {
-		w.good(202, "DELETE", base+"/streams/"+stream, "")
-		w.good(202, "POST", base+"/streams/"+stream, "")
+	f, _ := w.Fabric("demo", "_system")
+	sources := func(name string) []string { in, _ := f.Collection(name); return stream.Sources(in) }
+	before := map[string][]string{}
+	for _, name := range strings.Fields("customers-events-a-DLQ buried p-faults p-log late joins-faults f-faults g-timers g-requests g-faults web-http web-faults") {
+		before[name] = sources(name)
+		w.good(202, "DELETE", base+"/streams/"+name, "")
+		w.good(202, "POST", base+"/streams/"+name, "")
 	}
+	if err := partition.RecordDeadLetterSources(t.Context(), f); err != nil {
+		t.Fatal(err)
+	}
+	w.work()
 	runPipelines(w)
-	w.good(202, "POST", base+"/document/customers", `{"card":"4111"}`)
-	w.messages("counts", 1) // pipelines start after the first sweep
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for name, want := range before {
+		for slices.ContainsFunc(want, func(source string) bool { return !slices.Contains(sources(name), source) }) {
+			if err := env.Sleep(ctx, env.RealClock(), 5*time.Millisecond); err != nil {
+				t.Fatalf("the sources of %s are %v, want %v", name, sources(name), want)
+			}
+		}
+	}
 	checkDerivedStreams(w)
 }
 
@@ -121,7 +142,7 @@ func TestNewSourcesEndOpenReads(t *testing.T) {
 		}
 	}
 	w.good(200, "PUT", base+"/streams/secret/subscriptions/s", `{"attempts":1,"deadLetter":"dead"}`)
-	if open, dead := w.server.service.StillMay(calls["open"]), w.server.service.StillMay(calls["dead"]); open != nil || dead == nil {
+	if open, dead := w.server.service.CheckRightsUnchanged(calls["open"]), w.server.service.CheckRightsUnchanged(calls["dead"]); open != nil || dead == nil {
 		t.Errorf("the reader of open: %v; the reader of dead: %v", open, dead)
 	}
 }

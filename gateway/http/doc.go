@@ -26,11 +26,6 @@
 //   - Pages for browsers may load and reach the planet's locations alone.
 //   - Shutdown ends streams at once, lets other requests end, and returns.
 //
-// # What is not guaranteed
-//
-//   - HTTP/2: connections speak HTTP/1.1, with and without TLS, on one port;
-//     the first byte of a connection tells which.
-//
 // # The hot path
 //
 // Reading and writing one document goes through no reflection or encoder: the
@@ -40,8 +35,8 @@
 //
 // # Operations
 //
-// Package openapi has the table of operations: which method and path each
-// has, and which right it needs. A new one is a row there and a line in
-// handlers, with the function that answers it. Methods that a path does not
-// have are refused by the table; rights are checked in permitted.
+// Package api/operation lists the operations with their rights, and package
+// openapi gives each a method and a path. A new one is a row in both and a line
+// in handlers. Every handler runs inside api.Service.Do, which checks the right;
+// see codec.go.
 package http

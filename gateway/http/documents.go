@@ -228,12 +228,17 @@ func (q *request) items(status int, done []api.Item, silent bool) error {
 
 // errorCodes tells in the headers which errors the items of a bulk call had, and how many each: its status does not.
 func (q *request) errorCodes(nums []int) {
-	if len(nums) == 0 {
-		return
-	}
 	var counts [][2]int // number and count; few differ
 	for _, num := range nums {
 		counts = tally(counts, num)
+	}
+	q.errorCounts(counts)
+}
+
+// errorCounts is errorCodes for pairs of an error number and its count.
+func (q *request) errorCounts(counts [][2]int) {
+	if len(counts) == 0 {
+		return
 	}
 	text := []byte("{")
 	for i, n := range counts {
@@ -374,7 +379,7 @@ func (q *request) preconditioned(doc *api.Document) (answered bool, err error) {
 		return false, preconditionFailed(doc)
 	}
 	if _, matched := q.matches(ifNoneMatch, rev); matched {
-		if err := q.conclude(); err != nil {
+		if err := q.confirm(); err != nil {
 			return false, err
 		}
 		q.headers()["Etag"] = tag

@@ -63,31 +63,8 @@ func (q *request) createFeedTicket() error {
 	return q.ok(http.StatusCreated, str("ticket", t.Text), str("since", t.Since))
 }
 
-// enterFeed is begin for feeds, which a ticket opens as well. A feed ticket has all rights of its maker, so the operation has to limit it.
-func (q *request) enterFeed() error {
-	ticket := q.query.get("ticket")
-	if ticket == "" {
-		return q.begin()
-	}
-	redeemed, feeds, err := q.server.service.Redeem(ticket)
-	if err != nil {
-		return err
-	}
-	q.redeemed = redeemed
-	if err := q.begin(); err != nil {
-		return err
-	}
-	switch q.operation.ID {
-	case "followChanges", "followChangesBySocket": // only these limit what they show to the collection
-		return q.call.Within(feeds, q.query.get("collection"))
-	case "followQuery", "followLongQuery", "followQueryBySocket", "enterRoom", "readBySocket":
-		return q.call.Within(feeds, "")
-	}
-	return api.RefuseFeedTicket(feeds)
-}
-
 // follow starts a feed. The function ends it.
-func (q *request) follow() (*api.Feed, *following[api.Message], context.CancelFunc, error) {
+func (q *request) follow() (*api.Feed, *follower[api.Message], context.CancelFunc, error) {
 	since := q.query.get("since")
 	if last := q.header("Last-Event-Id"); last != "" {
 		since = last
@@ -112,7 +89,7 @@ func (q *request) followChanges() error {
 	// last id: one that loses its connection before the first message asks
 	// from here, not from a later now.
 	q.out = appendEvent(append(q.out[:0], ": selvedge\n"...), &api.Message{Token: feed.Token()})
-	return q.events(f.ctx, func(dst []byte) ([]byte, error) {
+	return q.sendEvents(f.ctx, func(dst []byte) ([]byte, error) {
 		m, got, err := f.next()
 		if err != nil {
 			return dst, err
@@ -127,7 +104,7 @@ func (q *request) followChanges() error {
 // appendBeat appends the sign that a feed is there. One that tells all changes in one order says for whom it waits, and
 // moves the reader's token on.
 func (q *request) appendBeat(ctx context.Context, dst []byte, feed *api.Feed) []byte {
-	if place := feed.Place(); place != "" {
+	if place := feed.Position(); place != "" {
 		dst = appendEvent(dst, &api.Message{Token: place})
 	}
 	if names := q.server.service.HeldUpBy(ctx, &q.call, feed); len(names) > 0 {
@@ -168,9 +145,9 @@ func (q *request) followChangesBySocket() error {
 	if opening {
 		first = (&api.Message{Token: feed.Token()}).AppendJSON(nil)
 	}
-	return converse(f, first, func(dst []byte, m *api.Message, got bool) []byte {
+	return serveSocket(f, first, func(dst []byte, m *api.Message, got bool) []byte {
 		if !got {
-			m = &api.Message{Token: feed.Place(), WaitingFor: q.server.service.HeldUpBy(f.ctx, &q.call, feed)}
+			m = &api.Message{Token: feed.Position(), WaitingFor: q.server.service.HeldUpBy(f.ctx, &q.call, feed)}
 		}
 		if len(m.Changes) == 0 && len(m.WaitingFor) == 0 {
 			return dst

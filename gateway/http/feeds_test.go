@@ -333,11 +333,24 @@ func TestShutdownWaitsForNobodySilent(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("serve: %v", err)
 	}
-	w.server.fresh.mu.Lock()
-	defer w.server.fresh.mu.Unlock()
-	if !w.server.fresh.closed {
-		t.Error("connections that never asked anything were left open")
+	near, far := net.Pipe()
+	defer func() { _ = near.Close() }()
+	late, err := w.server.port.Listener(oneConnection{conn: far}).Accept()
+	if err != nil {
+		t.Fatal(err)
 	}
+	if err := late.SetReadDeadline(time.Time{}); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("connections that never asked anything are left open: %v", err)
+	}
+}
+
+type oneConnection struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l oneConnection) Accept() (net.Conn, error) {
+	return l.conn, nil
 }
 
 // TestShutdownClosesSilentConnections has no other request to wait for, so it
@@ -354,7 +367,7 @@ func TestShutdownClosesSilentConnections(t *testing.T) {
 	if res, err := http.Get("http://" + address + "/health/live"); err != nil || res.Body.Close() != nil {
 		t.Fatal(err) // accepted after the silent one
 	}
-	w.server.fresh.close()
+	w.server.port.CloseUnused()
 	if _, err := silent.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("the silent connection: %v", err)
 	}
@@ -365,7 +378,7 @@ func TestBothOnOnePort(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	cert, roots := certificate(t)
-	w.server.tls = offered(&tls.Config{Certificates: []tls.Certificate{cert}})
+	w.server.port = w.server.newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
 	address := w.listen()
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"}, DisableKeepAlives: true}}
 	for _, scheme := range []string{"http://", "https://", "http://", "https://"} {

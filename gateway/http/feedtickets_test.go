@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
@@ -42,7 +43,7 @@ func TestFeedTicketsOpenOnlyWhatTheyAreFor(t *testing.T) {
 		"consumeBySocket":       {"socket", "/_ws/ws/v2/consumer" + topic + "/mail?subscriptionType=Shared&", []string{scoped}},
 	}
 	for _, o := range openapi.All() {
-		if o.Limit != openapi.Streams {
+		if o.Class != operation.Streams {
 			continue
 		}
 		p, listed := paths[o.ID]

@@ -17,104 +17,100 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// lookAgain is how long a reader that is told something goes on without being asked who it is: what it saw with a key
-// that is removed, or a token that has run out, is at most so much more.
-const lookAgain = time.Second
+// recheckInterval is how often the credential of a busy feed is checked. It bounds how long a feed outlives an expired token.
+const recheckInterval = time.Second
 
-// source gives messages of one kind, until the context ends.
+// source delivers messages until the context ends.
 type source[M any] interface {
 	Next(ctx context.Context) (M, error)
 }
 
-// following is a source that is read for a caller.
-type following[M any] struct {
+// follower reads a source for a caller, and ends when the caller loses access.
+type follower[M any] struct {
 	*request
-	feed   source[M]
-	ctx    context.Context // without a deadline; it ends with the caller or the server
-	looked time.Duration   // when the caller was asked for its credential
-	rights context.Context // ends when somebody's rights have changed since; nil before the first look
-	turn   turn
+	feed          source[M]
+	ctx           context.Context // has no deadline; ends when the client leaves or the server stops
+	checked       time.Duration   // when the credential was last checked
+	rightsChanged context.Context // ends when any caller's rights change after that; nil before the first check
+	wait          waitContext
 }
 
-// turn is the time in which a following waits for messages. Many messages share one: making a context for each costs more than passing it on.
-type turn struct {
-	ctx  context.Context // ends with the heartbeat, with the caller, and when somebody's rights change
-	end  func()
-	over time.Duration // when another one begins, though this one has not ended
+// waitContext is the context in which a follower waits. Many messages share one, because creating a context costs more than delivering a message.
+type waitContext struct {
+	ctx     context.Context // ends at the heartbeat, when the client leaves, and when any rights change
+	end     func()
+	renewAt time.Duration // when a new one replaces it
 }
 
-// watch begins to read a source. The function ends it.
-func watch[M any](q *request, feed source[M]) (*following[M], context.CancelFunc) {
-	f := &following[M]{request: q, feed: feed, looked: q.server.service.Monotonic()}
-	f.turn.end = func() {}
+// watch starts reading a source. The returned function stops it.
+func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc) {
+	f := &follower[M]{request: q, feed: feed, checked: q.server.service.Monotonic()}
+	f.wait.end = func() {}
 	var cancel context.CancelFunc
 	f.ctx, cancel = context.WithCancel(q.hr.Context())
 	stop := context.AfterFunc(q.server.streams, cancel)
-	return f, func() { stop(); f.turn.end(); cancel() }
+	return f, func() { stop(); f.wait.end(); cancel() }
 }
 
-// next waits for a message, at most until the heartbeat is due; then there is
-// none and no error.
-func (f *following[M]) next() (m M, got bool, err error) {
+// next waits for a message. When a heartbeat is due, it returns neither a message nor an error.
+func (f *follower[M]) next() (m M, got bool, err error) {
 	for {
-		if f.rights == nil || f.rights.Err() != nil {
-			f.rights = f.server.service.UntilRightsChange()
+		if f.rightsChanged == nil || f.rightsChanged.Err() != nil {
+			f.rightsChanged = f.server.service.UntilRightsChange()
 			if err := f.again(f.ctx); err != nil {
 				return m, false, err
 			}
 		}
-		f.begin()
-		if m, err = f.feed.Next(f.turn.ctx); err == nil || f.rights.Err() == nil {
+		f.renewWait()
+		if m, err = f.feed.Next(f.wait.ctx); err == nil || f.rightsChanged.Err() == nil {
 			break
 		}
 	}
-	if err != nil && (f.ctx.Err() != nil || f.turn.ctx.Err() == nil) {
+	if err != nil && (f.ctx.Err() != nil || f.wait.ctx.Err() == nil) {
 		return m, false, err
 	}
 	if got = err == nil; got {
-		if err := f.server.service.StillMay(&f.call); err != nil {
-			return m, false, cmp.Or(f.again(f.ctx), err) // the credential may be gone altogether
+		if err := f.server.service.CheckRightsUnchanged(&f.call); err != nil {
+			return m, false, cmp.Or(f.again(f.ctx), err) // a revoked credential is the better explanation
 		}
-		if err := api.GoOn(&f.call); err != nil {
+		if err := api.CheckEgress(&f.call); err != nil {
 			return m, false, err
 		}
 	}
-	if now := f.server.service.Monotonic(); !got || now-f.looked >= lookAgain {
+	if now := f.server.service.Monotonic(); !got || now-f.checked >= recheckInterval {
 		if err := f.again(f.ctx); err != nil {
 			return m, false, err
 		}
-		f.looked = now
+		f.checked = now
 	}
 	return m, got, nil
 }
 
-// begin sees to it that there is a turn with at least half of its time left.
-func (f *following[M]) begin() {
+// renewWait makes sure that the wait context has at least half of its time left.
+func (f *follower[M]) renewWait() {
 	now := f.server.service.Monotonic()
-	if f.turn.ctx != nil && f.turn.ctx.Err() == nil && now < f.turn.over {
+	if f.wait.ctx != nil && f.wait.ctx.Err() == nil && now < f.wait.renewAt {
 		return
 	}
-	f.turn.end()
+	f.wait.end()
 	ctx, cancel := context.WithTimeout(f.ctx, heartbeat)
-	forget := context.AfterFunc(f.rights, cancel)
-	f.turn = turn{ctx: ctx, end: func() { forget(); cancel() }, over: now + heartbeat/2}
+	stopWatching := context.AfterFunc(f.rightsChanged, cancel)
+	f.wait = waitContext{ctx: ctx, end: func() { stopWatching(); cancel() }, renewAt: now + heartbeat/2}
 }
 
-// events answers with server-sent events: what is in q.out, and then what more gives each time.
-func (q *request) events(ctx context.Context, more func(dst []byte) ([]byte, error)) error {
+// sendEvents answers with server-sent events: first q.out, and then each result of more.
+func (q *request) sendEvents(ctx context.Context, more func(dst []byte) ([]byte, error)) error {
 	q.stream = true
 	control := http.NewResponseController(q.w)
-	_ = control.SetReadDeadline(time.Time{}) // a feed outlives the bound on reading a request
+	_ = control.SetReadDeadline(time.Time{}) // a feed outlives the timeout for reading a request
 	defer func() { _ = control.SetWriteDeadline(time.Time{}) }()
-	// A write to a reader that takes nothing ends with the feed.
-	defer breakWith(ctx, control)()
-	h := q.headers()
-	h["Content-Type"] = []string{"text/event-stream"}
-	h["Cache-Control"] = []string{"no-cache"}
+	// A write to a stalled client must end with the feed.
+	defer abortWhenDone(ctx, control)()
+	setEventHeaders(q.headers())
 	q.status = http.StatusOK
 	q.w.WriteHeader(http.StatusOK)
 	for {
-		q.steadily(control)
+		q.extendWriteDeadline(control)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -126,13 +122,20 @@ func (q *request) events(ctx context.Context, more func(dst []byte) ([]byte, err
 		}
 		var err error
 		if q.out, err = more(q.out[:0]); err != nil {
-			return q.feedEnds(ctx, err)
+			return q.endFeed(ctx, err)
 		}
 	}
 }
 
-// feedEnds tells a reader that is still there why its feed ends.
-func (q *request) feedEnds(ctx context.Context, err error) error {
+// setEventHeaders sets the headers of a reply of server-sent events.
+func setEventHeaders(h http.Header) {
+	h["Content-Type"] = []string{"text/event-stream"}
+	h["Cache-Control"] = []string{"no-cache"}
+	h["X-Accel-Buffering"] = []string{"no"} // by default, nginx holds a reply back until a buffer is full
+}
+
+// endFeed sends the reason why a feed ends, if the client is still connected.
+func (q *request) endFeed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -142,58 +145,56 @@ func (q *request) feedEnds(ctx context.Context, err error) error {
 	return nil
 }
 
-// converse sends the messages of a source over a WebSocket, after the first one. What appended gives is sent unless it is
-// empty; got is false for a heartbeat, for which callers with heartbeat=true get an empty object: a page does not see pings.
-// What the caller sends is passed over, except that it closes.
-func converse[M any](f *following[M], first []byte, appended func(dst []byte, m *M, got bool) []byte) error {
+// serveSocket sends first and then the messages of a source over a WebSocket. It skips empty results of appendMessage. got is false for a heartbeat;
+// with heartbeat=true that is an empty object, because browsers do not show pings to pages. Frames from the client are ignored.
+func serveSocket[M any](f *follower[M], first []byte, appendMessage func(dst []byte, m *M, got bool) []byte) error {
 	q := f.request
 	if q.header("Upgrade") == "" {
 		return api.Fail(api.BadParameter, "this path takes a WebSocket")
 	}
-	beats, err := q.query.flag("heartbeat", false)
+	heartbeats, err := q.query.flag("heartbeat", false)
 	if err != nil {
 		return err
 	}
 	// Origins are not checked: no cookie carries rights, and a page that can
 	// send the Authorization header or key already has it.
 	q.stream = true
-	var r socketReader
-	socket, err := websocket.Accept(listening{q.w}, q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
-		OnPingReceived: r.mayAnswer})
+	var r socketClient
+	socket, err := websocket.Accept(smallBufferWriter{q.w}, q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
+		OnPingReceived: r.mayPong})
 	if err != nil {
 		q.status = http.StatusBadRequest // Accept has answered
 		return nil
 	}
 	q.status = http.StatusSwitchingProtocols
 	r.socket = socket
-	f.ctx = r.passOver(f.ctx)
-	defer r.hangUp()
+	f.ctx = r.discardInput(f.ctx)
+	defer r.close()
 	for text := first; ; {
 		if len(text) > 0 {
-			if err := q.tell(f.ctx, &r, text); err != nil {
+			if err := q.sendText(f.ctx, &r, text); err != nil {
 				return nil
 			}
 		}
 		m, got, err := f.next()
 		if err != nil {
-			return q.socketEnds(socket, err)
+			return q.endSocket(socket, err)
 		}
 		if !got {
 			r.ping(f.ctx)
 		}
-		if q.out = appended(q.out[:0], &m, got); beats && !got && len(q.out) == 0 {
+		if q.out = appendMessage(q.out[:0], &m, got); heartbeats && !got && len(q.out) == 0 {
 			q.out = append(q.out, "{}"...)
 		}
 		text = q.out
 	}
 }
 
-// listening is the answer of a WebSocket on which the other side says next to nothing. Thousands of these may be open, so they get smaller
-// buffers than requests.
-type listening struct{ http.ResponseWriter }
+// smallBufferWriter gives a WebSocket smaller buffers than a request has. Thousands may be open, and their clients send almost nothing.
+type smallBufferWriter struct{ http.ResponseWriter }
 
 // Hijack implements http.Hijacker.
-func (l listening) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (l smallBufferWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c, b, err := http.NewResponseController(l.ResponseWriter).Hijack()
 	if err == nil && b.Reader.Buffered() == 0 {
 		b = bufio.NewReadWriter(bufio.NewReaderSize(c, 256), bufio.NewWriterSize(c, 1024))
@@ -201,39 +202,39 @@ func (l listening) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, b, err
 }
 
-// tell sends a message. A context that ends meanwhile closes the connection, one that had ended before does not.
-func (q *request) tell(ctx context.Context, r *socketReader, text []byte) error {
+// sendText sends a message. A context that ends during the write closes the connection; one that has already ended does not.
+func (q *request) sendText(ctx context.Context, r *socketClient, text []byte) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r.told.Store(true)
-	defer r.told.Store(false)
+	r.sending.Store(true)
+	defer r.sending.Store(false)
 	q.call.Sent(ctx, len(text), 0)
 	return r.socket.Write(ctx, websocket.MessageText, text)
 }
 
-// socketReader is the other side of a WebSocket. It may be far behind, with megabytes in buffers before what is sent now:
-// nothing here sets it a time, as the connection notices when nothing is taken (see steady).
-type socketReader struct {
+// socketClient is the client of a WebSocket. It may lag by megabytes of buffered data. Writes have no timeout here, because package listen
+// detects a stalled client.
+type socketClient struct {
 	socket  *websocket.Conn
-	conn    *together // below the socket, where that sends many messages at once
+	conn    *batchConn // the connection below the socket, if writes are batched
 	work    sync.WaitGroup
-	writing sync.Mutex  // a message
-	told    atomic.Bool // a message is being written
-	pinged  atomic.Bool // a ping is not answered yet
+	writing sync.Mutex  // held while a message is written
+	sending atomic.Bool // a message is being written
+	pinged  atomic.Bool // a ping is unanswered
 }
 
-// passOver reads what the other side sends and keeps nothing of it: some clients send texts to keep a connection open.
-// Reading also answers pings. The context ends with the connection, and hangUp ends both.
-func (r *socketReader) passOver(ctx context.Context) (open context.Context) {
-	open, cancel := context.WithCancel(ctx)
+// discardInput discards what the client sends; some clients send texts as a keep-alive. Reading also answers pings. The context ends with the
+// connection, and close ends both.
+func (r *socketClient) discardInput(ctx context.Context) (connCtx context.Context) {
+	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(-1)
 	r.work.Go(func() {
 		defer cancel()
 		for {
-			_, text, err := r.socket.Reader(open)
+			_, text, err := r.socket.Reader(connCtx)
 			if err == nil {
 				_, err = io.Copy(io.Discard, text)
 			}
@@ -242,42 +243,42 @@ func (r *socketReader) passOver(ctx context.Context) (open context.Context) {
 			}
 		}
 	})
-	return open
+	return connCtx
 }
 
-// mayAnswer tells the library whether to answer a ping: behind a message that takes long it would give up, and close.
-func (r *socketReader) mayAnswer(context.Context, []byte) bool { return !r.told.Load() }
+// mayPong tells the library whether to answer a ping. Behind a slow write the pong would time out and close the connection.
+func (r *socketClient) mayPong(context.Context, []byte) bool { return !r.sending.Load() }
 
-// ping shows those in between that the connection is in use.
-func (r *socketReader) ping(ctx context.Context) {
+// ping keeps proxies from closing an idle connection.
+func (r *socketClient) ping(ctx context.Context) {
 	if r.pinged.CompareAndSwap(false, true) {
 		r.work.Go(func() {
 			defer r.pinged.Store(false)
-			_ = r.socket.Ping(ctx) // a connection that is gone ends the reading
+			_ = r.socket.Ping(ctx) // the reader notices a broken connection
 		})
 	}
 }
 
-func (r *socketReader) hangUp() {
+func (r *socketClient) close() {
 	_ = r.socket.CloseNow()
 	r.work.Wait()
 }
 
-// socketEnds closes with the reason.
-func (q *request) socketEnds(socket *websocket.Conn, err error) error {
+// endSocket closes a WebSocket with the reason.
+func (q *request) endSocket(socket *websocket.Conn, err error) error {
 	if q.server.streams.Err() != nil {
 		_ = socket.Close(websocket.StatusGoingAway, "shutting down")
 		return nil
 	}
 	if !errors.Is(err, context.Canceled) {
-		told, status := api.AsError(err), websocket.StatusInternalError
-		if told.Status == http.StatusUnauthorized || told.Status == http.StatusForbidden {
+		reported, status := api.AsError(err), websocket.StatusInternalError
+		if reported.Status == http.StatusUnauthorized || reported.Status == http.StatusForbidden {
 			status = websocket.StatusPolicyViolation
 		}
-		if told.Status == http.StatusTooManyRequests {
+		if reported.Status == http.StatusTooManyRequests {
 			status = websocket.StatusTryAgainLater
 		}
-		reason := told.Error()
+		reason := reported.Error()
 		_ = socket.Close(status, reason[:min(len(reason), 120)])
 	}
 	return nil

@@ -9,17 +9,13 @@ import (
 	"net/http"
 	"net/url"
 	"runtime/debug"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/api/operation"
 )
 
-// forwardSlack is how long after the deadline of a forwarded request its reply is waited for: the holder tells best what it has waited for.
-const forwardSlack = 2 * time.Second
-
-// routing says whether the request can run at another location, and what it names there.
+// routing reports whether the request can be forwarded, and which cursor or transaction (its Lease) it names.
 func (q *request) routing() api.Routing {
 	o := q.operation
 	if q.relay != nil || o == nil || !o.forwardable {
@@ -31,49 +27,34 @@ func (q *request) routing() api.Routing {
 	return api.Routing{Forwardable: true, Lease: q.transaction()}
 }
 
-// forward answers with the reply of another location. It is false when the request is to run here after all.
-func (q *request) forward() (done bool, err error) {
+// Encode implements api.Codec.
+func (q *request) Encode() (*forwarding.Request, error) {
 	if _, err := q.read(); err != nil {
-		return true, err
+		return nil, err
 	}
-	q.cancel()
-	within, err := q.context()
-	if err != nil {
-		return true, err
+	if err := q.restartDeadline(); err != nil {
+		return nil, err
 	}
-	defer q.cancel()
-	deadline, fixed := within.Deadline()
-	if !fixed { // the operation visits a whole collection
-		deadline = in(q.server.clock, q.server.service.Limits().DeadlineMax)
-	}
-	ctx, cancel := context.WithDeadline(q.hr.Context(), deadline.Add(forwardSlack))
-	defer cancel()
-	reads := q.hr.Method == http.MethodGet || q.hr.Method == http.MethodHead
-	reply, err := api.Forward(ctx, &q.call, &forwarding.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
-		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.Right != openapi.Open && (reads || q.operation.onlyReads())})
-	if reply == nil {
-		return err != nil, err
-	}
+	return &forwarding.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
+		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.Right != operation.Public && (q.reads() || q.operation.ReadOnly())}, nil
+}
+
+// WriteForwarded implements api.Codec.
+func (q *request) WriteForwarded(reply *forwarding.Reply) {
 	maps.Copy(q.w.Header(), reply.Header)
-	q.status, q.forwarded = reply.Status, true
+	q.status = reply.Status
 	q.w.WriteHeader(reply.Status)
 	q.sendBody(reply.Body)
-	return true, nil
 }
 
-// onlyReads reports whether the operation is read-only, regardless of its HTTP method.
-func (r *route) onlyReads() bool {
-	return r.Right == openapi.Read && (r.Limit == openapi.Reads || r.Limit == openapi.Queries)
-}
-
-// relay keeps the reply to a request that another location has forwarded.
+// relay buffers the reply to a request that another location has forwarded.
 type relay struct {
 	recorder
 	reply  forwarding.Reply
 	cancel context.CancelFunc
 }
 
-// Write ends the request once its reply is too long to be kept.
+// Write cancels the request once its reply is too long to buffer.
 func (r *relay) Write(b []byte) (int, error) {
 	n, err := r.recorder.Write(b)
 	if r.over {
@@ -82,7 +63,7 @@ func (r *relay) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// ServeForwarded answers a request that another location has forwarded. It gives nil, and does nothing, once the server shuts down.
+// ServeForwarded answers a request that another location has forwarded. During shutdown it returns nil without effect.
 func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
 	if !s.relays.lock.TryRLock() {
 		return nil
@@ -99,7 +80,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	s.serveRelay(w, (&http.Request{Method: r.Method, URL: target, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: r.Header, Host: r.Host,
 		RemoteAddr: r.Remote, Body: io.NopCloser(bytes.NewReader(r.Body)), ContentLength: int64(len(r.Body))}).WithContext(ctx))
 	if w.over {
-		w.broken.Store(false) // Write has done that
+		w.broken.Store(false) // the cancellation by Write is not a broken reply
 	}
 	if w.over && r.ReadOnly {
 		e := api.Fail(api.ReadOnly, "the fabric is being copied to this location, and a reply of more than %d bytes cannot be forwarded; "+
@@ -112,7 +93,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	return &w.reply
 }
 
-// serveRelay is ServeHTTP without a connection, where a panic would end the process.
+// serveRelay runs ServeHTTP and recovers from a panic, which would end the process outside an HTTP server.
 func (s *Server) serveRelay(w *relay, hr *http.Request) {
 	defer func() {
 		if p := recover(); p != nil {

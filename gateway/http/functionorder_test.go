@@ -59,7 +59,7 @@ func TestFullOfFunctionsForQueries(t *testing.T) {
 	w := newWorld(t)
 	w.good(201, "POST", base+"/aqlfunction", `{"name":"shop::price","code":"x => x"}`)
 	var others fabric.Transaction
-	for n := range function.Most - 1 {
+	for n := range function.MaxFunctions - 1 {
 		name := fmt.Sprintf("other::f%d", n)
 		others.Writes = append(others.Writes, fabric.NewWrite(fabric.Upsert, "_queryfunctions", name, value.Object(value.Member{Name: "name", Value: value.String(name)})))
 	}

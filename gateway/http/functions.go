@@ -2,6 +2,7 @@ package http
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -39,7 +40,7 @@ func deployment(f *api.Deployment) value.Value {
 }
 
 func (q *request) listDeployments() error {
-	figures, err := q.query.flag("figures", false)
+	withMetrics, err := q.query.flag("figures", false)
 	if err != nil {
 		return err
 	}
@@ -54,22 +55,22 @@ func (q *request) listDeployments() error {
 	out := make([]value.Value, len(list))
 	for i := range list {
 		out[i] = deployment(&list[i])
-		if !figures {
+		if !withMetrics {
 			continue
 		}
-		now, err := q.functions().Figures(q.ctx, &q.call, &list[i], backlog)
+		active, err := q.functions().Stats(q.ctx, &q.call, &list[i], backlog)
 		if err != nil {
 			return err
 		}
-		out[i] = out[i].With("figures", figuresValue(&now))
+		out[i] = out[i].With("figures", functionMetricsValue(&active))
 	}
 	return q.result(http.StatusOK, value.Array(out...))
 }
 
-// figuresValue tells how a function is doing.
-func figuresValue(f *api.FunctionFigures) value.Value {
+// functionMetricsValue describes the metrics of a function.
+func functionMetricsValue(f *api.FunctionStats) value.Value {
 	return value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
-		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Slices, sliceValue)))
+		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)))
 }
 
 func (q *request) deployFunction() error {
@@ -83,15 +84,26 @@ func (q *request) deployFunction() error {
 	if f.err != nil {
 		return f.err
 	}
-	made, err := q.functions().Deploy(q.ctx, &q.call, d)
+	backlog := q.functions().Backlog(q.ctx, &q.call, d.Name)
+	deployed, err := q.functions().Deploy(q.ctx, &q.call, d)
 	if err != nil {
 		return err
 	}
-	out := deployment(&made)
-	if made.Public {
-		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+visits+"/"+made.Name))
+	out := deployment(&deployed)
+	if deployed.Public {
+		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+publicPrefix+"/"+deployed.Name))
 	}
-	return q.result(http.StatusOK, out)
+	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog)...)
+}
+
+// activationMembers returns the reply to a request that has activated a
+// version. It warns if the backlog of the previous version is dropped.
+func activationMembers(result value.Value, active *api.Deployment, before api.FunctionBacklog) []value.Member {
+	var warnings []string
+	if before.Messages > 0 && before.Stream != active.Stream {
+		warnings = append(warnings, fmt.Sprintf("the trigger of %s has changed, which drops the messages of %q that it had not handled (%d)", active.Name, before.Stream, before.Messages))
+	}
+	return append([]value.Member{member("result", result)}, warningsMember(warnings)...)
 }
 
 // namesIn reads an array of names; nil when it is not given.
@@ -148,21 +160,22 @@ func (q *request) rollBackFunction() error {
 	if f.err != nil {
 		return f.err
 	}
-	now, err := q.functions().Return(q.ctx, &q.call, q.path.at(1), version)
+	backlog := q.functions().Backlog(q.ctx, &q.call, q.path.at(1))
+	active, err := q.functions().RollBack(q.ctx, &q.call, q.path.at(1), version)
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, deployment(&now))
+	return q.ok(http.StatusOK, activationMembers(deployment(&active), &active, backlog)...)
 }
 
-const mostLogLines = 1000
+const maxLogLines = 1000
 
 func (q *request) listFunctionLogs() error {
 	after, err := q.query.number("after", 0, 0, 1<<53)
 	if err != nil {
 		return err
 	}
-	limit, err := q.query.number("limit", 100, 1, mostLogLines)
+	limit, err := q.query.number("limit", 100, 1, maxLogLines)
 	if err != nil {
 		return err
 	}
@@ -212,7 +225,7 @@ func (q *request) dropSecret() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-// listUserFunctions, createUserFunction and dropUserFunction are what clients of the AQL family call.
+// listUserFunctions, createUserFunction and dropUserFunction serve drivers of the AQL family.
 func (q *request) listUserFunctions() error {
 	list, err := q.functions().Registered(&q.call, q.query.get("namespace"))
 	if err != nil {
@@ -229,11 +242,11 @@ func (q *request) createUserFunction() error {
 		return err
 	}
 	f := object(body)
-	one := api.ForQueries{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
+	function := api.ForQueries{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
 	if f.err != nil {
 		return f.err
 	}
-	created, err := q.functions().Register(q.ctx, &q.call, &one)
+	created, err := q.functions().Register(q.ctx, &q.call, &function)
 	if err != nil {
 		return err
 	}

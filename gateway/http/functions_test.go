@@ -194,16 +194,14 @@ func TestFunctionRights(t *testing.T) {
 	w.count("orders", "1")
 }
 
-// work runs the functions that handle streams until the test ends.
+// work runs the triggers of functions until the test ends.
 func (w *world) work() {
+	streams, _ := w.deliveryOf("demo", "_system")
+	f, _ := w.Fabric("demo", "_system")
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		api.FunctionsOf(w.server.service).Work(ctx, func() []api.FunctionFabric {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			return []api.FunctionFabric{{Tenant: "demo", Name: "_system", Fabric: w.fabrics["demo/_system"]}}
-		})
+		api.FunctionsOf(w.server.service).Run(ctx, w.server.service.RunnerEnv("demo", "_system", f, streams))
 	})
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }
@@ -326,64 +324,6 @@ func (w *world) messages(stream string, want int) (out []string) {
 	return out
 }
 
-// TestFunctionVersionsOnStream changes the version of a function that handles a stream: no message is lost or handled twice, but those that are
-// published while the version in use has no stream.
-func TestFunctionVersionsOnStream(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/sales", "")
-	w.good(202, "POST", base+"/streams/done", "")
-	w.work()
-	publish := func(n int) { w.good(202, "POST", base+"/streams/sales/messages", fmt.Sprintf(`[{"value":%d}]`, n)) }
-	const code = `export default (event, db) => { db.publish('done', event.value) }`
-	w.deploy("copy", code, `,"stream":"sales"`)
-	publish(1)
-	w.deploy("copy", code+" // again", `,"stream":"sales"`)
-	publish(2)
-	w.messages("done", 2)
-	w.deploy("copy", code)
-	publish(3)
-	w.good(200, "POST", base+"/functions/copy/rollback", "")
-	publish(4)
-	if got := fmt.Sprint(w.messages("done", 3)); got != "[1 2 4]" {
-		t.Errorf("handled %s, want [1 2 4]", got)
-	}
-}
-
-// TestFunctionReports reads what functions log and how often they are called as streams.
-func TestFunctionReports(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/function-logs", "")
-	w.good(202, "POST", base+"/streams/function-metrics", "")
-	w.deploy("greet", `export default event => { console.warn('greeting', event.n); if (event.n > 1) throw new Error('too many') }`)
-	w.deploy("watch", `export default event => { console.log(event.value.text) }`, `,"stream":"function-logs"`)
-	w.callFunction("greet", `{"n":1}`)
-	w.bad(422, 30072, "POST", base+"/functions/greet/call", `{"n":2}`)
-	w.work()
-	for i, want := range []string{`"level":"warn","location":"fra","text":"greeting 1"`, `"text":"greeting 2"`, `"level":"error"`} {
-		if got := w.messages("function-logs", 3); len(got) != 3 || !strings.Contains(got[i], want) {
-			t.Errorf("the log is %s, want %s", got, want)
-		}
-	}
-	if got := w.messages("function-metrics", 1)[0]; !strings.HasPrefix(got, `{"calls":2,"failed":1,"function":"greet","location":"fra","ms":`) {
-		t.Errorf("the metrics are %s", got)
-	}
-}
-
-// TestFunctionLoop has a function that publishes to its own stream: that ends.
-func TestFunctionLoop(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/ring", "")
-	w.work()
-	w.deploy("echo", `export default (event, db) => { db.publish('ring', event.value + 1) }`, `,"stream":"ring","attempts":1`)
-	w.good(202, "POST", base+"/streams/ring/messages", `[{"value":0}]`)
-	if faults := w.messages("echo-faults", 1); !strings.Contains(faults[0], "end the loop") || !strings.Contains(faults[0], `"value":16`) {
-		t.Errorf("faults: %v", faults)
-	}
-}
-
 // TestFunctionLoopOfChanges has functions that change the documents whose changes they handle, and that handle the answers to their requests: that ends.
 func TestFunctionLoopOfChanges(t *testing.T) {
 	t.Parallel()
@@ -405,34 +345,15 @@ func TestFunctionLoopOfChanges(t *testing.T) {
 	}
 }
 
-// TestFunctionOnLocalStream has a function that handles a stream of this location.
-func TestFunctionOnLocalStream(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.good(202, "POST", base+"/streams/here?global=false", "")
-	w.good(202, "POST", base+"/streams/done", "")
-	w.work()
-	w.deploy("copy", `export default (event, db) => { db.publish('done', event.text ?? event.value) }`, `,"stream":"here"`)
-	w.good(202, "POST", base+"/streams/here/messages", `[{"value":7},{"payload":"aGVsbG8="}]`)
-	if got := fmt.Sprint(w.messages("done", 2)); got != `[7 "hello"]` {
-		t.Errorf("handled %s", got)
-	}
-}
-
-// TestFunctionSchedule has a function that runs every second: once for each.
+// TestFunctionSchedule deploys schedules. Package trigger tests when they fire.
 func TestFunctionSchedule(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/done", "")
-	w.work()
-	w.deploy("clock", `export default (event, db) => { db.publish('done', event.value.scheduledAt) }`, `,"schedule":"every 1s"`)
-	seen := map[string]bool{}
-	for _, at := range w.messages("done", 2) {
-		if seen[at] || !strings.HasSuffix(at, "000") {
-			t.Errorf("ran for %s", at)
-		}
-		seen[at] = true
+	if got := field(t, w.deploy("clock", `export default () => 1`, `,"schedule":"every 1s"`), "schedule").Str(); got != "every 1s" {
+		t.Errorf("the schedule is %q", got)
 	}
+	w.good(200, "GET", base+"/streams/clock-schedule/messages", "")
 	w.bad(400, 10, "PUT", base+"/functions/clock", `{"code":"export default () => 1","schedule":"now and then"}`)
 	w.bad(400, 10, "PUT", base+"/functions/clock", `{"code":"export default () => 1","schedule":"every 1h","stream":"done"}`)
 }

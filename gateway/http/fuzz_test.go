@@ -1,6 +1,7 @@
 package http
 
 import (
+	"io"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -70,9 +71,13 @@ func FuzzRows(f *testing.F) {
 	f.Add([]byte(` [1,2]`), "")
 	f.Add([]byte(`{}`), "list")
 	f.Fuzz(func(t *testing.T, text []byte, kind string) {
-		list, bad, empty, err := rows(text, kind, 1<<20)
-		if err == nil && len(list)+len(bad)+empty > len(text)+1 {
-			t.Errorf("%d bytes gave %d rows, %d bad, %d empty", len(text), len(list), len(bad), empty)
+		source, err := openJSON(&upload{peeked: text, err: io.EOF}, kind, 1<<20)
+		for rows := 0; source != nil && err == nil; rows++ {
+			var row importRow
+			row, err = source.next()
+			if rows+source.summary().empty > len(text)+1 || err == nil && (row.line < 1 || row.line > len(text)) {
+				t.Fatalf("%d bytes gave %d rows, the last in line %d, and %d empty lines", len(text), rows, row.line, source.summary().empty)
+			}
 		}
 	})
 }

@@ -37,8 +37,8 @@ func (w *world) laterTerm(t *testing.T) {
 	f := w.fabrics["demo/_system"]
 	var terms fabric.Transaction
 	v := f.View()
-	err := v.Each(fabric.SlicesCollection, "s:", false, func(d fabric.Document) bool {
-		terms.Writes = append(terms.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.SlicesCollection, d.Key, value.Object(value.Member{Name: "term", Value: value.String("later")})))
+	err := v.Each(fabric.PartitionsCollection, "s:", false, func(d fabric.Document) bool {
+		terms.Writes = append(terms.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, d.Key, value.Object(value.Member{Name: "term", Value: value.String("later")})))
 		return true
 	})
 	if _ = v.Close(); err == nil {

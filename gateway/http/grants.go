@@ -7,9 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The calls of the reference system that say what a user or an API key may do: /user/NAME/... and /key/ID/...
+// These handlers serve the access levels of the compatible API: /user/NAME/...
+// and /key/ID/...
 
-// subject is what a path behind /database speaks of. Drivers of the AQL family name a collection right behind its database.
+// subject reads the resource that the path names after /database. Drivers of the AQL family put a collection directly after its database.
 func (q *request) subject() api.Subject {
 	s := api.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
 	if q.path.n == 5 && !api.HasLevels(s.Kind) {
@@ -18,7 +19,7 @@ func (q *request) subject() api.Subject {
 	return s
 }
 
-// levelName is what a reply calls a subject.
+// levelName is the name of a subject in a reply.
 func levelName(s api.Subject) string {
 	switch s.Kind {
 	case "":
@@ -34,7 +35,7 @@ func levelsOf(list []api.NamedLevel, full bool) value.Value {
 	for i, l := range list {
 		out[i] = str(l.Name, string(l.Level))
 		if full {
-			out[i] = member(l.Name, value.Object(str("permission", string(l.Level)), member("collections", levelsOf(l.In, false))))
+			out[i] = member(l.Name, value.Object(str("permission", string(l.Level)), member("collections", levelsOf(l.Collections, false))))
 		}
 	}
 	return value.Object(out...)
@@ -53,21 +54,21 @@ func (q *request) fabricLevels() error {
 	return q.result(http.StatusOK, levelsOf(all, full))
 }
 
-// level answers GET /user/NAME/database/FABRIC and what is below it. Without a name it lists what there is of a kind.
+// level answers GET /user/NAME/database/FABRIC and the paths below it. Without a name it lists the resources of a kind.
 func (q *request) level() error {
 	full, err := q.query.flag("full", false)
 	if err != nil {
 		return err
 	}
-	of := q.subject()
-	if of.Kind != "" && of.Name == "" {
-		all, err := q.server.service.Levels(q.ctx, &q.call, q.holder(), of, full)
+	subject := q.subject()
+	if subject.Kind != "" && subject.Name == "" {
+		all, err := q.server.service.Levels(q.ctx, &q.call, q.holder(), subject, full)
 		if err != nil {
 			return err
 		}
 		return q.result(http.StatusOK, levelsOf(all, false))
 	}
-	l, err := q.server.service.Level(q.ctx, &q.call, q.holder(), of)
+	l, err := q.server.service.Level(q.ctx, &q.call, q.holder(), subject)
 	if err != nil {
 		return err
 	}
@@ -91,11 +92,11 @@ func (q *request) setLevel() error {
 	if err != nil {
 		return err
 	}
-	of := q.subject()
-	if err := q.server.service.SetLevel(q.ctx, &q.call, q.holder(), of, l); err != nil {
+	subject := q.subject()
+	if err := q.server.service.SetLevel(q.ctx, &q.call, q.holder(), subject, l); err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, str(levelName(of), string(l)))
+	return q.ok(http.StatusOK, str(levelName(subject), string(l)))
 }
 
 // clearLevel answers DELETE /user/NAME/database/FABRIC and what is below it.
@@ -144,7 +145,7 @@ func (q *request) attributes() error {
 	return q.result(http.StatusOK, all)
 }
 
-// setAttributes answers PUT /user/NAME/attributes: those that are left out stay.
+// setAttributes answers PUT /user/NAME/attributes. Attributes that the body omits are unchanged.
 func (q *request) setAttributes() error {
 	body, err := q.json()
 	if err != nil {
@@ -157,7 +158,7 @@ func (q *request) setAttributes() error {
 	return q.result(http.StatusOK, all)
 }
 
-// allAttributes is what stands for all of them in DELETE /user/NAME/attributes/ATTRIBUTE.
+// allAttributes stands for every attribute in DELETE /user/NAME/attributes/ATTRIBUTE.
 const allAttributes = "truncate"
 
 // removeAttribute answers DELETE /user/NAME/attributes/ATTRIBUTE, also for one that is not there.

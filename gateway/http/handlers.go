@@ -1,6 +1,8 @@
 package http
 
-// handlers has what answers each operation.
+import "github.com/selvedge-db/selvedge/api"
+
+// handlers maps the id of each operation to its handler.
 var handlers = map[string]func(*request) error{
 	"signIn":                   (*request).signIn,
 	"listSignIns":              (*request).listSignIns,
@@ -34,7 +36,7 @@ var handlers = map[string]func(*request) error{
 	"removeAccessToken":        (*request).removeAccessToken,
 	"getUserRoles":             (*request).rolesOf,
 	"setUserRoles":             (*request).setRolesOf,
-	"freeUser":                 (*request).freeOfRoles,
+	"freeUser":                 (*request).unrestrict,
 	"listUserFabrics":          (*request).fabricLevels,
 	"getUserFabricLevel":       (*request).level,
 	"setUserFabricLevel":       (*request).setLevel,
@@ -53,7 +55,7 @@ var handlers = map[string]func(*request) error{
 	"removeUserAttribute":      (*request).removeAttribute,
 	"getKeyRoles":              (*request).rolesOf,
 	"setKeyRoles":              (*request).setRolesOf,
-	"freeKey":                  (*request).freeOfRoles,
+	"freeKey":                  (*request).unrestrict,
 	"listKeyFabrics":           (*request).fabricLevels,
 	"getKeyFabricLevel":        (*request).level,
 	"setKeyFabricLevel":        (*request).setLevel,
@@ -170,6 +172,8 @@ var handlers = map[string]func(*request) error{
 	"movePipeline":             (*request).movePipeline,
 	"getPipeline":              (*request).getPipeline,
 	"dropPipeline":             (*request).dropPipeline,
+	"retryPipelineFaults":      workerRoutes{api.PipelineWorker}.retryFaults,
+	"listPipelineDeliveries":   workerRoutes{api.PipelineWorker}.listDeliveries,
 	"tryPipeline":              (*request).tryPipeline,
 	"listStreamApps":           (*request).listStreamApps,
 	"createStreamApp":          (*request).createStreamApp,
@@ -180,7 +184,7 @@ var handlers = map[string]func(*request) error{
 	"activateStreamApp":        (*request).activateStreamApp,
 	"dropStreamApp":            (*request).dropPipeline,
 	"askStreamApp":             (*request).askStreamApp,
-	"visitFunction":            (*request).visitFunction,
+	"visitFunction":            (*request).callPublicFunction,
 	"listSecrets":              (*request).listSecrets,
 	"setSecret":                (*request).setSecret,
 	"dropSecret":               (*request).dropSecret,
@@ -191,6 +195,8 @@ var handlers = map[string]func(*request) error{
 	"callFunction":             (*request).callFunction,
 	"tryFunction":              (*request).tryFunction,
 	"rollBackFunction":         (*request).rollBackFunction,
+	"retryFunctionFaults":      workerRoutes{api.FunctionWorker}.retryFaults,
+	"listFunctionDeliveries":   workerRoutes{api.FunctionWorker}.listDeliveries,
 	"listFunctionLogs":         (*request).listFunctionLogs,
 	"saveWorker":               (*request).saveWorker,
 	"listWorkers":              (*request).listWorkers,

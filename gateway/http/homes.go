@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getHome answers which location alone writes a strong document.
+// getHome answers with a strong document's home, the only location that may
+// write it.
 func (q *request) getHome() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	home, err := q.server.service.Home(q.ctx, &q.call, collection, key)
@@ -36,16 +37,16 @@ func (q *request) moveHome() error {
 	return q.getHome()
 }
 
-// getHomes answers where the documents of a strong collection are at home.
+// getHomes answers with the homes of the documents of a strong collection.
 func (q *request) getHomes() error {
 	h, err := q.server.service.Homes(q.ctx, &q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
 
-	counts := func(of map[string]int) value.Value {
+	counts := func(byLocation map[string]int) value.Value {
 		var out []value.Member
-		for name, n := range of {
+		for name, n := range byLocation {
 			out = append(out, member(name, value.Int(int64(n))))
 		}
 		return value.Object(out...)

@@ -22,7 +22,7 @@ import (
 func (w *world) secure(t *testing.T) (address string, client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	cert, roots := certificate(t)
-	w.server.tls = offered(&tls.Config{Certificates: []tls.Certificate{cert}})
+	w.server.port = w.server.newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
 	dialed = new(atomic.Int64)
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -105,7 +105,7 @@ func TestStreamsHaveTheirOwnTime(t *testing.T) {
 		idle := get(t, client, "http://localhost"+base+"/export/c?limit=0")
 		feed := get(t, client, "http://localhost"+base+"/changes?since=now")
 		slow := get(t, client, "http://localhost"+base+"/export/d?limit=0")
-		if n := len(w.server.slots); n != 2 || slow.ProtoMajor != 2 {
+		if n := w.server.port.SlotsInUse(); n != 2 || slow.ProtoMajor != 2 {
 			t.Fatalf("%d connections, %s", n-1, slow.Proto)
 		}
 		if text, err := io.ReadAll(&slowly{slow.Body, 4 << 10, time.Second}); err != nil || len(text) < bigDocuments*bigBytes {
@@ -143,9 +143,9 @@ func TestStrangersHaveTheirTime(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(2 * stalled)
+			time.Sleep(2 * stallTimeout)
 			if text, err := io.ReadAll(res.Body); err == nil || res.StatusCode != status {
-				t.Errorf("%s: after %v there were still %d bytes, status %d", path, 2*stalled, len(text), res.StatusCode)
+				t.Errorf("%s: after %v there were still %d bytes, status %d", path, 2*stallTimeout, len(text), res.StatusCode)
 			}
 			_ = res.Body.Close()
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -126,28 +127,22 @@ func BenchmarkPermission(b *testing.B) {
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(202, "POST", base+"/document/c", `{"_key":"k"}`)
 	for name, header := range map[string][]string{"free": {"Authorization", "apikey " + rootKey}, "role": w.caller("ann", `{"collections":{"c":["read"]},"rows":{"c":"d.owner == @user"}}`)} {
-		hr := httptest.NewRequest(http.MethodGet, "http://localhost"+base+"/document/c/k", nil)
-		hr.Header.Set(header[0], header[1])
-		q := new(request)
-		q.start(w.server, httptest.NewRecorder(), hr)
-		if err := q.path.cut(hr.URL); err != nil {
-			b.Fatal(err)
-		}
-		q.operation, _, _ = w.server.routes.find(&q.path, hr.Method, "")
-		if err := q.begin(); err != nil {
+		op := operation.Find("getDocument")
+		r := api.Request{Operation: op, Resource: "c", Envelope: &api.Envelope{Authorization: header[1]}, Call: new(api.Call)}
+		if err := w.server.service.Open(b.Context(), &r); err != nil {
 			b.Fatal(err)
 		}
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := w.access.Rights(q.call.Identity, "_system"); err != nil {
+				if _, err := w.access.Rights(r.Call.Identity, "_system"); err != nil {
 					b.Fatal(err)
 				}
-				if err := q.permitted(); err != nil {
+				if err := r.DoNested(op, "c", func() error { return nil }); err != nil {
 					b.Fatal(err)
 				}
 			}
 		})
-		q.end()
+		r.Close(nil)
 	}
 }

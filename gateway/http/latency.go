@@ -6,16 +6,15 @@ import (
 	"time"
 )
 
-// latency counts requests by how long they took, in buckets that are an eighth of a power of two of microseconds wide, so
-// that a percentile is off by 6 % at most.
+// latency is a histogram of request durations. Each power of two of microseconds has eight buckets, so a percentile is off by at most 6 %.
 type latency struct {
 	buckets [latencyBuckets]atomic.Uint64
 }
 
 const latencyBuckets = 34 * 8 // up to more than an hour
 
-func latencyBucket(took time.Duration) int {
-	us := uint64(max(took.Microseconds(), 0))
+func latencyBucket(duration time.Duration) int {
+	us := uint64(max(duration.Microseconds(), 0))
 	if us < 16 {
 		return int(us)
 	}
@@ -23,7 +22,7 @@ func latencyBucket(took time.Duration) int {
 	return min(8*power+int(us>>power), latencyBuckets-1)
 }
 
-// latencyEnd is where a bucket ends.
+// latencyEnd is the upper bound of a bucket.
 func latencyEnd(bucket int) time.Duration {
 	if bucket < 16 {
 		return time.Duration(bucket+1) * time.Microsecond
@@ -32,42 +31,41 @@ func latencyEnd(bucket int) time.Duration {
 	return time.Duration(uint64(bucket-8*power+1)<<power) * time.Microsecond
 }
 
-func (l *latency) count(took time.Duration) { l.buckets[latencyBucket(took)].Add(1) }
+func (l *latency) count(duration time.Duration) { l.buckets[latencyBucket(duration)].Add(1) }
 
-// Counted is what a server has counted since its start.
-type Counted struct {
+// Counters holds the request counters of a server since its start.
+type Counters struct {
 	// Classes are requests by the first digit of their status.
 	Classes [classes]uint64
-	took    [latencyBuckets]uint64
+	latency [latencyBuckets]uint64
 }
 
-// Counted reads the counters.
-func (s *Server) Counted() *Counted {
-	out := &Counted{}
+// Counters reads the counters.
+func (s *Server) Counters() *Counters {
+	out := &Counters{}
 	for i := range s.metrics.requests {
 		for class := range out.Classes {
 			out.Classes[class] += s.metrics.requests[i][class].Load()
 		}
 	}
-	for i := range out.took {
-		out.took[i] = s.metrics.latency.buckets[i].Load()
+	for i := range out.latency {
+		out.latency[i] = s.metrics.latency.buckets[i].Load()
 	}
 	return out
 }
 
-// Percentile gives the time within which that share of the requests since an earlier reading were answered; false when
-// there was none.
-func (c *Counted) Percentile(before *Counted, share float64) (time.Duration, bool) {
+// Percentile returns a quantile, from 0 to 1, of the latency of the requests since an earlier reading. It returns false if there were none.
+func (c *Counters) Percentile(before *Counters, quantile float64) (time.Duration, bool) {
 	total := uint64(0)
-	for i := range c.took {
-		total += c.took[i] - before.took[i]
+	for i := range c.latency {
+		total += c.latency[i] - before.latency[i]
 	}
 	if total == 0 {
 		return 0, false
 	}
-	wanted := max(uint64(share*float64(total)+0.5), 1)
+	wanted := max(uint64(quantile*float64(total)+0.5), 1)
 	for i, seen := 0, uint64(0); i < latencyBuckets; i++ {
-		if seen += c.took[i] - before.took[i]; seen >= wanted {
+		if seen += c.latency[i] - before.latency[i]; seen >= wanted {
 			return latencyEnd(i), true
 		}
 	}

@@ -15,18 +15,18 @@ func TestPercentiles(t *testing.T) {
 		share := rapid.Float64Range(0.01, 1).Draw(t, "share")
 		s := &Server{metrics: &metrics{}}
 		s.metrics.latency.count(time.Minute)
-		before := s.Counted()
+		before := s.Counters()
 		for _, took := range times {
 			s.metrics.latency.count(time.Duration(took))
 		}
 		slices.Sort(times)
 		want := time.Duration(times[max(int(share*float64(len(times))+0.5), 1)-1])
-		got, known := s.Counted().Percentile(before, share)
+		got, known := s.Counters().Percentile(before, share)
 		if !known || got < want || got > want+want/8+2*time.Microsecond {
 			t.Fatalf("%v, %v; want %v or up to an eighth more", got, known, want)
 		}
 	})
-	if _, known := (&Counted{}).Percentile(&Counted{}, 0.5); known {
+	if _, known := (&Counters{}).Percentile(&Counters{}, 0.5); known {
 		t.Error("there is a percentile of nothing")
 	}
 }

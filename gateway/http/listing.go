@@ -2,10 +2,12 @@ package http
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -45,7 +47,7 @@ func (q *request) chunks(deadline context.Context, each func(ctx context.Context
 	ctx, cancel := context.WithCancel(q.hr.Context())
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
-	f := flow{q: q, ctx: ctx, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
+	f := flow{q: q, ctx: ctx, media: q.server.metrics.fixed.json, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
 	q.out = append(q.out[:0], `{"error":false,"code":200,"result":[`...)
 	first := true
@@ -78,17 +80,23 @@ func (q *request) chunks(deadline context.Context, each func(ctx context.Context
 
 // flow is a reply that goes out in chunks.
 type flow struct {
-	q       *request
-	ctx     context.Context
-	control *http.ResponseController
-	inTime  func() bool // ends the deadline of the beginning; false when it was over
-	cut     func()      // takes the end of ctx off the connection, once begun
+	q        *request
+	ctx      context.Context
+	media    []string // the Content-Type
+	control  *http.ResponseController
+	inTime   func() bool // ends the deadline of the beginning; false when it was over
+	cut      func()      // takes the end of ctx off the connection, once begun
+	unframed net.Conn    // the connection, once begun, if closing it marks the end of the reply
+	aborted  bool
 }
 
 func (f *flow) begun() bool { return f.cut != nil }
 
-// breakOff makes that nothing more can go out, the end of the reply included.
-func (f *flow) breakOff() { _ = f.control.SetWriteDeadline(brokenOff) }
+// breakOff aborts the reply, so that the client cannot take it for a complete one.
+func (f *flow) breakOff() {
+	f.aborted = true
+	_ = f.control.SetWriteDeadline(brokenOff)
+}
 
 // brokenOff is a deadline that has been over for ever.
 var brokenOff = time.UnixMilli(1)
@@ -96,18 +104,23 @@ var brokenOff = time.UnixMilli(1)
 // push sends what is gathered, to a reader that takes it in time.
 func (f *flow) push() error {
 	if !f.begun() {
-		if err := f.q.conclude(); err != nil {
+		if err := f.q.confirm(); err != nil {
 			return err
 		}
 		if !f.inTime() {
 			return context.DeadlineExceeded
 		}
-		f.cut = breakWith(f.ctx, f.control)
-		f.q.headers()["Content-Type"] = f.q.server.metrics.fixed.json
+		f.cut = abortWhenDone(f.ctx, f.control)
+		// HTTP/1.0, which nginx speaks by default, has no chunks: after an orderly close, a part would look like the whole.
+		if !f.q.hr.ProtoAtLeast(1, 1) {
+			f.unframed, _ = f.q.hr.Context().Value(connKey{}).(net.Conn)
+			listen.SetResetOnClose(f.unframed, true)
+		}
+		f.q.headers()["Content-Type"] = f.media
 		f.q.status = http.StatusOK
 		f.q.w.WriteHeader(http.StatusOK)
 	}
-	f.q.steadily(f.control)
+	f.q.extendWriteDeadline(f.control)
 	if err := f.ctx.Err(); err != nil { // asked after that, as the end of ctx sets another deadline
 		return err
 	}
@@ -120,5 +133,8 @@ func (f *flow) end() {
 	f.inTime()
 	if f.begun() {
 		f.cut()
+	}
+	if f.unframed != nil && !f.aborted && f.control.Flush() == nil {
+		listen.SetResetOnClose(f.unframed, false)
 	}
 }

@@ -15,12 +15,12 @@ func (q *request) followQuery() error {
 		return err
 	}
 	defer end()
-	first, err := f.feed.Next(f.ctx) // so that a query that cannot run is refused with a status
+	first, err := f.feed.Next(f.ctx) // before the headers, so that a failing query gets an error status
 	if err != nil {
 		return err
 	}
 	q.out = appendResult(q.out[:0], &first)
-	return q.events(f.ctx, func(dst []byte) ([]byte, error) {
+	return q.sendEvents(f.ctx, func(dst []byte) ([]byte, error) {
 		m, got, err := f.next()
 		if err != nil {
 			return dst, err
@@ -43,7 +43,7 @@ func (q *request) followQueryBySocket() error {
 		return err
 	}
 	defer end()
-	return converse(f, nil, func(dst []byte, m *api.LiveMessage, got bool) []byte {
+	return serveSocket(f, nil, func(dst []byte, m *api.LiveMessage, got bool) []byte {
 		if !got {
 			return dst
 		}
@@ -51,8 +51,8 @@ func (q *request) followQueryBySocket() error {
 	})
 }
 
-// liveQuery opens the query of the address, or of the body where there is one.
-func (q *request) liveQuery() (*following[api.LiveMessage], context.CancelFunc, error) {
+// liveQuery opens the query in the body, or else the one in the URL.
+func (q *request) liveQuery() (*follower[api.LiveMessage], context.CancelFunc, error) {
 	var body value.Value
 	if q.hr.Method == "POST" {
 		var err error
@@ -64,7 +64,7 @@ func (q *request) liveQuery() (*following[api.LiveMessage], context.CancelFunc, 
 		if text := q.query.get("bindVars"); text != "" {
 			bind, err := value.Parse([]byte(text), value.DefaultLimits)
 			if err != nil {
-				return nil, nil, api.Fail(api.BadParameter, "bindVars is no JSON: %v", err)
+				return nil, nil, api.Fail(api.BadParameter, "bindVars is not valid JSON: %v", err)
 			}
 			body = body.With("bindVars", bind)
 		}
@@ -73,11 +73,11 @@ func (q *request) liveQuery() (*following[api.LiveMessage], context.CancelFunc, 
 	if err != nil {
 		return nil, nil, err
 	}
-	every, err := q.query.number("every", 0, 0, int(24*time.Hour/time.Second))
+	intervalSeconds, err := q.query.number("every", 0, 0, int(24*time.Hour/time.Second))
 	if err != nil {
 		return nil, nil, err
 	}
-	query, err := api.Live(q.hr.Context(), q.server.service, &q.call, &r, time.Duration(every)*time.Second)
+	query, err := api.Live(q.hr.Context(), q.server.service, &q.call, &r, time.Duration(intervalSeconds)*time.Second)
 	if err != nil {
 		return nil, nil, err
 	}

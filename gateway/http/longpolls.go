@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
-// longPoll runs a verb that waits for as many seconds as the parameter wait says. The deadline of the request begins after that time.
-// The wait ends early when the caller loses its credential or its rights change. After an error the handler must not send what the verb got.
+// longPoll runs a verb (a call of the service) that may wait for the seconds in the parameter wait. The
+// request's deadline starts after that time. The wait ends early
+// if the credential is revoked or the rights change. After an error the handler must not send the verb's result.
 func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) error) error {
 	seconds, err := q.query.number("wait", 0, 0, 60)
 	if err != nil {
@@ -57,18 +57,8 @@ func (q *request) watchAccess(ctx, changed context.Context, caller *api.Call) er
 		case <-changed.Done():
 		}
 		changed = q.server.service.UntilRightsChange()
-		if err := api.Again(ctx, q.server.service, caller, q.envelope); err != nil && ctx.Err() == nil {
+		if err := api.Reauthenticate(ctx, q.server.service, caller, q.envelope); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
-}
-
-// reauthenticate checks the caller of a request again that has waited, for another location or for its own body. It refuses a
-// credential that was removed or has expired since, and rights that have changed.
-func (q *request) reauthenticate() error {
-	o := q.operation
-	if o == nil || o.Right == openapi.Open || !o.Fabric || q.call.Fabric == nil || q.server.service.Monotonic()-q.started < lookAgain {
-		return nil
-	}
-	return q.again(q.hr.Context())
 }

@@ -57,11 +57,11 @@ func (q *request) getAvailability() error {
 
 func (q *request) getRole() error { return q.ok(http.StatusOK, str("role", "SINGLE")) }
 
-func (q *request) listDatacenters() error { return q.plain(http.StatusOK, q.places()) }
+func (q *request) listDatacenters() error { return q.plain(http.StatusOK, q.datacenters()) }
 
 func (q *request) getLocalDatacenter() error {
 	l := q.server.service.Local()
-	return q.plain(http.StatusOK, q.place(&l))
+	return q.plain(http.StatusOK, q.datacenter(&l))
 }
 
 func (q *request) getDatacenter() error {
@@ -69,7 +69,7 @@ func (q *request) getDatacenter() error {
 	if err != nil {
 		return err
 	}
-	return q.plain(http.StatusOK, q.place(&l))
+	return q.plain(http.StatusOK, q.datacenter(&l))
 }
 
 func (q *request) getTenantDatacenters() error {
@@ -81,28 +81,36 @@ func (q *request) getTenantDatacenters() error {
 	} else if tenant != q.call.Tenant {
 		return api.Fail(api.Forbidden, "the credential is of another tenant than %s", quote(tenant))
 	}
-	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.places()))))
+	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacenters()))))
 }
 
 func (q *request) setSpotDatacenter() error {
 	return later("spot locations come with strong collections in a later version")
 }
 
-func (q *request) places() value.Value {
-	return each(q.server.service.Locations(), q.place)
+func (q *request) datacenters() value.Value {
+	return each(q.server.service.Locations(), q.datacenter)
 }
 
-// place is a location as the reference shows data centres. tags.url is the
-// host without api- and scheme, on which WebSocket clients build. Here that
-// is the name by which the caller has found the location with api- in front:
-// no client takes api-127.0.0.1.
-func (q *request) place(l *api.Location) value.Value {
+// datacenter describes a location as a data centre of the compatible API.
+// WebSocket clients put api- in front of tags.url, so it is the host that the
+// caller used, without api- and the scheme. No client accepts api-127.0.0.1, so a
+// caller that came by the name localhost gets that name for the locations on this machine.
+func (q *request) datacenter(l *api.Location) value.Value {
 	host := l.URL
 	if i := strings.Index(host, "://"); i >= 0 {
 		host = host[i+3:]
 	}
-	if name, ok := strings.CutPrefix(q.hr.Host, "api-"); ok && l.Local {
-		host = name
+	requestHost, prefixed := strings.CutPrefix(q.hr.Host, "api-")
+	if requestName, _, _ := strings.Cut(requestHost, ":"); plainHost(requestName) == "localhost" {
+		for _, address := range []string{"127.0.0.1:", "[::1]:"} {
+			if port, ok := strings.CutPrefix(host, address); ok {
+				host = "localhost:" + port
+			}
+		}
+	}
+	if prefixed && l.Local {
+		host = requestHost
 	}
 	status := int64(0)
 	if l.State == "up" {
@@ -126,9 +134,9 @@ func (q *request) getReady() error {
 	return q.health(&h, h.Ready)
 }
 
-func (q *request) health(h *api.Health, good bool) error {
+func (q *request) health(h *api.Health, healthy bool) error {
 	status := http.StatusOK
-	if !good {
+	if !healthy {
 		status = http.StatusServiceUnavailable
 	}
 	reasons := h.Reasons
@@ -140,36 +148,36 @@ func (q *request) health(h *api.Health, good bool) error {
 }
 
 func (q *request) getMetrics() error {
-	seen, all, err := q.server.service.FabricsSeen(q.ctx, &q.call)
+	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
-	q.headers() // a page of another location may read them
+	q.headers() // the CORS headers let the console of another location read the metrics
 	q.status = http.StatusOK
 	if !all {
-		return q.figuresOf(seen)
+		return q.sendMetricsOf(fabrics)
 	}
 	q.server.scraper.handler(q.call.Identity.Tenant, q.call.Identity.Admin()).ServeHTTP(q.w, q.hr)
 	return nil
 }
 
-// figuresOf answers the figures of the location, and of some fabrics only.
-func (q *request) figuresOf(fabrics []string) error {
+// sendMetricsOf answers with the metrics of the location and of the given fabrics only.
+func (q *request) sendMetricsOf(fabrics []string) error {
 	plain := q.hr.Clone(q.ctx)
-	plain.Header = http.Header{} // the form in which each line is a figure
-	whole := &recorder{header: q.w.Header(), limit: math.MaxInt64}
-	q.server.scraper.handler(q.call.Identity.Tenant, false).ServeHTTP(whole, plain)
+	plain.Header = http.Header{} // without Accept the format is text, with one sample per line
+	recorded := &recorder{header: q.w.Header(), limit: math.MaxInt64}
+	q.server.scraper.handler(q.call.Identity.Tenant, false).ServeHTTP(recorded, plain)
 	q.out = q.out[:0]
-	for line := range bytes.Lines(whole.body) {
-		if _, label, of := bytes.Cut(line, []byte(`fabric="`)); of {
+	for line := range bytes.Lines(recorded.body) {
+		if _, label, found := bytes.Cut(line, []byte(`fabric="`)); found {
 			if name, _, _ := bytes.Cut(label, []byte{'"'}); !slices.Contains(fabrics, string(name)) {
 				continue
 			}
 		}
 		q.out = append(q.out, line...)
 	}
-	q.w.WriteHeader(whole.status)
-	_, _ = q.w.Write(q.out) // a caller that is gone cannot be told
+	q.w.WriteHeader(recorded.status)
+	_, _ = q.w.Write(q.out) // a write fails only if the client has left
 	return nil
 }
 

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
 // rowsOf runs a query.
@@ -99,7 +99,7 @@ func TestMaterializedQueriesRefuse(t *testing.T) {
 	}
 	for query, want := range map[string]string{
 		"FOR p IN none RETURN p": "none", "FOR p IN products FILTER p.price > @least RETURN p": "@least", "FOR p IN products REMOVE p IN products": "only reads",
-		"RETURN RAND()": "each time", "FOR p IN products RETURN CURRENT_USER()": "who asks", "FOR l IN lamps RETURN l": "lamps is a materialized",
+		"RETURN RAND()": "each time", "FOR p IN products RETURN CURRENT_USER()": "depends on the caller", "FOR l IN lamps RETURN l": "lamps is a materialized",
 		"FOR c IN _collections RETURN c": "_collections", "FOR p IN products RETRUN p": "RETURN",
 	} {
 		a := w.call("POST", base+"/collection", fmt.Sprintf(`{"name":"more","materialized":%q}`, query))
@@ -167,7 +167,7 @@ func TestMaterializedQueriesLeaveTheSystemAlone(t *testing.T) {
 	state := w.fabrics["demo/_system"].View()
 	ids := []string{"orders/a1"}
 	for _, in := range state.Collections() {
-		if api.Hidden(in.Name) {
+		if reserved.Hidden(in.Name) {
 			if err := state.Each(in.Name, "", false, func(d fabric.Document) bool { ids = append(ids, d.ID()); return true }); err != nil {
 				t.Fatal(err)
 			}

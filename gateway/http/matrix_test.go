@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
@@ -40,6 +41,7 @@ type party struct {
 	root   bool
 	free   bool // without roles: everything but what is root's
 	ticket bool
+	topics bool // its role has a pattern for all MQTT topics, which gives nothing here
 	other  bool // of another tenant
 	blind  []string
 	header []string
@@ -55,12 +57,12 @@ func parties() []*party {
 		{name: "reader", fabric: "read", shop: "read", worker: "read run", blind: others},
 		{name: "writer", fabric: "read write", shop: "read write", worker: "read write run", blind: others},
 		{name: "ruler", fabric: "admin", shop: "admin", worker: "admin", blind: others},
-		{name: "one", shop: "read", blind: vault},
+		{name: "one", shop: "read", topics: true, blind: vault},
 		{name: "rows", shop: "read write", part: "rows", blind: append([]string{inRows}, vault...)},
 		{name: "hidden", shop: "read write", part: "hidden", blind: append([]string{inFields}, vault...)},
 		{name: "fixed", shop: "read write", part: "fixed", blind: vault},
 		{name: "insert", shop: "write", part: "insert", blind: append([]string{inRows, inFields}, vault...)},
-		{name: "worker", worker: "run", blind: append([]string{inRows, inFields}, vault...)},
+		{name: "worker", worker: "run", topics: true, blind: append([]string{inRows, inFields}, vault...)},
 		{name: "ticket", ticket: true, fabric: "read", shop: "read", worker: "read run", blind: others},
 		{name: "other", other: true, blind: append([]string{inRows, inFields}, vault...)},
 	}
@@ -85,6 +87,9 @@ func (p *party) rules() string {
 		fields = append(fields, `"`+name+`":`+map[string]string{"hidden": `{"hide":["` + in + inFields + `"]}`, "fixed": `{"change":["owner","sum","value","_from","_to","at","v"]}`}[p.part])
 	}
 	out := `{"workers":{"report":` + list(p.worker) + `}`
+	if p.topics {
+		out += `,"topics":{"#":["publish","subscribe"]}`
+	}
 	if p.shop != "" {
 		out += `,"collections":{` + strings.Join(collections, ",") + `}`
 	}
@@ -97,37 +102,37 @@ func (p *party) rules() string {
 	return out + "}"
 }
 
-func has(rights string, right openapi.Right) bool {
-	return right == openapi.Known || right == anyRight && rights != "" || strings.Contains(rights, "admin") || slices.Contains(strings.Fields(rights), string(right))
+func has(rights string, right operation.Right) bool {
+	return right == operation.Authenticated || right == anyRight && rights != "" || strings.Contains(rights, "admin") || slices.Contains(strings.Fields(rights), string(right))
 }
 
 // may tells whether the table of operations lets the party do something. Own is for what belongs to the party.
 func (p *party) may(o *openapi.Operation, s *sample, own bool) bool {
 	right := o.Right
 	switch {
-	case right == openapi.Open || p.root:
+	case right == operation.Public || p.root:
 		return true
 	case p.other:
 		return false
-	case s.fails && right == openapi.Known: // it is refused whatever it is about
-		return o.Scope != openapi.OfCollection || p.free || p.shop != ""
+	case s.fails && right == operation.Authenticated: // it is refused whatever it is about
+		return o.Scope != operation.OfCollection || p.free || p.shop != ""
 	case s.tenant || s.elsewhere:
-		return p.free && right != openapi.Root || own && !p.ticket
-	case right == openapi.Root || right == openapi.Planet:
+		return p.free && right != operation.Root || own && !p.ticket
+	case right == operation.Root || right == operation.Planet:
 		return own && !p.ticket
 	case p.free:
-		return o.Scope != openapi.OfOwn || own || right == openapi.Admin
+		return o.Scope != operation.OfOwn || own || right == operation.Admin
 	}
 	switch o.Scope {
-	case openapi.OfTenant:
-		return right == openapi.Known
-	case openapi.OfFabric:
+	case operation.OfTenant:
+		return right == operation.Authenticated
+	case operation.OfFabric:
 		return has(p.fabric, right)
-	case openapi.OfWorker:
+	case operation.OfWorker:
 		return has(p.worker, right) && (s.needs == "" || has(p.shop, s.needs))
-	case openapi.OfOwn:
-		return own && (s.needs == "" || has(p.shop, s.needs)) || right == openapi.Admin && has(p.fabric, right)
-	case openapi.OfCollection, openapi.OfContent:
+	case operation.OfOwn:
+		return own && (s.needs == "" || has(p.shop, s.needs)) || right == operation.Admin && has(p.fabric, right)
+	case operation.OfCollection, operation.OfContent:
 		return p.mayDo(o, s)
 	}
 	return true
@@ -139,12 +144,12 @@ func (p *party) mayDo(o *openapi.Operation, s *sample) bool {
 	switch {
 	case s.needs != "":
 		right = s.needs
-	case o.Scope == openapi.OfContent && right == openapi.Admin:
+	case o.Scope == operation.OfContent && right == operation.Admin:
 		return has(p.fabric, right)
-	case o.Scope == openapi.OfContent && (right == openapi.Read || right == openapi.Known): // it shows what there is for the caller
+	case o.Scope == operation.OfContent && (right == operation.Read || right == operation.Authenticated): // it shows what there is for the caller
 		return true
 	}
-	if o.Tag == "streams" && right == openapi.Write && p.part == "insert" { // publishing needs no right to read
+	if o.Tag == "streams" && right == operation.Write && p.part == "insert" { // publishing needs no right to read
 		return true
 	}
 	if !has(p.shop, right) || p.part != "" && !o.Partial {
@@ -190,7 +195,7 @@ func (m *matrix) committed() string {
 	m.mu.Unlock()
 	var all uint64
 	for _, f := range fabrics {
-		fabric.AwaitPromises(m.t.Context(), f, fabric.SlicesCollection) // they become active after the call that made the first global subscription
+		f.Promises().AwaitActive(m.t.Context(), fabric.PartitionsCollection) // they become active after the call that made the first global subscription
 		all += f.Status().Counters.Commits
 	}
 	return fmt.Sprint(len(fabrics), " ", all-m.server.service.AuditFigures().Commits)
@@ -234,7 +239,7 @@ func (m *matrix) ask(p *party, o *openapi.Operation, s *sample, method, path, bo
 func (m *matrix) send(p *party, o *openapi.Operation, s *sample, method, path, body string) asked {
 	header := append(slices.Clone(p.header), s.header...)
 	switch {
-	case o.Limit == openapi.Streams && !s.fails:
+	case o.Class == operation.Streams && !s.fails:
 		return asked{method, path, body, m.follow(method, path, body, "\n\n", header)}
 	case o.Hidden:
 		rec := m.quiet(method, path, body, header...)
@@ -309,7 +314,7 @@ func TestMatrix(t *testing.T) {
 func (m *matrix) meet(o *openapi.Operation, s *sample) {
 	want := 0
 	for _, p := range m.parties {
-		if a := m.one(o, s, p, s.make != nil || o.Scope == openapi.OfOwn, want); p.root {
+		if a := m.one(o, s, p, s.make != nil || o.Scope == operation.OfOwn, want); p.root {
 			want = a.status
 			if a.status >= 400 != s.fails {
 				m.t.Errorf("%s: %s %s %s: root gets %d %s: correct the sample", o.ID, a.method, a.path, a.body, a.status, a.answer.body)
@@ -322,7 +327,7 @@ func (m *matrix) meet(o *openapi.Operation, s *sample) {
 		if p.other {
 			m.apart(o, s, p)
 		}
-		if o.Scope == openapi.OfCollection && !p.free && p.fabric == "" {
+		if o.Scope == operation.OfCollection && !p.free && p.fabric == "" {
 			m.compare(p, o, s)
 		}
 	}
@@ -330,7 +335,7 @@ func (m *matrix) meet(o *openapi.Operation, s *sample) {
 
 // apart lets the user root of another tenant do it at home, with the names of what this tenant has.
 func (m *matrix) apart(o *openapi.Operation, s *sample, p *party) {
-	if o.Right == openapi.Open {
+	if o.Right == operation.Public {
 		return
 	}
 	method, path, body := s.request(m, p, o, false)
@@ -340,7 +345,7 @@ func (m *matrix) apart(o *openapi.Operation, s *sample, p *party) {
 	if word := p.told(&a); word != "" && o.ID != "listAudit" || strings.Contains(a.answer.body, `"tenant":"demo"`) && o.ID != "validateKey" { // their log has what they asked for
 		m.t.Errorf("%s\n\ttells of %s", what, word)
 	}
-	if o.Right == openapi.Planet && a.status != http.StatusForbidden {
+	if o.Right == operation.Planet && a.status != http.StatusForbidden {
 		m.t.Errorf("%s\n\tis for who runs the planet alone", what)
 	}
 	if now := m.picture(); now != before {

@@ -10,22 +10,23 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
 // These operations need no more than the right to read, and return no documents, messages or code. TestMatrix covers what they say.
 const operationsWithoutData = `listCollections getCollection getCollectionProperties getCollectionFigures getCollectionMetadata getHomes refreshCollection refuseKey
 	getSeal getCosts getHome getRights listConflicts createFeedTicket listKeyValueCollections groupKeyValues listIndexes getIndex closeCursor runSQL parseQuery explainQuery
-	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs checkStreamApp listStreamAppSamples
+	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs listFunctionDeliveries listPipelineDeliveries checkStreamApp listStreamAppSamples
 	beginTransaction listTransactions getTransaction commitTransaction abortTransaction listGraphs getGraph listVertexCollections listEdgeCollections
 	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
 	removeSubscription removeSubscriptions listGuests enterRoom`
 
 // These verbs of api.Streams return no messages.
-const verbsWithoutData = `Create Declared Exists MayPublish PublishAll Subscribe Subscriptions Subscription Unsubscribe`
+const verbsWithoutData = `Create Declare Exists MayConsume MayPublish MayRead PublishAll Subscribe Subscriptions Subscription Unsubscribe`
 
 // The database fills these streams too, but not with copies of anything.
-const streamsWithoutCopies = `-schedule`
+const streamsWithoutCopies = `-schedule mqtt`
 
 // sourceMatches returns the first group of each match in the Go files of some folders, tests left out.
 func sourceMatches(t *testing.T, pattern string, folders ...string) (found []string) {
@@ -52,20 +53,23 @@ func sourceMatches(t *testing.T, pattern string, folders ...string) (found []str
 func TestReadMatrixHasEveryPath(t *testing.T) {
 	t.Parallel()
 	known := slices.Concat(strings.Fields(operationsWithoutData), strings.Fields(verbsWithoutData))
+	known = append(known, "Pull") // of a global group, after the checks of Consume
 	for _, p := range readPaths() {
 		if known = append(known, p.operation); p.operation == "MQTT" {
 			known = append(known, p.variant)
 		}
 	}
 	for _, o := range openapi.All() {
-		reads := o.Right == openapi.Read || o.Right == openapi.Run || o.Right == openapi.Known
+		reads := o.Right == operation.Read || o.Right == operation.Run || o.Right == operation.Authenticated
 		if o.Data && reads && !slices.Contains(known, o.ID) {
 			t.Errorf("the operation %s is missing: add it to readPaths, or to operationsWithoutData", o.ID)
 		}
 	}
-	for _, name := range sourceMatches(t, `(?:streams|StreamsOf\([\w.]+\))\.([A-Z]\w*)\(`, "gateway/mqtt") {
-		if _, verb := reflect.TypeFor[api.Streams]().MethodByName(name); verb && !slices.Contains(known, name) {
-			t.Errorf("MQTT calls Streams.%s, which is missing: add it to readPaths, or to verbsWithoutData", name)
+	for _, name := range sourceMatches(t, `(?:streams|consumers|(?:Streams|Consumers)Of\([\w.]+\))\.([A-Z]\w*)\(`, "gateway/mqtt", "api/mqttstore") {
+		_, ofStreams := reflect.TypeFor[api.Streams]().MethodByName(name)
+		_, ofConsumers := reflect.TypeFor[api.Consumers]().MethodByName(name)
+		if (ofStreams || ofConsumers) && !slices.Contains(known, name) {
+			t.Errorf("MQTT calls the verb %s, which is missing: add it to readPaths, or to verbsWithoutData", name)
 		}
 	}
 }
@@ -80,8 +84,8 @@ func TestReadMatrixHasEveryDerivedStream(t *testing.T) {
 	for _, p := range readPaths() {
 		known = append(known, p.variant) // retained messages are a collection
 	}
-	endings := sourceMatches(t, `[=+] *"([-:][A-Za-z]{3,})"`, "api", "rows", "compute/*")
-	for _, pattern := range append(endings, sourceMatches(t, `\b[a-z]+Stream += "([^"]+)"`, "api")...) {
+	endings := sourceMatches(t, `[=+] *"([-:][A-Za-z]{3,})"`, "api", "rows", "compute/*", "stream", "stream/*")
+	for _, pattern := range append(endings, sourceMatches(t, `\b\w+Stream += "([^"]+)"`, "api", "compute/*", "stream")...) {
 		if !slices.Contains(known, pattern) {
 			t.Errorf("streams named with %q are missing: add one to derivedStreams, or the name to streamsWithoutCopies", pattern)
 		}

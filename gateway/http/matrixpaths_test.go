@@ -58,6 +58,7 @@ func readPaths() []readPath {
 		{operation: "listKeysOfValues", read: sends("GET", "/kv/pairs/keys", "")},
 		{operation: "getValues", partial: true, read: sends("POST", "/kv/pairs/values", `["a1","rowsecret1"]`)},
 		{operation: "exportCollection", partial: true, read: sends("GET", "/export/orders", "")},
+		{operation: "exportCollection", variant: "CSV", partial: true, read: sends("GET", "/export/orders?format=csv", "")},
 		{operation: "exportQuery", partial: true, read: sends("POST", "/export", allOrders+"}")},
 		{operation: "runQuery", variant: "series", read: sends("POST", "/cursor", `{"query":"FOR p IN points RETURN p"}`)},
 		{operation: "runQuery", variant: "-retained", read: sends("POST", "/cursor", `{"query":"FOR r IN @@c RETURN r","bindVars":{"@c":"news-retained"}}`)},

@@ -40,6 +40,7 @@ func restrictions() []restriction {
 		{member: "rows", name: "the owner", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user")}`, blind: []string{inRows}, ownRows: true},
 		{member: "rows", name: "different types", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user OR d.sum <= @user OR NOT (d.owner <= @level)")}`, blind: []string{inRows}, ownRows: true},
 		{member: "operations.deny", name: "all read paths", rules: reads + `"operations":{"deny":[` + documentedReads() + `]}`, blind: []string{inRows, inFields, inWorkers}},
+		{member: "topics", name: "its own", rules: `"collections":{"sentinel":["read"]},"topics":{"+/@user/#":["publish","subscribe"]}`, blind: []string{inRows, inFields, inWorkers}},
 	}
 }
 

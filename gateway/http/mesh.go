@@ -203,9 +203,8 @@ func (q *request) followMesh() error {
 	l.ctx = open
 	_ = l.control.SetReadDeadline(time.Time{})
 	defer func() { _ = l.control.SetWriteDeadline(time.Time{}) }()
-	defer breakWith(open, l.control)()
-	h := q.headers()
-	h["Content-Type"], h["Cache-Control"] = []string{"text/event-stream"}, []string{"no-cache"}
+	defer abortWhenDone(open, l.control)()
+	setEventHeaders(q.headers())
 	q.status = http.StatusOK
 	q.w.WriteHeader(http.StatusOK)
 	for l.turn() == nil {
@@ -248,7 +247,7 @@ func (l *liveStream) turn() error {
 		q.out = append(api.AsError(err).AppendJSON(q.out), "\n\n"...)
 	}
 	if len(q.out) > 0 {
-		q.steadily(l.control)
+		q.extendWriteDeadline(l.control)
 		if ended := l.ctx.Err(); ended != nil { // its deadline may just have been taken back
 			return ended
 		}

@@ -11,11 +11,11 @@ import (
 
 // getNearest answers GET /nearest.
 func (q *request) getNearest() error {
-	to, err := q.point()
+	target, err := q.point()
 	if err != nil {
 		return err
 	}
-	list, err := api.Nearest(q.server.service, &q.call, q.path.fabric, to)
+	list, err := api.Nearest(q.server.service, &q.call, q.path.fabric, target)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (q *request) getNearest() error {
 	}))
 }
 
-// point reads where the caller is, nil where it does not say.
+// point reads the caller's coordinates, or returns nil if the request has none.
 func (q *request) point() (*api.Point, error) {
 	latitude, longitude := q.query.get("latitude"), q.query.get("longitude")
 	if latitude == "" && longitude == "" {
@@ -35,14 +35,14 @@ func (q *request) point() (*api.Point, error) {
 	var p api.Point
 	for _, c := range []struct {
 		name, text string
-		most       float64
-		to         *float64
+		limit      float64
+		target     *float64
 	}{{"latitude", latitude, 90, &p.Latitude}, {"longitude", longitude, 180, &p.Longitude}} {
 		degrees, err := strconv.ParseFloat(c.text, 64)
-		if err != nil || !(math.Abs(degrees) <= c.most) {
+		if err != nil || !(math.Abs(degrees) <= c.limit) {
 			return nil, api.Fail(api.BadParameter, "%s=%s: want latitude and longitude in degrees, or neither", c.name, quote(c.text))
 		}
-		*c.to = degrees
+		*c.target = degrees
 	}
 	return &p, nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -26,14 +27,14 @@ func TestRightsOfTheTable(t *testing.T) {
 	roots := 0
 	for _, o := range openapi.All() {
 		method := strings.ReplaceAll(o.Method, "*", "POST")
-		if o.Path == "" || o.Right == openapi.Open {
+		if o.Path == "" || o.Right == operation.Public {
 			continue
 		}
 		path := base + strings.NewReplacer("{", "", "}", "", "/...", "/x").Replace(o.Path)
 		if a := w.call(method, path, "", "Authorization", ""); a.status != 401 {
 			t.Errorf("%s %s for a stranger: %d", method, path, a.status)
 		}
-		if o.Right == openapi.Root && o.Scope != openapi.OfOwn {
+		if o.Right == operation.Root && o.Scope != operation.OfOwn {
 			roots++
 			w.bad(403, 11, method, path, "no JSON", "Authorization", "apikey "+ann)
 		}

@@ -98,32 +98,33 @@ func TestPipelinesWarnOfNames(t *testing.T) {
 
 // runPipelines runs the pipelines until the test ends.
 func runPipelines(w *world) {
+	streams, _ := w.deliveryOf("demo", "_system")
+	f, _ := w.Fabric("demo", "_system")
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		api.PipelinesOf(w.server.service).Work(ctx, func() []api.PipelineFabric {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			return []api.PipelineFabric{{Tenant: "demo", Name: "_system", Fabric: w.fabrics["demo/_system"]}}
-		})
+		api.PipelinesOf(w.server.service).Run(ctx, w.server.service.RunnerEnv("demo", "_system", f, streams))
 	})
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }
 
-// TestSinksThatRunQueries has a saved query that changes the collection which its pipeline reads: the circle ends. The query runs with all rights, so only
-// an administrator may publish to the stream that calls it.
-func TestSinksThatRunQueries(t *testing.T) {
+// deployPipeline deploys a program.
+func (w *world) deployPipeline(name, program string) {
+	w.t.Helper()
+	w.good(200, "PUT", base+"/pipelines/"+name, `{"text":`+value.String(program).String()+`}`)
+}
+
+// publishValues publishes JSON values in one batch, so that a pipeline handles them in one step.
+func (w *world) publishValues(stream string, values ...string) {
+	w.t.Helper()
+	w.good(202, "POST", base+"/streams/"+stream+"/messages", `[{"value":`+strings.Join(values, `},{"value":`)+`}]`)
+}
+
+// TestOnlyAdministratorsPublishToOutboxes publishes to the stream whose messages run a saved query with all rights.
+func TestOnlyAdministratorsPublishToOutboxes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"counts"}`)
-	w.good(200, "POST", base+"/restql", `{"query":{"name":"more","value":"UPDATE 'a' WITH {n: @n + 1} IN counts"}}`)
-	w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE SOURCE counts WITH (type = 'database') (n LONG); `+
-		`CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM counts;"}`)
-	runPipelines(w)
-	w.good(202, "POST", base+"/document/counts", `{"_key":"a","n":0}`)
-	if faults := w.messages("p-faults", 1); !strings.Contains(faults[0], "circles") || !strings.Contains(faults[0], `"n":16`) {
-		t.Errorf("faults: %v", faults)
-	}
+	w.deployPipeline("p", `CREATE STREAM s (n LONG); CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM s;`)
 	writer := w.caller("writer", `{"fabric":["read","write"]}`)
 	w.bad(403, 11, "POST", base+"/streams/p-http/messages", `[{"value":{"worker":"more","parameters":{"n":100}}}]`, writer...)
 	w.good(202, "POST", base+"/streams/own-http", "")

@@ -5,13 +5,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// promises reads "strong" and "invariants". Clients of the reference system say strongConsistency or isSpot true, and send
-// false with every other collection. named tells that "strong" was said by its own name.
-func (f *fields) promises() (p api.PromisesRequest, named bool) {
-	if v, said := f.of.Get("invariants"); said {
+// promises reads "strong" and "invariants", which declare the constraints of a
+// collection. Clients of the compatible API send strongConsistency or isSpot
+// instead, even when they are false. explicit is false only if one of those two
+// selected "strong".
+func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
+	if v, given := f.of.Get("invariants"); given {
 		p.Invariants = &v
 	}
-	if v, said := f.of.Get("strong"); said {
+	if v, given := f.of.Get("strong"); given {
 		p.Strong = &v
 		return p, true
 	}
@@ -22,25 +24,25 @@ func (f *fields) promises() (p api.PromisesRequest, named bool) {
 	return p, p.Strong == nil
 }
 
-// promiseMembers shows what a collection promises.
+// promiseMembers describes the promises (constraints) of a collection.
 func promiseMembers(p *api.PromisesInfo) []value.Member {
 	states := make([]value.Value, len(p.States))
 	for i, s := range p.States {
-		of := []value.Member{str("name", s.Name), str("state", "pending")}
+		members := []value.Member{str("name", s.Name), str("state", "pending")}
 		if s.Active {
-			of[1] = str("state", "active")
+			members[1] = str("state", "active")
 		}
 		if s.Since > 0 {
-			of = append(of, member("since", value.Int(s.Since)))
+			members = append(members, member("since", value.Int(s.Since)))
 		}
 		if s.Broken.Count > 0 {
 			keys := make([]value.Value, len(s.Broken.Keys))
 			for i, key := range s.Broken.Keys {
 				keys[i] = value.String(key)
 			}
-			of = append(of, member("brokenBy", value.Object(member("count", value.Int(s.Broken.Count)), member("keys", value.Array(keys...)))))
+			members = append(members, member("brokenBy", value.Object(member("count", value.Int(s.Broken.Count)), member("keys", value.Array(keys...)))))
 		}
-		states[i] = value.Object(of...)
+		states[i] = value.Object(members...)
 	}
 	return []value.Member{member("isSpot", value.Bool(p.IsStrong)), member("strongConsistency", value.Bool(p.IsStrong)), member("strong", p.Strong),
 		member("invariants", p.Invariants), member("promises", value.Array(states...))}

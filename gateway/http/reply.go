@@ -75,7 +75,7 @@ func (q *request) headers() http.Header {
 
 // send answers with a JSON text. A long one goes out in parts, for as long as the reader takes them.
 func (q *request) send(status int, text []byte) error {
-	if err := q.conclude(); err != nil {
+	if err := q.confirm(); err != nil {
 		return err
 	}
 	q.headers()["Content-Type"] = q.server.metrics.fixed.json
@@ -92,44 +92,14 @@ func (q *request) sendBody(text []byte) {
 	}
 	control := http.NewResponseController(q.w)
 	for len(text) > chunk {
-		q.steadily(control)
+		q.extendWriteDeadline(control)
 		if _, err := q.w.Write(text[:chunk]); err != nil {
 			return // a caller that is gone cannot be told
 		}
 		text = text[chunk:]
 	}
-	q.steadily(control)
+	q.extendWriteDeadline(control)
 	_, _ = q.w.Write(text)
-}
-
-// conclude waits for what the request asks of other locations before its reply.
-func (q *request) conclude() error {
-	reads := q.hr.Method == http.MethodGet || q.hr.Method == http.MethodHead
-	if reads {
-		if err := q.call.Shown(); err != nil {
-			return err
-		}
-	}
-	if q.call.Concludes() {
-		if err := q.server.service.Conclude(q.ctx, &q.call, !reads); err != nil {
-			return err
-		}
-	}
-	if reads { // a write is committed by now, so its reply must not be a refusal
-		return q.reauthenticate()
-	}
-	return nil
-}
-
-// concluded is conclude for a reply that says no: what a stable read does not find is to be absent everywhere.
-func (q *request) concluded(err error) error {
-	if !q.call.Concludes() || q.ctx.Err() != nil || api.AsError(err).Status >= http.StatusInternalServerError {
-		return err
-	}
-	if late := q.server.service.Conclude(q.ctx, &q.call, false); late != nil {
-		return late
-	}
-	return err
 }
 
 // ok answers with a value that gets the members error and code.
@@ -148,9 +118,12 @@ func (q *request) plain(status int, v value.Value) error {
 // result answers {result, error, code}.
 func (q *request) result(status int, v value.Value) error { return q.ok(status, member("result", v)) }
 
-// fail answers with the error envelope.
-func (q *request) fail(err error) {
+// WriteError answers with the error envelope.
+func (q *request) WriteError(err error) {
 	e := api.AsError(err)
+	if q.upload != nil && e.Code != api.BodyTooLarge {
+		q.upload.discard()
+	}
 	h := q.headers()
 	if e.RetryAfter > 0 {
 		h["Retry-After"] = []string{strconv.Itoa(e.RetryAfter)}
@@ -175,6 +148,10 @@ func (q *request) fail(err error) {
 	q.w.WriteHeader(e.Status)
 	if q.hr.Method != http.MethodHead {
 		q.out = e.AppendJSON(q.out[:0])
+		if end := len(q.out) - 1; len(q.errorMembers) > 0 { // the two objects become one
+			q.out = value.AppendJSON(q.out[:end], value.Object(q.errorMembers...))
+			q.out[end] = ','
+		}
 		_, _ = q.w.Write(q.out)
 	}
 }
@@ -185,7 +162,7 @@ func (q *request) preflight() {
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Access-Control-Allow-Methods", "DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT")
 	headers := allowedHeaders
-	if q.path.cut(q.hr.URL) == nil && q.path.at(0) == visits { // functions take any
+	if q.path.cut(q.hr.URL) == nil && q.path.at(0) == publicPrefix { // functions take any
 		headers += ", *"
 	}
 	h.Set("Access-Control-Allow-Headers", headers)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -20,36 +20,38 @@ import (
 // request is one request under way, with the buffers it borrows. It goes back
 // to the pool at its end, so nothing may keep it or its buffers.
 type request struct {
-	server    *Server
-	w         http.ResponseWriter // sent
-	sent      sent
-	hr        *http.Request
-	call      api.Call
-	envelope  api.Envelope
-	path      path
-	operation *route // nil while it is not known, and for paths that there are not
-	query     query
-	started   time.Duration
-	status    int
-	body      []byte          // pooled
-	out       []byte          // pooled
-	ctx       context.Context // with the deadline of the request
-	cancel    context.CancelFunc
-	stream    bool                          // it lasts as long as its reader wants, which is no latency
-	visited   bool                          // a function answers, for callers without credentials
-	relay     *relay                        // w, when another location has forwarded the request
-	forwarded bool                          // another location has answered, and has written the audit log
-	whole     bool                          // body has all of the body
-	redeemed  string                        // the Authorization that stands in for a ticket
-	signing   struct{ tenant, user string } // who signs in, or is meant by somebody who cannot
+	server       *Server
+	w            http.ResponseWriter // sent
+	sent         meteredWriter
+	hr           *http.Request
+	call         api.Call
+	envelope     api.Envelope
+	api          api.Request // has pointers to call and envelope
+	path         path
+	operation    *route // nil while it is not known, and for paths that there are not
+	query        query
+	started      time.Duration
+	status       int
+	body         []byte          // pooled
+	out          []byte          // pooled
+	ctx          context.Context // with the deadline of the request
+	cancel       context.CancelFunc
+	stream       bool                          // it lasts as long as its reader wants, which is no latency
+	relay        *relay                        // w, when another location has forwarded the request
+	whole        bool                          // body has all of the body
+	upload       *upload                       // the body, when its handler reads it as a stream
+	errorMembers []value.Member                // what an error reply says besides the error
+	redeemed     string                        // the Authorization that stands in for a ticket
+	signing      struct{ tenant, user string } // who signs in, or is meant by somebody who cannot
 }
 
 const pooledMost = 1 << 20 // bigger buffers are left to the collector
 
 func (q *request) start(s *Server, w http.ResponseWriter, hr *http.Request) {
 	body, out := q.body[:0], q.out[:0]
-	*q = request{server: s, sent: sent{w, hr.Context(), &q.call}, hr: hr, started: s.service.Monotonic(), body: body, out: out, query: query(hr.URL.RawQuery)}
+	*q = request{server: s, sent: meteredWriter{w, hr.Context(), &q.call}, hr: hr, started: s.service.Monotonic(), body: body, out: out, query: query(hr.URL.RawQuery)}
 	q.w = &q.sent
+	q.api = api.Request{Envelope: &q.envelope, Call: &q.call, Codec: q}
 	q.relay, _ = w.(*relay)
 }
 
@@ -59,7 +61,6 @@ func (q *request) end() {
 	if q.relay != nil {
 		api.Report(&q.call, &q.relay.reply)
 	}
-	s.service.Leave(&q.call)
 	if q.cancel != nil {
 		q.cancel()
 	}
@@ -71,7 +72,6 @@ func (q *request) end() {
 	if !q.stream {
 		s.metrics.latency.count(took)
 	}
-	q.audited()
 	if s.log.Enabled(q.hr.Context(), levelAccess) {
 		s.log.LogAttrs(q.hr.Context(), levelAccess, "request", accessAttrs(q, took)...)
 	}
@@ -171,7 +171,7 @@ func (s query) number(name string, absent, least, most int) (int, error) {
 // context gives the request's context with its deadline.
 func (q *request) context() (context.Context, error) {
 	timeout := q.server.service.Timeout
-	if q.operation != nil && q.operation.Limit == openapi.Queries {
+	if q.operation != nil && q.operation.Class == operation.Queries {
 		timeout = q.server.service.QueryTimeout
 	}
 	given := q.header("Selvedge-Deadline")
@@ -180,7 +180,7 @@ func (q *request) context() (context.Context, error) {
 		return nil, err
 	}
 	if given == "" {
-		q.ctx, q.cancel = q.byDefault(d)
+		q.ctx, q.cancel = q.defaultDeadline(d)
 	} else {
 		q.ctx, q.cancel = context.WithTimeout(q.hr.Context(), d)
 	}
@@ -195,88 +195,11 @@ func (q *request) header(name string) string {
 	return ""
 }
 
-// enter does what comes before the handler of an operation: it authenticates, finds the fabric, checks the right, and joins
-// the transaction that the caller names.
-func (q *request) enter() error {
-	o := &q.operation.Operation
-	if o.Right == openapi.Open {
-		return nil
-	}
-	err := q.enterStream()
-	switch {
-	case err != nil:
-		return err
-	case o.Limit == openapi.Streams && o.Data:
-		err = q.enterFeed()
-	case o.Fabric:
-		err = q.begin()
-	default:
-		err = q.identify()
-	}
-	if err == nil && writesSystem(o) {
-		err = api.DurabilityOfSystem(q.server.service, &q.call, q.envelope.Durability)
-	}
-	if err == nil {
-		err = q.admit()
-	}
-	id := q.transaction()
-	if err != nil || id == "" || o.Transaction == openapi.Ignored {
-		return err
-	}
-	if o.Transaction == openapi.Joined {
-		return q.server.service.Join(q.ctx, &q.call, id)
-	}
-	if q.hr.Method != http.MethodGet && q.hr.Method != http.MethodHead {
-		return api.Fail(api.TransactionOperation, "%s %s; send it without the header %s", q.hr.Method, quote(q.hr.URL.Path), transactionHeader)
-	}
-	return nil
-}
-
-// writesSystem says whether an operation changes what the planet's system fabric holds.
-func writesSystem(o *openapi.Operation) bool {
-	if o.Method == http.MethodGet || o.Method == http.MethodHead || o.Data {
-		return false
-	}
-	switch first, _, _ := strings.Cut(strings.TrimPrefix(o.Path, "/"), "/"); first {
-	case "user", "key", "token", "role", "tenant", "plan", "database":
-		return o.ID != "validateKey"
-	}
-	return false
-}
-
-// begin authenticates and finds the fabric.
-func (q *request) begin() error {
-	ctx, err := q.context()
-	if err != nil {
-		return err
-	}
-	q.fill()
-	if err := q.server.service.Begin(ctx, &q.call, &q.envelope); err != nil {
-		return err
-	}
-	if err := q.permitted(); err != nil {
-		return err
-	}
-	if n := q.hr.ContentLength; n >= 0 && n <= shortBody {
-		return nil
-	}
-	if _, err := q.read(); err != nil {
-		return err
-	}
-	q.cancel()
-	_, err = q.context()
-	return err
-}
-
-// shortBody is what comes with the headers, or soon after. The time of a request with more begins when all of it is here:
-// how long that takes is up to the client's line.
-const shortBody = 4 << 10
-
 // again looks whether the caller of a stream may still read it: the credential and the fabric as they are now.
 func (q *request) again(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stalled)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	return api.Again(ctx, q.server.service, &q.call, q.envelope)
+	return api.Reauthenticate(ctx, q.server.service, &q.call, q.envelope)
 }
 
 // The headers that name a transaction, in canonical form; the second is that of drivers of the AQL family.
@@ -292,19 +215,6 @@ func (q *request) transaction() string {
 	return q.header(otherTransactionHeader)
 }
 
-// identify authenticates for what is about no fabric.
-func (q *request) identify() error {
-	ctx, err := q.context()
-	if err != nil {
-		return err
-	}
-	q.fill()
-	if err := q.server.service.Identify(ctx, &q.call, &q.envelope); err != nil {
-		return err
-	}
-	return q.permitted()
-}
-
 func (q *request) fill() {
 	e := &q.envelope
 	e.Authorization, e.Local = q.header("Authorization"), q.local()
@@ -314,7 +224,7 @@ func (q *request) fill() {
 	if e.Address = ""; e.Authorization != "" && q.basic() {
 		e.Address = q.address()
 	}
-	if q.redeemed == "" && q.operation != nil && q.operation.Limit == openapi.Streams {
+	if q.redeemed == "" && q.operation != nil && q.operation.Class == operation.Streams {
 		if ticket := q.query.get("ticket"); ticket != "" {
 			q.redeemed = q.server.service.RedeemAny(ticket)
 		}
@@ -329,7 +239,6 @@ func (q *request) fill() {
 		e.Consistency = q.query.get("consistency")
 	}
 	e.Idempotency = q.header("Idempotency-Key")
-	e.Data = q.operation != nil && q.operation.Data
 	e.Routing = q.routing()
 }
 
@@ -381,7 +290,7 @@ func (q *request) read() ([]byte, error) {
 		if len(buf) == cap(buf) {
 			buf = append(buf, 0)[:len(buf)]
 		}
-		_ = control.SetReadDeadline(in(q.server.clock, stalled))
+		_ = control.SetReadDeadline(deadlineIn(q.server.clock, stallTimeout))
 		n, err := q.hr.Body.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
 		if int64(len(buf)) > limit {
@@ -389,9 +298,9 @@ func (q *request) read() ([]byte, error) {
 		}
 		if errors.Is(err, io.EOF) {
 			_ = control.SetReadDeadline(time.Time{})
-			q.body, q.whole = buf, true
+			q.body, q.whole, q.api.BodyBytes = buf, true, len(buf)
 			q.call.Received(len(buf))
-			return textinput.UTF8(buf), q.reauthenticate()
+			return textinput.UTF8(buf), q.api.Recheck()
 		}
 		if err != nil {
 			return nil, api.Fail(api.BadParameter, "the body ended early: %v", err)

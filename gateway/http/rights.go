@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getRights answers GET /rights/COLLECTION/KEY: by how much each location can change the bounded counters of a document without
-// asking others.
+// getRights answers GET /rights/COLLECTION/KEY: it reports by how much each
+// location can change the bounded counters of a document without asking others.
 func (q *request) getRights() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	all, err := q.server.service.Rights(&q.call, collection, key)
@@ -19,16 +19,16 @@ func (q *request) getRights() error {
 		r := &all[i]
 		locations := make([]value.Member, len(r.By))
 		for k, at := range r.By {
-			locations[k] = member(at.Location, value.Object(limited("down", at.Down, limited("up", at.Up, nil))...))
+			locations[k] = member(at.Location, value.Object(appendUnlessNull("down", at.Down, appendUnlessNull("up", at.Up, nil))...))
 		}
-		members := limited("min", r.Min, limited("max", r.Max, nil))
+		members := appendUnlessNull("min", r.Min, appendUnlessNull("max", r.Max, nil))
 		counters[i] = member(r.Field, value.Object(append(members, member("value", r.Value), member("locations", value.Object(locations...)))...))
 	}
 	return q.ok(http.StatusOK, str("_id", collection+"/"+key), member("counters", value.Object(counters...)))
 }
 
-// limited adds a member unless its value is null.
-func limited(name string, v value.Value, to []value.Member) []value.Member {
+// appendUnlessNull adds a member unless its value is null.
+func appendUnlessNull(name string, v value.Value, to []value.Member) []value.Member {
 	if v.IsNull() {
 		return to
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// roleMembers are the name of a role, what it says, and what it implies or may get wrong.
+// roleMembers describes a role: its name, its rules, what they imply, and warnings.
 func roleMembers(r *api.Role) []value.Member {
 	out := append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
 	var implied, readable []value.Member
@@ -48,15 +48,15 @@ func (q *request) showRole() error {
 	return q.ok(http.StatusOK, roleMembers(&r)...)
 }
 
-// setRole answers PUT /role/ROLE. A body that was read with GET may come back as it is.
+// setRole answers PUT /role/ROLE. It accepts the unchanged reply of a GET.
 func (q *request) setRole() error {
 	rules, err := q.json()
 	if err != nil {
 		return err
 	}
 	if rules.Kind() == value.KindObject {
-		for _, of := range []string{"name", "error", "code", "implied", "warnings"} {
-			rules = rules.Without(of)
+		for _, name := range []string{"name", "error", "code", "implied", "warnings"} {
+			rules = rules.Without(name)
 		}
 	}
 	r, err := q.server.service.SetRole(q.ctx, &q.call, q.path.at(1), rules)
@@ -79,11 +79,11 @@ func (q *request) holder() api.Holder { return q.call.HolderOf(q.path.at(1), q.p
 
 // rolesOf answers GET /user/NAME/roles and GET /key/ID/roles.
 func (q *request) rolesOf() error {
-	roles, free, err := q.server.service.RolesOf(q.ctx, &q.call, q.holder())
+	roles, unlimited, err := q.server.service.RolesOf(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", textArray(roles)), member("unlimited", value.Bool(free)))
+	return q.ok(http.StatusOK, member("result", textArray(roles)), member("unlimited", value.Bool(unlimited)))
 }
 
 // setRolesOf answers PUT /user/NAME/roles and PUT /key/ID/roles.
@@ -105,9 +105,9 @@ func (q *request) setRolesOf() error {
 	return q.rolesOf()
 }
 
-// freeOfRoles answers DELETE /user/NAME/roles and DELETE /key/ID/roles.
-func (q *request) freeOfRoles() error {
-	if err := q.server.service.Free(q.ctx, &q.call, q.holder()); err != nil {
+// unrestrict answers DELETE /user/NAME/roles and DELETE /key/ID/roles.
+func (q *request) unrestrict() error {
+	if err := q.server.service.Unrestrict(q.ctx, &q.call, q.holder()); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, member("result", value.Array()), member("unlimited", value.Bool(true)))
@@ -121,11 +121,11 @@ func (q *request) createTicket() error {
 	}
 	f := object(body)
 	f.refuse("role", `write "roles": ["NAME"]`)
-	wish := api.TicketWish{Roles: f.texts("roles"), Attributes: f.sub("attributes"), Seconds: int(f.integer("seconds", 0, 1, 86_400))}
+	req := api.TicketRequest{Roles: f.texts("roles"), Attributes: f.sub("attributes"), Seconds: int(f.integer("seconds", 0, 1, 86_400))}
 	if f.err != nil {
 		return f.err
 	}
-	t, err := q.server.service.Ticket(q.ctx, &q.call, &q.envelope, wish)
+	t, err := q.server.service.Ticket(q.ctx, &q.call, &q.envelope, req)
 	if err != nil {
 		return err
 	}

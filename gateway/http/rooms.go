@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -47,10 +48,10 @@ func (q *request) enterRoom() error {
 	if text := q.query.get("data"); text != "" {
 		var err error
 		if data, err = value.Parse([]byte(text), value.DefaultLimits); err != nil {
-			return api.Fail(api.BadParameter, "data is no JSON: %v", err)
+			return api.Fail(api.BadParameter, "data is not valid JSON: %v", err)
 		}
 	}
-	beats, err := q.query.flag("heartbeat", false)
+	heartbeats, err := q.query.flag("heartbeat", false)
 	if err != nil {
 		return err
 	}
@@ -66,62 +67,64 @@ func (q *request) enterRoom() error {
 	if err != nil {
 		return nil
 	}
-	defer r.hangUp()
+	defer r.close()
 	refused := make(chan error, 1)
-	f.ctx, _ = r.listen(f.ctx, roomFrame, func(text []byte) error {
-		err := q.heardInRoom(f.ctx, guest, text)
+	f.ctx, _ = r.readFrames(f.ctx, maxRoomFrameBytes, func(text []byte) error {
+		err := q.handleRoomFrame(f.ctx, guest, text)
 		if err != nil {
 			refused <- err
 		}
 		return err
 	})
-	err = q.speakInRoom(f, r, beats)
+	err = q.serveRoom(f, r, heartbeats)
 	select {
 	case err = <-refused:
 	default:
 	}
-	return q.socketEnds(r.socket, err)
+	return q.endSocket(r.socket, err)
 }
 
-// speakInRoom sends what is said in the room, until the connection ends or a guest is refused something.
-func (q *request) speakInRoom(f *following[[]byte], r *socketReader, beats bool) error {
+// serveRoom sends the room's messages to a guest until the connection ends or one of the guest's frames is refused.
+func (q *request) serveRoom(f *follower[[]byte], r *socketClient, heartbeats bool) error {
 	for {
 		text, got, err := f.next()
 		switch {
 		case err != nil:
 			return err
-		case !got && beats: // a page does not see pings
+		case !got && heartbeats: // browsers do not show pings to pages
 			text = []byte("{}")
 		case !got:
 			r.ping(f.ctx)
 			continue
 		}
-		if err := q.tell(f.ctx, r, text); err != nil {
+		if err := q.sendText(f.ctx, r, text); err != nil {
 			return err
 		}
 	}
 }
 
-const roomFrame = 128 << 10 // bytes of what a guest sends
+const maxRoomFrameBytes = 128 << 10 // the largest frame that a guest may send
 
-// heardInRoom takes what a guest sends: a message, or its data.
-func (q *request) heardInRoom(ctx context.Context, guest api.RoomGuest, text []byte) error {
+// handleRoomFrame handles a frame from a guest, which has a message, new data or both.
+func (q *request) handleRoomFrame(ctx context.Context, guest api.RoomGuest, text []byte) error {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
 		return api.AsError(err)
 	}
-	message, says := frame.Get("message")
-	data, changes := frame.Get("data")
-	if !says && !changes {
+	message, hasMessage := frame.Get("message")
+	data, hasData := frame.Get("data")
+	if !hasMessage && !hasData {
 		return api.Fail(api.BadParameter, "want an object with message or data")
 	}
 	rooms := api.RoomsOf(q.server.service)
-	return q.anew(ctx, func(ctx context.Context, call *api.Call) error {
-		if changes {
-			if err := rooms.Change(call, q.path.at(1), q.path.at(3), guest, data); err != nil || !says {
+	return q.socketWrite(ctx, func(_ context.Context, r *api.Request) error {
+		if hasData {
+			if err := rooms.Change(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
 				return err
 			}
 		}
-		return rooms.Say(call, q.path.at(1), q.path.at(3), guest.ID, message)
+		return r.DoNested(operation.Find("sayInRoom"), q.path.at(1), func() error {
+			return rooms.Say(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
+		})
 	})
 }

@@ -14,6 +14,7 @@ type path struct {
 	database       bool // the fabric was named as drivers of the AQL family do
 	seg            [mostSegments]string
 	n              int
+	tail           string // for a public function: the path after its name, as it was sent
 }
 
 // mostSegments is how many a path has behind the prefix.
@@ -70,53 +71,42 @@ func (p *path) cut(u *url.URL) error {
 		}
 		p.seg[p.n] = s
 		p.n++
+		if p.n == 2 && p.seg[0] == publicPrefix {
+			if p.tail = "/" + rest; !escaped {
+				p.tail = (&url.URL{Path: p.tail}).EscapedPath()
+			}
+			break
+		}
 	}
 	return nil
 }
 
-// route finds the operation and runs its handler.
+// route finds the operation and answers the request. It returns the errors that need no credential and no audit entry.
 func (q *request) route() error {
 	kind := q.async()
 	if kind == "" && q.server.pages.at(q.hr.URL.Path) != nil {
-		return q.run(q.server.routes.byID["showPage"])
+		q.run(q.server.routes.byID["showPage"])
+		return nil
 	}
 	if err := q.path.cut(q.hr.URL); err != nil {
 		return err
 	}
 	if kind != "" {
-		return q.run(q.server.routes.byID["startJob"])
+		q.run(q.server.routes.byID["startJob"])
+		return nil
 	}
 	found, allowed, open := q.server.routes.find(&q.path, q.hr.Method, q.query)
 	switch {
 	case found != nil:
-		return q.run(found)
+		q.run(found)
 	case allowed == "":
-		return q.unknown()
-	case !open:
-		if err := q.identify(); err != nil {
-			return err
-		}
+		q.do(&noRoute, func() error { return api.Fail(api.RouteNotFound, "%s %s", q.hr.Method, quote(q.hr.URL.Path)) })
+	case open:
+		return q.allow(allowed)
+	default:
+		q.do(&noRoute, func() error { return q.allow(allowed) })
 	}
-	return q.allow(allowed)
-}
-
-func (q *request) run(r *route) error {
-	q.operation = r
-	err := q.runHere()
-	if err == nil || !api.IsRemote(&q.call) {
-		return err
-	}
-	if done, err := q.forward(); done {
-		return err
-	}
-	return q.runHere()
-}
-
-func (q *request) runHere() error {
-	if err := q.enter(); err != nil {
-		return err
-	}
-	return q.operation.handle(q)
+	return nil
 }
 
 // routeStarting answers while the location is not so far that it can serve.
@@ -125,7 +115,8 @@ func (q *request) routeStarting() error {
 		return err
 	}
 	if found, _, _ := q.server.routes.find(&q.path, q.hr.Method, q.query); found != nil && q.path.at(0) == "health" {
-		return q.run(found)
+		q.run(found)
+		return nil
 	}
 	reason := "it is starting"
 	if reasons := q.server.service.Health().Reasons; len(reasons) > 0 {
@@ -144,14 +135,6 @@ func (q *request) comesLater() error {
 
 // later answers what the reference has and this version has not.
 func later(what string) error { return api.Fail(api.NotAvailable, "%s", what) }
-
-// unknown answers a path that does not exist. It asks for credentials first, as nothing is told to strangers.
-func (q *request) unknown() error {
-	if err := q.identify(); err != nil {
-		return err
-	}
-	return api.Fail(api.RouteNotFound, "%s %s", q.hr.Method, quote(q.hr.URL.Path))
-}
 
 // allow refuses a method that the path does not have.
 func (q *request) allow(methods string) error {

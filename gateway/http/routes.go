@@ -6,60 +6,59 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
-// route is an operation as requests find it.
+// route is an operation with its handler.
 type route struct {
 	openapi.Operation
 	handle      func(*request) error
-	instead     *route                 // what goes before it when its parameter is there
-	about       int                    // the segment that names what the right is of, beyond the path when none does
-	class       api.Class              // as tenants are charged for it
+	override    *route                 // takes precedence if the request has the query parameter that its When names
+	resource    int                    // the segment that names the resource of the right; beyond the path when none does
 	forwardable bool                   // another location can answer it
 	lease       int                    // the segment that names a cursor or transaction, or -1
 	answered    [classes]atomic.Uint64 // requests by class of status
 }
 
-// node is a place in the tree of paths.
+// node is a node in the tree of path segments.
 type node struct {
 	next      map[string]*node // by the segment
 	parameter *node            // for any segment
 	routes    [methods]*route
-	reserved  bool   // no parameter takes its word
-	rest      *route // takes this path and longer ones that nothing else has
+	reserved  bool   // its segment never matches a parameter
+	rest      *route // matches this path and longer ones that have no other route
 }
 
-// routes finds operations. It never changes once it is made.
+// routes finds the operation of a request. It is immutable.
 type routes struct {
 	root node
 	all  []*route
 	byID map[string]*route
 }
 
-// anyMethod is where a node has the operation that takes every method.
+// anyMethod is the index in node.routes of an operation that accepts every method.
 const anyMethod = methods - 1
 
 // newRoutes makes the tree of the operations and gives each its handler.
 func newRoutes(operations []openapi.Operation, handlers map[string]func(*request) error) (*routes, error) {
 	r := &routes{byID: make(map[string]*route, len(operations))}
 	for i := range operations {
-		made := &route{Operation: operations[i], handle: handlers[operations[i].ID], about: aboutOf(&operations[i]), class: classOfLimit(operations[i].Limit)}
-		made.forwardable, made.lease = made.Forwardable(), made.LeaseSegment()
-		if made.handle == nil || r.byID[made.ID] != nil {
-			return nil, fmt.Errorf("http: operation %s has no handler, or is there twice", made.ID)
+		added := &route{Operation: operations[i], handle: handlers[operations[i].ID], resource: resourceSegment(&operations[i])}
+		added.forwardable, added.lease = added.Forwardable(), added.LeaseSegment()
+		if added.handle == nil || added.Right == "" || r.byID[added.ID] != nil {
+			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is there twice", added.ID)
 		}
-		r.all, r.byID[made.ID] = append(r.all, made), made
-		if made.Path == "" {
+		r.all, r.byID[added.ID] = append(r.all, added), added
+		if added.Path == "" {
 			continue
 		}
-		if err := r.add(made.Method, made.Path, made); err != nil {
+		if err := r.add(added.Method, added.Path, added); err != nil {
 			return nil, err
 		}
-		for form := range strings.SplitSeq(made.Also, ";") {
+		for form := range strings.SplitSeq(added.Also, ";") {
 			if method, path, ok := strings.Cut(strings.TrimSpace(form), " "); ok {
-				if err := r.add(method, path, made); err != nil {
+				if err := r.add(method, path, added); err != nil {
 					return nil, err
 				}
 			}
@@ -70,39 +69,39 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 			return nil, fmt.Errorf("http: a handler for %s, which is no operation", id)
 		}
 	}
-	for name, means := range openapi.Synonyms() {
-		r.root.next[name] = r.root.next[means]
+	for name, canonical := range openapi.Synonyms() {
+		r.root.next[name] = r.root.next[canonical]
 	}
 	return r, nil
 }
 
-// aboutOf finds the segment of the path that names what the right to an operation is of.
-func aboutOf(o *openapi.Operation) int {
-	parameter := map[openapi.Scope]string{openapi.OfCollection: "{collection}", openapi.OfFabric: "{name}", openapi.OfWorker: "{name}"}[o.Scope]
+// resourceSegment finds the segment of the path that names the resource of an operation's right.
+func resourceSegment(o *openapi.Operation) int {
+	parameter := map[operation.Scope]string{operation.OfCollection: "{collection}", operation.OfFabric: "{name}", operation.OfWorker: "{name}"}[o.Scope]
 	if at := slices.Index(strings.Split(o.Path, "/"), parameter); at > 0 {
 		return at - 1
 	}
 	return mostSegments
 }
 
-func (r *routes) add(method, path string, made *route) error {
-	path, longer := strings.CutSuffix(path, "/...")
+func (r *routes) add(method, path string, added *route) error {
+	path, hasWildcard := strings.CutSuffix(path, "/...")
 	at := &r.root
 	for segment := range strings.SplitSeq(path[1:], "/") {
 		at = at.child(segment)
 	}
-	at.reserved = at.reserved || made.Reserved
-	place := &at.routes[methodOf(method)]
-	if longer {
-		place = &at.rest
+	at.reserved = at.reserved || added.Reserved
+	slot := &at.routes[methodOf(method)]
+	if hasWildcard {
+		slot = &at.rest
 	}
-	if had := *place; had != nil && had.When == "" && made.When != "" {
-		had.instead = made
+	if existing := *slot; existing != nil && existing.When == "" && added.When != "" {
+		existing.override = added
 		return nil
-	} else if had != nil {
-		return fmt.Errorf("http: %s and %s both take %s %s", had.ID, made.ID, method, path)
+	} else if existing != nil {
+		return fmt.Errorf("http: %s and %s both take %s %s", existing.ID, added.ID, method, path)
 	}
-	*place = made
+	*slot = added
 	return nil
 }
 
@@ -122,7 +121,7 @@ func (n *node) child(segment string) *node {
 	return n.next[segment]
 }
 
-// find gives the operation of a path that has the method. One that spells a segment out goes before one with a parameter.
+// find returns the operation for a path and a method. A literal segment takes precedence over a parameter.
 func (n *node) find(path []string, method int) *route {
 	for ; len(path) > 0; path = path[1:] {
 		next := n.next[path[0]]
@@ -146,22 +145,23 @@ func (n *node) find(path []string, method int) *route {
 	return n.routes[anyMethod]
 }
 
-// others gives what there is for a path when no operation has its method: the methods that some have, by their numbers, and
-// the one that takes longer paths.
-func (n *node) others(path []string, have *[methods]*route) (rest *route) {
+// others handles a path that has no operation for the request's method. It
+// collects the operations of other methods in byMethod, and returns the operation
+// that matches longer paths.
+func (n *node) others(path []string, byMethod *[methods]*route) (rest *route) {
 	if len(path) == 0 {
 		for i, r := range n.routes {
 			if r != nil {
-				have[i] = r
+				byMethod[i] = r
 			}
 		}
 		return n.rest
 	}
 	if next := n.next[path[0]]; next != nil {
-		rest = next.others(path[1:], have)
+		rest = next.others(path[1:], byMethod)
 	}
 	if n.parameter != nil && (n.next[path[0]] == nil || !n.next[path[0]].reserved) {
-		if r := n.parameter.others(path[1:], have); rest == nil {
+		if r := n.parameter.others(path[1:], byMethod); rest == nil {
 			rest = r
 		}
 	}
@@ -171,25 +171,24 @@ func (n *node) others(path []string, have *[methods]*route) (rest *route) {
 	return rest
 }
 
-// find looks for the operation of a request. Without one it tells which methods the path has, if any, and whether one of
-// those needs no credential.
-func (r *routes) find(p *path, method string, given query) (found *route, allowed string, open bool) {
+// find returns the operation of a request. If there is none, it returns the methods that the path allows, and whether one of them is public.
+func (r *routes) find(p *path, method string, params query) (found *route, allowed string, public bool) {
 	if found = r.root.find(p.seg[:p.n], methodOf(method)); found != nil {
-		if found.instead != nil && given.get(found.instead.When) != "" {
-			found = found.instead
+		if found.override != nil && params.get(found.override.When) != "" {
+			found = found.override
 		}
 		return found, "", false
 	}
-	var have [methods]*route
-	rest := r.root.others(p.seg[:p.n], &have)
+	var byMethod [methods]*route
+	rest := r.root.others(p.seg[:p.n], &byMethod)
 	var names []string
-	for i, one := range have {
-		if one != nil {
-			names, open = append(names, methodNames[i]), open || one.Right == openapi.Open
+	for i, candidate := range byMethod {
+		if candidate != nil {
+			names, public = append(names, methodNames[i]), public || candidate.Right == operation.Public
 		}
 	}
 	if len(names) > 0 {
-		return nil, strings.Join(names, ", "), open
+		return nil, strings.Join(names, ", "), public
 	}
 	return rest, "", false
 }

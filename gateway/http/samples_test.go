@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -14,16 +15,16 @@ import (
 type sample struct {
 	in, id, query, body string
 	header              []string
-	needs               openapi.Right // of the shop's collections, where the content says what is needed; any: one at all
-	does                string        // to a document that is there: update some fields, or replace it
-	fails               bool          // also for root: it comes later, or has nothing to do here
-	tenant              bool          // of others it takes a caller whose rights are not limited
-	elsewhere           bool          // is about a fabric in which nobody has roles
+	needs               operation.Right // of the shop's collections, where the content says what is needed; any: one at all
+	does                string          // to a document that is there: update some fields, or replace it
+	fails               bool            // also for root: it comes later, or has nothing to do here
+	tenant              bool            // of others it takes a caller whose rights are not limited
+	elsewhere           bool            // is about a fabric in which nobody has roles
 	make                func(m *matrix, p *party) string
 }
 
 // anyRight is the right to know that something is there.
-const anyRight openapi.Right = "any"
+const anyRight operation.Right = "any"
 
 // shopCollections are those to which parties have rights.
 var shopCollections = []string{"orders", "links", "pairs", "points", "lots", "bank", "news"}
@@ -112,7 +113,7 @@ func (s *sample) request(m *matrix, p *party, o *openapi.Operation, own bool) (m
 	}
 	name := id
 	switch {
-	case o.Scope == openapi.OfWorker:
+	case o.Scope == operation.OfWorker:
 		name = "report"
 	case strings.Contains(o.Path, "{user}"), strings.Contains(o.Path, "{id}"):
 		name = "_system"
@@ -128,7 +129,7 @@ func (s *sample) request(m *matrix, p *party, o *openapi.Operation, own bool) (m
 		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{state}", "x", "/...", "/x").Replace(o.Path)
 	fill := strings.NewReplacer("$IN", in, "$ID", id, "$ME", p.name)
 	query := s.query
-	if o.Scope == openapi.OfCollection && !strings.Contains(o.Path, "{collection}") {
+	if o.Scope == operation.OfCollection && !strings.Contains(o.Path, "{collection}") {
 		query = "collection=$IN&" + query
 	}
 	if query != "" {

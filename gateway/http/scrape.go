@@ -18,7 +18,7 @@ type scraper struct {
 
 // handler shows the metrics that a caller may see. A series that is invalid or has a duplicate is logged and left out, and all others are shown.
 func (s *scraper) handler(tenant string, operator bool) http.Handler {
-	own := prometheus.NewRegistry()
+	registry := prometheus.NewRegistry()
 	var collectors []prometheus.Collector
 	if s.fabrics != nil {
 		collectors = append(collectors, s.fabrics(tenant, operator))
@@ -27,10 +27,10 @@ func (s *scraper) handler(tenant string, operator bool) http.Handler {
 		collectors = append(collectors, s.tenants)
 	}
 	for _, c := range collectors {
-		if err := own.Register(c); err != nil {
+		if err := registry.Register(c); err != nil {
 			s.log.Warn("some metrics are left out", "error", err)
 		}
 	}
-	return promhttp.HandlerFor(prometheus.Gatherers{s.location, own},
+	return promhttp.HandlerFor(prometheus.Gatherers{s.location, registry},
 		promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelWarn)})
 }

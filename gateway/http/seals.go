@@ -7,17 +7,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getSeal answers how far an increasing field is.
+// getSeal answers with the current value of an increasing field.
 func (q *request) getSeal() error {
 	final, err := q.query.flag("wait", false)
 	if err != nil {
 		return err
 	}
-	is, err := q.server.service.Sealing(q.ctx, &q.call, q.path.at(1), q.path.at(2), q.query.get("field"), final)
-	return q.increase(is, err)
+	state, err := q.server.service.SealStatus(q.ctx, &q.call, q.path.at(1), q.path.at(2), q.query.get("field"), final)
+	return q.increase(state, err)
 }
 
-// sealField closes an increasing field.
+// sealField closes an increasing field, so that its value cannot grow any more.
 func (q *request) sealField() error {
 	final, err := q.query.flag("wait", false)
 	if err != nil {
@@ -32,21 +32,21 @@ func (q *request) sealField() error {
 	if f.err != nil {
 		return f.err
 	}
-	is, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, final)
-	if err == nil && final { // the final value has writes that came during the wait
-		err = q.reauthenticate()
+	state, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, final)
+	if err == nil && final { // the final value includes writes that arrived during the wait
+		err = q.api.Recheck()
 	}
-	return q.increase(is, err)
+	return q.increase(state, err)
 }
 
-func (q *request) increase(is api.Increase, err error) error {
+func (q *request) increase(state api.Increase, err error) error {
 	if err != nil {
 		return err
 	}
 
 	sealed := value.Null()
-	if is.Sealed != 0 {
-		sealed = value.String(isoTime(is.Sealed))
+	if state.Sealed != 0 {
+		sealed = value.String(isoTime(state.Sealed))
 	}
-	return q.ok(http.StatusOK, str("field", is.Field), member("sealed", sealed), member("final", value.Bool(is.Final)), member("value", is.Value))
+	return q.ok(http.StatusOK, str("field", state.Field), member("sealed", sealed), member("final", value.Bool(state.Final)), member("value", state.Value))
 }

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,8 +17,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/spool"
 )
 
 // Config is what the node gives.
@@ -30,6 +33,8 @@ type Config struct {
 	FabricMetrics func(tenant string, allTenants bool) prometheus.Collector
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
+	// AskCertificates asks clients of MQTT over TLS for a certificate.
+	AskCertificates bool
 	// PlainRefused leaves TLS only.
 	PlainRefused bool
 	// Hosts are names served besides localhost, IP literals and api- before
@@ -37,6 +42,8 @@ type Config struct {
 	Hosts []string
 	// Connections bounds open connections; default 10,000.
 	Connections int
+	// Spools holds the temporary files of imports and exports; nil is the temporary folder of the system.
+	Spools *spool.Folder
 	// Starting lets only the health pages answer until Open.
 	Starting bool
 	// Pages are for browsers, by the first segment of the path (as "console"; empty for the root). They get the whole path,
@@ -52,22 +59,21 @@ type Server struct {
 	clock    env.Clock // of the machine, for deadlines of connections
 	log      *slog.Logger
 	hosts    map[string]bool
-	tls      *tls.Config
-	tlsOnly  bool
-	slots    chan struct{}
+	port     *listen.Port
 	http     *http.Server
 	routes   *routes
 	metrics  *metrics
 	scraper  scraper
 	pages    pages
 	mqtt     func(ctx context.Context, conn net.Conn)
+	spools   *spool.Folder
+	decoders decoderSlots
 	region   [1]string
 	requests atomic.Uint64
 	ending
 	under    underway
 	relays   underway // requests that other locations have forwarded
 	pool     sync.Pool
-	fresh    fresh
 	jobs     sync.WaitGroup // requests in the background
 	starting atomic.Bool
 }
@@ -89,18 +95,16 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, tls: offered(cfg.TLS), tlsOnly: cfg.PlainRefused, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT}
+	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT}
 	s.starting.Store(cfg.Starting)
+	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	if cfg.PlainRefused && cfg.TLS == nil {
 		return nil, errors.New("http: refusing plain HTTP needs a TLS configuration")
 	}
-	if cfg.Connections <= 0 {
-		cfg.Connections = 10_000
-	}
-	s.slots = make(chan struct{}, cfg.Connections)
+	s.port = s.newPort(&cfg)
 	s.hosts = make(map[string]bool, 2*len(cfg.Hosts))
 	for _, h := range cfg.Hosts {
 		h = plainHost(h)
@@ -117,20 +121,29 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.Registry.Register(s.metrics); err != nil {
 		return nil, fmt.Errorf("http: metrics: %w", err)
 	}
-	s.scraper = scraper{location: cfg.Registry, tenants: newTenants(cfg.Service), fabrics: cfg.FabricMetrics, log: s.log}
+	s.scraper = scraper{location: cfg.Registry, tenants: newTenantCollector(cfg.Service), fabrics: cfg.FabricMetrics, log: s.log}
 	s.region[0] = cfg.Service.Local().Name
 	s.streams, s.cut = context.WithCancel(context.Background())
 	s.pool.New = func() any { return new(request) }
 	s.under.open, s.under.end = context.WithCancel(context.Background())
 	s.relays.open, s.relays.end = s.under.open, s.under.end
 	s.http = &http.Server{Handler: http.HandlerFunc(s.serve), BaseContext: func(net.Listener) context.Context { return s.under.open }, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: s.fresh.state, ErrorLog: slog.NewLogLogger(complaints{s.log.Handler()}, slog.LevelDebug)}
+		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: s.connState, ConnContext: withConn, ErrorLog: slog.NewLogLogger(complaints{s.log.Handler()}, slog.LevelDebug)}
 	return s, nil
+}
+
+func (s *Server) newPort(cfg *Config) *listen.Port {
+	connections := cfg.Connections
+	if connections <= 0 {
+		connections = 10_000
+	}
+	return listen.New(listen.Config{Connections: connections, TLS: offered(cfg.TLS), AskCertificates: cfg.AskCertificates, TLSOnly: cfg.PlainRefused, Clock: s.clock,
+		Protocols: []listen.Protocol{{FirstByte: mqttConnect, Serve: s.speakMQTT}}})
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
 func (s *Server) Serve(l net.Listener) error {
-	err := s.http.Serve(&listener{Listener: l, server: s})
+	err := s.http.Serve(s.port.Listener(l))
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
@@ -146,7 +159,7 @@ func (s *Server) Open() { s.starting.Store(false) }
 // returns; what does not within 2 more seconds is left to itself, with a warning.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.cut()
-	s.fresh.close()
+	s.port.CloseUnused()
 	ctx, cancel := context.WithTimeout(ctx, closeWithin)
 	defer cancel()
 	if err := s.http.Shutdown(ctx); err != nil {
@@ -165,8 +178,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // speakMQTT serves a client of MQTT until its connection ends; false if that protocol is not served.
 func (s *Server) speakMQTT(c net.Conn) bool {
-	if s.mqtt == nil || s.starting.Load() {
+	if s.mqtt == nil {
 		return false
+	}
+	if s.starting.Load() {
+		return true // the connection is closed, and the client tries again; an answer in HTTP would be a malformed packet to it
 	}
 	s.under.lock.RLock()
 	defer s.under.lock.RUnlock()
@@ -182,10 +198,10 @@ func (s *Server) serve(w http.ResponseWriter, hr *http.Request) {
 		return
 	}
 	if hr.ContentLength != 0 { // in place of the server's ReadTimeout, which ends requests that take long without a body, too
-		_ = http.NewResponseController(w).SetReadDeadline(in(s.clock, bodyTimeout))
+		_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(s.clock, bodyTimeout))
 	}
 	if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
-		defer func() { _ = http.NewResponseController(w).SetWriteDeadline(in(s.clock, stalled)) }()
+		defer func() { _ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(s.clock, stallTimeout)) }()
 	}
 	s.ServeHTTP(w, hr)
 }
@@ -235,44 +251,46 @@ func (u *underway) wait(ctx context.Context) bool {
 	}
 }
 
-// fresh keeps the connections over which nothing came yet: the library waits
-// for them at shutdown as if they were about to ask something.
-type fresh struct {
-	mu     sync.Mutex
-	conns  map[*conn]struct{}
-	closed bool
+// connKey is the key of a request's connection in its context.
+type connKey struct{}
+
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
 }
 
-// state follows a connection.
-func (f *fresh) state(c net.Conn, now http.ConnState) {
-	our, ok := c.(*conn)
-	if !ok || now != http.StateNew && our.used.Load() {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	switch {
-	case now != http.StateNew:
-		our.used.Store(true)
-		delete(f.conns, our)
-	case f.closed:
-		_ = our.Conn.Close()
-	default:
-		if f.conns == nil {
-			f.conns = map[*conn]struct{}{}
-		}
-		f.conns[our] = struct{}{}
+// connState tells the port which connections have carried a request.
+func (s *Server) connState(c net.Conn, state http.ConnState) {
+	if state != http.StateNew {
+		s.port.MarkUsed(c)
 	}
 }
 
-// close closes them; the slots are freed when the library notices.
-func (f *fresh) close() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
-	for c := range f.conns {
-		_ = c.Conn.Close()
+// mqttConnect is the first byte of a client that speaks MQTT. No request begins with it.
+const mqttConnect = 0x10
+
+// streams bounds a connection of HTTP/2. The requests that may be under way in it are the feeds of a page, however many, and
+// what it asks beside them. As much of uploads may wait to be read as the library allows: a line over an ocean needs it.
+func streams() *http.HTTP2Config {
+	const window = 4<<20 - 1
+	return &http.HTTP2Config{MaxConcurrentStreams: 250, MaxReceiveBufferPerConnection: window, MaxReceiveBufferPerStream: window}
+}
+
+// offered is a TLS configuration that lets clients choose HTTP/2.
+func offered(cfg *tls.Config) *tls.Config {
+	if cfg == nil || len(cfg.NextProtos) > 0 {
+		return cfg
 	}
+	cfg = cfg.Clone()
+	cfg.NextProtos = []string{"h2", "http/1.1", "mqtt"}
+	return cfg
+}
+
+// protocols are those that the library finds in what package listen decrypts: there, HTTP/2 looks as if it came without TLS.
+func protocols() *http.Protocols {
+	p := new(http.Protocols)
+	p.SetHTTP1(true)
+	p.SetUnencryptedHTTP2(true)
+	return p
 }
 
 // ServeHTTP answers one request.
@@ -281,7 +299,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	q.start(s, w, hr)
 	defer q.end()
 	if q.relay == nil && !s.hostServed(hr.Host) { // the location that forwards has checked its own names
-		q.fail(api.Fail(api.Misdirected, "%s", quote(hr.Host)))
+		q.WriteError(api.Fail(api.Misdirected, "%s", quote(hr.Host)))
 		return
 	}
 	if hr.Method == http.MethodOptions {
@@ -293,6 +311,6 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		route = q.routeStarting
 	}
 	if err := route(); err != nil {
-		q.fail(q.concluded(err))
+		q.WriteError(err)
 	}
 }

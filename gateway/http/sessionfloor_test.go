@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 )
 
@@ -19,7 +19,7 @@ func TestSessionFloorAppliesToEveryFabric(t *testing.T) {
 	seen := clock.VectorOf(clock.Row{Origin: clock.OriginOf(1, 1), Time: clock.TimeOf(time.Now().Add(time.Hour).UnixMilli())})
 	var tokens []string
 	for i := range 8 {
-		tokens = append(tokens, api.SessionToken("demo", "other"+strconv.Itoa(i), seen))
+		tokens = append(tokens, session.Token("demo", "other"+strconv.Itoa(i), seen))
 	}
 	w.good(200, "GET", base+"/collection/c/count", "", "Selvedge-Session", strings.Join(tokens[:7], ","))
 	w.bad(504, 30004, "GET", base+"/collection/c/count", "", "Selvedge-Session", strings.Join(tokens, ","))

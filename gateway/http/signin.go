@@ -13,14 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// attemptCookie keeps what proves that the browser which comes back from the provider is the one that went there. It
-// gives no rights, and is gone when the sign-in ends.
+// attemptCookie proves that the browser which returns from the provider is the one that went there. It gives no rights, and is deleted when
+// the sign-in ends.
 const attemptCookie = "selvedge-sign-in"
 
 // attemptSeconds is how long people may take at the provider.
 const attemptSeconds = 600
 
-// attempt is what the cookie says.
+// attempt is the content of the cookie.
 type attempt struct {
 	api.SignInAttempt
 	Return string
@@ -28,67 +28,67 @@ type attempt struct {
 
 // listSignIns tells the console how people may sign in.
 func (q *request) listSignIns() error {
-	ways := []value.Value{value.Object(str("kind", "password"), str("name", "User and password")), value.Object(str("kind", "apikey"), str("name", "API key"))}
+	methods := []value.Value{value.Object(str("kind", "password"), str("name", "User and password")), value.Object(str("kind", "apikey"), str("name", "API key"))}
 	if a := q.server.service.Accounts(); a != nil {
-		ways = append(ways, value.Object(str("kind", "oidc"), str("name", a.Name), str("start", a.Begin)))
+		methods = append(methods, value.Object(str("kind", "oidc"), str("name", a.Name), str("start", a.Begin)))
 	}
-	if q.server.service.SignsUp() {
-		ways = append(ways, value.Object(str("kind", "sign-up"), str("name", "Create an account")))
+	if q.server.service.OffersSignUp() {
+		methods = append(methods, value.Object(str("kind", "sign-up"), str("name", "Create an account")))
 	}
-	return q.result(http.StatusOK, value.Array(ways...))
+	return q.result(http.StatusOK, value.Array(methods...))
 }
 
 // startSignIn sends a browser to the provider.
 func (q *request) startSignIn() error {
-	back, err := consolePath(q.query.get("return"))
+	returnPath, err := consolePath(q.query.get("return"))
 	if err != nil {
-		return q.trouble(err)
+		return q.showError(err)
 	}
 	ctx, err := q.context()
 	if err != nil {
 		return err
 	}
-	address, begun, err := q.server.service.BeginSignIn(ctx)
+	address, started, err := q.server.service.BeginSignIn(ctx)
 	if err != nil {
-		return q.trouble(err)
+		return q.showError(err)
 	}
-	text, err := json.Marshal(attempt{begun, back})
+	text, err := json.Marshal(attempt{started, returnPath})
 	if err != nil {
 		return err
 	}
-	q.keep(base64.RawURLEncoding.EncodeToString(text), attemptSeconds)
+	q.setAttemptCookie(base64.RawURLEncoding.EncodeToString(text), attemptSeconds)
 	return q.redirect(address)
 }
 
-// endSignIn takes a browser back from the provider, and to the console with a token. That stands in the fragment of the
-// address, which no browser sends to a server, so that it gets into no log on the way.
+// endSignIn redirects a browser from the provider to the console. The token is in the URL's fragment, which browsers do not send to servers,
+// so it appears in no log.
 func (q *request) endSignIn() error {
-	var begun attempt
+	var started attempt
 	if c, err := q.hr.Cookie(q.attemptName()); err == nil {
-		// What does not decode has no state, and is refused for that.
+		// A cookie that does not decode has no state, and is refused for that reason.
 		text, _ := base64.RawURLEncoding.DecodeString(c.Value)
-		_ = json.Unmarshal(text, &begun)
+		_ = json.Unmarshal(text, &started)
 	}
-	q.keep("", -1)
+	q.setAttemptCookie("", -1)
 	ctx, err := q.context()
 	if err != nil {
 		return err
 	}
-	said := q.hr.URL.Query()
-	token, id, err := q.server.service.EndSignIn(ctx, begun.SignInAttempt, api.SignInAnswer{State: said.Get("state"), Code: said.Get("code"),
-		Error: said.Get("error"), Description: said.Get("error_description")})
+	params := q.hr.URL.Query()
+	token, id, err := q.server.service.EndSignIn(ctx, started.SignInAttempt, api.SignInAnswer{State: params.Get("state"), Code: params.Get("code"),
+		Error: params.Get("error"), Description: params.Get("error_description")})
 	q.signing.tenant, q.signing.user = id.Tenant, id.User
 	if err != nil {
-		return q.trouble(err)
+		return q.showError(err)
 	}
-	back, err := consolePath(begun.Return)
+	returnPath, err := consolePath(started.Return)
 	if err != nil {
-		return q.trouble(err)
+		return q.showError(err)
 	}
-	return q.redirect(back + "#token=" + token)
+	return q.redirect(returnPath + "#token=" + token)
 }
 
-// consolePath accepts addresses of the console alone: whoever made the link must not send people elsewhere with a token.
+// consolePath accepts only paths of the console, so that a crafted link cannot send a token elsewhere.
 func consolePath(text string) (string, error) {
 	if text == "" {
 		return "/console/planet", nil
@@ -101,13 +101,13 @@ func consolePath(text string) (string, error) {
 	return u.RequestURI(), nil
 }
 
-// secure tells whether browsers reach this location over TLS, as far as its configuration knows.
+// secure reports whether the configuration says that browsers reach this location over TLS.
 func (q *request) secure() bool {
 	a := q.server.service.Accounts()
 	return a != nil && strings.HasPrefix(a.Begin, "https://")
 }
 
-// attemptName is the name of the cookie. With the prefix, browsers take it from this very host alone.
+// attemptName is the name of the cookie. With the prefix, browsers accept it from this exact host only.
 func (q *request) attemptName() string {
 	if q.secure() {
 		return "__Host-" + attemptCookie
@@ -115,7 +115,7 @@ func (q *request) attemptName() string {
 	return attemptCookie
 }
 
-func (q *request) keep(text string, seconds int) {
+func (q *request) setAttemptCookie(text string, seconds int) {
 	http.SetCookie(q.w, &http.Cookie{Name: q.attemptName(), Value: text, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: q.secure(), SameSite: http.SameSiteLaxMode})
 }
 
@@ -129,8 +129,8 @@ func (q *request) redirect(address string) error {
 	return nil
 }
 
-// trouble shows an error to a person in a browser, and to everybody else as always.
-func (q *request) trouble(err error) error {
+// showError shows an error as a page to a browser. Other clients get the usual envelope.
+func (q *request) showError(err error) error {
 	if !strings.Contains(q.header("Accept"), "text/html") {
 		return err
 	}
@@ -143,6 +143,6 @@ func (q *request) trouble(err error) error {
 	q.w.WriteHeader(q.status)
 	q.out = append(q.out[:0], "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Not signed in · Selvedge</title><h1>You are not signed in</h1><p>"+
 		html.EscapeString(e.Message)+"</p><p><a href=\"/console/\">Back to the console</a></p></html>\n"...)
-	_, _ = q.w.Write(q.out) // a browser that is gone cannot be told
+	_, _ = q.w.Write(q.out) // a write fails only if the client has left
 	return nil
 }

@@ -92,7 +92,7 @@ func TestSignInWithAProvider(t *testing.T) {
 	if a := w.call("POST", base+"/document/c", `{}`, bearer...); a.status != 403 {
 		t.Errorf("with the role read a document is written: %d %s", a.status, a.body)
 	}
-	at.Says(map[string]any{"groups": nil})
+	at.SetTokenClaims(map[string]any{"groups": nil})
 	if text := w.refusal(t, "", ""); !strings.Contains(text, "no group of ana@example.org has a role here") {
 		t.Errorf("out of the group: %s", text)
 	}
@@ -129,7 +129,7 @@ func TestSignInRefusals(t *testing.T) {
 	if text := w.refusal(t, "x", ""); !strings.Contains(text, "belongs to no sign-in") {
 		t.Errorf("with another state: %s", text)
 	}
-	at.Says(map[string]any{"email": "<b>ana"})
+	at.SetTokenClaims(map[string]any{"email": "<b>ana"})
 	if text := w.refusal(t, "", ""); strings.Contains(text, "<b>ana") {
 		t.Errorf("the page has what others wrote: %s", text)
 	}

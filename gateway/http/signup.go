@@ -13,7 +13,7 @@ func (q *request) signUp() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.server.service.AskToSignUp(email, q.address()); err != nil {
+	if err := q.server.service.RequestSignUp(email, q.address()); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted)

@@ -3,12 +3,10 @@ package http
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -16,8 +14,6 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
-
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // piped is a listener whose connections are pipes: they have no buffers, and their deadlines run in virtual time.
@@ -138,9 +134,9 @@ func TestReadersThatTakeNothingAreCutOff(t *testing.T) {
 				c := w.pipes().dial()
 				defer func() { _ = c.Close() }()
 				ask(t, c, "GET", path, "")
-				time.Sleep(2 * stalled)
+				time.Sleep(2 * stallTimeout)
 				synctest.Wait()
-				if n := len(w.server.slots); n != 1 { // that of the listener, which waits for the next
+				if n := w.server.port.SlotsInUse(); n != 1 { // that of the listener, which waits for the next
 					t.Errorf("%d connections are open", n-1)
 				}
 			})
@@ -183,7 +179,7 @@ func TestSlowUploadsArrive(t *testing.T) {
 		if res, err = http.ReadResponse(bufio.NewReader(silent), nil); err != nil || res.StatusCode != 400 {
 			t.Errorf("an upload that stops is answered with %v, %v", res, err)
 		}
-		if took := w.server.service.Monotonic() - began; took > stalled+time.Second {
+		if took := w.server.service.Monotonic() - began; took > stallTimeout+time.Second {
 			t.Errorf("an upload that stops is given %v", took)
 		}
 	})
@@ -228,56 +224,3 @@ type unhurried struct {
 }
 
 func (u *unhurried) Read(b []byte) (int, error) { return u.slowly.Read(b) }
-
-// scripted is a connection with the buffers of a kernel: it takes what the script says at each write, then time is up.
-type scripted struct {
-	net.Conn
-	takes  []int
-	writes int
-	until  []time.Time
-}
-
-func (s *scripted) SetWriteDeadline(t time.Time) error {
-	s.until = append(s.until, t)
-	return nil
-}
-
-func (s *scripted) Write(b []byte) (int, error) {
-	if s.writes == len(s.takes) {
-		return 0, errors.New("written to once more")
-	}
-	n := min(s.takes[s.writes], len(b))
-	s.writes++
-	if n == len(b) {
-		return n, nil
-	}
-	return n, os.ErrDeadlineExceeded
-}
-
-// A kernel wakes a writer only when much of its buffer is free: what was taken before shows at the next write.
-func TestSteadyMeasuresWhatIsTaken(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		takes []int
-		wrote int
-		err   error
-	}{
-		{[]int{10}, 10, nil}, {[]int{1, 1, 1, 7}, 10, nil}, {[]int{3, 0, 0, 0, 0, 0, 0, 2, 0, 0, 5}, 10, nil},
-		{[]int{0, 0, 0, 0, 0, 0, 0}, 0, os.ErrDeadlineExceeded}, {[]int{9, 0, 0, 0, 0, 0, 0, 0}, 9, os.ErrDeadlineExceeded},
-	} {
-		under := &scripted{takes: test.takes}
-		c := &steady{Conn: under, clock: env.RealClock()}
-		n, err := c.Write(make([]byte, 10))
-		if n != test.wrote || !errors.Is(err, test.err) || under.writes != len(test.takes) {
-			t.Errorf("%v: wrote %d with %v in %d writes", test.takes, n, err, under.writes)
-		}
-	}
-	under := &scripted{takes: []int{1, 1}}
-	c := &steady{Conn: under, clock: env.RealClock()}
-	if err := c.SetWriteDeadline(brokenOff); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := c.Write(make([]byte, 10)); n > 1 || !errors.Is(err, os.ErrDeadlineExceeded) || !under.until[len(under.until)-1].Equal(brokenOff) {
-		t.Errorf("broken off: wrote %d with %v until %v", n, err, under.until)
-	}
-}

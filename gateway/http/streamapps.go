@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Clients of other systems call pipelines stream applications.
+// streamApp describes a pipeline as a stream application, which is what clients
+// of the compatible API call it.
 
 func (q *request) streamApp(p *api.PipelineInfo) value.Value {
 	regions := p.Locations
@@ -40,8 +41,8 @@ func (q *request) appOf(p api.PipelineInfo, err error) error {
 	return q.apps([]api.PipelineInfo{p}, err)
 }
 
-// definition reads the program of the body. It is called by @App:name, or as the path says. Regions that are no locations of the fabric do not count, as
-// programs may name those of another system.
+// definition reads the program in the body. Its name comes from @App:name or from the path. Regions that are not locations of the fabric are
+// ignored, because a program may name those of another system.
 func (q *request) definition(name string) (r api.PipelineRequest, err error) {
 	body, err := q.json()
 	if err != nil {
@@ -51,9 +52,9 @@ func (q *request) definition(name string) (r api.PipelineRequest, err error) {
 	r = api.PipelineRequest{Name: name, Text: f.want("definition"), Active: true}
 	if regions, _ := body.Get("regions"); regions.Kind() == value.KindArray && f.err == nil {
 		r.Locations = []string{}
-		for _, place := range q.memberNames() {
-			if slices.ContainsFunc(regions.Items(), func(one value.Value) bool { return one.Str() == place }) {
-				r.Locations = append(r.Locations, place)
+		for _, location := range q.memberNames() {
+			if slices.ContainsFunc(regions.Items(), func(region value.Value) bool { return region.Str() == location }) {
+				r.Locations = append(r.Locations, location)
 			}
 		}
 	}

@@ -7,21 +7,24 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/feedfilter"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A collection can be consumed at the address of a stream: each change of a document is a message then. Published clients follow
-// collections that way. No subscription is stored, so consumers begin with the next change and acknowledge nothing.
+// A collection can be consumed at the address of a stream, where each change of
+// a document becomes a message. Existing clients follow collections that way.
+// No subscription is stored, so consumers begin with the next change and
+// acknowledge nothing.
 
-// changesAsMessages gives the changes of a collection.
+// changesAsMessages returns the changes of a collection as messages.
 type changesAsMessages struct {
-	feed  *api.Feed
-	ahead []api.StreamMessage // of the last transaction
+	feed    *api.Feed
+	pending []api.StreamMessage // the rest of the last transaction
 }
 
 // Next waits for a change.
 func (c *changesAsMessages) Next(ctx context.Context) (m api.StreamMessage, err error) {
-	for len(c.ahead) == 0 {
+	for len(c.pending) == 0 {
 		t, err := c.feed.Next(ctx)
 		if err != nil {
 			return m, err
@@ -29,30 +32,39 @@ func (c *changesAsMessages) Next(ctx context.Context) (m api.StreamMessage, err 
 		for i := range t.Changes {
 			if m, ok := changeMessage(&t.Changes[i]); ok {
 				m.ID = t.Token + "-" + strconv.Itoa(i)
-				c.ahead = append(c.ahead, m)
+				c.pending = append(c.pending, m)
 			}
 		}
 	}
-	m, c.ahead = c.ahead[0], c.ahead[1:]
+	m, c.pending = c.pending[0], c.pending[1:]
 	return m, nil
 }
 
-// changeMessage has the document, or what names one that was removed.
+// changeMessage makes a message of the document, or of its identifiers if it was removed. The property op names the kind of change, if that is known.
 func changeMessage(c *api.Change) (m api.StreamMessage, ok bool) {
 	if c.Key == "" {
 		return m, false
 	}
-	m = api.StreamMessage{Key: c.Key, JSON: true, Payload: c.Document}
+	m = api.StreamMessage{Key: c.Key, Published: c.At, JSON: true, Payload: c.Document}
+	op := "UPDATE"
+	if c.Effect == feedfilter.Insert {
+		op = "INSERT"
+	}
 	if c.Document == nil {
+		op = "DELETE"
 		m.Payload = value.AppendJSON(nil, value.Object(str("_key", c.Key), str("_id", c.Collection+"/"+c.Key), member("_delete", value.Bool(true))))
+	}
+	if m.Properties = value.Object(); c.Effect != feedfilter.Unknown {
+		m.Properties = value.Object(str("op", op))
 	}
 	return m, true
 }
 
-// changesBySocket sends the changes of a collection, if the error says that it is one. From is earliest, or empty for the next change.
+// changesBySocket sends the changes of a collection, if err says that the name is a collection and not a stream. from is earliest, or empty
+// for the next change.
 func (q *request) changesBySocket(collection, from string, err error) error {
-	var told *api.Error
-	if !errors.As(err, &told) || told.Code != api.CollectionType {
+	var failure *api.Error
+	if !errors.As(err, &failure) || failure.Code != api.CollectionType {
 		return err
 	}
 	since := "now"
@@ -63,6 +75,7 @@ func (q *request) changesBySocket(collection, from string, err error) error {
 	if err != nil {
 		return err
 	}
+	feed.ReportInserts(&q.call, collection)
 	f, stop := watch(q, &changesAsMessages{feed: feed})
 	defer stop()
 	return q.messagesBySocket(f)

@@ -9,51 +9,51 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sending is a frame of a producer.
-type sending struct {
+// producerFrame is a frame of a producer.
+type producerFrame struct {
 	message api.StreamMessage
-	context value.Value // is given back with the answer
+	context value.Value // echoed in the answer
 	err     error
 }
 
-// sendings are frames that wait for their transaction.
-type sendings chan sending
+// frameQueue queues the frames that wait for their transaction.
+type frameQueue chan producerFrame
 
-// Next gives the first one.
-func (s sendings) Next(ctx context.Context) (sending, error) {
+// Next waits for a frame.
+func (s frameQueue) Next(ctx context.Context) (producerFrame, error) {
 	select {
 	case first := <-s:
 		return first, nil
 	case <-ctx.Done():
-		return sending{}, ctx.Err()
+		return producerFrame{}, ctx.Err()
 	}
 }
 
 const (
-	sendingsAhead = 1000    // frames that a producer may be ahead of the answers
-	sendingsBytes = 4 << 20 // of one transaction
+	maxQueuedFrames = 1000    // unanswered frames per producer
+	maxBatchBytes   = 4 << 20 // payload per transaction
 )
 
-// publishBySocket publishes what a producer sends. Frames that come while others are written share the next transaction.
+// publishBySocket publishes what a producer sends. Frames that arrive during a commit share the next transaction.
 func (q *request) publishBySocket() error {
-	if err := q.beginTopic(); err != nil {
+	if err := q.ensureTopic(); err != nil {
 		return err
 	}
 	if err := api.StreamsOf(q.server.service).MayPublish(&q.call, q.path.at(7)); err != nil {
 		return err
 	}
-	frames := make(sendings, sendingsAhead)
+	frames := make(frameQueue, maxQueuedFrames)
 	f, stop := watch(q, frames)
 	defer stop()
 	r, err := q.openSocket(q.w)
 	if err != nil {
 		return nil
 	}
-	defer r.hangUp()
-	longest := int64(q.server.service.Limits().Streams.MessageBytes)*2 + 64<<10 // base64, and what is around it
-	f.ctx, _ = r.listen(f.ctx, longest, func(text []byte) error {
+	defer r.close()
+	maxBytes := int64(q.server.service.Limits().Streams.MessageBytes)*2 + 64<<10 // leaves room for base64 and the other members
+	f.ctx, _ = r.readFrames(f.ctx, maxBytes, func(text []byte) error {
 		select {
-		case frames <- readSending(text):
+		case frames <- parseProducerFrame(text):
 			return nil
 		case <-f.hr.Context().Done():
 			return f.hr.Context().Err()
@@ -65,20 +65,20 @@ func (q *request) publishBySocket() error {
 		case f.ctx.Err() != nil && q.server.streams.Err() == nil:
 			return nil
 		case err == nil && got:
-			err = q.publishAll(f.ctx, r, gather(first, frames))
+			err = q.publishAll(f.ctx, r, takeBatch(first, frames))
 		case err == nil:
 			r.ping(f.ctx)
 		}
 		if err != nil {
-			return q.socketEnds(r.socket, err)
+			return q.endSocket(r.socket, err)
 		}
 	}
 }
 
-// gather takes the frames that are there already.
-func gather(first sending, frames sendings) []sending {
-	out, bytes := []sending{first}, len(first.message.Payload)
-	for len(out) < sendingsAhead && bytes < sendingsBytes {
+// takeBatch adds the frames that are already queued, up to the limits of a transaction.
+func takeBatch(first producerFrame, frames frameQueue) []producerFrame {
+	out, bytes := []producerFrame{first}, len(first.message.Payload)
+	for len(out) < maxQueuedFrames && bytes < maxBatchBytes {
 		select {
 		case next := <-frames:
 			out, bytes = append(out, next), bytes+len(next.message.Payload)
@@ -89,7 +89,7 @@ func gather(first sending, frames sendings) []sending {
 	return out
 }
 
-func readSending(text []byte) (s sending) {
+func parseProducerFrame(text []byte) (s producerFrame) {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
 		s.err = err
@@ -110,8 +110,9 @@ func readSending(text []byte) (s sending) {
 	return s
 }
 
-// publishAll publishes frames in one transaction, or each alone if that is refused, and answers them. An error ends the connection.
-func (q *request) publishAll(ctx context.Context, r *socketReader, frames []sending) error {
+// publishAll publishes frames in one transaction and answers them. If the transaction is refused, it publishes them one by one. An error ends
+// the connection.
+func (q *request) publishAll(ctx context.Context, r *socketClient, frames []producerFrame) error {
 	var messages []api.StreamMessage
 	for i := range frames {
 		if frames[i].err == nil {
@@ -143,8 +144,8 @@ func (q *request) publishAll(ctx context.Context, r *socketReader, frames []send
 		if !frames[i].context.IsNull() {
 			answer = answer.With("context", frames[i].context)
 		}
-		if q.frame(ctx, r, answer) != nil {
-			return nil // the connection is gone, and ends the context
+		if q.sendFrame(ctx, r, answer) != nil {
+			return nil // the connection has broken, which ends the context
 		}
 	}
 	if err != nil && (api.AsError(err).Status == http.StatusUnauthorized || api.AsError(err).Status == http.StatusForbidden) {
@@ -157,29 +158,16 @@ func (q *request) publishNow(ctx context.Context, messages []api.StreamMessage) 
 	if len(messages) == 0 {
 		return nil, nil
 	}
-	err = q.anew(ctx, func(ctx context.Context, call *api.Call) error {
-		ids, err = api.StreamsOf(q.server.service).Publish(ctx, call, q.path.at(7), messages)
+	err = q.socketWrite(ctx, func(ctx context.Context, r *api.Request) error {
+		ids, err = api.StreamsOf(q.server.service).Publish(ctx, r.Call, q.path.at(7), messages)
 		return err
 	})
 	return ids, err
 }
 
-// anew writes what came over a WebSocket as a request of its own: with the credential, the rights and the limits as they are now.
-func (q *request) anew(ctx context.Context, write func(ctx context.Context, call *api.Call) error) error {
-	ctx, cancel := context.WithTimeout(ctx, stalled)
+// socketWrite runs a write that arrived over a WebSocket.
+func (q *request) socketWrite(ctx context.Context, write api.Verb) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	var call api.Call
-	e := q.envelope
-	e.Session, e.Consistency, e.Address, e.Idempotency = "", "", "", ""
-	if err := q.server.service.Begin(ctx, &call, &e); err != nil {
-		return err
-	}
-	defer q.server.service.Leave(&call)
-	if err := q.server.service.Admit(ctx, &call, api.ClassWrites, true); err != nil {
-		return err
-	}
-	if err := write(ctx, &call); err != nil {
-		return err
-	}
-	return q.server.service.Conclude(ctx, &call, true)
+	return q.api.DoWrite(ctx, q.operation.ID, q.api.Resource, write)
 }

@@ -15,19 +15,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Clients of the reference put these in front of the names of streams, and of fabrics in the addresses of WebSockets.
+// Clients of the compatible API prepend these to stream names, and to fabric
+// names in WebSocket addresses.
 const (
 	globalTopic, localTopic         = "c8globals.", "c8locals."
 	globalNamespace, localNamespace = "c8global.", "c8local."
 )
 
-// enterStream reads what only the operations of streams have: topics, fabrics in the addresses of WebSockets, and one-time passwords.
-func (q *request) enterStream() error {
+// readStreamPath parses the parts of a request that are specific to streams:
+// topics, fabrics in WebSocket addresses, and one-time passwords.
+func (q *request) readStreamPath() error {
 	o := q.operation
 	if o.Tag != "streams" {
 		return nil
 	}
-	if at := o.about; at < q.path.n {
+	if at := o.resource; at < q.path.n {
 		name := strings.TrimPrefix(q.path.seg[at], globalTopic)
 		q.path.seg[at] = strings.TrimPrefix(name, localTopic)
 	}
@@ -98,11 +100,11 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	made, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: !global, Retention: retention, Compact: compact})
+	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: !global, Retention: retention, Compact: compact})
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusAccepted, value.Object(str("stream-id", q.topic(&made))))
+	return q.result(http.StatusAccepted, value.Object(str("stream-id", q.topic(&created))))
 }
 
 func (q *request) getStream() error {
@@ -113,7 +115,7 @@ func (q *request) getStream() error {
 	return q.result(http.StatusOK, q.streamValue(&s))
 }
 
-// keepStream answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of pyC8. An empty retention alone sets the default.
+// keepStream answers PUT /streams/S, and POST /streams/S/expiry/SECONDS of pyC8, the reference system's Python client. An empty retention alone sets the default.
 func (q *request) keepStream() error {
 	text := q.query.choice("retention")
 	if q.path.at(2) == "expiry" {
@@ -153,7 +155,7 @@ func (q *request) dropStream() error {
 	return q.ok(http.StatusAccepted)
 }
 
-// publishMessage answers POST /streams/S/publish: the body is the message, whatever its Content-Type says.
+// publishMessage answers POST /streams/S/publish: the body is the message, regardless of its Content-Type.
 func (q *request) publishMessage() error {
 	body, err := q.read()
 	if err != nil {
@@ -214,8 +216,8 @@ func publication(v value.Value) (m api.StreamMessage, err error) {
 		case "properties":
 			m.Properties = f.Value
 		case "eventTime", "due":
-			n, whole := f.Value.Int64()
-			if !whole || n < 0 {
+			n, isInteger := f.Value.Int64()
+			if !isInteger || n < 0 {
 				return m, api.Fail(api.BadParameter, "%s is %s, want Unix milliseconds", f.Name, f.Value)
 			}
 			if f.Name == "due" {
@@ -233,8 +235,7 @@ func publication(v value.Value) (m api.StreamMessage, err error) {
 	return m, nil
 }
 
-// messageList is messages as REST shows them. They are written at once, as pages are long, with their members in the order of
-// value.AppendJSON.
+// messageList encodes messages for REST. It writes JSON directly because pages are long, with the members in the order of value.AppendJSON.
 func messageList(list []api.StreamMessage) value.Value {
 	text := []byte{'['}
 	for i := range list {
@@ -298,7 +299,7 @@ func (q *request) readMessages() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", messageList(list)), str("next", r.Place()))
+	return q.ok(http.StatusOK, member("result", messageList(list)), str("next", r.Position()))
 }
 
 func subscriptionValue(s *api.SubscriptionInfo) value.Value {
@@ -306,7 +307,7 @@ func subscriptionValue(s *api.SubscriptionInfo) value.Value {
 		member("attempts", value.Int(int64(s.Attempts))), member("consumers", value.Int(int64(s.Consumers))), member("backlog", value.Int(s.Backlog)),
 		member("skipped", value.Int(s.Skipped)), str("scope", cmp.Or(s.Scope, "local")))
 	if s.Scope == api.ScopeGlobal {
-		out = out.With("slices", each(s.Slices, sliceValue))
+		out = out.With("slices", each(s.Partitions, partitionValue))
 	}
 	if s.DeadLetter != "" {
 		out = out.With("deadLetter", value.String(s.DeadLetter))
@@ -320,12 +321,24 @@ func subscriptionValue(s *api.SubscriptionInfo) value.Value {
 	return out
 }
 
+// subscriptionList returns the members of a reply that lists subscriptions.
+func subscriptionList(list value.Value, moreSessions int) []value.Member {
+	if moreSessions == 0 {
+		return []value.Member{member("result", list)}
+	}
+	return []value.Member{member("result", list), member("moreSessions", value.Int(int64(moreSessions)))}
+}
+
 func (q *request) listSubscriptions() error {
 	list, err := api.StreamsOf(q.server.service).Subscriptions(q.ctx, &q.call, q.path.at(1))
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(list, subscriptionValue))
+	more, err := q.server.service.Sessions.Unlisted(&q.call, q.path.at(1))
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, subscriptionList(each(list, subscriptionValue), more)...)
 }
 
 func (q *request) nameSubscriptions() error {
@@ -333,7 +346,11 @@ func (q *request) nameSubscriptions() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(list, func(s *api.SubscriptionInfo) value.Value { return value.String(s.Name) }))
+	more, err := q.server.service.Sessions.Unlisted(&q.call, q.path.at(1))
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, subscriptionList(each(list, func(s *api.SubscriptionInfo) value.Value { return value.String(s.Name) }), more)...)
 }
 
 var subscriptionMembers = []string{"scope", "type", "ackTimeout", "retryDelay", "attempts", "deadLetter", "private", "after"}
@@ -363,11 +380,11 @@ func (q *request) setSubscription() error {
 	if f.err != nil {
 		return f.err
 	}
-	made, err := api.StreamsOf(q.server.service).Declare(q.ctx, &q.call, q.path.at(1), q.path.at(3), after, change)
+	created, err := api.StreamsOf(q.server.service).Declare(q.ctx, &q.call, q.path.at(1), q.path.at(3), after, change)
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, subscriptionValue(&made))
+	return q.result(http.StatusOK, subscriptionValue(&created))
 }
 
 func (q *request) removeSubscription() error {
@@ -423,7 +440,7 @@ func (q *request) removeSubscriptions() error {
 }
 
 func (q *request) onAll(verb func(stream, name string) error) error {
-	if err := api.StreamsOf(q.server.service).OnAll(q.ctx, &q.call, q.path.at(2), verb); err != nil {
+	if err := api.StreamsOf(q.server.service).ForEachSubscription(q.ctx, &q.call, q.path.at(2), verb); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))
@@ -438,22 +455,21 @@ func (q *request) pullMessages() error {
 	if err != nil {
 		return err
 	}
-	streams := api.StreamsOf(q.server.service)
-	var got api.Pulled
+	var pulled api.PullResult
 	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
-		got, err = streams.Pull(ctx, &q.call, api.PullRequest{Stream: q.path.at(1), Subscription: q.path.at(3), Most: limit,
+		pulled, err = api.ConsumersOf(q.server.service).Pull(ctx, &q.call, api.PullRequest{Stream: q.path.at(1), Subscription: q.path.at(3), Max: limit,
 			Lease: time.Duration(lease) * time.Second, Wait: wait})
 		return err
 	})
 	if err != nil {
-		streams.Release(got.Messages)
+		pulled.Release()
 		return err
 	}
-	given := value.Null()
-	if got.Lease != "" {
-		given = value.String(got.Lease)
+	leaseValue := value.Null()
+	if pulled.Lease != "" {
+		leaseValue = value.String(pulled.Lease)
 	}
-	return q.ok(http.StatusOK, member("lease", given), member("result", messageList(got.Messages)), member("global", value.Bool(got.Global)), str("type", got.Type))
+	return q.ok(http.StatusOK, member("lease", leaseValue), member("result", messageList(pulled.Messages)), member("global", value.Bool(pulled.Global)), str("type", pulled.Type))
 }
 
 func (q *request) acknowledgeMessages() error {
@@ -463,7 +479,7 @@ func (q *request) acknowledgeMessages() error {
 	}
 	lease, _ := body.Get("lease")
 	text := lease.Str()
-	if n, whole := lease.Int64(); whole {
+	if n, isInteger := lease.Int64(); isInteger {
 		text = strconv.FormatInt(n, 10)
 	}
 	delay, _ := body.Get("delay")
@@ -479,7 +495,7 @@ func (q *request) acknowledgeMessages() error {
 				Delay: time.Duration(min(max(ms, 0), 24*3600*1000)) * time.Millisecond})
 		}
 	}
-	if err := api.StreamsOf(q.server.service).Answer(q.ctx, &q.call, q.path.at(1), q.path.at(3), text, list); err != nil {
+	if err := api.ConsumersOf(q.server.service).Acknowledge(q.ctx, &q.call, q.path.at(1), q.path.at(3), text, list); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))
@@ -495,16 +511,16 @@ func (q *request) extendLease() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := api.StreamsOf(q.server.service).Extend(&q.call, q.path.at(1), q.path.at(3), lease, time.Duration(seconds)*time.Second); err != nil {
+	if err := api.ConsumersOf(q.server.service).Extend(&q.call, q.path.at(1), q.path.at(3), lease, time.Duration(seconds)*time.Second); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-func sliceValue(s *api.SliceInfo) value.Value {
+func partitionValue(s *api.PartitionInfo) value.Value {
 	out := value.Object(str("name", s.Name), str("home", s.Home), member("backlog", value.Int(s.Backlog)))
-	if s.Waits != "" {
-		out = out.With("waits", value.String(s.Waits))
+	if s.BlockedReason != "" {
+		out = out.With("waits", value.String(s.BlockedReason))
 	}
 	return out
 }

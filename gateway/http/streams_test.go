@@ -318,9 +318,13 @@ func TestChangesOfACollectionAsMessages(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"people","stream":true}`)
 	consumer := w.socket(address, "consumer/persistent/demo/c8local._system/people/subs?")
 	w.good(202, "POST", base+"/document/people", `{"_key":"kim","n":1}`)
+	w.good(202, "PATCH", base+"/document/people/kim", `{"n":2}`)
 	w.good(202, "DELETE", base+"/document/people/kim", "")
-	for _, want := range []string{`"n":1`, `"_delete":true`} {
+	for i, want := range []string{`"n":1`, `"n":2`, `"_delete":true`} {
 		m := hear(t, consumer)
+		if op := []string{"INSERT", "UPDATE", "DELETE"}[i]; field(t, m, "properties.op").Str() != op || strings.HasPrefix(field(t, m, "publishTime").Str(), "1970") {
+			t.Errorf("a message %s, want the op %s and the time of the change", m, op)
+		}
 		payload, err := base64.StdEncoding.DecodeString(field(t, m, "payload").Str())
 		if err != nil || field(t, m, "key").Str() != "kim" || !strings.Contains(string(payload), want) {
 			t.Errorf("a message %s of %s (%v), want %s", m, payload, err, want)

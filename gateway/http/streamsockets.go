@@ -12,19 +12,21 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The WebSockets of streams take and give the frames of Apache Pulsar's WebSocket API, which published clients speak.
+// The WebSockets of streams use the frames of Apache Pulsar's WebSocket API,
+// which existing clients speak.
 
-// openSocket upgrades the connection. The caller hangs up.
-func (q *request) openSocket(w http.ResponseWriter) (*socketReader, error) {
+// openSocket upgrades the connection. The caller must call close.
+func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
 	q.headers()
 	q.stream = true
-	r := &socketReader{conn: &together{}}
+	r := &socketClient{conn: &batchConn{}}
 	// As for change feeds, origins are not checked: no cookie carries rights.
-	socket, err := websocket.Accept(r.conn.over(w), q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
-		OnPingReceived: r.mayAnswer})
+	socket, err := websocket.Accept(r.conn.wrap(w), q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
+		OnPingReceived: r.mayPong})
 	if err != nil {
 		q.status = http.StatusBadRequest // Accept has answered
 		return nil, err
@@ -41,9 +43,10 @@ func (q *request) wantsSocket() error {
 	return nil
 }
 
-// beginTopic comes before a consumer or producer. Published clients expect that a stream exists then whose name they write with
-// c8globals. or c8locals. in front: it is made for callers who may do that.
-func (q *request) beginTopic() error {
+// ensureTopic prepares a consumer or producer. Existing clients expect a stream
+// to exist if they prefix its name with c8globals. or c8locals., so it is
+// created if the caller has the right to.
+func (q *request) ensureTopic() error {
 	if err := q.wantsSocket(); err != nil {
 		return err
 	}
@@ -52,30 +55,33 @@ func (q *request) beginTopic() error {
 	if streams.Exists(&q.call, name) || !local && !strings.Contains(q.hr.URL.Path, "/"+globalTopic+name) {
 		return nil
 	}
-	_, err := streams.Create(q.ctx, &q.call, api.StreamInfo{Name: name, Local: local})
+	err := q.api.DoNested(operation.Find("createStream"), name, func() error {
+		_, err := streams.Create(q.ctx, &q.call, api.StreamInfo{Name: name, Local: local})
+		return err
+	})
 	if err != nil && api.AsError(err).Code == api.CollectionExists {
-		return nil // another connection was faster; or it is no stream, which the verb says
+		return nil // another connection was faster, or the name is not a stream, which the verb reports
 	}
 	return err
 }
 
-// listen passes frames on until the connection ends, or until take refuses one. The context ends then; clean tells whether the other side closed the
+// readFrames passes frames to handle until the connection ends or handle fails. The context ends then. clean reports whether the client closed the
 // connection.
-func (r *socketReader) listen(ctx context.Context, longest int64, take func(text []byte) error) (open context.Context, clean func() bool) {
-	open, cancel := context.WithCancel(ctx)
-	r.socket.SetReadLimit(longest)
+func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, clean func() bool) {
+	connCtx, cancel := context.WithCancel(ctx)
+	r.socket.SetReadLimit(maxBytes)
 	var closed atomic.Bool
 	r.work.Go(func() {
 		defer cancel()
 		for {
-			_, text, err := r.socket.Reader(open)
+			_, text, err := r.socket.Reader(connCtx)
 			var data []byte
 			if err == nil {
 				data, err = io.ReadAll(text)
 			}
 			if err == nil {
-				if err = take(data); err != nil {
-					r.writing.Lock() // the connection stays, so that it can be told why
+				if err = handle(data); err != nil {
+					r.writing.Lock() // the connection stays open, so that the client can be told why
 					defer r.writing.Unlock()
 					cancel()
 				}
@@ -86,16 +92,16 @@ func (r *socketReader) listen(ctx context.Context, longest int64, take func(text
 			}
 		}
 	})
-	return open, func() bool { <-open.Done(); return closed.Load() }
+	return connCtx, func() bool { <-connCtx.Done(); return closed.Load() }
 }
 
-// frame sends one.
-func (q *request) frame(ctx context.Context, r *socketReader, v value.Value) error {
+// sendFrame sends a value as one frame.
+func (q *request) sendFrame(ctx context.Context, r *socketClient, v value.Value) error {
 	q.out = value.AppendJSON(q.out[:0], v)
-	return q.tell(ctx, r, q.out)
+	return q.sendText(ctx, r, q.out)
 }
 
-// consumerOf reads what the address of a consumer asks for. What it leaves out stays as the subscription declares it.
+// consumerOf reads the options in a consumer's URL. Omitted options keep the subscription's values.
 func (q *request) consumerOf() (r api.ConsumerRequest, err error) {
 	r = api.ConsumerRequest{Stream: q.path.at(7), Subscription: q.path.at(8), Make: true, From: strings.ToLower(q.query.choice("subscriptionInitialPosition"))}
 	if r.Window, err = q.query.number("receiverQueueSize", 0, 1, 1<<30); err != nil {
@@ -112,7 +118,7 @@ func (q *request) consumerOf() (r api.ConsumerRequest, err error) {
 		return r, err
 	}
 	attempts, err := q.query.number("maxRedeliverCount", absent, 0, 1000)
-	if err != nil || kind == "" && deadLetter == "" && max(timeout, delay, attempts) <= 0 { // zeros alone declare nothing
+	if err != nil || kind == "" && deadLetter == "" && max(timeout, delay, attempts) <= 0 { // options that are all zero do not change the subscription
 		return r, err
 	}
 	r.Change = func(p *api.SubscriptionSpec) {
@@ -132,18 +138,18 @@ func (q *request) consumerOf() (r api.ConsumerRequest, err error) {
 
 // consumeBySocket sends the messages of a subscription and takes acknowledgements.
 func (q *request) consumeBySocket() error {
-	if err := q.beginTopic(); err != nil {
+	if err := q.ensureTopic(); err != nil {
 		return err
 	}
-	asked, err := q.consumerOf()
+	req, err := q.consumerOf()
 	if err != nil {
 		return err
 	}
-	k, err := api.StreamsOf(q.server.service).Consume(q.ctx, &q.call, asked)
+	k, err := api.ConsumersOf(q.server.service).Consume(q.ctx, &q.call, req)
 	if err != nil {
-		return q.changesBySocket(asked.Stream, asked.From, err)
+		return q.changesBySocket(req.Stream, req.From, err)
 	}
-	vanished := true
+	vanished := true // the client has left without closing the connection
 	defer func() { k.Leave(vanished) }()
 	f, stop := watch(q, k)
 	defer stop()
@@ -152,19 +158,18 @@ func (q *request) consumeBySocket() error {
 		vanished = false
 		return nil
 	}
-	defer r.hangUp()
-	open, clean := r.listen(f.ctx, 1<<20, func(text []byte) error { return acknowledge(k, text) })
-	f.ctx = open
+	defer r.close()
+	connCtx, clean := r.readFrames(f.ctx, 1<<20, func(text []byte) error { return acknowledge(k, text) })
+	f.ctx = connCtx
 	if err := deliver(f, r); err != nil {
 		vanished = false
-		return q.socketEnds(r.socket, err)
+		return q.endSocket(r.socket, err)
 	}
 	vanished = !clean()
 	return nil
 }
 
-// acknowledge takes a frame of a consumer. One that it cannot be harms nobody, and is passed over as others do; the message comes
-// again.
+// acknowledge handles a frame of a consumer. An acknowledgement that does not apply is ignored, because the message is simply delivered again.
 func acknowledge(k *api.StreamConsumer, text []byte) error {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
@@ -173,14 +178,14 @@ func acknowledge(k *api.StreamConsumer, text []byte) error {
 	id, _ := frame.Get("messageId")
 	kind, _ := frame.Get("type")
 	if id.Kind() != value.KindString {
-		return nil // permits and the like
+		return nil // for example, flow control permits
 	}
 	_ = k.Acknowledge(api.Acknowledgement{ID: id.Str(), Failed: kind.Str() == "negativeAcknowledge", UpTo: kind.Str() == "cumulative"})
 	return nil
 }
 
-// deliver sends messages until the connection ends, which is no error.
-func deliver(f *following[api.StreamMessage], r *socketReader) error {
+// deliver sends messages until the connection ends, which is not an error.
+func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
 		m, got, err := f.next()
 		switch {
@@ -191,7 +196,7 @@ func deliver(f *following[api.StreamMessage], r *socketReader) error {
 		case !got:
 			r.ping(f.ctx)
 		default:
-			if err := f.frame(f.ctx, r, socketMessage(&m)); err != nil {
+			if err := f.sendFrame(f.ctx, r, socketMessage(&m)); err != nil {
 				return nil
 			}
 		}
@@ -217,7 +222,7 @@ func socketMessage(m *api.StreamMessage) value.Value {
 	return value.Object(out...)
 }
 
-// readBySocket sends the messages after a place.
+// readBySocket sends the messages after a position.
 func (q *request) readBySocket() error {
 	if err := q.wantsSocket(); err != nil {
 		return err
@@ -235,16 +240,16 @@ func (q *request) readBySocket() error {
 	return q.messagesBySocket(f)
 }
 
-// messagesBySocket sends messages that nobody acknowledges.
-func (q *request) messagesBySocket(f *following[api.StreamMessage]) error {
-	r, err := q.openSocket(listening{q.w})
+// messagesBySocket sends messages that need no acknowledgement.
+func (q *request) messagesBySocket(f *follower[api.StreamMessage]) error {
+	r, err := q.openSocket(smallBufferWriter{q.w})
 	if err != nil {
 		return nil
 	}
-	defer r.hangUp()
-	f.ctx = r.passOver(f.ctx)
+	defer r.close()
+	f.ctx = r.discardInput(f.ctx)
 	if err := deliver(f, r); err != nil {
-		return q.socketEnds(r.socket, err)
+		return q.endSocket(r.socket, err)
 	}
 	return nil
 }

@@ -72,15 +72,16 @@ func (f *fields) names(name string) (out []string) {
 	if v, ok := f.of.Get(name); ok && v.Kind() == value.KindArray {
 		return f.texts(name)
 	}
-	for one := range strings.SplitSeq(f.text(name), ",") {
-		if one = strings.TrimSpace(one); one != "" {
-			out = append(out, one)
+	for item := range strings.SplitSeq(f.text(name), ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			out = append(out, item)
 		}
 	}
 	return out
 }
 
-// tenantNotes reads the objects that are kept for the operator. Older clients call metadata extra.
+// tenantNotes reads the objects that are kept for the operator. Older clients
+// send "extra" for "metadata".
 func tenantNotes(f *fields) (c api.TenantChange) {
 	for _, o := range []struct {
 		name string

@@ -7,50 +7,53 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 )
 
-// tenantsShown is how many tenants metrics name: those that had most requests.
-const tenantsShown = 10
+// maxTenantsInMetrics is the number of tenants in the metrics: those with the most requests.
+const maxTenantsInMetrics = 10
 
-// tenants tells whoever runs the planet what the busiest tenants use. Others do not see it, as it names them.
-type tenants struct {
+// tenantCollector reports the usage of the busiest tenants. Only the planet's administrator sees it, because it names them.
+type tenantCollector struct {
 	service  *api.Service
 	requests *prometheus.Desc
 	seconds  *prometheus.Desc
 }
 
-func newTenants(service *api.Service) *tenants {
-	return &tenants{service: service,
+func newTenantCollector(service *api.Service) *tenantCollector {
+	return &tenantCollector{service: service,
 		requests: prometheus.NewDesc("selvedge_tenant_requests_total", "Requests of the busiest tenants, by class.", []string{"tenant", "class"}, nil),
 		seconds:  prometheus.NewDesc("selvedge_tenant_processor_seconds_total", "Processor time of the busiest tenants, estimated.", []string{"tenant"}, nil)}
 }
 
-// Describe and Collect make tenants a collector.
-func (t *tenants) Describe(out chan<- *prometheus.Desc) {
+// Describe implements prometheus.Collector.
+func (t *tenantCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- t.requests
 	out <- t.seconds
 }
 
-// Collect sends what was counted.
-func (t *tenants) Collect(out chan<- prometheus.Metric) {
-	type one struct {
-		name string
-		used api.Used
-		all  uint64
+// Collect implements prometheus.Collector.
+func (t *tenantCollector) Collect(out chan<- prometheus.Metric) {
+	type tenantUsage struct {
+		name         string
+		usage        api.UsageCounters
+		requestCount uint64
 	}
-	var list []one
-	t.service.EachTenant(func(name string, used api.Used) {
-		all := uint64(0)
-		for _, n := range used.Requests {
-			all += n
+	var list []tenantUsage
+	t.service.EachTenant(func(name string, usage api.UsageCounters) {
+		requestCount := uint64(0)
+		for _, n := range usage.Requests {
+			requestCount += n
 		}
-		list = append(list, one{name, used, all})
+		list = append(list, tenantUsage{name, usage, requestCount})
 	})
-	slices.SortFunc(list, func(a, b one) int { return cmp.Or(cmp.Compare(b.all, a.all), cmp.Compare(a.name, b.name)) })
-	for _, l := range list[:min(len(list), tenantsShown)] {
-		out <- prometheus.MustNewConstMetric(t.seconds, prometheus.CounterValue, l.used.Processor.Seconds(), l.name)
-		for class, n := range l.used.Requests {
-			out <- prometheus.MustNewConstMetric(t.requests, prometheus.CounterValue, float64(n), l.name, api.Class(class).String())
+	slices.SortFunc(list, func(a, b tenantUsage) int {
+		return cmp.Or(cmp.Compare(b.requestCount, a.requestCount), cmp.Compare(a.name, b.name))
+	})
+	for _, l := range list[:min(len(list), maxTenantsInMetrics)] {
+		out <- prometheus.MustNewConstMetric(t.seconds, prometheus.CounterValue, l.usage.Processor.Seconds(), l.name)
+		for class, n := range l.usage.Requests {
+			out <- prometheus.MustNewConstMetric(t.requests, prometheus.CounterValue, float64(n), l.name, operation.Class(class).String())
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getTree answers GET /mesh/tree.
+// getTree answers GET /mesh/tree with the tree along which a location's log travels. A feeder is the parent of a node.
 func (q *request) getTree() error {
 	tree, err := api.TreeOf(q.server.service, &q.call, q.query.get("location"))
 	if err != nil {

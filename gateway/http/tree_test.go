@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
@@ -42,7 +43,7 @@ func TestOperationsAreFound(t *testing.T) {
 			method, path, _ := strings.Cut(strings.TrimSpace(form), " ")
 			got := find(method, path)
 			if got != nil && o.When != "" {
-				got = got.instead
+				got = got.override
 			}
 			if got == nil || got.ID != o.ID {
 				t.Errorf("%s %s leads to %v, want %s", method, path, got, o.ID)
@@ -55,7 +56,7 @@ func TestOperationsAreFound(t *testing.T) {
 		"a handler without an operation": func(h map[string]func(*request) error) []openapi.Operation { h["brew"] = none; return all },
 		"two operations of one path": func(h map[string]func(*request) error) []openapi.Operation {
 			h["brew"] = none
-			return append(all[:len(all):len(all)], openapi.Operation{Method: "GET", Path: "/collection/{name}", ID: "brew"})
+			return append(all[:len(all):len(all)], openapi.Operation{Method: "GET", Path: "/collection/{name}", ID: "brew", Spec: operation.Spec{Right: operation.Read}})
 		},
 	} {
 		h := maps.Clone(handlers)

@@ -22,8 +22,8 @@ func (q *request) tryFunction() error {
 		d.Name = "trial"
 	}
 	var event []byte
-	if given, there := body.Get("event"); there {
-		event = value.AppendJSON(nil, given)
+	if eventValue, exists := body.Get("event"); exists {
+		event = value.AppendJSON(nil, eventValue)
 	}
 	t, err := q.functions().Try(q.ctx, &q.call, d, event)
 	if err != nil {

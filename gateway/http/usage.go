@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getUsage answers GET /usage: what a tenant used at this location, in steps and in all.
+// getUsage answers GET /usage with a tenant's usage at this location, per interval and in total.
 func (q *request) getUsage() error {
 	span := q.query.get("span")
 	if span == "" {
@@ -22,21 +22,21 @@ func (q *request) getUsage() error {
 	h := &u.History
 	columns, total := make([]value.Member, len(h.Names)), make([]value.Member, len(h.Names))
 	for i, name := range h.Names {
-		most := strings.HasPrefix(name, "open") || strings.HasPrefix(name, "stored")
-		all := 0.0
+		isPeak := strings.HasPrefix(name, "open") || strings.HasPrefix(name, "stored")
+		aggregate := 0.0
 		columns[i] = member(name, each(h.Columns[i], func(v *float64) value.Value {
 			if math.IsNaN(*v) {
 				return value.Null()
 			}
-			if all += *v; most {
-				all = max(all-*v, *v)
+			if aggregate += *v; isPeak {
+				aggregate = max(aggregate-*v, *v)
 			}
 			return value.Float(*v)
 		}))
-		total[i] = member(name, value.Float(all))
+		total[i] = member(name, value.Float(aggregate))
 	}
 	return q.ok(http.StatusOK, str("tenant", u.Tenant), str("plan", u.Plan), member("limits", each(u.Limits, func(l *api.LimitUse) value.Value {
-		return value.Object(str("name", l.Name), str("unit", l.Unit), member("used", value.Int(l.Used)), member("most", value.Int(l.Most)))
+		return value.Object(str("name", l.Name), str("unit", l.Unit), member("used", value.Int(l.Used)), member("most", value.Int(l.Max)))
 	})), str("location", q.server.service.Local().Name), str("span", span), member("stepMs", value.Int(h.StepMs)),
 		member("at", each(h.At, func(ms *int64) value.Value { return value.Int(*ms) })), member("figures", value.Object(columns...)), member("total", value.Object(total...)))
 }

@@ -16,7 +16,7 @@ func (q *request) getWhy() error {
 	return q.ok(http.StatusOK, whyMembers(&w)...)
 }
 
-// restoreLost writes again what had lost.
+// restoreLost writes the value that lost a conflict again.
 func (q *request) restoreLost() error {
 	body, err := q.json()
 	if err != nil {

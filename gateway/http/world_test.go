@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -22,14 +23,15 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/compute/gathering"
-	"github.com/selvedge-db/selvedge/compute/maintaining"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
 	members "github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/env"
 	engine "github.com/selvedge-db/selvedge/query"
@@ -39,32 +41,34 @@ import (
 	rowstore "github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // world is a planet of one location whose fabrics are real and in memory.
 type world struct {
-	upkeep  atomic.Pointer[chan struct{}]
-	t       testing.TB
-	server  *Server
-	access  *access.Access
-	mu      sync.Mutex
-	number  uint32
-	disks   map[string]*disk
-	fabrics map[string]*fabric.Fabric
-	rooms   map[string]*gathering.Rooms
-	views   map[*fabric.Fabric]*maintaining.Views
-	meta    map[string]value.Value
-	links   map[string]api.LinkChange
-	health  api.Health
-	backups []string
-	events  []api.Event
-	moved   []api.Delivery
-	unmet   atomic.Pointer[replication.Unmet]
-	settles atomic.Bool                            // what is durable counts as being everywhere
-	awaited atomic.Pointer[replication.Want]       // the last wait
-	most    atomic.Pointer[api.TenantLimits]       // of each tenant, nil for none
-	arrives atomic.Pointer[func(replication.Want)] // what happens during a wait
+	upkeep   atomic.Pointer[chan struct{}]
+	t        testing.TB
+	server   *Server
+	access   *access.Access
+	mu       sync.Mutex
+	number   uint32
+	disks    map[string]*disk
+	fabrics  map[string]*fabric.Fabric
+	rooms    map[string]*presence.Rooms
+	delivery map[*fabric.Fabric]*partition.Coordinator
+	views    map[*fabric.Fabric]*matview.Views
+	meta     map[string]value.Value
+	links    map[string]api.LinkChange
+	health   api.Health
+	backups  []string
+	events   []api.Event
+	moved    []api.Delivery
+	unmet    atomic.Pointer[replication.Unmet]
+	settles  atomic.Bool                            // what is durable counts as being everywhere
+	awaited  atomic.Pointer[replication.Want]       // the last wait
+	most     atomic.Pointer[api.TenantLimits]       // of each tenant, nil for none
+	arrives  atomic.Pointer[func(replication.Want)] // what happens during a wait
 }
 
 const rootKey = "demo.root.secret"
@@ -80,12 +84,12 @@ func newWorld(t testing.TB) *world {
 
 func limitedWorld(t testing.TB, limits api.Limits) *world {
 	t.Helper()
-	w := &world{t: t, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*gathering.Rooms{}, views: map[*fabric.Fabric]*maintaining.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
+	w := &world{t: t, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*presence.Rooms{}, views: map[*fabric.Fabric]*matview.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
 		health: api.Health{Live: true, Ready: true}}
 	machine := env.Real()
 	w.open("demo", "_system")
 	w.open("other", "_system")
-	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: openapi.Denials()})
+	a, err := access.Open(access.Config{System: w.fabrics["demo/_system"], Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: operation.Denials(), CheapHashes: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,13 +104,14 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
+	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
 		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}})
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		w.server.cut()
+		w.stopDelivery()
 		service.Close()
 		a.Close()
 		for _, v := range w.views {
@@ -220,27 +225,49 @@ func (w *world) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	return nil, api.Fail(api.FabricNotFound, "%q", name)
 }
 
-func (w *world) roomsOf(tenant, name string) (*gathering.Rooms, error) {
+func (w *world) roomsOf(tenant, name string) (*presence.Rooms, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	rooms := w.rooms[tenant+"/"+name]
 	if rooms == nil {
-		rooms = gathering.New("fra", env.Real(), func(string, []byte) error { return nil })
+		rooms = presence.New("fra", env.Real(), func(string, []byte) error { return nil })
 		w.rooms[tenant+"/"+name] = rooms
 	}
 	return rooms, nil
 }
 
-func (w *world) viewsOf(tenant, name string) (*maintaining.Views, error) {
+func (w *world) viewsOf(tenant, name string) (*matview.Views, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f := w.fabrics[tenant+"/"+name]
 	if w.views[f] == nil && f != nil {
 		machine := env.Real()
-		w.views[f] = maintaining.New(maintaining.Config{Fabric: f, Area: tenant + "/" + name, Hidden: api.Hidden, Clock: machine.Clock, Turn: w.upkeepTurn,
+		w.views[f] = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: machine.Clock, Turn: w.upkeepTurn,
 			Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand})})
 	}
 	return w.views[f], nil
+}
+
+func (w *world) deliveryOf(tenant, name string) (*partition.Coordinator, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f, machine := w.fabrics[tenant+"/"+name], env.Real()
+	if w.delivery == nil {
+		w.delivery = map[*fabric.Fabric]*partition.Coordinator{}
+	}
+	if w.delivery[f] == nil {
+		w.delivery[f] = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+	}
+	return w.delivery[f], nil
+}
+
+func (w *world) stopDelivery() {
+	w.mu.Lock()
+	all := slices.Collect(maps.Values(w.delivery))
+	w.mu.Unlock()
+	for _, c := range all {
+		c.Stop()
+	}
 }
 
 // upkeepTurn holds materialized queries up while upkeep has an open channel.

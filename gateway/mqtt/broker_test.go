@@ -15,10 +15,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -33,11 +35,16 @@ type broker struct {
 	service *api.Service
 	server  *Server
 	serving sync.WaitGroup
+	db      *memory.DB
+	close   func()
+	limits  api.Limits
+	tenant  api.TenantLimits // a test may change them while the server is idle
 }
 
-func (b *broker) Fabric(string, string) (*fabric.Fabric, error) { return b.fabric, nil }
-func (b *broker) Local() api.Location                           { return api.Location{Name: "fra"} }
-func (b *broker) ListFabrics(string) []api.FabricInfo           { return nil }
+func (b *broker) Fabric(string, string) (*fabric.Fabric, error)   { return b.fabric, nil }
+func (b *broker) Local() api.Location                             { return api.Location{Name: "fra"} }
+func (b *broker) ListFabrics(string) []api.FabricInfo             { return nil }
+func (b *broker) MeshState(string, string) (api.MeshState, error) { return api.MeshState{}, nil }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -48,26 +55,51 @@ func must(t *testing.T, err error) {
 
 func newBroker(t *testing.T, limits api.Limits) *broker {
 	t.Helper()
-	machine, b := env.Real(), &broker{t: t}
+	b := &broker{t: t, db: memory.New(memory.Options{}), limits: limits}
+	b.open(true)
+	t.Cleanup(func() { b.close() })
+	_, err := api.StreamsOf(b.service).Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "news"})
+	must(t, err)
+	return b
+}
+
+func (b *broker) open(first bool) {
+	t, machine := b.t, env.Real()
 	var err error
-	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})
+	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: b.db, Env: machine, Options: fabric.Options{Number: 1}})
 	must(t, err)
-	must(t, b.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "demo/_system", Name: "fra"}))
-	b.access, err = access.Open(access.Config{System: b.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo"})
+	if first {
+		must(t, b.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "demo/_system", Name: "fra"}))
+	}
+	b.access, err = access.Open(access.Config{System: b.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: operation.Denials(), CheapHashes: true})
 	must(t, err)
-	_, err = b.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})
-	must(t, err)
-	b.service = api.New(api.Config{Planet: b, Access: b.access, Env: machine, Limits: limits})
-	t.Cleanup(func() {
+	if first {
+		_, err = b.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})
+		must(t, err)
+	}
+	coordinator := partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+	b.service = api.New(api.Config{Planet: b, Delivery: func(string, string) (*partition.Coordinator, error) { return coordinator, nil },
+		Access: b.access, Env: machine, Limits: b.limits, TenantLimits: func(string) *api.TenantLimits { return &b.tenant }})
+	b.close = func() {
 		b.serving.Wait()
+		b.server.Close()
+		coordinator.Stop()
 		b.service.Close()
 		b.access.Close()
 		must(t, b.fabric.Close())
-	})
+	}
 	b.restart()
-	_, err = api.StreamsOf(b.service).Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "news"})
-	must(t, err)
-	return b
+}
+
+// crash continues with what is stored at this moment, as after kill -9. It needs all open connections.
+func (b *broker) crash(connections ...interface{ cut() }) {
+	stored := b.db.Clone()
+	for _, c := range connections {
+		c.cut()
+	}
+	b.close()
+	b.db = stored
+	b.open(false)
 }
 
 // restart forgets what the server keeps in memory.
@@ -85,8 +117,13 @@ func (b *broker) call(key string) *api.Call {
 
 // key creates an API key with one right to the stream.
 func (b *broker) key(name, right string) string {
+	return b.keyWithRole(name, `{"collections":{"news":["`+right+`"]}}`)
+}
+
+// keyWithRole creates an API key and a role of the same name.
+func (b *broker) keyWithRole(name, role string) string {
 	ctx := b.t.Context()
-	rules, err := value.Parse([]byte(`{"collections":{"news":["`+right+`"]}}`), value.DefaultLimits)
+	rules, err := value.Parse([]byte(role), value.DefaultLimits)
 	must(b.t, err)
 	must(b.t, b.access.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rules}))
 	key, err := b.access.CreateKey(ctx, "demo", "root", name, "")
@@ -114,17 +151,29 @@ type device struct {
 // connect continues the session of a client. An expiry of 0 leaves out the property.
 func (b *broker) connect(client, key string, expiry uint32) *device {
 	b.t.Helper()
+	d := b.dial(client, keyUser, key, expiry)
+	d.resumed = d.expect(packets.Connack).SessionPresent
+	return d
+}
+
+// remoteConn gives a pipe the address of a device.
+type remoteConn struct{ net.Conn }
+
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 1234} }
+
+// dial sends CONNECT and leaves the answer unread.
+func (b *broker) dial(client, user, password string, expiry uint32) *device {
+	b.t.Helper()
 	near, far := net.Pipe()
 	d := &device{t: b.t, conn: near, incoming: make(chan *packets.Packet, 1000), ended: make(chan struct{})}
 	server := b.server
-	b.serving.Go(func() { defer close(d.ended); server.Serve(context.Background(), far) })
+	b.serving.Go(func() { defer close(d.ended); server.Serve(context.Background(), remoteConn{far}) })
 	b.serving.Go(d.read)
 	b.t.Cleanup(d.cut)
 	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Connect}, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"),
-		ClientIdentifier: client, UsernameFlag: true, Username: []byte(keyUser), PasswordFlag: true, Password: []byte(key)}}
+		ClientIdentifier: client, UsernameFlag: true, Username: []byte(user), PasswordFlag: true, Password: []byte(password)}}
 	p.Properties.SessionExpiryInterval, p.Properties.SessionExpiryIntervalFlag = expiry, expiry > 0
 	d.write(p.ConnectEncode)
-	d.resumed = d.expect(packets.Connack).SessionPresent
 	return d
 }
 
@@ -137,7 +186,7 @@ func (d *device) read() {
 		}
 		kind := first[0] >> 4
 		if kind != packets.Connack && kind != packets.Suback && kind != packets.Unsuback {
-			if p, err := read(in, 5, chunk); err == nil {
+			if p, err := read(in, 5, initialBufferBytes); err == nil {
 				d.incoming <- p
 			}
 			continue

@@ -1,238 +1,135 @@
 package mqtt
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 
-	"github.com/mochi-mqtt/server/v2/packets"
-
-	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// feed delivers the messages of one stream to a client.
+// feed reads one stream for a client's own subscriptions. It takes new messages from the queue that the stream's tail fills, and older ones from
+// the store. A queue that overflows is dropped, so a slow client delays no other and loses nothing.
 type feed struct {
-	stream   string
-	group    string              // the filter with $share; empty for the filters of the client alone
-	consumer *api.StreamConsumer // of a subscription; nil for what only a connection reads
-	reader   *tailReader
-	end      context.CancelFunc // nil before it runs
-	ended    chan struct{}
+	mqttstore.Cursor // the messages before its position are handled
+	stream           mqttstore.Stream
+	subscriptions    []*subscription
+	woken            chan<- struct{}
+	fail             func(error)
 
-	mu      sync.RWMutex
-	filters map[string]byte // QoS by filter
+	backlog []*message         // read, and not yet returned by next
+	end     mqttstore.Position // the place after the backlog
+	drained bool               // the backlog came from the queue, so a signal on woken will announce more
+	barrier mqttstore.Position // of the default stream: the other feeds wait until this one has reached it
+
+	tail *tail // nil while the feed has no subscription
+	// The following fields are guarded by tail.mu.
+	queue       []*message
+	queuedBytes int
+	until       mqttstore.Position // the queue has all matching messages after it
 }
 
-// filtersMost is how many filters a client can have.
-const filtersMost = 1000
+// maxReadBytes limits what a feed reads ahead from the store.
+const maxReadBytes = 256 << 10
 
-// wants finds the highest QoS among the filters that cover a topic.
-func (f *feed) wants(topic string) (qos byte, ok bool) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	for filter, most := range f.filters {
-		if (!ok || most > qos) && matches(filter, topic) {
-			qos, ok = most, true
+// next returns the next message that may match a subscription, and moves the position past it. It returns nil if the backlog has none before
+// the batch with the number limit.
+func (f *feed) next(limit uint64) *message {
+	for len(f.backlog) > 0 {
+		m := f.backlog[0]
+		if m.Batch() >= limit {
+			return nil
 		}
-	}
-	return qos, ok
-}
-
-// next waits for a message that the client wants.
-func (f *feed) next(ctx context.Context) (m api.StreamMessage, qos byte, err error) {
-	wanted := func(key string) (ok bool) {
-		topic := topicOf(f.stream, key)
-		qos, ok = f.wants(topic)
-		return ok && validTopic(topic)
-	}
-	if f.consumer != nil {
-		m, err = f.consumer.NextOf(ctx, wanted)
-		return m, qos, err
-	}
-	for {
-		if m, err = f.reader.Next(ctx); err != nil || wanted(m.Key) {
-			return m, qos, err
-		}
-	}
-}
-
-// run delivers until the feed is halted.
-func (n *session) run(f *feed) {
-	var ctx context.Context
-	ctx, f.end = context.WithCancel(n.ctx)
-	f.ended = make(chan struct{})
-	consumer := f.consumer // the client may acknowledge when the feed has another one
-	go func() {
-		defer close(f.ended)
-		for {
-			m, qos, err := f.next(ctx)
-			if err == nil {
-				o := outgoing{topic: topicOf(f.stream, m.Key), qos: qos, received: func() {}}
-				if consumer != nil {
-					o.received = func() { _ = consumer.Received(&m) } // it comes again if that fails
-					o.message = f.stream + "\x00" + f.group + "\x00" + m.ID
-				}
-				err = n.send(ctx, &o, &m)
+		f.backlog[0], f.backlog = nil, f.backlog[1:]
+		if position := m.Position(); f.Before(&position) { // a read from the store can overtake the queue
+			if f.Position = position; len(f.backlog) == 0 {
+				f.finishBacklog()
 			}
-			if err != nil {
-				if ctx.Err() == nil {
-					n.stop(err)
-				}
-				return
-			}
+			return m
 		}
-	}()
+	}
+	f.finishBacklog()
+	return nil
 }
 
-// halt ends the goroutine. Messages that are not acknowledged go back to the subscription.
-func (f *feed) halt() {
-	if f.end != nil {
-		f.end()
-		<-f.ended
-		f.end = nil
-	}
-	if f.consumer != nil {
-		f.consumer.Leave(false)
-		f.consumer = nil
-	}
-	if f.reader != nil {
-		f.reader.leave(f.filters)
-		f.reader = nil
-	}
+// reached reports whether the feed has returned all its messages before a batch.
+func (f *feed) reached(batch uint64) bool {
+	return f.Next() >= batch || len(f.backlog) > 0 && f.backlog[0].Batch() >= batch
 }
 
-// outgoing is how a message of a stream goes to a client.
-type outgoing struct {
-	topic    string
-	qos      byte
-	retained bool
-	message  string // see flight
-	received func() // runs when the client has it
+// setStart records in Starts that something begins at the end of the stream, and makes the feed read up to there.
+func (f *feed) setStart(key string, end mqttstore.Position) {
+	if f.Starts == nil {
+		f.Starts = map[string]uint64{}
+	}
+	f.Starts[key] = end.Next()
+	f.readUpTo(end)
 }
 
-// send sends a message of a stream, when the client has room for it.
-func (n *session) send(ctx context.Context, o *outgoing, m *api.StreamMessage) error {
-	if err := n.server.service.StillMay(&n.call); err != nil {
-		return err
+// repeatKey is the key in Starts for a repeated SUBSCRIBE of a filter. No filter has a zero byte.
+func repeatKey(filter string) string { return "\x00" + filter }
+
+// subscribedAt returns the first batch after the last SUBSCRIBE of a filter, which is where its retained messages belong. It returns 0 if the
+// feed has gone on from there.
+func (f *feed) subscribedAt(filter string) uint64 {
+	return max(f.Starts[filter], f.Starts[repeatKey(filter)])
+}
+
+func (f *feed) finishBacklog() { f.backlog, f.Position = nil, later(f.Position, f.end) }
+
+// takeQueue makes the queue the backlog, unless the feed has older messages to read. It then returns the position up to which they go.
+func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
+	if len(f.backlog) > 0 || f.tail == nil {
+		return until, false
 	}
-	if err := api.GoOn(&n.call); err != nil {
-		return err
+	f.tail.mu.Lock()
+	defer f.tail.mu.Unlock()
+	if f.Before(&f.until) {
+		return f.until, true
 	}
-	p := &packets.Packet{TopicName: o.topic, Payload: m.Payload}
-	p.FixedHeader = packets.FixedHeader{Type: packets.Publish, Qos: o.qos, Dup: o.qos > 0 && m.Failed > 0, Retain: o.retained}
-	if setProperties(&p.Properties, m.Properties, n.server.clock.WallMs()) {
-		o.received()
+	f.backlog, f.end, f.drained = f.queue, f.tail.position, true
+	if f.queue, f.queuedBytes = nil, 0; len(f.backlog) == 0 {
+		f.finishBacklog()
+	}
+	return until, false
+}
+
+// fill fills an empty backlog with one bounded read.
+func (f *feed) fill() error {
+	if len(f.Starts) > 0 {
+		maps.DeleteFunc(f.Starts, func(_ string, start uint64) bool { return start <= f.Next() })
+	}
+	until, behind := f.takeQueue()
+	if !behind {
 		return nil
 	}
-	var err error
-	if o.qos > 0 {
-		var resent bool
-		if p.PacketID, resent, err = n.start(ctx, o); err != nil {
-			return err
+	size := 0
+	end, more, err := f.stream.Read(f.Position, func(m *mqttstore.Message) bool {
+		topic := topicOf(f.stream.Name, string(m.Key))
+		if slices.ContainsFunc(f.subscriptions, func(s *subscription) bool { return matches(s.filter, topic) }) {
+			f.backlog = append(f.backlog, newMessage(m, topic))
+			size += m.Size()
 		}
-		p.FixedHeader.Dup = p.FixedHeader.Dup || resent
+		return size < maxReadBytes
+	})
+	if f.end, f.drained = end, errors.Is(err, mqttstore.ErrGone); f.drained {
+		return nil // the hub wakes the sender, which removes the feed
 	}
-	err = n.write(p)
-	if errors.Is(err, errTooLarge) { // the client gets it never, and goes on as if it had
-		switch {
-		case o.qos == 0:
-			o.received()
-		case o.qos == 1:
-			n.advance(p.PacketID, awaitsPuback, true)
-		default:
-			n.advance(p.PacketID, awaitsPubrec, true)
-		}
-		return nil
+	if err == nil && !more {
+		f.end = later(end, until) // the last batches may be deleted
 	}
-	if err == nil && o.qos == 0 {
-		o.received()
+	if len(f.backlog) == 0 {
+		f.finishBacklog()
 	}
-	n.server.metrics.sent.Add(1)
 	return err
 }
 
-// kept is what a subscription that outlives its connection remembers, as JSON in the declaration.
-type kept struct {
-	Filters map[string]byte `json:"filters"`
-	Shared  map[string]byte `json:"shared,omitempty"`  // filters with $share, which have subscriptions of their own
-	Expires uint32          `json:"expires,omitempty"` // seconds after the client has left; 0 for never
-	Left    int64           `json:"left,omitempty"`    // when it did, in Unix milliseconds
-}
+// pending reports whether the feed may have messages of which no signal will tell.
+func (f *feed) pending() bool { return f.tail != nil && (len(f.backlog) > 0 || !f.drained) }
 
-func (n *session) keep(f *feed, left int64) string {
-	k := kept{Filters: f.filters, Shared: n.sharedFilters(f.stream), Left: left}
-	if n.expires != forever {
-		k.Expires = max(n.expires, 1) // 0 would mean never
-	}
-	text, _ := json.Marshal(k) // a map of numbers
-	return string(text)
-}
-
-// sharedFilters gives the QoS of each filter with $share that the client has in a stream.
-func (n *session) sharedFilters(stream string) map[string]byte {
-	out := map[string]byte{}
-	for _, f := range n.feeds {
-		if f.stream == stream && f.group != "" {
-			out[f.group] = slices.Collect(maps.Values(f.filters))[0]
-		}
-	}
-	return out
-}
-
-// stored finds what the client has left, by stream. A clean start removes it.
-func (n *session) stored(ctx context.Context, clean bool) (map[string]kept, error) {
-	streams := api.StreamsOf(n.server.service)
-	found, err := streams.Declared(ctx, &n.call, n.name)
-	if err != nil {
-		return nil, err
-	}
-	out := map[string]kept{}
-	for stream, spec := range found {
-		var k kept
-		err := json.Unmarshal([]byte(spec.Filter), &k)
-		if clean || err != nil || k.over(n.server.clock.WallMs()) {
-			if _, err := streams.Unsubscribe(ctx, &n.call, stream, n.name); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		out[stream] = k
-	}
-	return out, nil
-}
-
-// resume goes on with the subscriptions that the client has left in a stream.
-func (n *session) resume(ctx context.Context, stream string, k kept) error {
-	for filter, qos := range k.Shared {
-		if err := n.join(ctx, filter, stream, qos); err != nil {
-			return err
-		}
-	}
-	f := &feed{stream: stream, filters: k.Filters}
-	n.feeds[stream] = f
-	return n.open(ctx, f)
-}
-
-// remember notes when the client has left, for sessions that expire, and removes those that end with the connection.
-func (n *session) remember(ctx context.Context) {
-	for name, f := range n.feeds {
-		if !n.outlives || name != f.stream {
-			continue
-		}
-		var err error
-		streams := api.StreamsOf(n.server.service)
-		switch n.expires {
-		case forever:
-		case 0:
-			_, err = streams.Unsubscribe(ctx, &n.call, f.stream, n.name)
-		default:
-			_, err = streams.Subscribe(ctx, &n.call, f.stream, n.name, "", api.SubscriptionSpec{Filter: n.keep(f, n.server.clock.WallMs())})
-		}
-		if err != nil {
-			n.server.log.Warn("the end of an MQTT session was not stored", "client", n.client, "error", err)
-		}
-	}
+// readUpTo makes the feed read from the store up to a position, which its tail may not have reached.
+func (f *feed) readUpTo(end mqttstore.Position) {
+	f.tail.mu.Lock()
+	defer f.tail.mu.Unlock()
+	f.until, f.drained = later(f.until, end), false
 }

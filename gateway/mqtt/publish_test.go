@@ -18,11 +18,11 @@ import (
 func TestLimitsDelayMessages(t *testing.T) {
 	t.Parallel()
 	limit := func(again time.Duration) error {
-		return fmt.Errorf("refused: %w", &metering.Exceeded{Limit: "one", Again: again})
+		return fmt.Errorf("refused: %w", &metering.LimitError{Limit: "one", RetryAfter: again})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		begin, tries := time.Now(), 0
-		err := untilAllowed(t.Context(), env.RealClock(), func() error {
+		err := retryWhileRateLimited(t.Context(), env.RealClock(), func() error {
 			if tries++; tries < 3 {
 				return limit(20 * time.Second)
 			}
@@ -32,12 +32,12 @@ func TestLimitsDelayMessages(t *testing.T) {
 			t.Errorf("published at try %d after %s (%v)", tries, took, err)
 		}
 		full := limit(0)
-		if err := untilAllowed(t.Context(), env.RealClock(), func() error { return full }); !errors.Is(err, full) {
+		if err := retryWhileRateLimited(t.Context(), env.RealClock(), func() error { return full }); !errors.Is(err, full) {
 			t.Errorf("a full store is answered with %v", err)
 		}
 		gone, leave := context.WithCancel(t.Context())
 		leave()
-		if err := untilAllowed(gone, env.RealClock(), func() error { return limit(time.Hour) }); !errors.Is(err, packets.ErrServerBusy) {
+		if err := retryWhileRateLimited(gone, env.RealClock(), func() error { return limit(time.Hour) }); !errors.Is(err, packets.ErrServerBusy) {
 			t.Errorf("when the client has left: %v", err)
 		}
 	})

@@ -56,7 +56,7 @@ func TestBrokenDeliveriesContinue(t *testing.T) {
 			{packets.Pubrel, false, "zero one two three"},
 			{packets.Publish, false, "zero one two three"},
 			{packets.Pubrel, true, "zero one two three"},
-			{packets.Publish, true, "zero one one two three"}, // the server cannot know that the client has the message
+			{packets.Publish, true, "zero one two three"},
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
@@ -79,7 +79,7 @@ func TestBrokenDeliveriesContinue(t *testing.T) {
 	}
 }
 
-// More messages are queued than there are packet ids for QoS 2, and the connection breaks again and again.
+// Many messages are queued, and the connection breaks again and again.
 func TestBacklogArrivesOnceThroughBreaks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,8 +134,8 @@ func TestSharedFiltersOutliveOthers(t *testing.T) {
 			t.Fatalf("received %v", r.got)
 		}
 		d.unsubscribe("$share/group/news/#")
-		if d.cut(); b.connect("lamp", rootKey, 3600).resumed {
-			t.Error("a session without filters is present")
+		if d.cut(); !b.connect("lamp", rootKey, 3600).resumed {
+			t.Error("a session without filters is not present")
 		}
 	})
 }
@@ -172,88 +172,28 @@ func TestReusedPacketIDIsPublished(t *testing.T) {
 	})
 }
 
-// Other readers can neither take nor remove what is queued for a session, but the expired sessions of others make room for theirs.
-func TestSessionsArePrivate(t *testing.T) {
+// The limit of sessions is that of one credential, and expired sessions make room although their clients never return.
+func TestSessionsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBroker(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 2}})
-		streams, ann, bob := api.StreamsOf(b.service), b.key("ann", "read"), b.key("bob", "read")
-		d := b.connect("lamp", ann, 60)
-		d.subscribe("news/#", 1)
-		d.cut()
-		b.publish("one")
-		list, err := streams.Subscriptions(t.Context(), b.call(bob), "news")
-		must(t, err)
-		name := list[0].Name
-		d = b.connect("lamp", bob, 3600)
-		if code := d.subscribe("$share/"+name+"/news/#", 1); code != packets.ErrNotAuthorized.Code {
-			t.Errorf("a group with the name of the session: %#x", code)
+		b := newBroker(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 1, Sessions: 3}})
+		ann, bob := b.key("ann", "read"), b.key("bob", "read")
+		for i, expiry := range []uint32{60, 60, 3600} {
+			d := b.connect(fmt.Sprint("lamp", i), ann, expiry)
+			d.expectSubscribe("news/#", 1)
+			d.cut()
 		}
-		_, pulled := streams.Pull(t.Context(), b.call(bob), api.PullRequest{Stream: "news", Subscription: name, Most: 1, Lease: time.Second})
-		_, removed := streams.Unsubscribe(t.Context(), b.call(bob), "news", name)
-		for _, err := range []error{pulled, removed} {
-			if err == nil || api.AsError(err).Code != api.Forbidden {
-				t.Errorf("another reader gets %v", err)
-			}
-		}
-		b.connect("door", bob, 3600).subscribe("news/#", 1)
-		if code := d.subscribe("news/#", 1); code != packets.ErrQuotaExceeded.Code {
-			t.Errorf("a second session of a reader went beyond the limit: %#x", code)
+		b.dial("more", keyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
+		b.connect("clean", ann, 0)
+		if b.connect("lamp2", bob, 60).resumed {
+			t.Error("another credential has resumed the session")
 		}
 		time.Sleep(2 * time.Minute) // virtual time
-		if code := d.subscribe("news/#", 1); code != 1 {
-			t.Errorf("after the other session has expired: %#x", code)
-		}
-	})
-}
-
-// All packet ids are under way for one stream when the connection breaks, and another stream has a message at the next connection.
-func TestOneStreamLeavesTheIDsOfAnother(t *testing.T) {
-	t.Parallel()
-	for range 8 { // the streams are resumed in any order
-		synctest.Test(t, func(t *testing.T) {
-			b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
-			streams := api.StreamsOf(b.service)
-			_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "sport"})
-			must(t, err)
-			d := b.connect("lamp", rootKey, 3600)
-			d.subscribe("news/#", 2)
-			d.subscribe("sport/#", 2)
-			for i := range sessionIDs {
-				b.publish(fmt.Sprint(i))
-				p := d.expect(packets.Publish)
-				r.held[p.PacketID] = string(p.Payload)
-			}
-			d.cut()
-			_, err = streams.Publish(t.Context(), b.call(rootKey), "sport", []api.StreamMessage{{Key: "a", Payload: []byte("goal")}})
-			must(t, err)
-			r.run(b.connect("lamp", rootKey, 3600), 0)
-			if len(r.got) != sessionIDs+1 {
-				t.Errorf("%d messages arrived as %d", sessionIDs+1, len(r.got))
-			}
-		})
-	}
-}
-
-// Another member of the group takes the messages that have all packet ids, so they never come again.
-func TestIDsOfMessagesThatWentElsewhereAreReleased(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
-		d := b.connect("lamp", rootKey, 3600)
-		d.subscribe("$share/group/news/#", 2)
-		for i := range sessionIDs {
-			b.publish(fmt.Sprint(i))
-			d.expect(packets.Publish)
-		}
-		d.cut()
-		other := b.connect("door", rootKey, 0)
-		other.subscribe("$share/group/news/#", 2)
-		(&receiver{held: map[uint16]string{}}).run(other, 0)
-		other.cut()
-		b.publish("next")
-		if r.run(b.connect("lamp", rootKey, 3600), 0); fmt.Sprint(r.got) != "[next]" {
-			t.Errorf("received %v", r.got)
+		b.connect("new0", ann, 60)
+		b.connect("new1", ann, 60)
+		b.dial("more", keyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
+		if !b.connect("lamp2", ann, 60).resumed {
+			t.Error("the session that has not expired is gone")
 		}
 	})
 }

@@ -2,6 +2,8 @@ package mqtt
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -17,50 +19,68 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/credential"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Config is what the node gives.
+// Config holds the dependencies of a Server.
 type Config struct {
 	Service  *api.Service
 	Log      *slog.Logger
 	Registry *prometheus.Registry
+	// Authorities have signed the client certificates that devices may sign in with.
+	Authorities []*credential.Authority
 }
 
-// Server speaks MQTT on connections that others accept.
+// Server serves MQTT on connections that its caller accepts.
 type Server struct {
-	service *api.Service
-	log     *slog.Logger
-	clock   env.Clock // of the machine, for deadlines of connections
-	metrics metrics
-	tails   tails
+	service     *api.Service
+	authorities []*credential.Authority
+	log         *slog.Logger
+	clock       env.Clock // the real one, because it sets deadlines of sockets
+	metrics     metrics
+	stores      *mqttstore.Config
+	buffers     sync.Pool // of *bytes.Buffer for writes, so that an idle connection has none
+	wills       *wills
 
-	mu       sync.Mutex
-	sessions map[string]*session   // that are connected, by client
-	left     map[string]suspension // of clients that will come back
-	unnamed  atomic.Uint64         // clients that were given an id
+	mu          sync.Mutex
+	sessions    map[string]*session // connected clients, by session.key
+	hubs        map[any]*hub        // by fabric
+	assignedIDs atomic.Uint64       // counts the client ids that the server has assigned
 }
 
 const (
-	firstPacket  = 10 * time.Second // within which a client says who it is
-	connectBytes = 256 << 10        // of CONNECT, which has a will of up to 64 KiB
-	readBuffer   = 4 << 10
+	connectTimeout  = 10 * time.Second // the time within which a client must send CONNECT
+	maxConnectBytes = 256 << 10        // CONNECT can have a will of up to 64 KiB
+	// Most devices send one small packet at a time, so a connection gets the large buffer only when packets queue up.
+	smallReadBuffer = 512
+	largeReadBuffer = 4 << 10
 )
 
 // New makes a server.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, left: map[string]suspension{}, tails: tails{open: map[string]*tail{}}}
+	s := &Server{service: cfg.Service, authorities: cfg.Authorities, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, hubs: map[any]*hub{}}
+	s.stores = &mqttstore.Config{Service: s.service, Clock: s.clock, Log: s.log, Started: s.clock.WallMs()}
+	s.buffers.New = func() any { return new(bytes.Buffer) }
+	s.service.Sessions.Register(storedSessions{s})
+	s.wills = newWills(s)
 	s.metrics.describe()
 	return s, cfg.Registry.Register(&s.metrics)
 }
 
-// Serve speaks with a client until either side ends that, and closes the connection. The context ends when the location stops.
+// Close publishes the wills that still wait for their delay. Call it after the connections have ended, and before the service closes.
+func (s *Server) Close() {
+	s.wills.close()
+}
+
+// Serve serves a client until either side disconnects, and closes the connection. The context ends when the location stops.
 func (s *Server) Serve(ctx context.Context, conn net.Conn) {
 	at, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	s.serve(ctx, conn, at, err == nil && at.Addr().Unmap().IsLoopback())
 }
 
-// ServeHTTP speaks MQTT over a WebSocket.
+// ServeHTTP serves MQTT over a WebSocket.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") == "" {
 		http.Error(w, "this path takes a WebSocket that speaks MQTT", http.StatusUpgradeRequired)
@@ -71,83 +91,91 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // Accept has answered
 	}
-	socket.SetReadLimit(int64(s.longest()))
 	at, err := netip.ParseAddrPort(r.RemoteAddr)
 	s.serve(r.Context(), websocket.NetConn(r.Context(), socket, websocket.MessageBinary), at, err == nil && at.Addr().Unmap().IsLoopback() && r.Header.Get("Origin") == "")
 }
 
-// longest is the longest packet: a message with what is around it.
-func (s *Server) longest() int { return s.service.Limits().Streams.MessageBytes + connectBytes }
+// maxPacketBytes is the size of the largest message plus room for its topic and properties.
+func (s *Server) maxPacketBytes() int {
+	return s.service.Limits().Streams.MessageBytes + maxConnectBytes
+}
 
 func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, local bool) {
 	defer func() { _ = conn.Close() }()
 	s.metrics.open.Add(1)
 	defer s.metrics.open.Add(-1)
-	n := &session{server: s, conn: conn, in: bufio.NewReaderSize(conn, readBuffer), feeds: map[string]*feed{}, done: make(chan struct{}),
-		flights: flights{byID: map[uint16]flight{}}}
+	n := &session{server: s, conn: conn, in: bufio.NewReaderSize(conn, smallReadBuffer), done: make(chan struct{})}
+	n.locationCtx = ctx
 	n.ctx, n.stop = context.WithCancelCause(ctx)
 	defer n.stop(nil)
-	_ = conn.SetReadDeadline(s.in(firstPacket))
-	first, err := read(n.in, 0, connectBytes)
-	if err != nil || first.FixedHeader.Type != packets.Connect {
+	_ = conn.SetReadDeadline(s.deadlineIn(connectTimeout))
+	first, err := read(n.in, 0, maxConnectBytes)
+	if first == nil || first.FixedHeader.Type != packets.Connect || errors.Is(err, errTooLarge) {
 		s.metrics.refused.Add(1)
 		return
 	}
-	n.version = first.ProtocolVersion
-	defer s.service.Leave(&n.call) // after hangUp has ended, whose last packet counts for the call
-	told := make(chan struct{})
-	cancel := context.AfterFunc(n.ctx, func() { defer close(told); n.hangUp() })
+	_ = conn.SetReadDeadline(time.Time{})
+	n.version = n.negotiate(first)
+	// The request closes after disconnect has ended, because the last packet is charged to it.
+	defer func() { n.request.Close(cmp.Or(n.connectErr, context.Cause(n.ctx))) }()
+	closed := make(chan struct{})
+	cancel := context.AfterFunc(n.ctx, func() { defer close(closed); n.disconnect() })
 	defer func() {
 		if !cancel() {
-			<-told
+			<-closed
 		}
 	}()
-	defer func() { // also after a panic: else the client could not connect again
+	defer func() { // also after a panic, or the client could never connect again
 		if n.registered {
-			n.leave()
+			n.close()
 		}
 	}()
-	code := n.enter(first, from.Addr().Unmap().String(), local)
+	code := codeOf(err)
 	if code == packets.CodeSuccess {
-		n.follow()
+		code = n.handleConnect(first, from.Addr().Unmap().String(), local)
+	}
+	if code == packets.CodeSuccess {
+		n.readLoop()
 	} else {
 		s.metrics.refused.Add(1)
 		s.log.Debug("an MQTT client was refused", "reason", code.Reason, "address", from)
-		n.refuse(code)
+		n.refuseConnect(code)
 	}
 }
 
-// in is the point of time after a span, for deadlines of connections.
-func (s *Server) in(d time.Duration) time.Time { return time.UnixMilli(s.clock.WallMs()).Add(d) }
+// deadlineIn returns the socket deadline that is d from now.
+func (s *Server) deadlineIn(d time.Duration) time.Time {
+	return time.UnixMilli(s.clock.WallMs()).Add(d)
+}
 
 // metrics are counted with atomics.
 type metrics struct {
-	open, received, sent, refused atomic.Int64
-	connections, messages, refuse *prometheus.Desc
+	open, received, sent, refused   atomic.Int64
+	connections, messages, refusals *prometheus.Desc
 }
 
 func (m *metrics) describe() {
 	m.connections = prometheus.NewDesc("selvedge_mqtt_connections", "MQTT clients that are connected.", nil, nil)
 	m.messages = prometheus.NewDesc("selvedge_mqtt_messages_total", "Messages that MQTT clients published (in) and received (out).", []string{"direction"}, nil)
-	m.refuse = prometheus.NewDesc("selvedge_mqtt_refused_total", "MQTT connections, messages and subscriptions that were refused.", nil, nil)
+	m.refusals = prometheus.NewDesc("selvedge_mqtt_refused_total", "MQTT connections, messages and subscriptions that were refused.", nil, nil)
 }
 
-// Describe names the metrics.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	to <- m.connections
 	to <- m.messages
-	to <- m.refuse
+	to <- m.refusals
 }
 
-// Collect reads the figures.
+// Collect implements prometheus.Collector.
 func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(m.connections, prometheus.GaugeValue, float64(m.open.Load()))
 	to <- prometheus.MustNewConstMetric(m.messages, prometheus.CounterValue, float64(m.received.Load()), "in")
 	to <- prometheus.MustNewConstMetric(m.messages, prometheus.CounterValue, float64(m.sent.Load()), "out")
-	to <- prometheus.MustNewConstMetric(m.refuse, prometheus.CounterValue, float64(m.refused.Load()))
+	to <- prometheus.MustNewConstMetric(m.refusals, prometheus.CounterValue, float64(m.refused.Load()))
 }
 
-// codeOf gives the reason code of an error of the catalogue.
+// codeOf returns the reason code for an error.
 func codeOf(err error) packets.Code {
 	var e *api.Error
 	switch {

@@ -16,8 +16,7 @@ func TestNobodyJoinsAnEndedTail(t *testing.T) {
 		var work sync.WaitGroup
 		for range 4 {
 			work.Go(func() {
-				r := &tailReader{woken: make(chan struct{}, 1), fail: func(error) { told.Add(1) }}
-				if of.enter(r, map[string]byte{"a/#": 1}) {
+				if of.add(&feed{fail: func(error) { told.Add(1) }}) {
 					joined.Add(1)
 				}
 			})

@@ -11,20 +11,20 @@ import (
 const DefaultStream = api.TopicsStream
 
 const (
-	topicBytes  = 1024 // of a topic or filter
-	topicLevels = 128
+	maxTopicBytes  = 1024 // of a topic or filter
+	maxTopicLevels = 128
 )
 
-// validTopic tells whether a message can have the topic.
+// validTopic reports whether a message can have the topic.
 func validTopic(topic string) bool {
 	return plainTopic(topic) && !strings.ContainsAny(topic, "+#")
 }
 
 func plainTopic(topic string) bool {
-	return topic != "" && len(topic) <= topicBytes && strings.Count(topic, "/") < topicLevels && utf8.ValidString(topic) && !strings.Contains(topic, "\x00")
+	return topic != "" && len(topic) <= maxTopicBytes && strings.Count(topic, "/") < maxTopicLevels && utf8.ValidString(topic) && !strings.Contains(topic, "\x00")
 }
 
-// validFilter tells whether a filter, without $share, is one: wildcards stand for whole levels, and # is the last.
+// validFilter reports whether a filter without $share is valid: wildcards stand for whole levels, and # comes last.
 func validFilter(filter string) bool {
 	if !plainTopic(filter) {
 		return false
@@ -39,7 +39,7 @@ func validFilter(filter string) bool {
 	return true
 }
 
-// matches tells whether a filter covers a topic. Wildcards at the beginning do not cover topics that begin with a dollar sign.
+// matches reports whether a filter matches a topic. A leading wildcard does not match a topic that begins with a dollar sign.
 func matches(filter, topic string) bool {
 	if strings.HasPrefix(topic, "$") && (strings.HasPrefix(filter, "#") || strings.HasPrefix(filter, "+")) {
 		return false
@@ -63,7 +63,7 @@ func matches(filter, topic string) bool {
 	}
 }
 
-// split gives the stream of a topic or filter, and the rest of it. Has tells whether there is a stream with a name.
+// split returns the stream of a topic or filter, and the rest as the key. has reports whether a stream exists.
 func split(topic string, has func(stream string) bool) (stream, key string) {
 	return api.SplitTopic(topic, has)
 }
@@ -79,16 +79,16 @@ func topicOf(stream, key string) string {
 	return stream + "/" + key
 }
 
-// fixedPart gives what all topics that a filter covers begin with, as far as whole levels go.
-func fixedPart(filter string) string {
+// literalPrefix returns the levels of a filter before its first wildcard.
+func literalPrefix(filter string) string {
 	if i := strings.IndexAny(filter, "+#"); i >= 0 {
 		return strings.TrimSuffix(filter[:i], "/")
 	}
 	return filter
 }
 
-// shared parts $share/GROUP/FILTER.
-func shared(filter string) (group, rest string, ok bool) {
+// splitShared splits $share/GROUP/FILTER.
+func splitShared(filter string) (group, rest string, ok bool) {
 	rest, ok = strings.CutPrefix(filter, "$share/")
 	if !ok {
 		return "", filter, true

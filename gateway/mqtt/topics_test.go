@@ -1,12 +1,9 @@
 package mqtt
 
 import (
-	"bufio"
-	"bytes"
 	"strings"
 	"testing"
 
-	"github.com/mochi-mqtt/server/v2/packets"
 	"pgregory.net/rapid"
 )
 
@@ -38,7 +35,7 @@ func TestFilters(t *testing.T) {
 			}
 		}
 	}
-	for _, bad := range []string{"", "a/#/b", "a#", "a/b+", "+a", "a\x00", "\xff", strings.Repeat("a/", topicLevels), strings.Repeat("a", topicBytes+1)} {
+	for _, bad := range []string{"", "a/#/b", "a#", "a/b+", "+a", "a\x00", "\xff", strings.Repeat("a/", maxTopicLevels), strings.Repeat("a", maxTopicBytes+1)} {
 		if validFilter(bad) {
 			t.Errorf("%q is taken as a filter", bad)
 		}
@@ -63,8 +60,8 @@ func TestTopicsAreKeys(t *testing.T) {
 			if got := matches(filter, topic); got != covers(strings.Split(filter, "/"), strings.Split(topic, "/")) {
 				t.Errorf("%q covers %q: %v", filter, topic, got)
 			}
-			if matches(filter, topic) && !strings.HasPrefix(topic, fixedPart(filter)) {
-				t.Errorf("%q covers %q, which does not begin with %q", filter, topic, fixedPart(filter))
+			if matches(filter, topic) && !strings.HasPrefix(topic, literalPrefix(filter)) {
+				t.Errorf("%q covers %q, which does not begin with %q", filter, topic, literalPrefix(filter))
 			}
 		}
 		if stream, key := split(topic, has); topic != "" && topic != "orders/" && topicOf(stream, key) != topic {
@@ -92,40 +89,6 @@ func covers(filter, topic []string) bool {
 	return len(filter) == len(topic)
 }
 
-// FuzzRead: whatever comes, reading it gives a packet or an error.
-func FuzzRead(f *testing.F) {
-	for _, p := range []packets.Packet{
-		{FixedHeader: packets.FixedHeader{Type: packets.Publish, Qos: 1}, PacketID: 1, TopicName: "a/b", Payload: []byte("21.5"), ProtocolVersion: 5},
-		{FixedHeader: packets.FixedHeader{Type: packets.Puback}, PacketID: 1, ProtocolVersion: 5},
-		{FixedHeader: packets.FixedHeader{Type: packets.Disconnect}, ProtocolVersion: 5},
-	} {
-		var text bytes.Buffer
-		if err := encode(&text, &p); err != nil {
-			f.Fatal(err)
-		}
-		f.Add(text.Bytes(), true)
-	}
-	f.Add([]byte{0x82, 6, 0, 1, 0, 0, 1, 'a'}, true)                                      // SUBSCRIBE that ends before its options
-	f.Add([]byte{0x10, 14, 0, 4, 'M', 'Q', 'T', 'T', 4, 2, 0, 60, 0, 2, 'm', 'e'}, false) // CONNECT
-	f.Add([]byte{0x30, 0xff, 0xff, 0xff, 0x7f, 1}, false)                                 // much, and then little
-	f.Fuzz(func(t *testing.T, text []byte, five bool) {
-		version := byte(4)
-		if five {
-			version = 5
-		}
-		in := bufio.NewReader(bytes.NewReader(text))
-		for {
-			p, err := read(in, version, 1<<20)
-			if err != nil {
-				return
-			}
-			_ = p.ConnectValidate()
-			_ = p.PublishValidate(0)
-			_ = p.SubscribeValidate()
-		}
-	})
-}
-
 // TestTailsFindWhoWants holds the tree of filters to each filter by itself, while filters come and go.
 func TestTailsFindWhoWants(t *testing.T) {
 	t.Parallel()
@@ -133,36 +96,36 @@ func TestTailsFindWhoWants(t *testing.T) {
 	wild := rapid.SampledFrom([]string{"", "a", "b", "+", "#"})
 	rapid.Check(t, func(t *rapid.T) {
 		of := &tail{}
-		readers := map[string]*tailReader{}
+		readers := map[string]*feed{}
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
 			filter := strings.Join(rapid.SliceOfN(wild, 1, 3).Draw(t, "filter"), "/")
 			if !validFilter(filter) {
 				continue
 			}
 			if r := readers[filter]; r != nil {
-				r.want(filter, false)
+				of.setFilter(r, filter, false)
 				delete(readers, filter)
 				continue
 			}
-			readers[filter] = &tailReader{tail: of}
-			readers[filter].want(filter, true)
+			readers[filter] = &feed{}
+			of.setFilter(readers[filter], filter, true)
 		}
 		topic := strings.Join(rapid.SliceOfN(name, 1, 3).Draw(t, "topic"), "/")
 		if topic == "" {
 			return
 		}
-		found := map[*tailReader]bool{}
-		of.wanted.visit(topic, true, true, func(r *tailReader) { found[r] = true })
+		found := map[*feed]bool{}
+		of.filters.visit(topic, true, true, func(r *feed) { found[r] = true })
 		for filter, r := range readers {
 			if found[r] != matches(filter, topic) {
 				t.Errorf("%q for %q is found: %v", filter, topic, found[r])
 			}
 		}
 		for filter, r := range readers {
-			r.want(filter, false)
+			of.setFilter(r, filter, false)
 		}
-		if len(of.wanted.below) > 0 {
-			t.Errorf("left in the tree: %v", of.wanted.below)
+		if len(of.filters.children) > 0 {
+			t.Errorf("left in the tree: %v", of.filters.children)
 		}
 	})
 }

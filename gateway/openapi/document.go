@@ -5,10 +5,15 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/api/operation"
 )
 
 // document makes the parts of the OpenAPI document. A strict one closes objects: that is what tests hold replies to.
-type document struct{ strict bool }
+type document struct {
+	strict     bool
+	references []string // the named shapes that the schemas written so far refer to
+}
 
 // tree is a JSON object; encoding/json writes its members in order of their names.
 type tree = map[string]any
@@ -82,7 +87,7 @@ func (d *document) components() (tree, error) {
 
 func (d *document) operation(o *Operation) (tree, error) {
 	out := tree{"operationId": o.ID, "summary": o.Summary, "tags": []string{o.Tag}, "x-selvedge-right": o.Needs()}
-	if o.Right == Open {
+	if o.Right == operation.Public {
 		out["security"] = []tree{}
 	}
 	query, err := parse("{" + o.Query + "}")
@@ -97,7 +102,7 @@ func (d *document) operation(o *Operation) (tree, error) {
 		}
 		parameters = append(parameters, p)
 	}
-	if o.Right != Open {
+	if o.Right != operation.Public {
 		for _, p := range common {
 			parameters = append(parameters, tree{"$ref": "#/components/parameters/" + p.id})
 		}
@@ -190,6 +195,7 @@ func (d *document) schema(s *Shape) tree {
 		}
 		return tree{"anyOf": list}
 	case named:
+		d.references = append(d.references, s.name)
 		return tree{"$ref": "#/components/schemas/" + s.name}
 	case object:
 		properties, required := tree{}, []string{}
@@ -221,12 +227,19 @@ func or(text, otherwise string) string {
 // Strict is the schema of a shape as JSON, with closed objects and the named shapes that it refers to.
 func Strict(s *Shape) ([]byte, error) {
 	d := &document{strict: true}
-	components, err := d.components()
-	if err != nil {
-		return nil, err
+	out, schemas := d.schema(s), tree{}
+	for i := 0; i < len(d.references); i++ { // each schema may add references
+		name := d.references[i]
+		if schemas[name] != nil {
+			continue
+		}
+		shape, err := parse(shapes[name])
+		if err != nil {
+			return nil, fmt.Errorf("shape %s: %w", name, err)
+		}
+		schemas[name] = d.schema(shape)
 	}
-	out := d.schema(s)
-	out["components"] = tree{"schemas": components["schemas"]}
+	out["components"] = tree{"schemas": schemas}
 	text, err := json.Marshal(out)
 	if err != nil {
 		return nil, fmt.Errorf("writing a schema: %w", err)

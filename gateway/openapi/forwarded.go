@@ -1,15 +1,19 @@
 package openapi
 
-import "strings"
+import (
+	"strings"
 
-// Forwardable says whether another location can answer the operation for one that is still copying the fabric. It cannot when the operation
-// keeps a connection open, or is about what each location has of its own.
+	"github.com/selvedge-db/selvedge/api/operation"
+)
+
+// Forwardable reports whether a location that is still copying the fabric can forward the operation to another one. It cannot when the
+// operation keeps a connection open (Alone), or uses state that each location has for itself.
 func (o *Operation) Forwardable() bool {
 	if !o.Data || o.Alone {
 		return false
 	}
 	switch o.ID {
-	case "listConflicts", "getRights", "getCosts", "restoreLost", "listTransactions", "listFunctionLogs",
+	case "listConflicts", "getRights", "getCosts", "restoreLost", "listTransactions", "listFunctionLogs", "listFunctionDeliveries",
 		"listRunningQueries", "listSlowQueries", "clearSlowQueries", "killQuery", "getQueryProperties", "setQueryProperties":
 		return false
 	case "listStreams", "createStream", "getStream", "publishMessage", "publishMessages":
@@ -21,7 +25,7 @@ func (o *Operation) Forwardable() bool {
 // LeaseSegment is the segment of the path that names a cursor or a transaction, or -1.
 func (o *Operation) LeaseSegment() int {
 	before, _, found := strings.Cut(o.Path, "/{id}")
-	if !found || o.Scope != OfOwn {
+	if !found || o.Scope != operation.OfOwn {
 		return -1
 	}
 	return strings.Count(before, "/")

@@ -1,6 +1,6 @@
 // Package openapi describes the REST surface as data: each operation once, with the shapes of what it takes and gives.
-// From that come the routes and rights of gateway/http, the OpenAPI 3.1 document, the page docs/reference/operations.md, and
-// the checks of package conform.
+// From that come the routes of gateway/http, the OpenAPI 3.1 document, the page docs/reference/operations.md, and
+// the checks of package conform. The right that an operation needs is in package api/operation.
 //
 // # Guarantees
 //
@@ -27,6 +27,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/api/operation"
 )
 
 // Operation is one method of one path below /_fabric/NAME/_api. It is also what the server finds requests by: see
@@ -39,15 +41,7 @@ type Operation struct {
 	Reserved     bool   // its last word is never the parameter of another operation, whatever the method
 	When         string // only if this parameter is there; then it goes before the operation that has the same path
 	Tag, ID      string
-	Right        Right
-	Scope        Scope
-	Limit        Limit
-	Partial      bool // honours rights to a part of a collection: some documents, some fields
-	Transaction  Transaction
-	Audit        Audit
 	Names        string // members of the body of which the first that is there names what is made, for the audit log
-	Fabric       bool   // is about the fabric of the path
-	Data         bool   // is about what that fabric holds
 	Alone        bool   // makes no sense in a batch or in the background
 	Hidden       bool   // is not in the document
 	Summary      string
@@ -56,6 +50,8 @@ type Operation struct {
 	Replies      string // "STATUS SHAPE", separated by semicolons; without a shape the reply has no JSON
 	Media        string // of the replies, when it is not JSON
 	BodyMedia    string // of the body, when it is not JSON
+
+	operation.Spec // All fills it in by the ID
 }
 
 // Reply is one status of an operation.
@@ -104,7 +100,7 @@ func (o *Operation) Parameters() (map[string]bool, error) {
 		out[m.name] = true
 	}
 	for _, p := range common {
-		if p.in == "query" && o.Right != Open {
+		if p.in == "query" && o.Right != operation.Public {
 			out[p.name] = true
 		}
 	}
@@ -124,13 +120,9 @@ func All() []Operation {
 	var out []Operation
 	for _, group := range groups {
 		for _, o := range group.operations {
-			o.Tag, o.Data = group.tag, group.about == aboutData
-			o.Fabric = group.about != aboutNone && o.Scope != OfPlanet
-			if o.Limit == "" {
-				o.Limit = Calls
-			}
-			if o.Audit == "" {
-				o.Audit = o.audit()
+			o.Tag = group.tag
+			if spec := operation.Find(o.ID); spec != nil {
+				o.Spec = *spec
 			}
 			out = append(out, o)
 		}
@@ -146,17 +138,8 @@ func Synonyms() map[string]string {
 // group is the operations about one thing.
 type group struct {
 	tag, text  string
-	about      about
 	operations []Operation
 }
-
-type about uint8
-
-const (
-	aboutNone   about = iota
-	aboutFabric       // the fabric of the path
-	aboutData         // what it holds
-)
 
 // shown tells whether the document has any of them.
 func (g *group) shown() bool {

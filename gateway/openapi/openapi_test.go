@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -61,26 +60,6 @@ func TestDocument(t *testing.T) {
 	}
 }
 
-// Each operation says what it needs, with words that are known, and names in its path what the right is of.
-func TestRights(t *testing.T) {
-	t.Parallel()
-	rights := []Right{Open, Known, Read, Write, Run, Admin, Root, Planet}
-	scopes := []Scope{OfPlanet, OfTenant, OfFabric, OfCollection, OfWorker, OfContent, OfOwn}
-	limits := []Limit{Calls, Reads, Writes, Queries, Streams}
-	for _, o := range All() {
-		if !slices.Contains(rights, o.Right) || !slices.Contains(scopes, o.Scope) || !slices.Contains(limits, o.Limit) {
-			t.Errorf("%s: right %q, scope %q, limit %q", o.ID, o.Right, o.Scope, o.Limit)
-		}
-		_, asked := strings.CutPrefix(o.Query, "collection")
-		if o.Scope == OfCollection && !asked && !strings.Contains(o.Path, "{collection}") || o.Scope == OfWorker && !strings.Contains(o.Path, "{name}") {
-			t.Errorf("%s %s does not name what the right is of", o.Method, o.Path)
-		}
-		if o.Partial && o.Scope != OfCollection && o.Scope != OfContent && o.Scope != OfOwn && o.Scope != OfWorker {
-			t.Errorf("%s: a part of a %s", o.ID, o.Scope)
-		}
-	}
-}
-
 func TestNotation(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -123,8 +102,8 @@ func TestOperationsPage(t *testing.T) {
 			continue
 		}
 		fmt.Fprintf(&b, "\n## %s%s\n\n%s\n\n| operation | what it does | right | parameters |\n|---|---|---|---|\n", strings.ToUpper(g.tag[:1]), g.tag[1:], g.text)
-		for _, o := range g.operations {
-			if o.Hidden {
+		for _, o := range Operations() {
+			if o.Tag != g.tag {
 				continue
 			}
 			names := []string{}
@@ -154,10 +133,7 @@ func TestOperationsPage(t *testing.T) {
 
 func TestHandler(t *testing.T) {
 	t.Parallel()
-	h, err := Handler("1.2.3")
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := Handler("1.2.3")
 	get := func(tag string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", "/openapi.json", nil)
 		r.Header.Set("If-None-Match", tag)

@@ -47,13 +47,16 @@ const (
 
 // shapes are named; objects spread into others are among them.
 var shapes = map[string]string{
-	"Ok":    `{error: boolean, code: integer}`,
+	"Ok": `{error: boolean, code: integer}`,
+	"ImportReport": `{error: boolean, created: integer, errors: integer, empty: integer, updated: integer, ignored: integer, rows: integer, undecided?: integer, details?: [string],
+		badRows?: [{line: integer, errorNum: integer, errorMessage: string, document?: any}], warnings?: [string],
+		detected?: {format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: integer, sheet?: string, columns?: [{name: string, type: string, ...}], ...}}`,
 	"Error": `{error: boolean, code: integer, errorNum: integer, errorCode?: string, errorMessage: string, errorHelp?: string, ...}`,
 	"Done":  `{...Ok, result: boolean}`,
 	"Item": `{id?: string, _id?: string, _key?: string, _rev?: string, _oldRev?: string, provisional?: boolean, old?: Document, new?: Document, error?: boolean, errorNum?: integer,
 		errorCode?: string, errorMessage?: string, code?: integer, index?: integer, present?: any}`,
 	"AuditEntry": `{_key: string, time: string, location: string, operation?: string, outcome: string, status: integer, tenant?: string, user?: string, key?: string,
-		ticket?: boolean, of?: string, fabric?: string, collection?: string, name?: string, address?: string, count?: integer, last?: string, expireAt: integer}`,
+		ticket?: boolean, subject?: string, of?: string, fabric?: string, collection?: string, name?: string, address?: string, count?: integer, last?: string, expireAt: integer}`,
 	"Stream":      `{_key: string, topic: string, db: string, tenant: string, local: boolean, type: integer, retention: string, compact: boolean}`,
 	"Publication": `{value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer}`,
 	"Message":     `{id: string, publishedAt: string, value?: any, payload?: string, key?: string, properties?: <string>, eventTime?: integer, due?: integer, failed?: integer}`,
@@ -109,7 +112,9 @@ var shapes = map[string]string{
 	"FunctionTrial": `{result?: any, error: string, logs: [{level: string, text: string}], writes: [{method: string, arguments: [any]}], omitted: integer, ms: number}`,
 	"PipelineTrial": `{reads: string, writes: [string], rows: [{into: string, collection: boolean, eventTime: integer, value: {...}}], faults: [{message: integer, error: string}],
 		late: integer, omitted: integer, warnings: [string]}`,
-	"FunctionLog": `{number: integer, at: string, version: string, level: string, text: string}`,
+	"FaultRetry":      `{retried: integer, failed: integer, skipped: integer, unmarked?: integer, until?: string}`,
+	"RequestDelivery": `{at: string, id: string, attempt: integer, method: string, server: string, ms: integer, status?: integer, error?: string}`,
+	"FunctionLog":     `{number: integer, at: string, version: string, level: string, text: string}`,
 
 	"Edges": `{collection: string, from: [string], to: [string]}`,
 	"Graph": `{_id: string, _key: string, _rev: string, name: string, edgeDefinitions: [Edges], orphanCollections: [string], isSmart: boolean,
@@ -145,5 +150,5 @@ var shapes = map[string]string{
 	"AccessToken": `{id: integer, name: string, valid_until: integer, created_at: integer, fingerprint: string, active: boolean}`,
 	"TenantPlan":  `{name: string, limits: <integer>}`,
 	"Role":        `{name: string, ...RoleRules}`,
-	"RoleRules":   `{fabric?: [string], collections?: <[string]>, workers?: <[string]>, fields?: <{hide?: [string], change?: [string]}>, rows?: <string>, operations?: {deny?: [string]}}`,
+	"RoleRules":   `{fabric?: [string], collections?: <[string]>, workers?: <[string]>, fields?: <{hide?: [string], change?: [string]}>, rows?: <string>, topics?: <[string]>, operations?: {deny?: [string]}}`,
 }

@@ -13,9 +13,9 @@ import (
 // suspendable is a context whose deadline can move, so its method Deadline reports only that of its parent.
 type suspendable struct {
 	context.Context
-	clock env.Clock
-	span  time.Duration
-	done  chan struct{}
+	clock   env.Clock
+	timeout time.Duration
+	done    chan struct{}
 
 	mu          sync.Mutex
 	ends        time.Duration // monotonic
@@ -25,12 +25,12 @@ type suspendable struct {
 
 type key struct{}
 
-// After returns a context that ends after a span, like that of context.WithTimeout, unless Suspend stops the time.
-func After(parent context.Context, clock env.Clock, span time.Duration) (context.Context, context.CancelFunc) {
+// After returns a context that ends after a timeout, like that of context.WithTimeout, unless Suspend stops the time.
+func After(parent context.Context, clock env.Clock, timeout time.Duration) (context.Context, context.CancelFunc) {
 	parent, cancel := context.WithCancel(parent)
-	s := &suspendable{Context: parent, clock: clock, span: span, done: make(chan struct{}), ends: clock.Monotonic() + span}
+	s := &suspendable{Context: parent, clock: clock, timeout: timeout, done: make(chan struct{}), ends: clock.Monotonic() + timeout}
 	go func() {
-		for left := span; left > 0; {
+		for left := timeout; left > 0; {
 			left = s.remaining(env.Sleep(parent, clock, left))
 		}
 	}()
@@ -45,7 +45,7 @@ func (s *suspendable) remaining(parentErr error) time.Duration {
 	case parentErr != nil:
 		s.err = parentErr
 	case s.suspensions > 0:
-		return s.span
+		return s.timeout
 	case left > 0:
 		return left
 	default:
@@ -55,7 +55,7 @@ func (s *suspendable) remaining(parentErr error) time.Duration {
 	return 0
 }
 
-// Suspend stops the deadline of a context that comes from After. Calling resume begins its whole span again. Other contexts are not affected.
+// Suspend stops the deadline of a context that comes from After. Calling resume begins its whole timeout again. Other contexts are not affected.
 func Suspend(ctx context.Context) (resume func()) {
 	s, ok := ctx.Value(key{}).(*suspendable)
 	if !ok {
@@ -69,7 +69,7 @@ func (s *suspendable) adjust(suspensions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.suspensions += suspensions
-	s.ends = s.clock.Monotonic() + s.span
+	s.ends = s.clock.Monotonic() + s.timeout
 }
 
 // Done implements context.Context.

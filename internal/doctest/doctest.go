@@ -1,4 +1,4 @@
-// Package doctest reads the fenced blocks of the documentation as tests want them.
+// Package doctest prepares the fenced blocks of the documentation for tests.
 package doctest
 
 import (
@@ -7,13 +7,15 @@ import (
 	"strings"
 )
 
-// WithOutput puts what commands print behind each command, as lines that begin with "#>". On a page it stands apart, so that
-// readers can copy the commands: in a block of its kind "output" after them, or in a comment that begins with "<!-- prints"
-// and names the line of the command in each of its own. Lines of text keep their numbers but for such comments.
+// WithOutput moves the expected output of commands behind them, as lines that
+// begin with "#>". A page keeps the output separate, so that readers can copy
+// the commands. It is either in an "output" block after the commands, or in a
+// "<!-- prints" comment whose lines each begin with the line number of their
+// command. Line numbers are preserved, except after such comments.
 func WithOutput(page string) string {
 	lines := strings.SplitAfter(page, "\n")
 	out := make([]string, 0, len(lines))
-	begin := 0 // of the commands in out
+	begin := 0 // index in out of the first command of the current block
 	for i := 0; i < len(lines); i++ {
 		switch line := lines[i]; {
 		case strings.HasPrefix(line, "```sh"):
@@ -30,8 +32,9 @@ func WithOutput(page string) string {
 	return strings.Join(out, "")
 }
 
-// output moves the lines of a block into the commands before it, and joins those that follow to them. It gives the last line
-// that it has read.
+// output moves the lines of an output block into the command block before it,
+// and joins a directly following command block to that one. It returns the
+// index of the last line that it has read.
 func output(out *[]string, lines []string, at int) int {
 	end := at + 1 + slices.Index(lines[at+1:], "```\n")
 	(*out)[len(*out)-2] = "\n" // the end of the commands
@@ -47,7 +50,8 @@ func output(out *[]string, lines []string, at int) int {
 	return end
 }
 
-// comment puts its lines behind the commands that they name.
+// comment inserts the lines of a "<!-- prints" comment after the commands that
+// they refer to.
 func comment(out *[]string, lines []string, at, begin int) int {
 	end := at + 1 + slices.Index(lines[at+1:], "-->\n")
 	for _, line := range slices.Backward(lines[at+1 : end]) {

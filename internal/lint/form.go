@@ -58,7 +58,7 @@ func checkNames(t *Tree) (out []Finding) {
 const (
 	maxFunctionLines = 70
 	maxFileLines     = 600
-	maxMethods       = 40 // of one exported type: beyond it the type has two jobs
+	maxMethods       = 40 // of one type, as measureTypes counts them: beyond it the type has two jobs
 )
 
 // tableMark in a file's comments says that the file is a table of data, which
@@ -90,7 +90,9 @@ func checkSizes(t *Tree) (out []Finding) {
 		delete(ratchet, key)
 	}
 	for key := range ratchet {
-		out = append(out, Finding{"size", "internal/lint/testdata/ratchet.txt", "the entry " + key + " is no longer needed; take it out"})
+		if strings.HasPrefix(key, "function ") || strings.HasPrefix(key, "file ") {
+			out = append(out, Finding{"size", "internal/lint/testdata/ratchet.txt", "the entry " + key + " is no longer needed; take it out"})
+		}
 	}
 	if len(t.Packages) == 0 {
 		out = append(out, Finding{"size", ".", "nothing was measured"})
@@ -122,7 +124,6 @@ func parseRatchet(text string) (map[string]int, []Finding) {
 
 func measures(t *Tree) (out []measure) {
 	for _, p := range t.Packages {
-		methods := map[string]int{}
 		for _, f := range p.Files {
 			if ast.IsGenerated(f.AST) {
 				continue
@@ -131,11 +132,15 @@ func measures(t *Tree) (out []measure) {
 				out = append(out, measure{"file", f.Path, f.Lines, maxFileLines, f.Path})
 			}
 			if !f.Test {
-				out = append(out, t.functions(f, methods)...)
+				out = append(out, t.functions(f)...)
 			}
 		}
-		for name, n := range methods {
-			out = append(out, measure{"type", p.Path + ":" + name, n, maxMethods, p.Path})
+		out = append(out, measureTypes(p)...)
+		switch p.Path {
+		case "api":
+			out = append(out, measureAPIGoroutines(p)...)
+		case "fabric":
+			out = append(out, measureFabricFunctions(p))
 		}
 	}
 	return out
@@ -147,8 +152,8 @@ func isTable(f *File) bool {
 	})
 }
 
-// functions measures the functions of a file and counts the methods of each exported type.
-func (t *Tree) functions(f *File, methods map[string]int) (out []measure) {
+// functions measures the functions of a file.
+func (t *Tree) functions(f *File) (out []measure) {
 	for _, declaration := range f.AST.Decls {
 		d, ok := declaration.(*ast.FuncDecl)
 		if !ok || d.Body == nil {
@@ -157,28 +162,13 @@ func (t *Tree) functions(f *File, methods map[string]int) (out []measure) {
 		lines := t.fset.Position(d.End()).Line - t.fset.Position(d.Pos()).Line + 1
 		name := functionName(d)
 		out = append(out, measure{"function", f.Path + ":" + name, lines, maxFunctionLines, t.place(d.Pos())})
-		if receiver, _, isMethod := strings.Cut(name, "."); isMethod && ast.IsExported(receiver) {
-			methods[receiver]++
-		}
 	}
 	return out
 }
 
 func functionName(d *ast.FuncDecl) string {
-	if d.Recv == nil || len(d.Recv.List) == 0 {
+	if d.Recv.NumFields() == 0 {
 		return d.Name.Name
 	}
-	receiver := d.Recv.List[0].Type
-	for {
-		switch r := receiver.(type) {
-		case *ast.StarExpr:
-			receiver = r.X
-		case *ast.IndexExpr:
-			receiver = r.X
-		case *ast.Ident:
-			return r.Name + "." + d.Name.Name
-		default:
-			return d.Name.Name
-		}
-	}
+	return typeName(d.Recv.List[0].Type) + "." + d.Name.Name
 }

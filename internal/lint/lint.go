@@ -16,8 +16,9 @@
 // # Ratchet
 //
 // testdata/ratchet.txt lists what may exceed a size limit, as lines
-// "kind place size". An entry may shrink and never grow, and one that is no
-// longer needed must go.
+// "kind place size". An entry may shrink and never grow. An entry for a function
+// or a file must go when it is no longer needed. Other entries are sums to which
+// concurrent changes contribute, so a falling figure never fails the check.
 package lint
 
 import (
@@ -246,7 +247,7 @@ func (t *Tree) Check() []Finding {
 	var out []Finding
 	for _, rule := range []func(*Tree) []Finding{
 		checkImports, checkLibraries, checkDocs, checkNames,
-		checkSizes, checkCalls, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
+		checkSizes, checkCalls, checkRequestPath, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
 	} {
 		out = append(out, rule(t)...)
 	}

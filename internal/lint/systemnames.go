@@ -9,41 +9,48 @@ import (
 	"strings"
 )
 
-// creatableName matches the names with an underscore in front that users can give a collection (with isSystem).
-var creatableName = regexp.MustCompile(`^_[A-Za-z][A-Za-z0-9_-]*$`)
+// systemName matches the names that a system collection can have.
+var systemName = regexp.MustCompile(`^_(system\.)?[A-Za-z][A-Za-z0-9_-]*$`)
 
-const (
-	// releasedSystemNames is closed: users of a released version may have a collection with any other creatable name.
-	releasedSystemNames = `_apikeys _audit _collections _config _fabrics _functioncode _functionreplies _functions _graphs _locations
-		_materialized _owners _pipelines _pipelinestates _queryfunctions _restql _roles _schedules _schema _schema_local _slices _tenants
-		_timers _users`
-	// otherNames look like them and name members of documents, parts of paths and the like.
-	otherNames = `_ATTRIBUTE _PATHS _admin _api _db _delete _fabric _from _id _key _mm _moved _oldRev _open _query _rev _start _system _tenant _to _ws`
-)
+// otherNames look like names of system collections. They name members of documents and tokens, parts of paths and a virtual collection.
+const otherNames = `_ATTRIBUTE _PATHS _admin _api _claim_names _db _delete _fabric _from _id _key _mm _moved _oldRev _open _query _rev _start _system _tenant _to _ws _collections`
 
-// checkSystemNames keeps the server from taking a name for a collection that users may have created.
+// checkSystemNames keeps the server from using a system collection that the table in fabric/reserved does not have.
 func checkSystemNames(t *Tree) (out []Finding) {
-	known := strings.Fields(releasedSystemNames + " " + otherNames)
+	known := strings.Fields(otherNames)
 	for _, p := range t.Packages {
-		if !underAny(p.Path, []string{"access", "api", "cluster", "compute", "fabric", "gateway", "node", "query", "replication"}) {
-			continue
-		}
-		for _, f := range p.Files {
-			if f.Test {
-				continue
-			}
-			ast.Inspect(f.AST, func(n ast.Node) bool {
-				literal, ok := n.(*ast.BasicLit)
-				if !ok || literal.Kind != token.STRING {
-					return true
-				}
-				if name, _ := strconv.Unquote(literal.Value); creatableName.MatchString(name) && !slices.Contains(known, name) {
-					out = append(out, Finding{"system names", t.place(literal.Pos()), "users can create a collection " + name +
-						"; name a new system collection _system." + name[1:] + ", or add a text that names no collection to otherNames"})
-				}
-				return true
-			})
+		if p.Path == "fabric/reserved" {
+			eachSystemName(p, func(name string, _ token.Pos) { known = append(known, name) })
 		}
 	}
+	for _, p := range t.Packages {
+		if !underAny(p.Path, []string{"access", "api", "cluster", "compute", "fabric", "gateway", "node", "query", "replication", "stream"}) {
+			continue
+		}
+		eachSystemName(p, func(name string, at token.Pos) {
+			if !slices.Contains(known, name) {
+				fileLine := t.place(at)
+				out = append(out, Finding{"system names", fileLine, name + " is not in the table of fabric/reserved; " +
+					"add a new system collection there as _system.NAME, or add a text that names no collection to otherNames"})
+			}
+		})
+	}
 	return out
+}
+
+// eachSystemName visits the string literals outside of tests that could name a system collection.
+func eachSystemName(p *Package, visit func(name string, at token.Pos)) {
+	for _, f := range p.Files {
+		if f.Test {
+			continue
+		}
+		ast.Inspect(f.AST, func(n ast.Node) bool {
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				if name, _ := strconv.Unquote(literal.Value); systemName.MatchString(name) {
+					visit(name, literal.Pos())
+				}
+			}
+			return true
+		})
+	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-var list = []figures.Figure{{Name: "writes"}, {Name: "lag", Most: true}}
+var list = []figures.Figure{{Name: "writes"}, {Name: "lag", Max: true}}
 
 const start = int64(1_800_000_000_000) // begins an hour
 
@@ -38,7 +38,7 @@ func TestStepsAreSummedUp(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
 	r := open(t, db, list)
-	step, now := figures.Every.Milliseconds(), start
+	step, now := figures.Interval.Milliseconds(), start
 	for i := range int64(13) { // two minutes and ten seconds
 		now = start + i*step
 		if err := r.Add(now, []float64{float64(i), float64(20 - i)}); err != nil {
@@ -93,11 +93,11 @@ func TestOtherFigures(t *testing.T) {
 	if err := open(t, db, list).Add(start, []float64{1, 2}); err != nil {
 		t.Fatal(err)
 	}
-	r := open(t, db, []figures.Figure{{Name: "new"}, {Name: "lag", Most: true}})
+	r := open(t, db, []figures.Figure{{Name: "new"}, {Name: "lag", Max: true}})
 	if got := last(r, 0, start); !math.IsNaN(got[0]) || got[1] != 2 {
 		t.Errorf("got %v, want a gap and 2", got)
 	}
-	if err := r.Add(start+figures.Every.Milliseconds(), []float64{3, 4}); err != nil {
+	if err := r.Add(start+figures.Interval.Milliseconds(), []float64{3, 4}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -106,15 +106,15 @@ func TestOtherFigures(t *testing.T) {
 func TestAppendIsAddWithoutARecorder(t *testing.T) {
 	t.Parallel()
 	db, other := memory.New(memory.Options{}), memory.New(memory.Options{})
-	list := []figures.Figure{{Name: "writes", Sum: true}, {Name: "lag", Most: true}, {Name: "load"}}
+	list := []figures.Figure{{Name: "writes", Sum: true}, {Name: "lag", Max: true}, {Name: "load"}}
 	r := open(t, db, list)
 	for i := range int64(400) { // goes around the ring of an hour
-		now, values := start+i*figures.Every.Milliseconds(), []float64{float64(i), float64(i % 7), float64(i % 5)}
+		now, values := start+i*figures.Interval.Milliseconds(), []float64{float64(i), float64(i % 7), float64(i % 5)}
 		if err := errors.Join(r.Add(now, values), figures.Append(other, []byte("f"), list, now, values)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	now := start + 400*figures.Every.Milliseconds()
+	now := start + 400*figures.Interval.Milliseconds()
 	for _, span := range figures.Spans {
 		_, want := r.Read(span, now)
 		if _, got := open(t, other, list).Read(span, now); fmt.Sprint(got) != fmt.Sprint(want) {

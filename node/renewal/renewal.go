@@ -1,9 +1,11 @@
-// Package renewal keeps the certificates of a location in step with their files, and tells in time when one ends.
+// Package renewal reloads a location's certificates when their files change, and warns
+// before they expire.
 //
-// Guarantees: what is in use came from files that fit together. New files are taken within two looks (Every) without a
-// restart; what does not fit changes nothing and is logged with the reason, once. Handshakes never wait for the disk.
+// Guarantees: the certificate in use came from files that match each other. New files take
+// effect within two polls, without a restart. Files that do not match change nothing and are
+// logged once with the reason. Handshakes never wait for the disk.
 //
-// Not guaranteed: that connections which are open change to the new certificate; they keep the one they began with.
+// Not guaranteed: open connections keep the certificate that they started with.
 package renewal
 
 import (
@@ -23,75 +25,76 @@ import (
 )
 
 const (
-	// Every is the pause between two looks at the files.
-	Every = 5 * time.Second
-	// Warning is how long before its end a certificate is told of.
-	Warning = 14 * 24 * time.Hour
+	// PollInterval is the interval at which the files are polled.
+	PollInterval = 5 * time.Second
+	// ExpiryWarning is how long before its expiry a certificate is reported.
+	ExpiryWarning = 14 * 24 * time.Hour
 )
 
-// Config is what a Keeper needs.
+// Config holds the dependencies of a Keeper.
 type Config struct {
 	Clock env.Clock
 	Log   *slog.Logger
 	Read  func(file string) ([]byte, error)
-	// Note tells everybody who may read events; it says nothing of the machine.
+	// Note publishes an event. Every tenant can read events, so the text reveals nothing
+	// about the machine.
 	Note func(text string)
 }
 
-// Keeper has the certificates of a location. It is safe for concurrent use.
+// Keeper holds the certificates of a location. It is safe for concurrent use.
 type Keeper struct {
 	cfg Config
 	mu  sync.Mutex
-	all []*kept
+	all []*activeCertificate
 }
 
-// New makes a Keeper without certificates.
+// New returns a Keeper without certificates.
 func New(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
-// Source is a certificate in files.
+// Source describes a certificate that is loaded from files.
 type Source struct {
-	Of    string   // whom it is shown to: clients or locations
-	Key   string   // of the configuration
+	Of    string   // its audience: clients or locations
+	Key   string   // the configuration key
 	Files []string // the first one has the certificate
-	// Take puts what the files hold in use, or says why that cannot be.
+	// Take installs the contents of the files, or returns why it cannot.
 	Take func(files [][]byte) error
 }
 
-// kept is a certificate that is in use.
-type kept struct {
+// activeCertificate is a certificate in use.
+type activeCertificate struct {
 	Source
-	files  [][]byte // as they were taken
-	ends   time.Time
-	fault  string // why newer files were not taken
-	logged bool   // the fault
-	warned string // of the end
+	files   [][]byte // the contents that were installed
+	expires time.Time
+	fault   string // why newer files were rejected
+	logged  bool   // fault has been logged
+	warned  string // the last expiry warning
 }
 
-// Keep takes a certificate for the first time, and again whenever Run finds its files changed.
+// Keep installs a certificate, and Run reinstalls it whenever its files change.
 func (k *Keeper) Keep(s Source) error {
-	one := &kept{Source: s}
+	active := &activeCertificate{Source: s}
 	files, err := k.read(s.Files)
 	if err == nil {
-		err = one.take(files)
+		err = active.take(files)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Key, err)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.all = append(k.all, one)
-	k.warn(one)
+	k.all = append(k.all, active)
+	k.warn(active)
 	return nil
 }
 
-// Fixed counts a certificate that no file has.
-func (k *Keeper) Fixed(of string, ends time.Time) {
+// Fixed registers the expiry of a certificate that has no files.
+func (k *Keeper) Fixed(audience string, expires time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.all = append(k.all, &kept{Source: Source{Of: of}, ends: ends})
+	k.all = append(k.all, &activeCertificate{Source: Source{Of: audience}, expires: expires})
 }
 
-// Pair keeps a certificate for clients, with its key, and gives the settings that show it.
+// Pair keeps a certificate and key for clients, and returns the TLS configuration that serves them.
 func (k *Keeper) Pair(key, certificate, private string) (*tls.Config, error) {
 	var current atomic.Pointer[tls.Certificate]
 	err := k.Keep(Source{Of: "clients", Key: key, Files: []string{certificate, private}, Take: func(files [][]byte) error {
@@ -116,7 +119,7 @@ func (k *Keeper) read(names []string) ([][]byte, error) {
 	return out, nil
 }
 
-func (c *kept) take(files [][]byte) error {
+func (c *activeCertificate) take(files [][]byte) error {
 	leaf, err := leafOf(files[0])
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Files[0], err)
@@ -124,7 +127,7 @@ func (c *kept) take(files [][]byte) error {
 	if err := c.Take(files); err != nil {
 		return err
 	}
-	c.files, c.ends = files, leaf.NotAfter
+	c.files, c.expires = files, leaf.NotAfter
 	return nil
 }
 
@@ -140,15 +143,15 @@ func leafOf(text []byte) (*x509.Certificate, error) {
 	}
 }
 
-// Run looks at the files until the context ends.
+// Run polls the files until the context ends.
 func (k *Keeper) Run(ctx context.Context) {
-	for env.Sleep(ctx, k.cfg.Clock, Every) == nil {
-		k.Look()
+	for env.Sleep(ctx, k.cfg.Clock, PollInterval) == nil {
+		k.Poll()
 	}
 }
 
-// Look takes what has changed.
-func (k *Keeper) Look() {
+// Poll installs the files that have changed.
+func (k *Keeper) Poll() {
 	for _, c := range k.certificates() {
 		if c.Files == nil {
 			continue
@@ -161,15 +164,15 @@ func (k *Keeper) Look() {
 	}
 }
 
-func (k *Keeper) certificates() []*kept {
+func (k *Keeper) certificates() []*activeCertificate {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.all)
 }
 
-// renew takes files that were read. A fault is told when the next look finds it too: whoever renews a certificate writes
-// its files one after another. The caller holds mu.
-func (k *Keeper) renew(c *kept, files [][]byte, err error) {
+// renew installs files that were read. It reports a failure only if the next poll finds it
+// too, because renewal tools write the files one after another. The caller holds mu.
+func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 	if err == nil {
 		if slices.EqualFunc(files, c.files, slices.Equal) {
 			c.fault, c.logged = "", false
@@ -182,7 +185,7 @@ func (k *Keeper) renew(c *kept, files [][]byte, err error) {
 	switch {
 	case err == nil:
 		c.fault, c.logged, c.warned = "", false, ""
-		k.cfg.Log.Info("a new certificate is in use", "for", c.Of, "key", c.Key, "ends", c.ends.UTC())
+		k.cfg.Log.Info("a new certificate is in use", "for", c.Of, "key", c.Key, "ends", c.expires.UTC())
 	case err.Error() != c.fault:
 		c.fault, c.logged = err.Error(), false
 	case !c.logged:
@@ -192,7 +195,7 @@ func (k *Keeper) renew(c *kept, files [][]byte, err error) {
 	}
 }
 
-// valid refuses a certificate that no one would take now.
+// valid refuses a certificate outside its validity period.
 func (k *Keeper) valid(text []byte) error {
 	leaf, err := leafOf(text)
 	now := k.now()
@@ -200,19 +203,19 @@ func (k *Keeper) valid(text []byte) error {
 	case err != nil:
 		return err
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("it begins at %s", written(leaf.NotBefore))
+		return fmt.Errorf("it begins at %s", formatTime(leaf.NotBefore))
 	case now.After(leaf.NotAfter):
-		return fmt.Errorf("it ended at %s", written(leaf.NotAfter))
+		return fmt.Errorf("it ended at %s", formatTime(leaf.NotAfter))
 	}
 	return nil
 }
 
 func (k *Keeper) now() time.Time { return time.UnixMilli(k.cfg.Clock.WallMs()) }
 
-func written(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
-// warn logs the end of a certificate once a day when it is near. The caller holds mu.
-func (k *Keeper) warn(c *kept) {
+// warn logs an upcoming expiry once a day. The caller holds mu.
+func (k *Keeper) warn(c *activeCertificate) {
 	reason := k.reason(c)
 	if reason == "" || reason == c.warned {
 		return
@@ -224,10 +227,10 @@ func (k *Keeper) warn(c *kept) {
 	k.cfg.Log.Warn(reason)
 }
 
-// reason says that a certificate ends soon, or is empty.
-func (k *Keeper) reason(c *kept) string {
-	left := c.ends.Sub(k.now())
-	if left > Warning {
+// reason returns the warning for a certificate that expires soon, or "".
+func (k *Keeper) reason(c *activeCertificate) string {
+	left := c.expires.Sub(k.now())
+	if left > ExpiryWarning {
 		return ""
 	}
 	when := fmt.Sprintf("ends in %d days", left/(24*time.Hour))
@@ -239,10 +242,10 @@ func (k *Keeper) reason(c *kept) string {
 	case left < 48*time.Hour:
 		when = "ends in a day"
 	}
-	return fmt.Sprintf("the certificate for %s %s, at %s: put a new one into the files of %s", c.Of, when, written(c.ends), c.Key)
+	return fmt.Sprintf("the certificate for %s %s, at %s: put a new one into the files of %s", c.Of, when, formatTime(c.expires), c.Key)
 }
 
-// Reasons says which certificates end soon.
+// Reasons returns the warnings for certificates that expire soon.
 func (k *Keeper) Reasons() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -255,13 +258,13 @@ func (k *Keeper) Reasons() []string {
 	return out
 }
 
-// Ends gives the end of each certificate, by whom it is shown to.
+// Ends returns the expiry of each certificate, by audience.
 func (k *Keeper) Ends() map[string]time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	out := make(map[string]time.Time, len(k.all))
 	for _, c := range k.all {
-		out[c.Of] = c.ends
+		out[c.Of] = c.expires
 	}
 	return out
 }

@@ -110,12 +110,12 @@ func TestRenewedWithoutRestart(t *testing.T) {
 			t.Fatalf("certificate %d is shown first", got)
 		}
 		p.write(p.cert, second) // its key comes a moment later
-		p.run(renewal.Every + time.Second)
+		p.run(renewal.PollInterval + time.Second)
 		if got := p.shown(); got != 1 || p.log.Len() > 0 {
 			t.Errorf("with half a pair certificate %d is shown; the log says %q", got, &p.log)
 		}
 		p.write(p.key, secondKey)
-		p.run(renewal.Every + time.Second)
+		p.run(renewal.PollInterval + time.Second)
 		if got := p.shown(); got != 2 {
 			t.Errorf("certificate %d is shown after the second one came", got)
 		}
@@ -168,8 +168,8 @@ func TestTellsOfTheEnd(t *testing.T) {
 		wants := map[int]string{6: "ends in 13 days, at 2000-01-21 00:00 UTC", 18: "ends in a day", 19: "ends within a day", 20: "has ended"}
 		time.Sleep(time.Minute)
 		for day := range 21 {
-			p.Look()
-			p.Look() // one more tells nothing new
+			p.Poll()
+			p.Poll() // one more tells nothing new
 			got := strings.Join(p.Reasons(), "; ")
 			if day < 6 && got != "" || !strings.Contains(got, wants[day]) {
 				t.Errorf("on day %d: %q, want %q", day, got, wants[day])

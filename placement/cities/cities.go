@@ -1,11 +1,10 @@
-// Package cities knows the cities of the world: where they are, how many people live there, and the names that people write
-// for them.
+// Package cities is a gazetteer: the positions, populations and names of the world's cities.
 //
-// Guarantees: a name finds the same city every time: the one with most people among those that bear it in the country and
-// region that are given. Names in other languages count where no city has the name in the table. Case, accents, punctuation
-// and the common ways to write without umlauts make no difference.
+// Guarantees: a name always finds the same city, the most populous one with that name in the
+// given country and region. Names in other languages apply only if no city has the name as
+// its main one. Case, accents, punctuation and common spellings of umlauts are ignored.
 //
-// table.mjs makes the tables from data of GeoNames.
+// table.mjs generates the tables from GeoNames data.
 package cities
 
 import (
@@ -32,18 +31,18 @@ type City struct {
 	People    float64
 }
 
-// Cities is the table, made to be searched.
+// Cities is the indexed table of cities.
 type Cities struct {
-	all    []City              // those with most people first
-	named  map[string][]int    // by folded name: places in all
-	others map[string][]int    // by folded name in other languages
-	areas  map[string][]string // by folded name or code: countries, as DE, and regions, as US-OR
-	people map[string]float64  // by country: in all cities of the table
+	all         []City              // most populous first
+	byName      map[string][]int    // indexes into all, by folded name
+	byOtherName map[string][]int    // by folded name in other languages
+	areas       map[string][]string // by folded name or code: countries, as DE, and regions, as US-OR
+	people      map[string]float64  // population of the table's cities, by country
 }
 
 // Load reads the table.
 func Load() *Cities {
-	c := &Cities{named: map[string][]int{}, others: map[string][]int{}, areas: map[string][]string{}, people: map[string]float64{}}
+	c := &Cities{byName: map[string][]int{}, byOtherName: map[string][]int{}, areas: map[string][]string{}, people: map[string]float64{}}
 	for fields := range lines(areaTable) {
 		for name := range strings.SplitSeq(fields[1], "|") {
 			c.areas[Fold(name)] = append(c.areas[Fold(name)], fields[0])
@@ -56,17 +55,17 @@ func Load() *Cities {
 		at := len(c.all)
 		c.all = append(c.all, City{fields[0], fields[1], fields[2], latitude, longitude, people})
 		c.people[fields[2]] += people
-		c.named[Fold(fields[0])] = append(c.named[Fold(fields[0])], at)
+		c.byName[Fold(fields[0])] = append(c.byName[Fold(fields[0])], at)
 		for name := range strings.SplitSeq(fields[6], "|") {
 			if name != "" {
-				c.others[Fold(name)] = append(c.others[Fold(name)], at)
+				c.byOtherName[Fold(name)] = append(c.byOtherName[Fold(name)], at)
 			}
 		}
 	}
 	return c
 }
 
-// lines gives the fields of each line that is no comment.
+// lines yields the fields of each line that is not a comment.
 func lines(text string) func(yield func([]string) bool) {
 	return func(yield func([]string) bool) {
 		for line := range strings.Lines(text) {
@@ -77,7 +76,7 @@ func lines(text string) func(yield func([]string) bool) {
 	}
 }
 
-// Largest gives the cities with at least that many people, the largest first.
+// Largest returns the cities with at least that population, largest first.
 func (c *Cities) Largest(people float64) []City {
 	for i, city := range c.all {
 		if city.People < people {
@@ -87,7 +86,7 @@ func (c *Cities) Largest(people float64) []City {
 	return c.all
 }
 
-// Country gives the code of a country by its code or name.
+// Country returns the code of a country, given its code or name.
 func (c *Cities) Country(name string) (code string, known bool) {
 	for _, code := range c.areas[Fold(name)] {
 		if len(code) == 2 {
@@ -97,8 +96,8 @@ func (c *Cities) Country(name string) (code string, known bool) {
 	return "", false
 }
 
-// Share spreads a number over the cities of a country as its people are.
-func (c *Cities) Share(country string, number float64, visit func(City, float64)) {
+// Distribute distributes a number over a country's cities in proportion to their population.
+func (c *Cities) Distribute(country string, number float64, visit func(City, float64)) {
 	for _, city := range c.all {
 		if city.Country == country {
 			visit(city, number*city.People/c.people[country])
@@ -106,25 +105,26 @@ func (c *Cities) Share(country string, number float64, visit func(City, float64)
 	}
 }
 
-// Find gives the city that is meant. Region and country may be empty, and may stand behind the name, as in "Portland, OR" and
-// "Paris (France)".
+// Find looks up a city. Region and country may be empty or may follow the name, as in
+// "Portland, OR" and "Paris (France)".
 func (c *Cities) Find(name, region, country string) (City, bool) {
 	hints := []string{region, country}
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == ',' || r == '(' || r == ')' || r == ';' || r == '/' })
-	if city, found := c.among(Fold(name), hints); found || len(parts) < 2 {
+	if city, found := c.lookup(Fold(name), hints); found || len(parts) < 2 {
 		return city, found
 	}
-	return c.among(Fold(parts[0]), append(hints, parts[1:]...))
+	return c.lookup(Fold(parts[0]), append(hints, parts[1:]...))
 }
 
-// among finds the largest city of that name that no hint speaks against.
-func (c *Cities) among(name string, hints []string) (City, bool) {
+// lookup returns the city of that name that matches most hints and contradicts none. The
+// larger city wins a tie.
+func (c *Cities) lookup(name string, hints []string) (City, bool) {
 	plain := withoutUmlauts(name)
-	for _, list := range [][]int{c.named[name], c.others[name], c.named[plain], c.others[plain]} {
-		best, agreed := -1, -1
+	for _, list := range [][]int{c.byName[name], c.byOtherName[name], c.byName[plain], c.byOtherName[plain]} {
+		best, mostHints := -1, -1
 		for _, at := range list {
-			if n, fits := c.agrees(c.all[at], hints); fits && n > agreed {
-				best, agreed = at, n
+			if n, fits := c.matchHints(c.all[at], hints); fits && n > mostHints {
+				best, mostHints = at, n
 			}
 		}
 		if best >= 0 {
@@ -134,9 +134,9 @@ func (c *Cities) among(name string, hints []string) (City, bool) {
 	return City{}, false
 }
 
-// agrees counts the hints that name the country or region of a city. One that names only others speaks against it; what names
-// no country or region says nothing.
-func (c *Cities) agrees(city City, hints []string) (n int, fits bool) {
+// matchHints counts the hints that name a city's country or region. A hint that names only
+// other areas rules the city out. Unknown hints are ignored.
+func (c *Cities) matchHints(city City, hints []string) (n int, fits bool) {
 	for _, hint := range hints {
 		codes := c.areas[Fold(hint)]
 		switch {
@@ -149,15 +149,15 @@ func (c *Cities) agrees(city City, hints []string) (n int, fits bool) {
 	return n, true
 }
 
-// Nearest gives the city that is nearest to a point, so that the point has a name.
+// Nearest returns the city nearest to a point.
 func (c *Cities) Nearest(latitude, longitude float64) City {
 	var best City
-	least := math.Inf(1)
-	narrow := math.Cos(latitude * math.Pi / 180) // a degree of longitude gets shorter towards the poles
+	minDistance := math.Inf(1)
+	longitudeScale := math.Cos(latitude * math.Pi / 180) // a degree of longitude gets shorter towards the poles
 	for _, city := range c.all {
-		north, east := city.Latitude-latitude, math.Remainder(city.Longitude-longitude, 360)*narrow
-		if far := north*north + east*east; far < least {
-			best, least = city, far
+		north, east := city.Latitude-latitude, math.Remainder(city.Longitude-longitude, 360)*longitudeScale
+		if distance := north*north + east*east; distance < minDistance {
+			best, minDistance = city, distance
 		}
 	}
 	return best

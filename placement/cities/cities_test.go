@@ -63,7 +63,7 @@ func TestTable(t *testing.T) {
 		t.Errorf("Ohio is the country %s", code)
 	}
 	sum := 0.0
-	c.Share("PT", 100, func(city City, share float64) { sum += share })
+	c.Distribute("PT", 100, func(city City, share float64) { sum += share })
 	if math.Abs(sum-100) > 1e-9 {
 		t.Errorf("the shares of Portugal's cities are %v", sum)
 	}

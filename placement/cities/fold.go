@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/text"
 )
 
-// Fold gives the form in which names are compared: small letters without accents, and one space for all that is neither letter
-// nor digit. Dots within a name go: D.C. is DC.
+// Fold normalises a name for comparison: lower case, no accents, and one space for each run
+// of other characters. Dots are dropped, so D.C. equals DC.
 func Fold(name string) string {
 	name = letters.Replace(text.Plain(name))
 	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
@@ -18,10 +18,10 @@ func Fold(name string) string {
 	return strings.Join(words, " ")
 }
 
-// letters replaces those that are no letter with an accent to Unicode, and takes out what stands within words.
+// letters replaces the letters that Unicode does not decompose, and removes punctuation within words.
 var letters = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "æ", "ae", "œ", "oe", "þ", "th", "ð", "d", ".", "", "'", "", "’", "", "ʻ", "", "‘", "")
 
-// withoutUmlauts takes the e away that people write where they have no umlauts: Muenchen for München.
+// withoutUmlauts undoes the ASCII spelling of umlauts, as in Muenchen for München.
 func withoutUmlauts(name string) string { return umlauts.Replace(name) }
 
 var umlauts = strings.NewReplacer("ae", "a", "oe", "o", "ue", "u")

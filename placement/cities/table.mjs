@@ -14,7 +14,7 @@ const alsoCalled = {
   NL: 'NLD|Holland|The Netherlands', CZ: 'Czech Republic', KR: 'Korea|Republic of Korea', RU: 'Russian Federation', TR: 'Turkey', CI: 'Ivory Coast', MK: 'Macedonia',
   AE: 'UAE', VN: 'Viet Nam', HK: 'Hong Kong', TW: 'Taiwan', CD: 'DR Congo|Democratic Republic of the Congo', IR: 'Islamic Republic of Iran', MM: 'Burma',
 }
-// The codes of GeoNames for states and provinces that people write behind the name of a city.
+// The codes of GeoNames for states and provinces that people write after the name of a city.
 const regions = {
   CA: '01 AB Alberta,02 BC British Columbia,03 MB Manitoba,04 NB New Brunswick,05 NL Newfoundland and Labrador,07 NS Nova Scotia,08 ON Ontario,09 PE Prince Edward Island,' +
     '10 QC Quebec,11 SK Saskatchewan,12 YT Yukon,13 NT Northwest Territories,14 NU Nunavut',

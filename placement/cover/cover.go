@@ -7,7 +7,7 @@
 //
 // Not guaranteed: the best choice. Tests compare with it on small problems, where it is found nearly always.
 //
-// Duties of callers: weights are finite and not negative, and every set has room for all points.
+// Callers must pass finite, non-negative weights, and sets with room for all points.
 package cover
 
 import (
@@ -15,22 +15,22 @@ import (
 	"math/bits"
 )
 
-// Set holds points by their number, one bit each.
+// Set is a bit set of points.
 type Set []uint64
 
-// NewSet makes an empty set with room for that many points.
+// NewSet returns an empty set with room for that many points.
 func NewSet(points int) Set { return make(Set, (points+63)/64) }
 
-// Add puts a point in.
+// Add inserts a point.
 func (s Set) Add(point int) { s[point>>6] |= 1 << (point & 63) }
 
-// Has tells whether a point is in.
+// Has reports whether the set contains a point.
 func (s Set) Has(point int) bool { return s[point>>6]&(1<<(point&63)) != 0 }
 
-// remove takes a point out.
+// remove deletes a point.
 func (s Set) remove(point int) { s[point>>6] &^= 1 << (point & 63) }
 
-// Holds tells whether all points of another set are in.
+// Holds reports whether s is a superset of other.
 func (s Set) Holds(other Set) bool {
 	for i, word := range other {
 		if word&^s[i] != 0 {
@@ -40,33 +40,33 @@ func (s Set) Holds(other Set) bool {
 	return true
 }
 
-// Problem is what to choose from, and how much.
+// Problem is an instance of the coverage problem.
 type Problem struct {
-	Weights []float64 // of the points
+	Weights []float64 // by point
 	Sets    []Set
-	Keep    []int // sets that are chosen already and stay, each once
-	Most    int   // how many sets to choose, those to keep included
+	Keep    []int // distinct sets that must be chosen
+	Budget  int   // the number of sets to choose, including Keep
 }
 
-// Choice is a solution: the chosen sets, first those to keep, then the others in no particular order.
+// Choice is a solution. Chosen lists the sets of Keep first, and the others in no particular order.
 type Choice struct {
 	Problem
 	Chosen []int
-	Weight float64 // of the points in them
+	Weight float64 // weight of the covered points
 
-	total float64
-	taken []bool  // by set
-	times []int32 // by point: how many chosen sets hold it
-	mark  []int32 // by point: the numbers of those sets, combined with XOR. Of one set alone, that is its number
-	free  Set     // points that no chosen set holds
-	sole  Set     // points that one chosen set holds
+	total      float64
+	taken      []bool  // by set
+	coverCount []int32 // by point: the number of chosen sets that cover it
+	setXOR     []int32 // by point: the XOR of those sets' indexes, which identifies a sole one
+	uncovered  Set     // uncovered points
+	sole       Set     // points that exactly one chosen set covers
 }
 
-// sweeps bounds the exchange: it ends by itself after a few.
-const sweeps = 100
+// maxSweeps bounds the local search, which usually converges after a few.
+const maxSweeps = 100
 
-// Choose solves a problem: a greedy choice, which is then improved by exchange. After each step it tells how many sets are
-// chosen and what they weigh; an error from there ends the search.
+// Choose makes a greedy choice and improves it by swaps. It reports the number and weight of
+// the chosen sets after each step. An error from step ends the search.
 func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, error) {
 	c := newChoice(p)
 	for _, set := range p.Keep {
@@ -75,12 +75,12 @@ func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, er
 	if err := c.fill(step); err != nil {
 		return nil, err
 	}
-	for range sweeps {
-		better := c.exchange()
+	for range maxSweeps {
+		improved := c.exchange()
 		if err := step(len(c.Chosen), c.Weight); err != nil {
 			return nil, err
 		}
-		if !better {
+		if !improved {
 			break
 		}
 	}
@@ -89,10 +89,10 @@ func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, er
 }
 
 func newChoice(p Problem) *Choice {
-	c := &Choice{Problem: p, taken: make([]bool, len(p.Sets)), times: make([]int32, len(p.Weights)), mark: make([]int32, len(p.Weights)),
-		free: NewSet(len(p.Weights)), sole: NewSet(len(p.Weights))}
+	c := &Choice{Problem: p, taken: make([]bool, len(p.Sets)), coverCount: make([]int32, len(p.Weights)), setXOR: make([]int32, len(p.Weights)),
+		uncovered: NewSet(len(p.Weights)), sole: NewSet(len(p.Weights))}
 	for point, weight := range p.Weights {
-		c.free.Add(point)
+		c.uncovered.Add(point)
 		c.total += weight
 	}
 	return c
@@ -102,11 +102,11 @@ func newChoice(p Problem) *Choice {
 func (c *Choice) add(set int) {
 	c.Chosen, c.taken[set] = append(c.Chosen, set), true
 	c.eachPoint(c.Sets[set], nil, func(point int) {
-		c.times[point]++
-		c.mark[point] ^= int32(set)
-		switch c.times[point] {
+		c.coverCount[point]++
+		c.setXOR[point] ^= int32(set)
+		switch c.coverCount[point] {
 		case 1:
-			c.free.remove(point)
+			c.uncovered.remove(point)
 			c.sole.Add(point)
 			c.Weight += c.Weights[point]
 		case 2:
@@ -115,18 +115,18 @@ func (c *Choice) add(set int) {
 	})
 }
 
-// drop takes back the choice of the set at that place of Chosen.
+// drop removes the set at an index of Chosen.
 func (c *Choice) drop(at int) {
 	set := c.Chosen[at]
 	c.Chosen = append(c.Chosen[:at], c.Chosen[at+1:]...)
 	c.taken[set] = false
 	c.eachPoint(c.Sets[set], nil, func(point int) {
-		c.times[point]--
-		c.mark[point] ^= int32(set)
-		switch c.times[point] {
+		c.coverCount[point]--
+		c.setXOR[point] ^= int32(set)
+		switch c.coverCount[point] {
 		case 0:
 			c.sole.remove(point)
-			c.free.Add(point)
+			c.uncovered.Add(point)
 			c.Weight -= c.Weights[point]
 		case 1:
 			c.sole.Add(point)
@@ -134,7 +134,7 @@ func (c *Choice) drop(at int) {
 	})
 }
 
-// eachPoint visits the points of a set that are in the mask as well; nil stands for all.
+// eachPoint visits the points of a set that are also in mask. A nil mask matches all.
 func (c *Choice) eachPoint(set, mask Set, visit func(point int)) {
 	for i, word := range set {
 		if mask != nil {
@@ -146,37 +146,37 @@ func (c *Choice) eachPoint(set, mask Set, visit func(point int)) {
 	}
 }
 
-// gain is the weight that a set would add.
+// gain returns the weight that a set would add.
 func (c *Choice) gain(set int) (weight float64) {
 	for i, word := range c.Sets[set] {
-		for word &= c.free[i]; word != 0; word &= word - 1 {
+		for word &= c.uncovered[i]; word != 0; word &= word - 1 {
 			weight += c.Weights[i<<6+bits.TrailingZeros64(word)]
 		}
 	}
 	return weight
 }
 
-// least is what counts as more weight, so that rounding does not.
-func (c *Choice) least() float64 { return c.total * 1e-12 }
+// epsilon is the smallest gain that is not a rounding error.
+func (c *Choice) epsilon() float64 { return c.total * 1e-12 }
 
-// fill adds the set that adds most, as long as there is room and one adds something. What a set adds only gets less from step
-// to step, so most sets need not be looked at again (the lazy greedy algorithm of Minoux, 1978).
+// fill adds the best set until the choice is full or no set adds weight. Gains only
+// decrease, so most need not be recomputed (the lazy greedy algorithm of Minoux, 1978).
 func (c *Choice) fill(step func(int, float64) error) error {
-	if len(c.Chosen) >= c.Most {
+	if len(c.Chosen) >= c.Budget {
 		return nil
 	}
 	var q queue
 	for set := range c.Sets {
-		if gain := c.gain(set); gain > c.least() && !c.taken[set] {
+		if gain := c.gain(set); gain > c.epsilon() && !c.taken[set] {
 			q = append(q, candidate{set, gain})
 		}
 	}
 	heap.Init(&q)
-	for len(c.Chosen) < c.Most && len(q) > 0 {
+	for len(c.Chosen) < c.Budget && len(q) > 0 {
 		first := &q[0]
 		if gain := c.gain(first.set); gain < first.gain {
 			first.gain = gain
-			if gain > c.least() {
+			if gain > c.epsilon() {
 				heap.Fix(&q, 0)
 			} else {
 				heap.Pop(&q)
@@ -192,12 +192,12 @@ func (c *Choice) fill(step func(int, float64) error) error {
 	return nil
 }
 
-// Next is the set that would add most, and how much; -1 where none adds anything.
+// Next returns the set that would add most and its gain, or -1 if none adds anything.
 func (c *Choice) Next() (set int, gain float64) {
-	set, gain = -1, c.least()
+	set, gain = -1, c.epsilon()
 	for other := range c.Sets {
-		if more := c.gain(other); more > gain {
-			set, gain = other, more
+		if otherGain := c.gain(other); otherGain > gain {
+			set, gain = other, otherGain
 		}
 	}
 	if set < 0 {
@@ -206,14 +206,14 @@ func (c *Choice) Next() (set int, gain float64) {
 	return set, gain
 }
 
-// Sole is the points that of all chosen sets only this one holds.
+// Sole returns the points that no other chosen set covers.
 func (c *Choice) Sole(set int) Set {
 	out := NewSet(len(c.Weights))
 	c.eachPoint(c.Sets[set], c.sole, out.Add)
 	return out
 }
 
-// Replace exchanges the chosen set at that place of Chosen, which must not be one to keep.
+// Replace swaps the set at an index of Chosen, which must not belong to Keep.
 func (c *Choice) Replace(at, set int) {
 	c.drop(at)
 	c.add(set)
@@ -222,15 +222,16 @@ func (c *Choice) Replace(at, set int) {
 	c.Chosen[at] = set
 }
 
-// exchange looks at each set that is not chosen once, and takes it in for the chosen one whose loss then costs least, where
-// that adds weight. One pass over the points of a set gives its gain against every chosen one (Resende and Werneck, 2004).
-func (c *Choice) exchange() (better bool) {
-	if len(c.Chosen) < c.Most || len(c.Chosen) == len(c.Keep) {
+// exchange tries each unchosen set once, and makes its best swap if that adds weight. One
+// pass over a set's points yields its gain against every chosen set (Resende and Werneck,
+// 2004).
+func (c *Choice) exchange() (improved bool) {
+	if len(c.Chosen) < c.Budget || len(c.Chosen) == len(c.Keep) {
 		return false
 	}
-	at := make([]int, len(c.Sets)) // place in Chosen
-	lost := c.lost(at)
-	shared := make([]float64, len(c.Chosen)) // by place: what only that one holds, and the new one too
+	at := make([]int, len(c.Sets)) // index in Chosen, by set
+	lost := c.soleWeights(at)
+	shared := make([]float64, len(c.Chosen)) // by index: weight that only that set covers and the new one would too
 	for set := range c.Sets {
 		if c.taken[set] {
 			continue
@@ -240,39 +241,41 @@ func (c *Choice) exchange() (better bool) {
 		for i, word := range c.Sets[set] {
 			for word &= c.sole[i]; word != 0; word &= word - 1 {
 				point := i<<6 + bits.TrailingZeros64(word)
-				shared[at[c.mark[point]]] += c.Weights[point]
+				shared[at[c.setXOR[point]]] += c.Weights[point]
 			}
 		}
-		best, most := -1, c.least()
-		for place := len(c.Keep); place < len(c.Chosen); place++ {
-			if more := gain + shared[place] - lost[place]; more > most {
-				best, most = place, more
+		best, bestGain := -1, c.epsilon()
+		for index := len(c.Keep); index < len(c.Chosen); index++ {
+			if netGain := gain + shared[index] - lost[index]; netGain > bestGain {
+				best, bestGain = index, netGain
 			}
 		}
 		if best >= 0 {
 			c.Replace(best, set)
-			lost, better = c.lost(at), true
+			lost, improved = c.soleWeights(at), true
 		}
 	}
-	return better
+	return improved
 }
 
-// lost is, by place in Chosen, the weight that would be lost with each chosen set. It notes the places.
-func (c *Choice) lost(at []int) []float64 {
-	for place, set := range c.Chosen {
-		at[set] = place
+// soleWeights returns, by index in Chosen, the weight that only that set covers. It also fills at
+// with those indexes.
+func (c *Choice) soleWeights(at []int) []float64 {
+	for index, set := range c.Chosen {
+		at[set] = index
 	}
-	lost := make([]float64, len(c.Chosen))
-	c.eachPoint(c.sole, nil, func(point int) { lost[at[c.mark[point]]] += c.Weights[point] })
-	return lost
+	soleWeights := make([]float64, len(c.Chosen))
+	c.eachPoint(c.sole, nil, func(point int) { soleWeights[at[c.setXOR[point]]] += c.Weights[point] })
+	return soleWeights
 }
 
-// DropIdle takes back sets without which nothing is lost, and tells whether there were any. Choose leaves none; Replace may.
+// DropIdle removes redundant sets and reports whether there were any. Choose leaves none,
+// but Replace may.
 func (c *Choice) DropIdle() (dropped bool) {
 	at := make([]int, len(c.Sets))
-	for place := len(c.Chosen) - 1; place >= len(c.Keep); place-- {
-		if c.lost(at)[place] <= c.least() {
-			c.drop(place)
+	for index := len(c.Chosen) - 1; index >= len(c.Keep); index-- {
+		if c.soleWeights(at)[index] <= c.epsilon() {
+			c.drop(index)
 			dropped = true
 		}
 	}

@@ -13,7 +13,7 @@ func goOn(int, float64) error { return nil }
 // small makes a problem with few sets, as discs on a line or at random.
 func small(r *rand.Rand) Problem {
 	points, sets := 1+r.IntN(90), 1+r.IntN(10)
-	p := Problem{Most: 1 + r.IntN(5)}
+	p := Problem{Budget: 1 + r.IntN(5)}
 	for range points {
 		p.Weights = append(p.Weights, float64(r.IntN(20)))
 	}
@@ -53,7 +53,7 @@ func best(p Problem) (weight float64) {
 				chosen = append(chosen, set)
 			}
 		}
-		if len(chosen) <= p.Most && !slices.ContainsFunc(p.Keep, func(set int) bool { return !slices.Contains(chosen, set) }) {
+		if len(chosen) <= p.Budget && !slices.ContainsFunc(p.Keep, func(set int) bool { return !slices.Contains(chosen, set) }) {
 			weight = max(weight, weigh(p, chosen))
 		}
 	}
@@ -76,8 +76,8 @@ func TestAgainstAllChoices(t *testing.T) {
 		switch {
 		case math.Abs(have-c.Weight) > 1e-9:
 			t.Fatalf("problem %d: says %v, and it is %v", n, c.Weight, have)
-		case len(c.Chosen) > p.Most || !slices.Equal(c.Chosen[:len(p.Keep)], p.Keep):
-			t.Fatalf("problem %d: chose %v of at most %d, with %v to keep", n, c.Chosen, p.Most, p.Keep)
+		case len(c.Chosen) > p.Budget || !slices.Equal(c.Chosen[:len(p.Keep)], p.Keep):
+			t.Fatalf("problem %d: chose %v of at most %d, with %v to keep", n, c.Chosen, p.Budget, p.Keep)
 		case have > want || have < 0.8*want:
 			t.Fatalf("problem %d: found %v, best is %v", n, have, want)
 		case have < want:
@@ -101,7 +101,7 @@ func checkEnd(t *testing.T, c *Choice) {
 			t.Fatalf("set %d would add %v; Next says that %d adds %v", set, more, next, gain)
 		}
 	}
-	if next >= 0 && len(c.Chosen) < c.Most {
+	if next >= 0 && len(c.Chosen) < c.Budget {
 		t.Fatalf("there is room for set %d, which adds %v", next, gain)
 	}
 	for at := len(c.Keep); at < len(c.Chosen); at++ {
@@ -127,7 +127,7 @@ func checkEnd(t *testing.T, c *Choice) {
 // A greedy choice begins with the middle set here, and then lacks one end.
 func TestExchangeMendsGreed(t *testing.T) {
 	t.Parallel()
-	p := Problem{Weights: []float64{2, 3, 3, 2}, Most: 2}
+	p := Problem{Weights: []float64{2, 3, 3, 2}, Budget: 2}
 	for _, points := range [][]int{{1, 2}, {0, 1}, {2, 3}} {
 		set := NewSet(4)
 		for _, point := range points {
@@ -146,10 +146,10 @@ func TestStop(t *testing.T) {
 	stop := errors.New("stop")
 	set := NewSet(1)
 	set.Add(0)
-	if _, err := Choose(Problem{Weights: []float64{1}, Sets: []Set{set}, Most: 1}, func(int, float64) error { return stop }); !errors.Is(err, stop) {
+	if _, err := Choose(Problem{Weights: []float64{1}, Sets: []Set{set}, Budget: 1}, func(int, float64) error { return stop }); !errors.Is(err, stop) {
 		t.Error(err)
 	}
-	if c, err := Choose(Problem{Most: 3}, goOn); err != nil || len(c.Chosen) > 0 {
+	if c, err := Choose(Problem{Budget: 3}, goOn); err != nil || len(c.Chosen) > 0 {
 		t.Errorf("of nothing: %v, %v", c, err)
 	}
 }

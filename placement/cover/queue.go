@@ -1,12 +1,12 @@
 package cover
 
-// candidate is a set, and at most how much it adds.
+// candidate is a set and an upper bound of its gain.
 type candidate struct {
 	set  int
 	gain float64
 }
 
-// queue has the candidate that may add most first (container/heap); of equal ones that with the lowest number.
+// queue is a max-heap of candidates by gain. The lower index wins a tie.
 type queue []candidate
 
 func (q queue) Len() int { return len(q) }
@@ -18,10 +18,10 @@ func (q queue) Less(i, j int) bool {
 }
 func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
 
-// Push adds a candidate.
+// Push implements heap.Interface.
 func (q *queue) Push(x any) { *q = append(*q, x.(candidate)) }
 
-// Pop takes the last one off.
+// Pop implements heap.Interface.
 func (q *queue) Pop() any {
 	old := *q
 	last := old[len(old)-1]

@@ -47,7 +47,7 @@ func (c *checker) operation(ops []ast.Operation, o ast.Operation) []ast.Operatio
 	case *ast.Let:
 		e := c.expr(o.Expr)
 		v := c.declare(o.Pos, o.Var)
-		c.know(v, c.shapeOf(e))
+		c.setShape(v, c.shapeOf(e))
 		return append(ops, &ast.Let{Pos: o.Pos, Var: v, Expr: e})
 	case *ast.Collect:
 		return append(ops, c.collect(o))
@@ -76,7 +76,7 @@ func (c *checker) loop(o *ast.For) ast.Operation {
 	}
 	to.Options = c.options(o.Options)
 	to.Var = c.declare(o.Pos, o.Var)
-	c.know(to.Var, elementOf(c.shapeOf(to.In)))
+	c.setShape(to.Var, elementOf(c.shapeOf(to.In)))
 	return to
 }
 
@@ -116,7 +116,7 @@ func (c *checker) nest(b *ast.Block, scope *blockScope) *ast.Block {
 	pos := rest[0].At()
 	row := c.newVariable("ROW")
 	row.Internal = true
-	c.know(row, c.shapeOf(rest[len(rest)-1].(*ast.Return).Expr))
+	c.setShape(row, c.shapeOf(rest[len(rest)-1].(*ast.Return).Expr))
 	ops := append(append([]ast.Operation(nil), b.Ops[:first]...),
 		&ast.For{Pos: pos, Var: row, In: &ast.Subquery{Pos: pos, Body: &ast.Block{Pos: pos, Ops: rest}}},
 		&ast.Return{Pos: pos, Expr: &ast.Ref{Pos: pos, Name: row.Name, Var: row}})

@@ -51,11 +51,11 @@ func (c *checker) operators(e ast.Expr) ast.Expr {
 		return &ast.Unary{Pos: e.Pos, Op: e.Op, X: c.expr(e.X)}
 	case *ast.Binary:
 		l, r := c.expr(e.L), c.expr(e.R)
-		l, r = c.compared(e.Op, l, r)
+		l, r = c.alignTimes(e.Op, l, r)
 		return &ast.Binary{Pos: e.Pos, Op: e.Op, L: l, R: r}
 	case *ast.Quantified:
 		l, least, r := c.expr(e.L), c.expr(e.Least), c.expr(e.R)
-		l, r = c.comparedEach(e.Op, l, r)
+		l, r = c.alignQuantifiedTimes(e.Op, l, r)
 		return &ast.Quantified{Pos: e.Pos, Quant: e.Quant, Least: least, Op: e.Op, L: l, R: r}
 	case *ast.Ternary:
 		return &ast.Ternary{Pos: e.Pos, Cond: c.expr(e.Cond), Then: c.expr(e.Then), Else: c.expr(e.Else)}
@@ -146,7 +146,7 @@ func (c *checker) expansion(e *ast.Expansion) ast.Expr {
 	out := &ast.Expansion{Pos: e.Pos, Of: c.expr(e.Of), Levels: e.Levels}
 	if e.Current != nil {
 		out.Current = c.newVariable("CURRENT")
-		c.know(out.Current, c.within(out.Of, out.Levels))
+		c.setShape(out.Current, c.expandedShape(out.Of, out.Levels))
 		c.current = append(c.current, out.Current)
 	}
 	out.Filter = c.expr(e.Filter)
@@ -159,7 +159,7 @@ func (c *checker) expansion(e *ast.Expansion) ast.Expr {
 	if e.Element != nil {
 		out.Element = c.newVariable(e.Element.Name)
 		out.Element.Internal = true
-		c.know(out.Element, elementOf(c.expansionShape(out)))
+		c.setShape(out.Element, elementOf(c.expansionShape(out)))
 		c.element[e.Element] = out.Element
 		out.Then = c.expr(e.Then)
 	}
@@ -177,7 +177,7 @@ func (c *checker) call(e *ast.Call) ast.Expr {
 		out.Args[i] = c.argument(f, i, a)
 	}
 	if c.err == nil {
-		c.comparing(out)
+		c.alignArgumentTimes(out)
 	}
 	return out
 }

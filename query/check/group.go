@@ -45,14 +45,14 @@ func (c *checker) collect(o *ast.Collect) ast.Operation {
 	}
 	for i, g := range o.Groups {
 		to.Groups[i].Var = c.declare(o.Pos, g.Var)
-		c.know(to.Groups[i].Var, c.shapeOf(to.Groups[i].Expr))
+		c.setShape(to.Groups[i].Var, c.shapeOf(to.Groups[i].Expr))
 	}
 	for i, a := range o.Aggregates {
 		to.Aggregates[i].Var = c.declare(a.Pos, a.Var)
-		c.know(to.Aggregates[i].Var, c.aggregateShape(to.Aggregates[i]))
+		c.setShape(to.Aggregates[i].Var, c.aggregateShape(to.Aggregates[i]))
 	}
 	to.Into = c.declare(o.Pos, o.Into)
-	c.know(to.Into, c.gathered(to))
+	c.setShape(to.Into, c.intoShape(to))
 	to.CountInto = c.declare(o.Pos, o.CountInto)
 	return to
 }
@@ -92,7 +92,7 @@ func (c *checker) window(o *ast.Window) ast.Operation {
 	to.Aggregates = c.aggregates(o.Aggregates)
 	for i, a := range o.Aggregates {
 		to.Aggregates[i].Var = c.declare(a.Pos, a.Var)
-		c.know(to.Aggregates[i].Var, c.aggregateShape(to.Aggregates[i]))
+		c.setShape(to.Aggregates[i].Var, c.aggregateShape(to.Aggregates[i]))
 	}
 	return to
 }

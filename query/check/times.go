@@ -10,17 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A time series shows its times in one form, and takes them in many. So that any form means the same moment in a query, the
-// checker follows the times of series through variables, and puts what they are compared with into their form.
+// A time series returns its times in one form but accepts many. So that every form means the
+// same instant in a query, the checker tracks series times through variables, and converts
+// the other side of each comparison to their form.
 //
-// A shape says where in a value such times are: fn.TimeISO or fn.TimeMs for a time, [shape] for an array, {name: shape} for an
-// object, {"0": shape} for an array of unlike elements, and null where there are none.
+// A shape says where such times are in a value: fn.TimeISO or fn.TimeMs for a time, [shape]
+// for an array, {name: shape} for an object, {"0": shape} for a mixed array, and null for
+// none.
 
-// mostShape bounds a shape: variables made of variables could let it grow without end.
-const mostShape = 256
+// maxShapeSize bounds the size of a shape, which could otherwise grow without limit as variables are built from other variables.
+const maxShapeSize = 256
 
-// point is the shape of the points of a time series.
-func point(s *rows.Series) value.Value {
+// pointShape returns the shape of a point of a time series.
+func pointShape(s *rows.Series) value.Value {
 	form := fn.TimeMs
 	if s.ISO {
 		form = fn.TimeISO
@@ -29,7 +31,7 @@ func point(s *rows.Series) value.Value {
 }
 
 func listOf(shape value.Value) value.Value {
-	if shape.IsNull() || sizeOf(shape) >= mostShape {
+	if shape.IsNull() || sizeOf(shape) >= maxShapeSize {
 		return value.Null()
 	}
 	return value.Array(shape)
@@ -48,7 +50,7 @@ func objectOf(members []value.Member) value.Value {
 	for _, m := range members {
 		size += 1 + sizeOf(m.Value)
 	}
-	if size == 0 || size > mostShape {
+	if size == 0 || size > maxShapeSize {
 		return value.Null()
 	}
 	return value.Object(members...)
@@ -65,8 +67,8 @@ func sizeOf(shape value.Value) int {
 	return size
 }
 
-// know notes the shape of a variable.
-func (c *checker) know(v *ast.Variable, shape value.Value) {
+// setShape records the shape of a variable.
+func (c *checker) setShape(v *ast.Variable, shape value.Value) {
 	if v == nil || shape.IsNull() {
 		return
 	}
@@ -76,7 +78,7 @@ func (c *checker) know(v *ast.Variable, shape value.Value) {
 	c.times[v] = shape
 }
 
-// shapeOf gives the shape of a checked expression.
+// shapeOf returns the shape of a checked expression.
 func (c *checker) shapeOf(e ast.Expr) value.Value {
 	if !c.series {
 		return value.Null()
@@ -86,7 +88,7 @@ func (c *checker) shapeOf(e ast.Expr) value.Value {
 		return c.times[e.Var]
 	case *ast.CollectionRef:
 		if found, ok := c.env.Reader.Collection(e.Collection.Name); ok && found.Series != nil {
-			return listOf(point(found.Series))
+			return listOf(pointShape(found.Series))
 		}
 	case *ast.Attribute:
 		shape, _ := c.shapeOf(e.Of).Get(e.Name)
@@ -111,12 +113,12 @@ func (c *checker) shapeOf(e ast.Expr) value.Value {
 		}
 	case *ast.Ternary:
 		if e.Then == nil {
-			return c.either(e.Cond, e.Else)
+			return c.commonShape(e.Cond, e.Else)
 		}
-		return c.either(e.Then, e.Else)
+		return c.commonShape(e.Then, e.Else)
 	case *ast.Binary:
 		if e.Op == ast.OpOr || e.Op == ast.OpAnd {
-			return c.either(e.L, e.R)
+			return c.commonShape(e.L, e.R)
 		}
 	case *ast.Call:
 		return c.callShape(e)
@@ -125,30 +127,30 @@ func (c *checker) shapeOf(e ast.Expr) value.Value {
 }
 
 func (c *checker) indexShape(e *ast.Index) value.Value {
-	of := c.shapeOf(e.Of)
+	base := c.shapeOf(e.Of)
 	at, ok := e.Index.(*ast.Literal)
-	if of.Kind() != value.KindObject || !ok {
-		return elementOf(of)
+	if base.Kind() != value.KindObject || !ok {
+		return elementOf(base)
 	}
-	shape, _ := of.Get(fn.ToString(at.Value))
+	shape, _ := base.Get(fn.ToString(at.Value))
 	return shape
 }
 
 func (c *checker) arrayShape(e *ast.Array) value.Value {
-	members, alike := make([]value.Member, len(e.Items)), true
+	members, sameShape := make([]value.Member, len(e.Items)), true
 	for i, item := range e.Items {
 		members[i] = value.Member{Name: strconv.Itoa(i), Value: c.shapeOf(item)}
-		alike = alike && value.Equal(members[i].Value, members[0].Value)
+		sameShape = sameShape && value.Equal(members[i].Value, members[0].Value)
 	}
-	if alike && len(members) > 0 {
+	if sameShape && len(members) > 0 {
 		return listOf(members[0].Value)
 	}
 	return objectOf(members)
 }
 
-// within gives the shape of what an expansion goes over.
-func (c *checker) within(of ast.Expr, levels int) value.Value {
-	shape := elementOf(c.shapeOf(of))
+// expandedShape returns the shape of the elements that an expansion iterates over.
+func (c *checker) expandedShape(base ast.Expr, levels int) value.Value {
+	shape := elementOf(c.shapeOf(base))
 	for ; levels > 1 && shape.Kind() == value.KindArray; levels-- {
 		shape = elementOf(shape)
 	}
@@ -162,11 +164,12 @@ func (c *checker) expansionShape(e *ast.Expansion) value.Value {
 	case e.Return != nil:
 		return listOf(c.shapeOf(e.Return))
 	}
-	return listOf(c.within(e.Of, e.Levels))
+	return listOf(c.expandedShape(e.Of, e.Levels))
 }
 
-// either gives the shape of what is one thing or the other: both have it, or one is a constant.
-func (c *checker) either(a, b ast.Expr) value.Value {
+// commonShape returns the shape of a choice between two expressions. Both must have it, or
+// one must be a constant.
+func (c *checker) commonShape(a, b ast.Expr) value.Value {
 	x, y := c.shapeOf(a), c.shapeOf(b)
 	_, fixedA := a.(*ast.Literal)
 	_, fixedB := b.(*ast.Literal)
@@ -179,7 +182,7 @@ func (c *checker) either(a, b ast.Expr) value.Value {
 	return value.Null()
 }
 
-// callShape gives the shape of what functions make of times.
+// callShape returns the shape of a function's result.
 func (c *checker) callShape(e *ast.Call) value.Value {
 	if len(e.Args) == 0 {
 		return value.Null()
@@ -205,7 +208,7 @@ func (c *checker) callShape(e *ast.Call) value.Value {
 	return value.Null()
 }
 
-// aggregateShape gives the shape of what an aggregate makes of times.
+// aggregateShape returns the shape of an aggregate's result.
 func (c *checker) aggregateShape(a ast.Aggregate) value.Value {
 	if !c.series || a.Arg == nil {
 		return value.Null()
@@ -227,8 +230,8 @@ func (c *checker) aggregateShape(a ast.Aggregate) value.Value {
 	return value.Null()
 }
 
-// gathered gives the shape of what COLLECT ... INTO gathers.
-func (c *checker) gathered(o *ast.Collect) value.Value {
+// intoShape returns the shape of the variable of COLLECT ... INTO.
+func (c *checker) intoShape(o *ast.Collect) value.Value {
 	if !c.series {
 		return value.Null()
 	}
@@ -245,74 +248,74 @@ func (c *checker) gathered(o *ast.Collect) value.Value {
 	return listOf(objectOf(members))
 }
 
-// inForm puts an expression into the form of the times that it is compared with.
-func (c *checker) inForm(e ast.Expr, shape value.Value, op ast.Op) ast.Expr {
+// toTimeForm converts an expression to the form of the times that it is compared with.
+func (c *checker) toTimeForm(e ast.Expr, shape value.Value, op ast.Op) ast.Expr {
 	if shape.IsNull() || value.Equal(c.shapeOf(e), shape) {
 		return e
 	}
 	form := func(v value.Value) ast.Expr { return &ast.Literal{Pos: e.At(), Value: v} }
 	args := []ast.Expr{e, form(shape), form(value.String(op.String()))}
 	if l, ok := e.(*ast.Literal); ok {
-		quiet := true
+		noWarning := true
 		f, _ := fn.Lookup(fn.AsTime)
-		v := f.Eval(&fn.Context{Warn: func(int, string) { quiet = false }}, []value.Value{l.Value, shape, value.String(op.String())})
-		if quiet {
+		v := f.Eval(&fn.Context{Warn: func(int, string) { noWarning = false }}, []value.Value{l.Value, shape, value.String(op.String())})
+		if noWarning {
 			return form(v)
 		}
 	}
 	return &ast.Call{Pos: e.At(), Name: fn.AsTime, Args: args}
 }
 
-// compared gives the sides of a comparison as they are compared.
-func (c *checker) compared(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
+// alignTimes converts one side of a comparison to the time form of the other.
+func (c *checker) alignTimes(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
 	if !c.series {
 		return l, r
 	}
 	switch op {
 	case ast.OpEqual, ast.OpNotEqual, ast.OpLess, ast.OpLessEqual, ast.OpGreater, ast.OpGreaterEqual:
 		if shape := c.shapeOf(l); !shape.IsNull() {
-			return l, c.inForm(r, shape, op)
+			return l, c.toTimeForm(r, shape, op)
 		}
-		return c.inForm(l, c.shapeOf(r), op.Turned()), r
+		return c.toTimeForm(l, c.shapeOf(r), op.Turned()), r
 	case ast.OpIn, ast.OpNotIn:
 		if shape := c.shapeOf(l); !shape.IsNull() {
-			return l, c.inForm(r, listOf(shape), ast.OpEqual)
+			return l, c.toTimeForm(r, listOf(shape), ast.OpEqual)
 		}
-		return c.inForm(l, elementOf(c.shapeOf(r)), ast.OpEqual), r
+		return c.toTimeForm(l, elementOf(c.shapeOf(r)), ast.OpEqual), r
 	}
 	return l, r
 }
 
-// comparedEach does the same where each element of the left side is compared.
-func (c *checker) comparedEach(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
+// alignQuantifiedTimes is alignTimes for a comparison of each element of the left side.
+func (c *checker) alignQuantifiedTimes(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
 	if !c.series {
 		return l, r
 	}
 	shape, other := elementOf(c.shapeOf(l)), c.shapeOf(r)
 	if op == ast.OpIn || op == ast.OpNotIn {
 		if !shape.IsNull() {
-			return l, c.inForm(r, listOf(shape), ast.OpEqual)
+			return l, c.toTimeForm(r, listOf(shape), ast.OpEqual)
 		}
-		return c.inForm(l, other, ast.OpEqual), r
+		return c.toTimeForm(l, other, ast.OpEqual), r
 	}
 	if !shape.IsNull() {
-		return l, c.inForm(r, shape, op)
+		return l, c.toTimeForm(r, shape, op)
 	}
-	return c.inForm(l, listOf(other), op.Turned()), r
+	return c.toTimeForm(l, listOf(other), op.Turned()), r
 }
 
-// comparing does the same for the arguments of functions that compare.
-func (c *checker) comparing(e *ast.Call) {
+// alignArgumentTimes is alignTimes for functions that compare their arguments.
+func (c *checker) alignArgumentTimes(e *ast.Call) {
 	if !c.series {
 		return
 	}
 	switch e.Name {
 	case "IN_RANGE":
 		shape := c.shapeOf(e.Args[0])
-		e.Args[1], e.Args[2] = c.inForm(e.Args[1], shape, ast.OpGreaterEqual), c.inForm(e.Args[2], shape, ast.OpLessEqual)
+		e.Args[1], e.Args[2] = c.toTimeForm(e.Args[1], shape, ast.OpGreaterEqual), c.toTimeForm(e.Args[2], shape, ast.OpLessEqual)
 	case "POSITION", "CONTAINS_ARRAY":
-		e.Args[1], e.Args[0] = c.compared(ast.OpIn, e.Args[1], e.Args[0])
+		e.Args[1], e.Args[0] = c.alignTimes(ast.OpIn, e.Args[1], e.Args[0])
 	case "MATCHES":
-		e.Args[1] = c.inForm(e.Args[1], c.shapeOf(e.Args[0]), ast.OpEqual)
+		e.Args[1] = c.toTimeForm(e.Args[1], c.shapeOf(e.Args[0]), ast.OpEqual)
 	}
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An index that is being built lacks entries of older documents. Functions that ask for places or words read all documents
-// until then: after an upgrade that rebuilds indexes they answer as before, only slower.
+// isBuilding reports whether an index still lacks the entries of older documents. Geo and
+// fulltext functions scan all documents until it is built, so an upgrade that rebuilds
+// indexes changes only their speed.
 
-func unfinished(c *rows.Collection, x *rows.Index) bool { return slices.Contains(c.Building, x) }
+func isBuilding(c *rows.Collection, x *rows.Index) bool { return slices.Contains(c.Building, x) }
 
-// building refuses what cannot do without the entries.
-func building(c *rows.Collection, x *rows.Index) error {
+// errBuilding returns the error of an operation that needs a complete index.
+func errBuilding(c *rows.Collection, x *rows.Index) error {
 	return &Error{Number: plan.IndexBuilding, Code: "index-building", Text: plan.BuildingText(c, x)}
 }
 
-// eachDocument visits the documents of a collection by key, until visit gives false.
+// eachDocument visits the documents of a collection in key order, until visit returns false.
 func (t *task) eachDocument(c *rows.Collection, visit func(doc *rows.Row) bool) error {
 	cursor, err := t.Snapshot.Documents(c, rows.Bounds{})
 	if err != nil {
@@ -33,8 +34,8 @@ func (t *task) eachDocument(c *rows.Collection, visit func(doc *rows.Row) bool) 
 		}
 	}
 	err = cursor.Err()
-	if closed := cursor.Close(); err == nil {
-		err = closed
+	if closeErr := cursor.Close(); err == nil {
+		err = closeErr
 	}
 	if err == nil {
 		err = t.failed
@@ -42,11 +43,11 @@ func (t *task) eachDocument(c *rows.Collection, visit func(doc *rows.Row) bool) 
 	return err
 }
 
-// matching gives the keys of documents whose field fits, by key; limit 0 gives all.
-func (t *task) matching(c *rows.Collection, field value.Path, fits func(v value.Value) bool, limit int) (out []string, err error) {
+// matching returns the sorted keys of the documents whose field matches. A limit of 0 returns all.
+func (t *task) matching(c *rows.Collection, field value.Path, matches func(v value.Value) bool, limit int) (out []string, err error) {
 	extract := value.NewExtractor(field)
 	err = t.eachDocument(c, func(doc *rows.Row) bool {
-		if fits(extract.Extract(doc.Text, nil)[0]) {
+		if matches(extract.Extract(doc.Text, nil)[0]) {
 			out = append(out, string(doc.Key))
 			return t.growTransient(len(doc.Key)+slotBytes) == nil && len(out) != limit
 		}
@@ -55,32 +56,33 @@ func (t *task) matching(c *rows.Collection, field value.Path, fits func(v value.
 	return out, err
 }
 
-// byDistance gives documents by their distance, as nearest does.
+// byDistance yields documents by distance from a full scan. It stands in for nearest while the index is being built.
 type byDistance struct {
 	x     *index
-	found []distant
+	found []keyDistance
 }
 
-type distant struct {
+type keyDistance struct {
 	key    string
 	metres float64
 }
 
+// byDistance scans the collection of a geo index (p) for the documents that meet the conditions q.
 func (t *task) byDistance(p *places, x *index, q asked) (*byDistance, error) {
 	m := &byDistance{x: x}
 	err := t.eachDocument(p.collection, func(doc *rows.Row) bool {
 		shape, err := geo.FromFields(p.index.GeoJSON, p.extract.Extract(doc.Text, nil)...)
 		if err != nil {
-			return true // it has no place
+			return true // the document has no position
 		}
 		d, fits := q.fits(shape)
 		if !fits {
 			return true
 		}
-		m.found = append(m.found, distant{string(doc.Key), d})
+		m.found = append(m.found, keyDistance{string(doc.Key), d})
 		return t.growTransient(len(doc.Key)+slotBytes) == nil
 	})
-	slices.SortFunc(m.found, func(a, b distant) int { return cmp.Or(cmp.Compare(a.metres, b.metres), cmp.Compare(a.key, b.key)) })
+	slices.SortFunc(m.found, func(a, b keyDistance) int { return cmp.Or(cmp.Compare(a.metres, b.metres), cmp.Compare(a.key, b.key)) })
 	return m, err
 }
 

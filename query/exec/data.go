@@ -132,7 +132,7 @@ func (d *data) around(c *rows.Collection, x *rows.Index, s geo.Search, distance 
 	p, at := placesOf(c, x), &index{}
 	q := asked{center: center, at: s.Center, low: s.Min, high: s.Max}
 	var n finder = &nearest{places: &p, t: d.t, x: at, q: q, near: geo.NewNear(s)}
-	if unfinished(c, x) {
+	if isBuilding(c, x) {
 		if n, err = d.t.byDistance(&p, at, q); err != nil {
 			return nil, err
 		}
@@ -174,7 +174,7 @@ func (d *data) Rectangle(collection string, area geo.Rectangle) ([]value.Value, 
 	p, found := placesOf(c, x), keysFound{t: d.t}
 	defer func() { _ = found.close() }()
 	intervals := area.Intervals(!x.GeoJSON)
-	if unfinished(c, x) {
+	if isBuilding(c, x) {
 		intervals = nil
 		if err := d.t.eachDocument(c, func(doc *rows.Row) bool { found.add(doc.Key); return true }); err != nil {
 			return nil, err
@@ -192,7 +192,7 @@ func (d *data) Rectangle(collection string, area geo.Rectangle) ([]value.Value, 
 		if err != nil {
 			return nil, err
 		}
-		if shape == nil || !area.Holds(shape) {
+		if shape == nil || !area.Contains(shape) {
 			continue
 		}
 		v := d.whole(&doc)

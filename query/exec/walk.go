@@ -38,7 +38,7 @@ func roadsOf(list []plan.EdgeSource, o plan.TraversalOptions) (*roads, error) {
 		}
 		at := slices.IndexFunc(e.Collection.Indexes, func(x *rows.Index) bool { return x.Type == rows.EdgeIndex })
 		if x := e.Collection.Builds(rows.EdgeIndex, ""); at < 0 && x != nil {
-			return nil, building(e.Collection, x)
+			return nil, errBuilding(e.Collection, x)
 		}
 		if at < 0 {
 			return nil, &Error{Number: 1218, Code: "collection-type", Text: "collection " + e.Collection.Name + " is no edge collection"}

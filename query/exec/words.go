@@ -34,13 +34,13 @@ func (a *wordAccess) open(x *index, row []value.Value) (finder, error) {
 	return &keys{list: list}, err
 }
 
-// words finds the keys of documents by a fulltext query; limit 0 gives all.
+// words returns the keys of the documents that match a fulltext query. A limit of 0 returns all.
 func (t *task) words(c *rows.Collection, x *rows.Index, query string, limit int) ([]string, error) {
 	q, err := text.Parse(query, x.MinLength)
 	if err != nil {
 		return nil, &Error{Number: 1505, Code: "query-fulltext", Text: err.Error()}
 	}
-	if unfinished(c, x) {
+	if isBuilding(c, x) {
 		return t.matching(c, x.Fields[0].Path, q.Match, limit)
 	}
 	extract := value.NewExtractor(x.Fields[0].Path)
@@ -62,7 +62,7 @@ func (t *task) words(c *rows.Collection, x *rows.Index, query string, limit int)
 	return list, err
 }
 
-// keysBetween reads the keys of entries.
+// keysBetween returns the document keys of the index entries within bounds.
 func (t *task) keysBetween(c *rows.Collection, x *rows.Index, b rows.Bounds) ([]string, error) {
 	cursor, err := t.entries(c, x, b)
 	if err != nil {
@@ -76,8 +76,8 @@ func (t *task) keysBetween(c *rows.Collection, x *rows.Index, b rows.Bounds) ([]
 		}
 	}
 	err = cursor.Err()
-	if closed := cursor.Close(); err == nil {
-		err = closed
+	if closeErr := cursor.Close(); err == nil {
+		err = closeErr
 	}
 	if err == nil {
 		err = t.failed

@@ -45,7 +45,7 @@ const exactWhole = 1 << 53
 // sum adds whole numbers exactly, so that their order does not matter, and fractions with Neumaier's compensation.
 type sum struct {
 	whole          int64
-	more           wide // whole numbers that whole has no room for
+	more           int128 // whole numbers that whole has no room for
 	fraction, rest float64
 }
 

@@ -9,8 +9,8 @@ import (
 
 const bitsDoc = " Numbers with bits are whole ones from 0 to 4294967295, and positions go from 0 to 31; others give null and a warning."
 
-// onBits declares a function of whole numbers: one with bits, then those below the limits that come with them.
-func onBits(name, doc, query, result string, returns Types, others []Param, most []uint64, f func(n uint64, a []uint64) value.Value) Function {
+// onBits declares a function of integers. Its first argument is the bit pattern, and limits holds the maximum of each further argument.
+func onBits(name, doc, query, result string, returns Types, others []Param, limits []uint64, f func(n uint64, a []uint64) value.Value) Function {
 	return Function{
 		Name: name, Family: "numeric", Deterministic: true, Cost: 3, Returns: returns | Null,
 		Params: append([]Param{one("number", Number)}, others...), Doc: doc + bitsDoc, Examples: []Example{{query, result}},
@@ -18,7 +18,7 @@ func onBits(name, doc, query, result string, returns Types, others []Param, most
 			numbers := make([]uint64, len(a))
 			for i, v := range a {
 				n, ok := bitNumber(v)
-				if !ok || i > 0 && n > most[i-1] {
+				if !ok || i > 0 && n > limits[i-1] {
 					return c.badType(name)
 				}
 				numbers[i] = n
@@ -28,7 +28,7 @@ func onBits(name, doc, query, result string, returns Types, others []Param, most
 	}
 }
 
-// lowest keeps so many bits.
+// lowest keeps the lowest count bits.
 func lowest(n, count uint64) value.Value { return value.Int(int64(n & (1<<count - 1))) }
 
 var bitFunctions = []Function{

@@ -2,7 +2,7 @@ package fn
 
 import "github.com/selvedge-db/selvedge/value"
 
-// Functions that package predicate puts beside the comparisons of a row rule.
+// These name the functions that package predicate adds as type guards to the comparisons of a row rule.
 const (
 	Comparable      = "COMPARABLE"
 	ComparableItems = "COMPARABLE_ITEMS"

@@ -2,17 +2,17 @@ package fn
 
 import (
 	"math"
-	arithmetic "math/bits"
+	mathbits "math/bits"
 	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// exact tells whether a double can be no other integer than the one it stands for.
+// exact reports whether a double is small enough to identify one integer.
 func exact(f float64) bool { return f < exactWhole && f > -exactWhole }
 
-// Numeric converts as TO_NUMBER, with all digits of integers.
+// Numeric converts like TO_NUMBER, but keeps all digits of integers.
 func Numeric(v value.Value) value.Value {
 	if v.Kind() == value.KindNumber {
 		return v
@@ -22,7 +22,7 @@ func Numeric(v value.Value) value.Value {
 		return value.Float(f)
 	}
 	for v.Kind() == value.KindArray {
-		v = v.Items()[0] // there is one, or the number would be 0
+		v = v.Items()[0] // an empty array would have converted to 0
 	}
 	if v.Kind() == value.KindNumber {
 		return v
@@ -37,7 +37,7 @@ func Numeric(v value.Value) value.Value {
 	return value.Float(f)
 }
 
-// ToWhole converts to a number without its fraction, cut to the ends of what integers of 64 bits are.
+// ToWhole converts to an integer by truncation, clamped to the 64-bit range.
 func ToWhole(v value.Value) value.Integer {
 	f := ToNumber(v)
 	if exact(f) {
@@ -54,28 +54,28 @@ func ToWhole(v value.Value) value.Integer {
 	return n
 }
 
-// wide adds integers of 64 bits without a limit that anybody reaches: 128 bits in two's complement.
-type wide struct {
+// int128 sums 64-bit integers without overflow, in two's complement.
+type int128 struct {
 	high int64
 	low  uint64
 }
 
-func (w *wide) add(n value.Integer) {
+func (w *int128) add(n value.Integer) {
 	high := uint64(0)
 	if n.Negative() {
 		high = math.MaxUint64
 	}
-	w.join(wide{int64(high), n.Bits()})
+	w.join(int128{int64(high), n.Bits()})
 }
 
-func (w *wide) join(o wide) {
-	low, carry := arithmetic.Add64(w.low, o.low, 0)
-	high, _ := arithmetic.Add64(uint64(w.high), uint64(o.high), carry)
+func (w *int128) join(o int128) {
+	low, carry := mathbits.Add64(w.low, o.low, 0)
+	high, _ := mathbits.Add64(uint64(w.high), uint64(o.high), carry)
 	w.low, w.high = low, int64(high)
 }
 
-// value gives the sum when it is one of 64 bits, else its double.
-func (w wide) value() value.Value {
+// value returns the sum as an integer if it fits 64 bits, and otherwise as a double.
+func (w int128) value() value.Value {
 	switch {
 	case w.high == 0:
 		return value.Uint(w.low)
@@ -85,32 +85,33 @@ func (w wide) value() value.Value {
 	return value.Float(w.float())
 }
 
-func (w wide) float() float64 {
-	if w.high < 0 { // the magnitude, for the parts of a negative number cancel each other
-		low, borrow := arithmetic.Sub64(0, w.low, 0)
-		high, _ := arithmetic.Sub64(0, uint64(w.high), borrow)
+func (w int128) float() float64 {
+	if w.high < 0 { // convert the magnitude, because the halves of a negative number would cancel
+		low, borrow := mathbits.Sub64(0, w.low, 0)
+		high, _ := mathbits.Sub64(0, uint64(w.high), borrow)
 		return -(math.Ldexp(float64(high), 64) + float64(low))
 	}
 	return math.Ldexp(float64(w.high), 64) + float64(w.low)
 }
 
-// wholeSteps counts the integers from one to another; false when an end or the step is none, or they lie too far apart.
-func wholeSteps(from, to, step value.Value) (first, by value.Integer, count uint64, ok bool) {
+// wholeSteps counts the integers of a range. It returns false if an argument is not an
+// integer or the range is too long.
+func wholeSteps(from, to, step value.Value) (first, stride value.Integer, count uint64, ok bool) {
 	first, ok = from.Whole()
-	last, alsoLast := to.Whole()
-	by, alsoStep := step.Whole()
-	if !ok || !alsoLast || !alsoStep {
-		return first, by, 0, false
+	last, lastOK := to.Whole()
+	stride, stepOK := step.Whole()
+	if !ok || !lastOK || !stepOK {
+		return first, stride, 0, false
 	}
-	apart, ok := last.Subtract(first)
-	if over, within := apart.Remainder(by); ok && within {
-		apart, _ = apart.Subtract(over)
-		apart, ok = apart.Divide(by)
+	span, ok := last.Subtract(first)
+	if remainder, remainderOK := span.Remainder(stride); ok && remainderOK {
+		span, _ = span.Subtract(remainder)
+		span, ok = span.Divide(stride)
 	}
-	return first, by, apart.Bits() + 1, ok && apart.Bits() < math.MaxUint64
+	return first, stride, span.Bits() + 1, ok && span.Bits() < math.MaxUint64
 }
 
-// power raises an integer to a power; false when the result is none of 64 bits.
+// power raises an integer to a power. It returns false if the result is not a 64-bit integer.
 func power(base value.Value, exponent float64) (value.Integer, bool) {
 	n, ok := base.Whole()
 	if !ok || exponent != math.Trunc(exponent) || exponent < 0 || exponent > 64 {

@@ -25,12 +25,12 @@ var schemaFunctions = []Function{
 	},
 }
 
-// checkedRule is the schema that SCHEMA_VALIDATE was called with last: as a rule it is the same for all rows.
+// checkedRule caches the last schema of SCHEMA_VALIDATE, which is usually the same for all rows.
 type checkedRule struct {
-	of   value.Value
-	rule *validation.Rule // nil when nothing is asked of documents
-	bad  error
-	set  bool
+	schema value.Value
+	rule   *validation.Rule // nil accepts every document
+	err    error
+	set    bool
 }
 
 func evalSchemaGet(c *Context, a []value.Value) value.Value {
@@ -55,8 +55,8 @@ func evalSchemaValidate(c *Context, a []value.Value) value.Value {
 		return c.badType("SCHEMA_VALIDATE")
 	}
 	checked := c.ruleOf(a[1])
-	if checked.bad != nil {
-		c.warn(WarnSchema, "invalid schema in call to function 'SCHEMA_VALIDATE()': %v", checked.bad)
+	if checked.err != nil {
+		c.warn(WarnSchema, "invalid schema in call to function 'SCHEMA_VALIDATE()': %v", checked.err)
 		return value.Null()
 	}
 	var violation error
@@ -71,18 +71,18 @@ func evalSchemaValidate(c *Context, a []value.Value) value.Value {
 }
 
 func (c *Context) ruleOf(schema value.Value) *checkedRule {
-	if c != nil && c.rule.set && value.Identical(c.rule.of, schema) {
+	if c != nil && c.rule.set && value.Identical(c.rule.schema, schema) {
 		return &c.rule
 	}
-	made := checkedRule{of: schema.Clone(), set: true}
+	compiled := checkedRule{schema: schema.Clone(), set: true}
 	d, err := validation.Parse(schema)
 	if err == nil && d != nil {
-		made.rule, err = validation.Compile(d.Rule)
+		compiled.rule, err = validation.Compile(d.Rule)
 	}
-	made.bad = err
+	compiled.err = err
 	if c == nil {
-		return &made
+		return &compiled
 	}
-	c.rule = made
+	c.rule = compiled
 	return &c.rule
 }

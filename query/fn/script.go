@@ -2,7 +2,8 @@ package fn
 
 import "github.com/selvedge-db/selvedge/value"
 
-// Script is the name of the function that the checker puts in for SPACE::NAME(...), a function in JavaScript. Its first argument is that name.
+// Script names the function that the checker substitutes for a call SPACE::NAME(...) of a
+// JavaScript function. Its first argument is that name.
 const Script = "SCRIPT"
 
 var scriptFunctions = []Function{{

@@ -75,7 +75,7 @@ func (s *source) Rectangle(collection string, area geo.Rectangle) ([]value.Value
 	}
 	var list []value.Value
 	for _, doc := range s.r.collection(collection) {
-		if shape, err := placeOf(doc, x); err == nil && area.Holds(shape) {
+		if shape, err := placeOf(doc, x); err == nil && area.Contains(shape) {
 			list = append(list, doc)
 		}
 	}

@@ -8,30 +8,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Exact tells whether arithmetic with doubles is exact for integers: it is when both operands and the result are Exact.
+// Exact reports whether f is in the range where doubles represent every integer. Integer
+// arithmetic on doubles is exact if both operands and the result are in it.
 func Exact(f float64) bool { return f < exactWhole && f > -exactWhole }
 
-// exactWhole is the least magnitude from which on not every integer has a double of its own.
+// exactWhole is the magnitude above which not every integer is a double.
 const exactWhole = 1 << 53
 
-// arithmetic computes with doubles, and with integers of 64 bits where a double could be another number.
+// arithmetic computes with doubles, and with 64-bit integers where a double would round.
 func arithmetic(c *fn.Context, op ast.Op, l, r value.Value) value.Value {
 	a, b := ToNumber(l), ToNumber(r)
 	if b == 0 && (op == ast.OpDivide || op == ast.OpModulo) {
 		warn(c, fn.WarnDivision, "division by zero")
 		return value.Null()
 	}
-	f := double(op, a, b)
+	f := floatArithmetic(op, a, b)
 	if Exact(a) && Exact(b) && Exact(f) {
 		return value.Float(f)
 	}
-	if v, ok := whole(op, fn.Numeric(l), fn.Numeric(r)); ok {
+	if v, ok := integerArithmetic(op, fn.Numeric(l), fn.Numeric(r)); ok {
 		return v
 	}
 	return finite(c, f)
 }
 
-func double(op ast.Op, a, b float64) float64 {
+func floatArithmetic(op ast.Op, a, b float64) float64 {
 	switch op {
 	case ast.OpAdd:
 		return a + b
@@ -45,11 +46,11 @@ func double(op ast.Op, a, b float64) float64 {
 	return math.Mod(a, b)
 }
 
-// whole computes with integers; false when an operand or the result is none of 64 bits.
-func whole(op ast.Op, l, r value.Value) (value.Value, bool) {
+// integerArithmetic returns false if an operand or the result is not a 64-bit integer.
+func integerArithmetic(op ast.Op, l, r value.Value) (value.Value, bool) {
 	a, ok := l.Whole()
-	b, also := r.Whole()
-	if !ok || !also {
+	b, rightOK := r.Whole()
+	if !ok || !rightOK {
 		return value.Value{}, false
 	}
 	switch op {
@@ -67,7 +68,8 @@ func whole(op ast.Op, l, r value.Value) (value.Value, bool) {
 	return a.Value(), ok
 }
 
-// Shift gives at + by, or at - by when it goes down: the end of a window around at. What is no number counts as 0.
+// Shift returns at + by, or at - by if down is set, as the bound of a window. A value that
+// is not a number counts as 0.
 func Shift(at, by value.Value, down bool) value.Value {
 	if at.Kind() != value.KindNumber {
 		at = value.Int(0)

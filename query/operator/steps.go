@@ -8,34 +8,34 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Steps are the numbers of a range that are still to come.
+// Steps iterates over the numbers of a range.
 type Steps struct {
-	Left uint64
-	at   uint64 // the next one, as an int64 unless natural
-	by   uint64 // 1, or -1 in two's complement
-	// natural says that both ends are 0 or more, so that they need not fit an int64.
+	Left   uint64
+	at     uint64 // the next number; an int64 unless natural is set
+	stride uint64 // 1, or -1 in two's complement
+	// natural means that neither end is negative, so the numbers may exceed an int64.
 	natural bool
 }
 
-// StepsOf gives the numbers of from..to, which go down when the first is the greater one.
+// StepsOf returns the range from..to, which descends if from is greater.
 func StepsOf(from, to value.Value) Steps {
 	first, last := fn.ToWhole(from), fn.ToWhole(to)
-	s := Steps{at: first.Bits(), by: 1, natural: !first.Negative() && !last.Negative()}
+	s := Steps{at: first.Bits(), stride: 1, natural: !first.Negative() && !last.Negative()}
 	if first.Compare(last) > 0 {
-		s.by = math.MaxUint64
+		s.stride = math.MaxUint64
 		first, last = last, first
 	}
-	s.Left = math.MaxUint64 // more are not counted: nobody comes that far
-	if apart, ok := last.Subtract(first); ok && apart.Bits() < math.MaxUint64 {
-		s.Left = apart.Bits() + 1
+	s.Left = math.MaxUint64 // no query can iterate further
+	if distance, ok := last.Subtract(first); ok && distance.Bits() < math.MaxUint64 {
+		s.Left = distance.Bits() + 1
 	}
 	return s
 }
 
-// Next takes the next number. There must be one left.
+// Next returns the next number. Left must be positive.
 func (s *Steps) Next() value.Value {
 	at := s.at
-	s.at += s.by
+	s.at += s.stride
 	s.Left--
 	if s.natural && at > math.MaxInt64 {
 		return value.Uint(at)
@@ -43,10 +43,10 @@ func (s *Steps) Next() value.Value {
 	return value.Int(int64(at))
 }
 
-// LongestRange is how many elements a range may have where it must be held as an array.
+// LongestRange is the maximum length of a range that is materialised as an array.
 const LongestRange = 10_000_000
 
-// Range gives from..to as an array. A longer one than LongestRange ends the query.
+// Range returns from..to as an array. It fails the query above LongestRange elements.
 func Range(c *fn.Context, from, to value.Value) value.Value {
 	s := StepsOf(from, to)
 	if s.Left > LongestRange {

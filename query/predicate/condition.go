@@ -14,44 +14,45 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// document is the name that a condition has for the document.
+// document is the variable name by which a condition refers to the document.
 const document = "d"
 
-// Condition is a compiled condition over a document d and over attributes of whoever asks, such as "d.owner == @user".
+// Condition is a compiled condition over a document d and the caller's attributes, such as
+// "d.owner == @user".
 type Condition struct {
 	text       string
-	attributes []string // that it names, in order
+	attributes []string // in order of appearance
 	parts      []Part
-	compiled
+	compiledCondition
 }
 
-// Part is one of the conditions that AND joins, as a query may ask it.
+// Part is one conjunct of a condition, in a form that a query can use as a filter.
 type Part struct {
-	Document *ast.Variable // what stands for it in Expr
-	Expr     ast.Expr      // with a Param for each attribute, called as Parameter says
+	Document *ast.Variable // the document's variable in Expr
+	Expr     ast.Expr      // has a Param per attribute, named by Parameter
 	Fields   []value.Path
 }
 
-// Parameter is the name that an attribute has in a query. No text can name it, as no name there has a dot.
+// Parameter returns an attribute's name as a bind parameter. The dot keeps query text from naming it.
 func Parameter(attribute string) string { return "caller." + attribute }
 
-// compiled is a condition over the values at some paths.
-type compiled struct {
+// compiledCondition is a condition over the values at some paths.
+type compiledCondition struct {
 	fields  []value.Path
 	extract *value.Extractor
 	shape   closure.Shape
 	test    closure.Test
 }
 
-// NewCondition reads a condition. It holds when it is true, and never by what is missing: a comparison with a field, a member,
-// an element or a result that is missing or null is neither true nor false, and so is what NOT, AND and OR make of it.
-// The same goes for a comparison between values of different types.
+// NewCondition compiles a condition with three-valued logic. A comparison with a missing or
+// null value, or between different types, is unknown, and NOT, AND and OR propagate that.
+// The condition holds only if it is true.
 func NewCondition(text string) (*Condition, error) {
 	e, err := parse.Expression(text, parse.Limits{Bytes: 1 << 16, Depth: 100, Chain: 500, Items: 10_000})
 	if err != nil {
 		return nil, err
 	}
-	if err := suits(text, e); err != nil {
+	if err := validateCondition(text, e); err != nil {
 		return nil, err
 	}
 	e, vars, err := resolve(text, e, []string{document})
@@ -68,7 +69,7 @@ func NewCondition(text string) (*Condition, error) {
 	s := strict{document: vars[0]}
 	for _, conjunct := range conjuncts(e, nil) {
 		part := Part{Document: vars[0], Expr: conjunct, Fields: s.paths(conjunct)}
-		if filters(conjunct) { // what is missing within an expansion counts there otherwise than in a query
+		if hasFilter(conjunct) { // a query treats missing values in an expansion's filter differently
 			part.Expr = s.when(conjunct, true)
 		}
 		part.Expr = ast.Rewrite(part.Expr, func(x ast.Expr) ast.Expr {
@@ -79,13 +80,13 @@ func NewCondition(text string) (*Condition, error) {
 		})
 		c.parts = append(c.parts, part)
 	}
-	s.typed = true // the parts need no type guards: they may be true of more documents than the condition
+	s.typed = true // the parts need no type guards, because they may match more documents than the condition
 	return c, c.compile(vars[0], s.when(e, true))
 }
 
-// compile makes the test of an expression over a document.
-func (c *compiled) compile(of *ast.Variable, e ast.Expr) error {
-	p := places{document: of}
+// compile builds the test of an expression over a document.
+func (c *compiledCondition) compile(variable *ast.Variable, e ast.Expr) error {
+	p := fieldVariables{document: variable}
 	e = p.rewrite(e)
 	c.fields = p.paths
 	c.extract = value.NewExtractor(c.fields...)
@@ -98,72 +99,73 @@ func (c *compiled) compile(of *ast.Variable, e ast.Expr) error {
 // String is the text of the condition.
 func (c *Condition) String() string { return c.text }
 
-// Attributes are the names of those that the condition asks for.
+// Attributes returns the names of the attributes that the condition uses.
 func (c *Condition) Attributes() []string { return c.attributes }
 
-// Fields are the paths that decide; an empty one is the whole document.
+// Fields returns the paths that the condition reads. An empty path is the whole document.
 func (c *Condition) Fields() []value.Path { return c.fields }
 
-// Parts are conditions as a query may ask them: each is true of every document of which the condition holds.
+// Parts returns filters that are true of every document for which the condition holds.
 func (c *Condition) Parts() []Part { return c.parts }
 
-// Bind gives the condition with attributes. It is false when one of them is not there, or null: then it never holds.
+// Bind supplies the attributes. It returns false if one is missing or null, since the
+// condition then never holds.
 func (c *Condition) Bind(attributes value.Value) (*Bound, bool) {
 	for _, name := range c.attributes {
 		if v, _ := attributes.Get(name); v.IsNull() {
 			return nil, false
 		}
 	}
-	return &Bound{of: c, attributes: attributes}, true
+	return &Bound{condition: c, attributes: attributes}, true
 }
 
-// Bound is a condition with the attributes of somebody. It may be used from many goroutines.
+// Bound is a condition with one caller's attributes. It is safe for concurrent use.
 type Bound struct {
-	of         *Condition
+	condition  *Condition
 	attributes value.Value
-	tries      sync.Pool // of *try
+	pool       sync.Pool // of *evaluation
 }
 
-// try is what one evaluation needs.
-type try struct {
+// evaluation holds the buffers of one evaluation.
+type evaluation struct {
 	env *closure.Env
 	row []value.Value
 	id  []byte
 }
 
-// Condition is what was bound.
-func (b *Bound) Condition() *Condition { return b.of }
+// Condition returns the unbound condition.
+func (b *Bound) Condition() *Condition { return b.condition }
 
-func (b *Bound) begin() *try {
-	if t, ok := b.tries.Get().(*try); ok {
+func (b *Bound) begin() *evaluation {
+	if t, ok := b.pool.Get().(*evaluation); ok {
 		*t.env.Failed = nil
 		return t
 	}
-	return &try{env: newEnv(&b.of.shape, b.attributes), row: make([]value.Value, len(b.of.fields))}
+	return &evaluation{env: newEnv(&b.condition.shape, b.attributes), row: make([]value.Value, len(b.condition.fields))}
 }
 
-func (b *Bound) end(t *try) bool {
-	holds := b.of.test(t.env, t.row) && *t.env.Failed == nil
-	clear(t.row) // which refers to the document
-	b.tries.Put(t)
+func (b *Bound) end(t *evaluation) bool {
+	holds := b.condition.test(t.env, t.row) && *t.env.Failed == nil
+	clear(t.row) // the pool must not keep the document alive
+	b.pool.Put(t)
 	return holds
 }
 
-// Holds says whether the condition is true of a document with its system attributes. One for which it cannot be computed,
-// as it takes too much memory, it is not true of.
+// Holds reports whether the condition is true of a document with its system attributes. It
+// returns false if the evaluation needs too much memory.
 func (b *Bound) Holds(doc value.Value) bool {
 	t := b.begin()
-	for i, path := range b.of.fields {
+	for i, path := range b.condition.fields {
 		t.row[i], _ = doc.At(path)
 	}
 	return b.end(t)
 }
 
-// HoldsOf is Holds for a document as it is stored: its text, and its key apart. The key is not kept.
+// HoldsOf is Holds for a stored document, whose key is separate from its text. It does not retain key.
 func (b *Bound) HoldsOf(text []byte, collection string, key []byte) bool {
 	t := b.begin()
-	t.row = b.of.extract.Extract(text, t.row)
-	for i, path := range b.of.fields {
+	t.row = b.condition.extract.Extract(text, t.row)
+	for i, path := range b.condition.fields {
 		switch {
 		case len(path) == 0:
 			t.row[i] = value.Lazy(text).With("_key", value.String(string(key))).With("_id", value.String(collection+"/"+string(key)))
@@ -177,11 +179,11 @@ func (b *Bound) HoldsOf(text []byte, collection string, key []byte) bool {
 	return b.end(t)
 }
 
-// suits refuses what no condition may hold.
-func suits(text string, e ast.Expr) (err error) {
-	refuse := func(at ast.Expr, message, cure string) {
+// validateCondition refuses the constructs that a condition may not contain.
+func validateCondition(text string, e ast.Expr) (err error) {
+	refuse := func(at ast.Expr, message, hint string) {
 		if err == nil {
-			err = parse.Fault(text, at.At(), parse.Syntax, message, cure)
+			err = parse.Fault(text, at.At(), parse.Syntax, message, hint)
 		}
 	}
 	ast.Walk(e, func(x ast.Expr) bool {

@@ -1,13 +1,16 @@
-// Package predicate compiles conditions over the fields of one document: the checks that a collection declares, such as
-// "end > start" (Predicate), and those that say whose a document is, such as "d.owner == @user" (Condition).
+// Package predicate compiles conditions over the fields of one document: the checks that a
+// collection declares, such as "end > start" (Predicate), and the row rules of roles, such
+// as "d.owner == @user" (Condition).
 //
-// They differ in what is missing: a check holds while a field is missing, a condition never does by something missing.
+// They differ on missing fields: a check then holds, but a missing field never makes a condition hold.
 //
-// A predicate is a C8QL expression in which a name stands for a field of the document. It holds when it is true, and also
-// while a field is missing or null, as in SQL: of conditions that AND joins, those count whose fields are all there.
+// A predicate is a C8QL expression whose names are fields of the document. As in SQL, it
+// holds if it is true or a field is missing or null: only the conjuncts whose fields are all
+// present are evaluated.
 //
-// Guarantees: the same document gives the same answer everywhere and always. So functions that read data, the clock or random
-// numbers are refused, and subqueries are; only a condition has parameters. A Predicate may be used from many goroutines.
+// Guarantees: a document gives the same answer at every location and time. Subqueries and
+// functions that read data, the clock or random numbers are therefore refused, and only a
+// Condition has parameters. A Predicate is safe for concurrent use.
 //
 // Errors say what is wrong in the text, and where.
 package predicate
@@ -27,31 +30,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Predicate is a compiled condition.
+// Predicate is a compiled check of a collection.
 type Predicate struct {
 	fields []value.Path
-	names  []string // the fields at the top, in the order of the row
+	names  []string // the top-level fields, in row order
 	shape  closure.Shape
 	parts  []part
-	envs   sync.Pool // of *closure.Env, one for each evaluation that runs
+	envs   sync.Pool // of *closure.Env, one per running evaluation
 }
 
-// part is one of the conditions that AND joins.
+// part is one conjunct.
 type part struct {
 	fields []value.Path
 	test   closure.Test
 }
 
-// mostMemory bounds the bytes that functions make while a predicate is evaluated.
-const mostMemory = 16 << 20
+// maxMemory bounds the bytes that functions allocate during an evaluation.
+const maxMemory = 16 << 20
 
-// Compile reads a predicate.
+// Compile parses and compiles a predicate.
 func Compile(text string) (*Predicate, error) {
 	e, err := parse.Expression(text, parse.Limits{Bytes: 1 << 16, Depth: 100, Chain: 500, Items: 10_000})
 	if err != nil {
 		return nil, err
 	}
-	if err := steady(text, e); err != nil {
+	if err := validateCheck(text, e); err != nil {
 		return nil, err
 	}
 	p := &Predicate{names: freeNames(e)}
@@ -68,9 +71,9 @@ func Compile(text string) (*Predicate, error) {
 		if err != nil {
 			return nil, err
 		}
-		of := part{fields: fieldsOf(condition, vars, nil), test: test}
-		p.parts = append(p.parts, of)
-		for _, path := range of.fields {
+		conjunct := part{fields: fieldsOf(condition, vars, nil), test: test}
+		p.parts = append(p.parts, conjunct)
+		for _, path := range conjunct.fields {
 			if !slices.ContainsFunc(p.fields, func(known value.Path) bool { return slices.Equal(known, path) }) {
 				p.fields = append(p.fields, path)
 			}
@@ -79,11 +82,11 @@ func Compile(text string) (*Predicate, error) {
 	return p, nil
 }
 
-// Fields are the paths that the predicate names.
+// Fields returns the paths that the predicate reads.
 func (p *Predicate) Fields() []value.Path { return p.fields }
 
-// Holds says whether a document fulfils the predicate. One for which it cannot be computed, as it takes too much memory, does
-// not.
+// Holds reports whether a document satisfies the predicate. It returns false if the
+// evaluation needs too much memory.
 func (p *Predicate) Holds(doc value.Value) bool {
 	env, _ := p.envs.Get().(*closure.Env)
 	if env == nil {
@@ -96,27 +99,27 @@ func (p *Predicate) Holds(doc value.Value) bool {
 		row[i], _ = doc.Get(name)
 	}
 	for i := range p.parts {
-		of := &p.parts[i]
-		absent := slices.ContainsFunc(of.fields, func(path value.Path) bool {
-			v, there := doc.At(path)
-			return !there || v.IsNull()
+		conjunct := &p.parts[i]
+		absent := slices.ContainsFunc(conjunct.fields, func(path value.Path) bool {
+			v, exists := doc.At(path)
+			return !exists || v.IsNull()
 		})
-		if !absent && (!of.test(env, row) || *env.Failed != nil) {
+		if !absent && (!conjunct.test(env, row) || *env.Failed != nil) {
 			return false
 		}
 	}
 	return true
 }
 
-// newEnv makes what an evaluation needs besides the row.
+// newEnv returns the environment of an evaluation.
 func newEnv(shape *closure.Shape, bind value.Value) *closure.Env {
 	env := &closure.Env{Failed: new(error)}
 	fail := func(err error) { *env.Failed = err }
 	grow := func(bytes int) error {
-		if bytes <= mostMemory {
+		if bytes <= maxMemory {
 			return nil
 		}
-		err := fmt.Errorf("it takes %d bytes, more than %d", bytes, mostMemory)
+		err := fmt.Errorf("it takes %d bytes, more than %d", bytes, maxMemory)
 		fail(err)
 		return err
 	}
@@ -125,7 +128,7 @@ func newEnv(shape *closure.Shape, bind value.Value) *closure.Env {
 	return env
 }
 
-// freeNames lists the names that stand for fields, in order.
+// freeNames lists the names that stand for fields, sorted.
 func freeNames(e ast.Expr) []string {
 	var names []string
 	ast.Walk(e, func(x ast.Expr) bool {
@@ -138,7 +141,7 @@ func freeNames(e ast.Expr) []string {
 	return names
 }
 
-// resolve checks the expression as the end of a query in which each field is a variable.
+// resolve checks the expression as the RETURN of a query that declares each field as a variable.
 func resolve(text string, e ast.Expr, names []string) (ast.Expr, []*ast.Variable, error) {
 	q := &ast.Query{Text: text, Body: &ast.Block{}}
 	for _, name := range names {
@@ -160,16 +163,16 @@ func resolve(text string, e ast.Expr, names []string) (ast.Expr, []*ast.Variable
 	}
 	end, ok := ops[len(ops)-1].(*ast.Return)
 	if !ok {
-		return nil, nil, errors.New("it is no expression")
+		return nil, nil, errors.New("it is not an expression")
 	}
 	return end.Expr, vars, nil
 }
 
-// steady refuses what does not depend on the document alone, and null.
-func steady(text string, e ast.Expr) (err error) {
-	refuse := func(at ast.Expr, message, cure string) {
+// validateCheck refuses null and anything that depends on more than the document.
+func validateCheck(text string, e ast.Expr) (err error) {
+	refuse := func(at ast.Expr, message, hint string) {
 		if err == nil {
-			err = parse.Fault(text, at.At(), parse.Syntax, message, cure)
+			err = parse.Fault(text, at.At(), parse.Syntax, message, hint)
 		}
 	}
 	ast.Walk(e, func(x ast.Expr) bool {
@@ -192,7 +195,7 @@ func steady(text string, e ast.Expr) (err error) {
 	return err
 }
 
-// conjuncts takes conditions that AND joins apart.
+// conjuncts splits an expression at AND.
 func conjuncts(e ast.Expr, list []ast.Expr) []ast.Expr {
 	if b, ok := e.(*ast.Binary); ok && b.Op == ast.OpAnd {
 		return conjuncts(b.R, conjuncts(b.L, list))
@@ -200,7 +203,7 @@ func conjuncts(e ast.Expr, list []ast.Expr) []ast.Expr {
 	return append(list, e)
 }
 
-// fieldsOf lists the paths that an expression names, each as long as it is written out.
+// fieldsOf appends the longest attribute paths that an expression names.
 func fieldsOf(e ast.Expr, vars []*ast.Variable, list []value.Path) []value.Path {
 	if path := pathOf(e, vars); path != nil {
 		if slices.ContainsFunc(list, func(known value.Path) bool { return slices.Equal(known, path) }) {
@@ -208,11 +211,11 @@ func fieldsOf(e ast.Expr, vars []*ast.Variable, list []value.Path) []value.Path 
 		}
 		return append(list, path)
 	}
-	ast.Children(e, func(below ast.Expr) { list = fieldsOf(below, vars, list) })
+	ast.Children(e, func(child ast.Expr) { list = fieldsOf(child, vars, list) })
 	return list
 }
 
-// pathOf gives the path that an expression is, nil when it is something else.
+// pathOf returns the path that an expression denotes, or nil.
 func pathOf(e ast.Expr, vars []*ast.Variable) value.Path {
 	switch e := e.(type) {
 	case *ast.Ref:
@@ -220,8 +223,8 @@ func pathOf(e ast.Expr, vars []*ast.Variable) value.Path {
 			return value.Path{e.Name}
 		}
 	case *ast.Attribute:
-		if of := pathOf(e.Of, vars); of != nil {
-			return append(of, e.Name)
+		if base := pathOf(e.Of, vars); base != nil {
+			return append(base, e.Name)
 		}
 	}
 	return nil

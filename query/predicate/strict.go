@@ -8,76 +8,76 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// strict writes conditions so that what is missing never matches. A comparison with something missing is neither true nor
-// false, as in SQL, and the logic of three values is written out: a part is asked either whether it is true or whether
-// it is false, and both need all that it names.
+// strict rewrites conditions so that a missing value never matches. It expands SQL's
+// three-valued logic: each subexpression is tested either for being true or for being false,
+// and both tests require all its operands to be present.
 type strict struct {
 	document *ast.Variable
-	typed    bool // a comparison between different types is neither true nor false, too
+	typed    bool // a comparison between different types is unknown too
 }
 
-// when gives an expression that is true when e is true, or with false when e is false, and else false.
-func (s strict) when(e ast.Expr, is bool) ast.Expr {
+// when returns an expression that is true exactly if e is known and has the truth value of the second argument.
+func (s strict) when(e ast.Expr, want bool) ast.Expr {
 	switch e := e.(type) {
 	case *ast.Unary:
 		if e.Op == ast.OpNot {
-			return s.when(e.X, !is)
+			return s.when(e.X, !want)
 		}
 	case *ast.Binary:
 		if e.Op == ast.OpAnd || e.Op == ast.OpOr {
 			op := e.Op
-			if !is {
+			if !want {
 				op = ast.OpAnd + ast.OpOr - op
 			}
-			return &ast.Binary{Pos: e.Pos, Op: op, L: s.when(e.L, is), R: s.when(e.R, is)}
+			return &ast.Binary{Pos: e.Pos, Op: op, L: s.when(e.L, want), R: s.when(e.R, want)}
 		}
 		if each := oneOf(e); each != nil {
-			return s.when(each, is == (e.Op == ast.OpIn))
+			return s.when(each, want == (e.Op == ast.OpIn))
 		}
-		if e.Op == ast.OpNotIn && !is { // NOT IN is also false when the right side is no array
+		if e.Op == ast.OpNotIn && !want { // NOT IN is also false when the right side is not an array
 			return s.when(&ast.Binary{Pos: e.Pos, Op: ast.OpIn, L: e.L, R: e.R}, true)
 		}
 	}
-	out := s.within(e)
+	out := s.strictFilters(e)
 	var needs []ast.Expr
-	if !is {
+	if !want {
 		out = &ast.Unary{Pos: e.At(), Op: ast.OpNot, X: out}
-		needs = computed(nil, e)
+		needs = appendNullable(nil, e)
 	}
-	if list := counted(e, is); list != nil {
-		whole := &ast.Quantified{Pos: e.At(), Quant: ast.QuantNone, Op: ast.OpEqual, L: s.within(list), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
-		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: whole, R: out}
+	if list := nullSensitiveArray(e, want); list != nil {
+		noNulls := &ast.Quantified{Pos: e.At(), Quant: ast.QuantNone, Op: ast.OpEqual, L: s.strictFilters(list), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
+		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: noNulls, R: out}
 	}
 	if s.typed {
-		out = and(out, s.within(typeGuard(e, is)))
+		out = and(out, s.strictFilters(typeGuard(e, want)))
 	}
 	for _, x := range slices.Backward(s.needs(e, needs)) {
-		there := &ast.Binary{Pos: e.At(), Op: ast.OpNotEqual, L: s.within(x), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
-		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: there, R: out}
+		notNull := &ast.Binary{Pos: e.At(), Op: ast.OpNotEqual, L: s.strictFilters(x), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
+		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: notNull, R: out}
 	}
 	return out
 }
 
-// counted gives the array whose missing elements would make a comparison with its elements true, or with is false, false. Nil
-// is none: elements that are missing match nothing then.
-func counted(e ast.Expr, is bool) ast.Expr {
+// nullSensitiveArray returns the array whose null elements could give e the truth value of the second argument. It returns
+// nil if null elements cannot match.
+func nullSensitiveArray(e ast.Expr, want bool) ast.Expr {
 	switch e := e.(type) {
 	case *ast.Binary:
-		if _, listed := e.R.(*ast.Array); !listed && (e.Op == ast.OpNotIn && is || e.Op == ast.OpIn && !is) {
+		if _, listed := e.R.(*ast.Array); !listed && (e.Op == ast.OpNotIn && want || e.Op == ast.OpIn && !want) {
 			return e.R
 		}
 	case *ast.Quantified:
-		fits := e.Op == ast.OpNotEqual || e.Op == ast.OpLess || e.Op == ast.OpLessEqual || e.Op == ast.OpNotIn // null does
-		if wanted := (e.Quant != ast.QuantNone) == is; fits == wanted {
+		nullMatches := e.Op == ast.OpNotEqual || e.Op == ast.OpLess || e.Op == ast.OpLessEqual || e.Op == ast.OpNotIn // a null element satisfies these operators
+		if wanted := (e.Quant != ast.QuantNone) == want; nullMatches == wanted {
 			return e.L
 		}
 	}
 	return nil
 }
 
-// computed adds what may give null though all that it is computed from is there.
-func computed(list []ast.Expr, of ...ast.Expr) []ast.Expr {
-	for _, x := range of {
+// appendNullable appends the expressions that can be null although their operands are present.
+func appendNullable(list []ast.Expr, exprs ...ast.Expr) []ast.Expr {
+	for _, x := range exprs {
 		switch x.(type) {
 		case *ast.Call, *ast.Ternary:
 			list = append(list, x)
@@ -86,8 +86,8 @@ func computed(list []ast.Expr, of ...ast.Expr) []ast.Expr {
 	return list
 }
 
-// oneOf writes "x IN [a, b]" as comparisons, so that one of a and b may be missing when the other one matches. It gives nil
-// for other expressions, and when all of the list is written out.
+// oneOf expands "x IN [a, b]" to comparisons, so that a may be missing if b matches. It
+// returns nil for other expressions and for a list of literals.
 func oneOf(e *ast.Binary) (out ast.Expr) {
 	list, ok := e.R.(*ast.Array)
 	if !ok || e.Op != ast.OpIn && e.Op != ast.OpNotIn || !slices.ContainsFunc(list.Items, func(x ast.Expr) bool { _, fixed := x.(*ast.Literal); return !fixed }) {
@@ -104,21 +104,21 @@ func oneOf(e *ast.Binary) (out ast.Expr) {
 	return out
 }
 
-// within makes the filters of expansions strict.
-func (s strict) within(e ast.Expr) ast.Expr {
+// strictFilters makes the filters of expansions strict.
+func (s strict) strictFilters(e ast.Expr) ast.Expr {
 	s.typed = false // the guard of the whole expansion covers its filter
 	return ast.Rewrite(e, func(x ast.Expr) ast.Expr {
-		of, ok := x.(*ast.Expansion)
-		if !ok || of.Filter == nil {
+		expansion, ok := x.(*ast.Expansion)
+		if !ok || expansion.Filter == nil {
 			return x
 		}
-		to := *of
-		to.Filter = s.when(of.Filter, true)
+		to := *expansion
+		to.Filter = s.when(expansion.Filter, true)
 		return &to
 	})
 }
 
-// needs lists what must be there for an expression to be true or false.
+// needs appends the operands that must be present for an expression to be known.
 func (s strict) needs(e ast.Expr, list []ast.Expr) []ast.Expr {
 	add := func(x ast.Expr) {
 		text := ast.String(x)
@@ -134,72 +134,73 @@ func (s strict) needs(e ast.Expr, list []ast.Expr) []ast.Expr {
 		return list
 	case *ast.Attribute:
 		add(e)
-		return s.behind(e.Of, list)
+		return s.baseNeeds(e.Of, list)
 	case *ast.Index:
 		add(e)
-		return s.needs(e.Index, s.behind(e.Of, list))
+		return s.needs(e.Index, s.baseNeeds(e.Of, list))
 	case *ast.Expansion:
-		return s.needs(e.Of, list) // its parts are about elements
+		return s.needs(e.Of, list) // its other parts refer to elements
 	case *ast.Binary:
 		list = s.needs(e.R, s.needs(e.L, list))
 		if e.Op != ast.OpAnd && e.Op != ast.OpOr {
-			for _, side := range computed(nil, e.L, e.R) {
+			for _, side := range appendNullable(nil, e.L, e.R) {
 				add(side)
 			}
 		}
 		return list
 	case *ast.Unary:
-		return computed(s.needs(e.X, list), e.X)
+		return appendNullable(s.needs(e.X, list), e.X)
 	}
-	ast.Children(e, func(below ast.Expr) { list = s.needs(below, list) })
+	ast.Children(e, func(child ast.Expr) { list = s.needs(child, list) })
 	return list
 }
 
-// behind lists what an access to a member needs besides itself: with the member there, the way to it is.
-func (s strict) behind(of ast.Expr, list []ast.Expr) []ast.Expr {
-	switch of := of.(type) {
+// baseNeeds is needs for the base of a member access. It skips the path itself, because a
+// present member implies its parents.
+func (s strict) baseNeeds(base ast.Expr, list []ast.Expr) []ast.Expr {
+	switch base := base.(type) {
 	case *ast.Ref, *ast.Param:
 		return list
 	case *ast.Attribute:
-		return s.behind(of.Of, list)
+		return s.baseNeeds(base.Of, list)
 	case *ast.Index:
-		return s.needs(of.Index, s.behind(of.Of, list))
+		return s.needs(base.Index, s.baseNeeds(base.Of, list))
 	}
-	return s.needs(of, list)
+	return s.needs(base, list)
 }
 
 // paths lists the fields of the document that an expression names.
 func (s strict) paths(e ast.Expr) []value.Path {
-	p := places{document: s.document}
+	p := fieldVariables{document: s.document}
 	p.rewrite(e)
 	return p.paths
 }
 
-// filters tells whether an expression has an expansion with a filter.
-func filters(e ast.Expr) (found bool) {
+// hasFilter reports whether an expression has an expansion with a filter.
+func hasFilter(e ast.Expr) (found bool) {
 	ast.Walk(e, func(x ast.Expr) bool {
-		of, ok := x.(*ast.Expansion)
-		found = found || ok && of.Filter != nil
+		expansion, ok := x.(*ast.Expansion)
+		found = found || ok && expansion.Filter != nil
 		return !found
 	})
 	return found
 }
 
-// places puts a variable in the place of each field of a document.
-type places struct {
+// fieldVariables replaces each field of a document with a variable.
+type fieldVariables struct {
 	document *ast.Variable
 	vars     []*ast.Variable
 	paths    []value.Path
 }
 
-func (p *places) rewrite(e ast.Expr) ast.Expr {
+func (p *fieldVariables) rewrite(e ast.Expr) ast.Expr {
 	p.vars, p.paths = []*ast.Variable{p.document}, []value.Path{{}}
 	e = ast.Rewrite(e, func(x ast.Expr) ast.Expr {
 		switch x := x.(type) {
 		case *ast.Attribute:
 			return p.member(x, x.Of, x.Name)
 		case *ast.Index:
-			// A text that spells a number is an index of an array as well.
+			// A numeric string can also index an array.
 			if name, ok := x.Index.(*ast.Literal); ok && name.Value.Kind() == value.KindString {
 				if _, err := strconv.Atoi(name.Value.Str()); err != nil {
 					return p.member(x, x.Of, name.Value.Str())
@@ -225,9 +226,9 @@ func (p *places) rewrite(e ast.Expr) ast.Expr {
 	return e
 }
 
-// member gives the variable of a member of what has one itself, and x when that has none.
-func (p *places) member(x, of ast.Expr, name string) ast.Expr {
-	r, ok := of.(*ast.Ref)
+// member returns the variable for the member name of the expression base, if that is a field variable. Otherwise it returns x.
+func (p *fieldVariables) member(x, base ast.Expr, name string) ast.Expr {
+	r, ok := base.(*ast.Ref)
 	if !ok {
 		return x
 	}

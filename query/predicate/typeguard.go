@@ -6,28 +6,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Queries order all values, numbers before texts, so 9 <= "1" is true there. In a condition such a comparison is neither true
-// nor false. This file builds type guards: expressions that are false when another expression would compare different types.
-// A nil guard always holds. Guards accept null, because strict deals with what is missing.
+// Queries order all values, numbers before strings, so 9 <= "1" is true there. In a
+// condition such a comparison is unknown. This file builds type guards: expressions that are
+// false if another expression would compare different types. A nil guard always holds.
+// Guards accept null, because the rewrite in strict.go handles missing values.
 
-// typeGuard is the guard of an operand of AND, OR or NOT that is asked whether it is true, or with is false, whether it is false.
-func typeGuard(e ast.Expr, is bool) ast.Expr {
-	if provesMatch(e, is) {
+// typeGuard returns the guard for the test e == want, where e is an operand of AND, OR or NOT.
+func typeGuard(e ast.Expr, want bool) ast.Expr {
+	if provesMatch(e, want) {
 		return childGuards(e)
 	}
 	return truthGuard(e)
 }
 
-// provesMatch tells whether the answer that is asked for means that two equal values were found. Equal values have one type,
-// and the other elements of an array do not matter then.
-func provesMatch(e ast.Expr, is bool) bool {
+// provesMatch reports whether e == want implies that two equal values were found. Equal
+// values have one type, so the other elements of an array do not matter.
+func provesMatch(e ast.Expr, want bool) bool {
 	switch e := e.(type) {
 	case *ast.Binary:
-		return is && (e.Op == ast.OpEqual || e.Op == ast.OpIn) || !is && e.Op == ast.OpNotEqual
+		return want && (e.Op == ast.OpEqual || e.Op == ast.OpIn) || !want && e.Op == ast.OpNotEqual
 	case *ast.Quantified:
-		return is && e.Quant != ast.QuantNone && (e.Op == ast.OpEqual || e.Op == ast.OpIn)
+		return want && e.Quant != ast.QuantNone && (e.Op == ast.OpEqual || e.Op == ast.OpIn)
 	case *ast.Call:
-		return is && len(e.Args) == 2 && functionName(e) == "POSITION"
+		return want && len(e.Args) == 2 && functionName(e) == "POSITION"
 	}
 	return false
 }

@@ -45,6 +45,8 @@ type Trial struct {
 	Cover      *Coverage
 	// Most is how many faults end the trial; 0 is 1.
 	Most int
+	// NoShrink reports a faulty query as it was generated, which saves the search for a smaller one.
+	NoShrink bool
 }
 
 // Run asks the naive evaluator and the engine the same queries, and gives those whose results differ.
@@ -70,7 +72,9 @@ func (t Trial) Run(ctx context.Context) ([]Fault, error) {
 		q := Generate(seed, d, t.Cover)
 		if what, plan := t.try(ctx, d, q, t.Cover); what != "" {
 			f := Fault{Dataset: at, Seed: seed, Query: q, Text: q.Text, What: what, Plan: plan}
-			t.shrink(ctx, d, &f)
+			if !t.NoShrink {
+				t.shrink(ctx, d, &f)
+			}
 			if faults = append(faults, f); len(faults) >= max(1, t.Most) {
 				return faults, nil
 			}

@@ -2,7 +2,7 @@ package querytest
 
 import "github.com/selvedge-db/selvedge/value"
 
-// integerMeanings are about integers that doubles round.
+// integerMeanings are queries with their expected results. They cover integers that doubles would round.
 var integerMeanings = []Meaning{
 	{`RETURN [369553424691494913 == 369553424691494912, 369553424691494913 > 369553424691494912, 9007199254740993 == 9007199254740992.0, 9007199254740992 == 9007199254740992.0]`, `[[false,true,false,true]]`},
 	{`RETURN [18446744073709551615 < 18446744073709551616, -9223372036854775808 < -9223372036854775807, 0xffffffffffffffff == 18446744073709551615]`, `[[true,true,true]]`},
@@ -29,7 +29,7 @@ var integerMeanings = []Meaning{
 		`[[9007199254740992,null],[9007199254740993,null]]`},
 }
 
-// neighbour is one of some integers that round to the doubles of others.
+// neighbour picks an integer that rounds to the same float64 as another one.
 func neighbour(s *source) value.Value {
 	v, _ := value.Number(pick(s, "9007199254740991", "9007199254740992", "9007199254740993", "369553424691494912", "369553424691494913", "9223372036854775808", "18446744073709551615"))
 	return v

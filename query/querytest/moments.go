@@ -2,11 +2,12 @@ package querytest
 
 import "strings"
 
-// timeMeanings are queries on the time series of World, which has the points 0 to 3 from 2030-01-31T12:00Z on, a minute
-// apart. Each is asked of the one that shows its times as texts, and of the one that shows them as milliseconds.
+// timeMeanings returns queries with their expected results, on the time series of World, whose points 0 to 3 are a minute
+// apart from 2030-01-31T12:00Z. Each query runs on the series with ISO times and on the one
+// with milliseconds.
 func timeMeanings() []Meaning {
 	var out []Meaning
-	for _, m := range moments {
+	for _, m := range timeQueries {
 		for _, name := range []string{"texts", "numbers"} {
 			out = append(out, Meaning{Query: strings.ReplaceAll(m.Query, "points", name), Result: m.Result})
 		}
@@ -14,8 +15,8 @@ func timeMeanings() []Meaning {
 	return out
 }
 
-var moments = []Meaning{
-	// Each form that a write takes is the same moment.
+var timeQueries = []Meaning{
+	// Every form that a write accepts denotes the same instant.
 	{`FOR p IN points FILTER p.at == "2030-01-31T12:01:00.000Z" RETURN p.v`, `[1]`},
 	{`FOR p IN points FILTER p.at == "2030-01-31T12:01:00Z" RETURN p.v`, `[1]`},
 	{`FOR p IN points FILTER p.at == "2030-01-31T12:01" RETURN p.v`, `[1]`},
@@ -55,11 +56,11 @@ var moments = []Meaning{
 	{`FOR p IN points FILTER [p.m, p.at] == ["a", "2030-01-31T12:01Z"] RETURN p.v`, `[1]`},
 	{`FOR p IN points FILTER MATCHES(p, [{at: "2030-01-31T12:01Z"}, {m: "a", at: 1896091320000}]) RETURN p.v`, `[1,2]`},
 
-	// Other kinds of values keep their order: a limit that is left out is null.
+	// Other types keep their order. An omitted bound is null.
 	{`FOR p IN points FILTER p.at >= null AND p.at > false RETURN p.v`, `[0,1,2,3]`},
 	{`FOR p IN points FILTER p.at == null OR p.at < true RETURN p.v`, `[]`},
 
-	// What is no time keeps its place among values: texts come after numbers, and after texts by their letters.
+	// A string that is not a time sorts as usual: after numbers, and alphabetically among strings.
 	{`FOR p IN points FILTER p.at == "soon" RETURN p.v`, `[]`},
 	{`FOR p IN points FILTER p.at < "soon" RETURN p.v`, `[0,1,2,3]`},
 	{`FOR p IN points FILTER p.at >= "soon" RETURN p.v`, `[]`},
@@ -67,7 +68,7 @@ var moments = []Meaning{
 	{`FOR p IN points FILTER p.at != "" RETURN p.v`, `[0,1,2,3]`},
 	{`FOR p IN texts FILTER p.at >= "" AND p.at < "~" AND p.at >= "2030-01-31T12:0" RETURN p.v`, `[0,1,2,3]`},
 
-	// Joins with dates of documents, which an index has in another form, and with another series.
+	// Joins with dates in documents, which an index stores in another form, and joins with another series.
 	{`FOR p IN points FOR d IN visits FILTER d.on == p.at RETURN [p.v, d._key]`, `[[0,"0"],[1,"1"],[2,"2"]]`},
 	{`FOR d IN visits FOR p IN points FILTER p.at == d.on RETURN [p.v, d._key]`, `[[0,"0"],[1,"1"],[2,"2"]]`},
 	{`FOR d IN visits FILTER d._key IN ["0", "1"] FOR p IN points FILTER p.at > d.on SORT d._key, p.v RETURN [d._key, p.v]`,
@@ -75,7 +76,7 @@ var moments = []Meaning{
 	{`FOR p IN points FOR q IN texts FILTER q.at == p.at RETURN [p.v, q.v]`, `[[0,0],[1,1],[2,2],[3,3]]`},
 	{`FOR p IN points FOR q IN numbers FILTER q.at < p.at AND p.v == 2 RETURN q.v`, `[0,1]`},
 
-	// Variables carry the times on.
+	// Times keep their form through variables.
 	{`FOR p IN points LET t = p.at FILTER t >= "2030-01-31T12:02Z" RETURN p.v`, `[2,3]`},
 	{`FOR p IN points LET o = {t: p.at} SORT p.v DESC FILTER o.t >= "2030-01-31T12:02Z" RETURN p.v`, `[3,2]`},
 	{`FOR x IN (FOR p IN points RETURN {at: p.at, w: p.v}) FILTER x.at == "2030-01-31T12:02Z" RETURN x.w`, `[2]`},
@@ -84,7 +85,7 @@ var moments = []Meaning{
 	{`FOR p IN points FILTER DATE_TIMESTAMP(p.at) >= "2030-01-31T12:02Z" RETURN p.v`, `[2,3]`},
 	{`FOR p IN points FILTER DATE_TRUNC(p.at, "hour") == "2030-01-31T12:00Z" RETURN p.v`, `[0,1,2,3]`},
 
-	// Groups and what is summed up, from roll-ups and without them.
+	// Groups and aggregates, with and without roll-ups.
 	{`FOR p IN points FILTER p.at >= "2030-01-31T13:01:00+01:00" COLLECT b = TIME_BUCKET(p.at, "2m") AGGREGATE s = SUM(p.v) SORT b RETURN [DATE_TIMESTAMP(b), s]`,
 		`[[1896091200000,1],[1896091320000,5]]`},
 	{`FOR p IN points COLLECT b = TIME_BUCKET(p.at, "2m") AGGREGATE s = SUM(p.v) FILTER b == "2030-01-31T12:02Z" RETURN s`, `[5]`},

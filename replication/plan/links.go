@@ -8,10 +8,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// choose picks the links. A link that either end picks exists. The nearest in
-// each direction keep detours small; the far ones are picked by a hash of both
-// names, so that they stay where they are when somebody joins.
-func (p *Plan) choose(s Shape) [][]uint16 {
+// chooseLinks picks the links; a link exists if either end picks it. Links to the nearest
+// member in each direction keep detours short. Far links are picked by a hash of both names,
+// so that they stay the same when a member joins.
+func (p *Plan) chooseLinks(s Shape) [][]uint16 {
 	n := len(p.members)
 	linked := make([]bool, n*n)
 	link := func(a, b int) { linked[a*n+b], linked[b*n+a] = true, true }
@@ -42,13 +42,13 @@ func (p *Plan) choose(s Shape) [][]uint16 {
 			}
 		}
 		for k := 1; k <= s.Far; k++ {
-			far := others[min(cut(n, k, s.Far), len(others)):min(cut(n, k+1, s.Far), len(others))]
+			far := others[min(bandStart(n, k, s.Far), len(others)):min(bandStart(n, k+1, s.Far), len(others))]
 			if len(far) > 0 {
-				link(a, slices.MinFunc(far, func(x, y int) int { return cmp.Compare(pair(names[a], names[x]), pair(names[a], names[y])) }))
+				link(a, slices.MinFunc(far, func(x, y int) int { return cmp.Compare(pairHash(names[a], names[x]), pairHash(names[a], names[y])) }))
 			}
 		}
 	}
-	p.join(linked)
+	p.connectComponents(linked)
 	out := make([][]uint16, n)
 	for a := range n {
 		for b := range n {
@@ -60,21 +60,21 @@ func (p *Plan) choose(s Shape) [][]uint16 {
 	return out
 }
 
-// cut is where the k-th stretch of far locations begins: n (k/(far+1))^1.5.
-func cut(n, k, far int) int {
+// bandStart returns the rank at which the k-th band of far locations begins: n (k/(far+1))^1.5.
+func bandStart(n, k, far int) int {
 	cube := func(x int) float64 { return float64(x * x * x) }
 	return int(math.Sqrt(float64(n*n) * cube(k) / cube(far+1)))
 }
 
-// pair mixes the hashes of two names; their order does not matter.
-func pair(a, b uint64) uint64 {
+// pairHash mixes the hashes of two names, independent of their order.
+func pairHash(a, b uint64) uint64 {
 	x := (a ^ b) * 0x9e3779b97f4a7c15
 	x ^= x >> 32
 	return x * 0xd6e8feb86659fd93
 }
 
-// direction is in which of so many sectors one member lies as seen from
-// another. The first one is centred on north.
+// direction returns the compass sector in which one member lies as seen from another. Sector
+// 0 is centred on north.
 func (p *Plan) direction(from, to, sectors int) int {
 	const rad = math.Pi / 180
 	a, b := &p.members[from], &p.members[to]
@@ -85,8 +85,8 @@ func (p *Plan) direction(from, to, sectors int) int {
 	return (int(math.Floor(bearing/(2*math.Pi)*float64(sectors)+0.5)) + sectors) % sectors
 }
 
-// join links parts that do not hang together, by the shortest link between them.
-func (p *Plan) join(linked []bool) {
+// connectComponents joins disconnected components by the shortest link between them.
+func (p *Plan) connectComponents(linked []bool) {
 	n := len(p.members)
 	for {
 		reached := make([]bool, n)

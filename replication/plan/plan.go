@@ -9,33 +9,32 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Shape is how dense a plan is.
+// Shape sets the density of a plan.
 type Shape struct {
-	Mesh       int // up to so many members every location links to every other
+	Mesh       int // the largest fabric that is a full mesh
 	Near       int // links to the nearest locations
-	Directions int // links to the nearest location in each of so many directions
+	Directions int // compass sectors, each with a link to its nearest location
 	Far        int // links to locations further away
-	Children   int // locations that an origin itself sends its log to, at most
+	Children   int // the most locations that the author of a log (its origin) feeds directly
 }
 
-// Default is the shape of a planet.
+// Default returns the shape that planets use.
 func Default() Shape { return Shape{Mesh: 32, Near: 4, Directions: 8, Far: 8, Children: 4} }
 
-// MaxMembers is how many members a plan can have.
+// MaxMembers is the largest number of members with planned links.
 const MaxMembers = 4096
 
-// Plan is the links between the members of a fabric and a tree for the log of
-// each. It never changes, and may be read from anywhere.
+// Plan holds the links between the members of a fabric and a tree for each log. It is immutable.
 type Plan struct {
 	members []member.Member // sorted by origin
-	origins []clock.Origin  // theirs
+	origins []clock.Origin  // parallel to members
 	delays  []int32         // n x n, in microseconds
 	links   [][]uint16      // neighbours of each member, sorted; nil for the complete graph
-	feeders []uint16        // n x n: by log and location, the neighbour that it comes from
+	feeders []uint16        // n x n: the feeder by log and location
 }
 
-// New makes the plan for members that are sorted by origin. With more than
-// MaxMembers it is the complete graph.
+// New computes the plan for members that are sorted by origin. Above MaxMembers it is the
+// complete graph.
 func New(members []member.Member, shape Shape) *Plan {
 	p := &Plan{members: members, origins: make([]clock.Origin, len(members))}
 	for i := range members {
@@ -44,14 +43,14 @@ func New(members []member.Member, shape Shape) *Plan {
 	if n := len(members); n <= max(shape.Mesh, 2) || n > MaxMembers {
 		return p
 	}
-	p.measure()
-	p.links = p.choose(shape)
-	p.plant(max(shape.Children, 1))
+	p.modelDelays()
+	p.links = p.chooseLinks(shape)
+	p.buildTrees(max(shape.Children, 1))
 	return p
 }
 
-// measure models the delay between all members.
-func (p *Plan) measure() {
+// modelDelays estimates the delay between every pair of members.
+func (p *Plan) modelDelays() {
 	n := len(p.members)
 	p.delays = make([]int32, n*n)
 	for a := range n {
@@ -68,22 +67,20 @@ func place(m *member.Member) mesh.Place {
 
 func (p *Plan) delay(a, b int) int64 { return int64(p.delays[a*len(p.members)+b]) }
 
-// Complete tells whether every location links to every other, and every origin
-// feeds everybody.
+// Complete reports whether the plan is a full mesh.
 func (p *Plan) Complete() bool { return p.links == nil }
 
 func (p *Plan) find(o clock.Origin) (int, bool) {
 	return slices.BinarySearch(p.origins, o)
 }
 
-// Has tells whether a member is part of the plan.
+// Has reports whether a member is in the plan.
 func (p *Plan) Has(o clock.Origin) bool {
 	_, ok := p.find(o)
 	return ok
 }
 
-// Links lists the members that one has a link to, sorted by origin; none for a
-// location that is not part of the plan.
+// Links returns the neighbours of a member, sorted by origin, or nil if it is not in the plan.
 func (p *Plan) Links(o clock.Origin) []clock.Origin {
 	at, ok := p.find(o)
 	if !ok {
@@ -104,28 +101,28 @@ func (p *Plan) Links(o clock.Origin) []clock.Origin {
 	return out
 }
 
-// Nearest lists the other members, the nearest first; none for a location that is not part of the plan.
+// Nearest returns the other members, nearest first, or nil if o is not in the plan.
 func (p *Plan) Nearest(o clock.Origin) []clock.Origin {
 	at, ok := p.find(o)
 	if !ok {
 		return nil
 	}
-	var found []way
+	var found []candidate
 	for i := range p.members {
 		if i != at {
-			w := way{to: uint16(i)}
+			w := candidate{to: uint16(i)}
 			if !p.Complete() {
 				w.cost = p.delay(at, i)
 			}
 			found = append(found, w)
 		}
 	}
-	return p.inOrder(found)
+	return p.byCost(found)
 }
 
-// inOrder lists members, the cheapest first.
-func (p *Plan) inOrder(found []way) []clock.Origin {
-	slices.SortStableFunc(found, func(x, y way) int { return cmp.Compare(x.cost, y.cost) })
+// byCost returns the candidates' origins, cheapest first.
+func (p *Plan) byCost(found []candidate) []clock.Origin {
+	slices.SortStableFunc(found, func(x, y candidate) int { return cmp.Compare(x.cost, y.cost) })
 	out := make([]clock.Origin, len(found))
 	for i := range found {
 		out[i] = p.members[found[i].to].Origin
@@ -133,23 +130,23 @@ func (p *Plan) inOrder(found []way) []clock.Origin {
 	return out
 }
 
-// Linked tells whether two members have a link.
+// Linked reports whether two members have a link.
 func (p *Plan) Linked(a, b clock.Origin) bool {
 	i, ok := p.find(a)
-	j, also := p.find(b)
-	if !ok || !also || i == j {
+	j, otherOK := p.find(b)
+	if !ok || !otherOK || i == j {
 		return false
 	}
 	return p.Complete() || slices.Contains(p.links[i], uint16(j))
 }
 
-// Feeder is the neighbour from which a location gets a log, zero for its own
-// and for members that are not part of the plan.
+// Feeder returns the neighbour from which a location gets a log. It returns zero for the
+// location's own log and for members that are not in the plan.
 func (p *Plan) Feeder(log, at clock.Origin) clock.Origin {
 	l, ok := p.find(log)
-	a, also := p.find(at)
+	a, otherOK := p.find(at)
 	switch {
-	case !ok || !also || l == a:
+	case !ok || !otherOK || l == a:
 		return 0
 	case p.Complete():
 		return log
@@ -157,47 +154,47 @@ func (p *Plan) Feeder(log, at clock.Origin) clock.Origin {
 	return p.members[p.feeders[l*len(p.members)+a]].Origin
 }
 
-// Feeders lists all neighbours that a location can get a log from, the one with
-// the shortest way first. None of them gets that log through this location.
+// Feeders returns the neighbours from which a location can get a log, shortest path first.
+// None of them gets that log through this location.
 func (p *Plan) Feeders(log, at clock.Origin) []clock.Origin {
 	l, ok := p.find(log)
-	a, also := p.find(at)
-	if !ok || !also || l == a {
+	a, otherOK := p.find(at)
+	if !ok || !otherOK || l == a {
 		return nil
 	}
 	if p.Complete() {
 		return []clock.Origin{log}
 	}
-	var found []way
+	var found []candidate
 	for _, i := range p.links[a] {
-		if delay, above := p.delayTo(l, int(i), a); above {
-			found = append(found, way{delay + p.delay(int(i), a), i})
+		if delay, avoidsSelf := p.delayTo(l, int(i), a); avoidsSelf {
+			found = append(found, candidate{delay + p.delay(int(i), a), i})
 		}
 	}
-	return p.inOrder(found)
+	return p.byCost(found)
 }
 
-// Through tells whether a log passes a relay on its way to a location.
+// Through reports whether a log passes a relay on its way to a location.
 func (p *Plan) Through(log, to, relay clock.Origin) bool {
 	l, ok := p.find(log)
-	t, also := p.find(to)
-	r, too := p.find(relay)
-	if !ok || !also || !too || p.Complete() {
+	t, otherOK := p.find(to)
+	r, relayOK := p.find(relay)
+	if !ok || !otherOK || !relayOK || p.Complete() {
 		return false
 	}
 	_, avoids := p.delayTo(l, t, r)
 	return !avoids
 }
 
-// delayTo is how long a log takes to a location; false when it passes another one.
-func (p *Plan) delayTo(log, to, past int) (delay int64, ok bool) {
+// delayTo returns how long a log takes to reach a location, or false if its path goes through the member with the index avoid.
+func (p *Plan) delayTo(log, to, avoid int) (delay int64, ok bool) {
 	n := len(p.members)
 	for to != log {
 		from := int(p.feeders[log*n+to])
-		if from == past {
+		if from == avoid {
 			return 0, false
 		}
-		delay += p.delay(from, to) + hop
+		delay += p.delay(from, to) + hopCost
 		to = from
 	}
 	return delay, true

@@ -5,8 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// Final is told that a location calls the result of an auction final. It must be the highest bid of all that were ever committed
-// with a stamp up to that of the earliest seal, whoever has them.
+// Final checks an auction result that a location reports as final. It must be the highest bid, committed at any location, with a
+// stamp up to that of the earliest seal.
 func (l *Ledger) Final(site, collection, key string, amount int64) {
 	var bids []event
 	var seal clock.Stamp
@@ -24,14 +24,14 @@ func (l *Ledger) Final(site, collection, key string, amount int64) {
 			}
 		}
 	}
-	highest, by := int64(0), clock.Stamp{}
+	highest, winner := int64(0), clock.Stamp{}
 	for _, e := range bids {
 		if n, _ := e.op.Value.Int64(); n > highest && !seal.Less(e.entry.Stamp) {
-			highest, by = n, e.entry.Stamp
+			highest, winner = n, e.entry.Stamp
 		}
 	}
 	l.Reads++
 	if seal.IsZero() || amount != highest {
-		l.Fail(Finality, site, "says that %d has won %s/%s for good; it is %d, by %s, sealed by %s", amount, collection, key, highest, by, seal)
+		l.Fail(Finality, site, "says that %d has won %s/%s for good; it is %d, by %s, sealed by %s", amount, collection, key, highest, winner, seal)
 	}
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// bounded is a counter that must never fall below a bound, in no location's view at any moment.
-type bounded struct {
+// lowerBound is the minimum of a counter, which must hold at every location at all times.
+type lowerBound struct {
 	collection, field string
-	least             int64
+	minimum           int64
 }
 
-// succession is an entry that names the heir of a closed incarnation.
+// succession is an entry that names the successor of a closed incarnation.
 type succession struct {
 	entry    *Entry
 	from, to clock.Origin
 }
 
-// Bounded says that a field of the documents of a collection never falls below a bound, and that no location spends rights which it
-// has not.
-func Bounded(l *Ledger, collection, field string, least int64) {
-	l.bounds = append(l.bounds, bounded{collection, field, least})
+// DeclareBound makes the ledger check that a counter field never falls below minimum, and that no location spends escrow that it does
+// not hold.
+func DeclareBound(l *Ledger, collection, field string, minimum int64) {
+	l.bounds = append(l.bounds, lowerBound{collection, field, minimum})
 }
 
-// succeeds notes who inherits.
-func succeeds(l *Ledger, e *Entry, c *codec.Change) {
+// recordSuccession records the successor that a change names, if any.
+func recordSuccession(l *Ledger, e *Entry, c *codec.Change) {
 	var from clock.Origin
 	if _, err := fmt.Sscanf(strings.TrimPrefix(c.Key, "h:"), "%d", &from); err != nil || !strings.HasPrefix(c.Key, "h:") {
 		return
@@ -41,29 +41,30 @@ func succeeds(l *Ledger, e *Entry, c *codec.Change) {
 	}
 }
 
-// Sum is what a bounded counter holds for someone who has seen v: all changes ever, also while the document is removed.
+// Sum returns the value of a bounded counter and each origin's escrow as of vector v. It counts all changes, including
+// those made while the document was removed.
 func Sum(l *Ledger, name string, generation uint32, key, field string, v clock.Vector) (sum int64, rights map[clock.Origin]int64) {
-	own := map[clock.Origin]int64{}
+	direct := map[clock.Origin]int64{}
 	for _, e := range l.docs[place{collection{"", name, generation}, key}] {
 		o := e.entry.Stamp.Origin
 		switch {
 		case e.op.Kind != crdt.OpCount && e.op.Kind != crdt.OpGive:
 		case e.entry.lost || !v.Covers(e.entry.Stamp) || len(e.op.Path) != 1 || e.op.Path[0] != field:
 		case e.op.Kind == crdt.OpCount:
-			sum, own[o] = sum+e.op.Number, own[o]+e.op.Number
+			sum, direct[o] = sum+e.op.Number, direct[o]+e.op.Number
 		default:
-			own[o], own[e.op.To] = own[o]-e.op.Number, own[e.op.To]+e.op.Number
+			direct[o], direct[e.op.To] = direct[o]-e.op.Number, direct[e.op.To]+e.op.Number
 		}
 	}
 	rights = map[clock.Origin]int64{}
-	for o, n := range own {
-		rights[decides(l, o, v)] += n
+	for o, n := range direct {
+		rights[successorOf(l, o, v)] += n
 	}
 	return sum, rights
 }
 
-// decides is who has the rights of an origin, for someone who has seen v.
-func decides(l *Ledger, o clock.Origin, v clock.Vector) clock.Origin {
+// successorOf returns the origin that holds the escrow of o as of vector v.
+func successorOf(l *Ledger, o clock.Origin, v clock.Vector) clock.Origin {
 	for range l.heirs {
 		next := o
 		for _, h := range l.heirs {
@@ -79,12 +80,12 @@ func decides(l *Ledger, o clock.Origin, v clock.Vector) clock.Origin {
 	return o
 }
 
-// within checks the counters that an entry changes, as they are at a location once it is applied there. A location that has what
-// lies beyond the end of a closed log is not a member any more.
-func within(l *Ledger, site string, h *holding, e *Entry) {
+// checkBounds checks the counters that an entry changes, after a location has applied it. It skips a location that has entries
+// beyond the end of a closed log, which is no longer a member.
+func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]
-		if c.Kind != codec.Document || h.setBack {
+		if c.Kind != codec.Document || h.setBack { // setBack: its disk was rolled back
 			continue
 		}
 		for _, b := range l.bounds {
@@ -92,7 +93,7 @@ func within(l *Ledger, site string, h *holding, e *Entry) {
 				continue
 			}
 			sum, rights := Sum(l, c.Collection, c.Generation, c.Key, b.field, h.vector)
-			if sum < b.least {
+			if sum < b.minimum {
 				l.Fail(Bounds, site, "%s.%s of %s is %d after %s", b.collection, b.field, c.Key, sum, e.Stamp)
 			}
 			for o, n := range rights {

@@ -43,8 +43,8 @@ type Ledger struct {
 	members   map[clock.Origin]string      // the books of incarnations
 	joins     map[clock.Origin]clock.Stamp // the entries by which they joined
 	closings  map[clock.Origin][]*Entry    // the entries that set an end
-	owned     []*owned
-	bounds    []bounded
+	owned     []*exclusiveRule
+	bounds    []lowerBound
 	heirs     []succession
 	all       clock.Vector // what every member has on its disk, as of the last look, nil when that may not hold any more
 	scratch   clock.Vector
@@ -107,9 +107,9 @@ func (l *Ledger) Commit(site string, stamp clock.Stamp, body, local []byte) *Ent
 	l.logs[stamp.Origin] = append(l.logs[stamp.Origin], e)
 	l.record(e, body, "")
 	l.record(e, local, stamp.Origin.String())
-	l.exclusively(site, e)
+	l.checkExclusive(site, e)
 	h.vector.Raise(stamp.Origin, stamp.Time)
-	within(l, site, h, e)
+	checkBounds(l, site, h, e)
 	l.Applied++
 	return e
 }
@@ -129,7 +129,7 @@ func (l *Ledger) record(e *Entry, body []byte, site string) {
 		case codec.Document:
 			at := place{in, c.Key}
 			if c.Collection == "_owners" {
-				succeeds(l, e, c)
+				recordSuccession(l, e, c)
 			}
 			for j := range c.Ops {
 				l.docs[at] = insertEvent(l.docs[at], event{entry: e, index: i<<16 | j, op: &c.Ops[j]})
@@ -190,7 +190,7 @@ func (l *Ledger) Apply(site string, e *codec.Entry) {
 	}
 	l.sameDependencies(site, known, e)
 	h.vector.Raise(e.Stamp.Origin, e.Stamp.Time)
-	within(l, site, h, known)
+	checkBounds(l, site, h, known)
 }
 
 // sameDependencies compares what an entry says that it had seen with what it had seen: neither older nor newer.

@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Fresh is told that a location answers a read which may lack nothing that was acknowledged some microseconds ago.
+// Fresh checks a read with bounded staleness: the location must have every write that was acknowledged at least age
+// microseconds ago.
 func (l *Ledger) Fresh(site string, age int64) {
 	v := l.site(site).vector
 	for _, o := range l.origins() {
@@ -20,25 +21,25 @@ func (l *Ledger) Fresh(site string, age int64) {
 				l.Fail(Staleness, site, "answers as of %d us ago and lacks %s, acknowledged %d us ago", age, e.Stamp, l.Now-e.ackedAt)
 				return
 			}
-			break // it holds what came before in this log
+			break // it then has all earlier entries of this log
 		}
 	}
 }
 
-// Everywhere is told that a location says of v that every member has it on disk.
+// Everywhere checks a location's assertion that every member has v on disk.
 func (l *Ledger) Everywhere(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
 
-// Copies is told that a write counts as being on the disks of so many locations. A disk that was set back counts with what it
-// had: its location did say so, and nobody hears of the loss before it is back.
-func (l *Ledger) Copies(site string, written clock.Row, least int) {
-	have := map[string]bool{}
+// Copies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled
+// back counts with its earlier content, because the others cannot know of the loss before it returns.
+func (l *Ledger) Copies(site string, written clock.Row, copies int) {
+	holders := map[string]bool{}
 	for book, h := range l.sites {
 		if max(h.durable.At(written.Origin), h.before.At(written.Origin)) >= written.Time {
 			name, _, _ := strings.Cut(book, "/")
-			have[name] = true
+			holders[name] = true
 		}
 	}
-	if len(have) < least {
-		l.Fail(Durability, site, "says that %s-%s is at %d locations, it is at %d", written.Time, written.Origin, least, len(have))
+	if len(holders) < copies {
+		l.Fail(Durability, site, "says that %s-%s is at %d locations, it is at %d", written.Time, written.Origin, copies, len(holders))
 	}
 }

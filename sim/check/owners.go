@@ -7,29 +7,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// owned are collections in which some writes must never be concurrent: those of one strong document, and those that give
-// one unique value to documents. That is all that exclusive ownership is for, so nothing needs to be known of homes, asks
-// and heirs here.
-type owned struct {
+// exclusiveRule requires that certain writes of a collection are never concurrent: those of one strong document, or those
+// that assign one unique value. That is the only purpose of exclusive ownership, so the checker needs no model of homes,
+// requests or successors.
+type exclusiveRule struct {
 	collection string
-	of         func(c *codec.Change) string // what is written exclusively, "" for nothing
-	declared   []clock.Stamp                // by each location that made the collection
+	subject    func(c *codec.Change) string // what is written exclusively, "" for nothing
+	declared   []clock.Stamp                // one for each location that created the collection
 	last       map[string]*Entry
-	free       map[string]bool // value and document: given by a location that had not heard of every declaration
+	exempt     map[string]bool // by value and document: assigned by a location that had not seen every declaration
 }
 
-// Strong says that no two writes of one document may be concurrent.
+// Strong makes the ledger check that no two writes of one document are concurrent.
 func (l *Ledger) Strong(collection string) {
-	l.owned = append(l.owned, &owned{collection: collection, last: map[string]*Entry{}, of: func(c *codec.Change) string { return c.Key }})
+	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, subject: func(c *codec.Change) string { return c.Key }})
 }
 
-// Unique says that no two writes which give a field the same value may be concurrent.
+// Unique makes the ledger check that no two writes that assign the same value to a field are concurrent.
 func (l *Ledger) Unique(collection, field string) {
-	l.owned = append(l.owned, &owned{collection: collection, last: map[string]*Entry{}, of: func(c *codec.Change) string { return given(c, field) }})
+	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, subject: func(c *codec.Change) string { return assignedValue(c, field) }})
 }
 
-// given is the value that a change gives to a field, as text.
-func given(c *codec.Change, field string) string {
+// assignedValue returns the value that a change assigns to a field, as JSON.
+func assignedValue(c *codec.Change, field string) string {
 	out := ""
 	for i := range c.Ops {
 		v := c.Ops[i].Value
@@ -47,9 +47,9 @@ func given(c *codec.Change, field string) string {
 	return out
 }
 
-// exclusively checks a new entry. Locations that had not heard of each other may have made a collection twice, each as the
-// owner of all: only those who know of every declaration are bound.
-func (l *Ledger) exclusively(site string, e *Entry) {
+// checkExclusive checks a new entry. Two locations may have created a collection concurrently, each as the owner of
+// everything, so the rule binds only entries that have seen every declaration.
+func (l *Ledger) checkExclusive(site string, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]
 		for _, o := range l.owned {
@@ -62,28 +62,28 @@ func (l *Ledger) exclusively(site string, e *Entry) {
 			if c.Collection != o.collection {
 				continue
 			}
-			what := o.of(c)
-			if what == "" || l.Beyond(e) { // a location that does not know yet that it was evicted: nobody will apply this
+			written := o.subject(c)
+			if written == "" || l.Beyond(e) { // the location does not know yet that it was evicted, and no other will apply this
 				continue
 			}
-			before := o.last[what]
+			before := o.last[written]
 			if !o.binds(e) {
-				if o.free == nil {
-					o.free = map[string]bool{}
+				if o.exempt == nil {
+					o.exempt = map[string]bool{}
 				}
-				o.free[what+" "+c.Key] = true
+				o.exempt[written+" "+c.Key] = true
 			}
-			if o.last[what] = e; before == nil || before == e || before.lost || l.Beyond(before) || !o.binds(e) || !o.binds(before) {
+			if o.last[written] = e; before == nil || before == e || before.lost || l.Beyond(before) || !o.binds(e) || !o.binds(before) {
 				continue
 			}
 			if !e.Seen.Covers(before.Stamp) {
-				l.Fail(Ownership, site, "%s writes %s %s and has not seen %s, which wrote it before", e.Stamp, o.collection, what, before.Stamp)
+				l.Fail(Ownership, site, "%s writes %s %s and has not seen %s, which wrote it before", e.Stamp, o.collection, written, before.Stamp)
 			}
 		}
 	}
 }
 
-func (o *owned) binds(e *Entry) bool {
+func (o *exclusiveRule) binds(e *Entry) bool {
 	for _, s := range o.declared {
 		if !e.Seen.Covers(s) {
 			return false
@@ -92,11 +92,11 @@ func (o *owned) binds(e *Entry) bool {
 	return true
 }
 
-// Duplicate is told of two documents that show one unique value at a location. One that a location gave the value before it had
-// heard of every declaration keeps it until somebody mends that.
+// Duplicate checks two documents that have the same unique value at a location. That is allowed only if a location assigned the
+// value before it had seen every declaration.
 func (l *Ledger) Duplicate(site, collection, value, key, other string) {
 	for _, o := range l.owned {
-		if o.free[value+" "+key] || o.free[value+" "+other] {
+		if o.exempt[value+" "+key] || o.exempt[value+" "+other] {
 			continue
 		}
 		if e := o.last[value]; o.collection == collection && e != nil && o.binds(e) && l.site(site).vector.Covers(e.Stamp) {

@@ -14,18 +14,19 @@ import (
 // Link is a field by which documents of one collection refer to documents of another.
 type Link struct {
 	From, Field, To string
-	ChildGoes       bool
+	HideChild       bool
 }
 
-// linkedDocument is a document as all operations on it make it.
+// linkedDocument is a document as its own operations define it.
 type linkedDocument struct {
-	text    string
-	exists  bool // for itself, whatever refers to it
-	parents []string
-	goes    []string // those without which it is not shown
+	text            string
+	exists          bool // ignoring references
+	parents         []string
+	requiredParents []string // parents without which it is hidden
 }
 
-// Linked is told of all documents that a location shows in collections with references, as texts by collection and key.
+// Linked checks all documents that a location shows in collections with references. shown maps their ids to their
+// texts.
 func (l *Ledger) Linked(site string, links []Link, shown map[string]string, v clock.Vector) {
 	for _, id := range slices.Sorted(maps.Keys(shown)) {
 		doc, err := value.Parse([]byte(shown[id]), value.DefaultLimits)
@@ -34,7 +35,7 @@ func (l *Ledger) Linked(site string, links []Link, shown map[string]string, v cl
 			return
 		}
 		for _, parent := range targets(links, id, doc, false) {
-			if _, there := shown[parent]; !there {
+			if _, exists := shown[parent]; !exists {
 				l.Fail(References, site, "shows %s %s, and not %s", id, shown[id], parent)
 				return
 			}
@@ -44,19 +45,19 @@ func (l *Ledger) Linked(site string, links []Link, shown map[string]string, v cl
 	ids := maps.Clone(want)
 	maps.Copy(ids, shown)
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		if got, must := fmt.Sprintf("%q", shown[id]), fmt.Sprintf("%q", want[id]); got != must {
-			l.Fail(References, site, "shows %s as %s, must show %s", id, got, must)
+		if got, wanted := fmt.Sprintf("%q", shown[id]), fmt.Sprintf("%q", want[id]); got != wanted {
+			l.Fail(References, site, "shows %s as %s, must show %s", id, got, wanted)
 			return
 		}
 	}
 }
 
-// targets lists what a document refers to, or only that without which it is not shown.
-func targets(links []Link, id string, doc value.Value, goes bool) (out []string) {
+// targets lists the documents that a document refers to. With required, it lists only those without which it is hidden.
+func targets(links []Link, id string, doc value.Value, required bool) (out []string) {
 	collection, _, _ := strings.Cut(id, "/")
 	for _, link := range links {
 		to, _ := doc.Get(link.Field)
-		if link.From != collection || to.Str() == "" || goes && !link.ChildGoes {
+		if link.From != collection || to.Str() == "" || required && !link.HideChild {
 			continue
 		}
 		out = append(out, link.To+"/"+strings.TrimPrefix(to.Str(), link.To+"/"))
@@ -64,8 +65,8 @@ func targets(links []Link, id string, doc value.Value, goes bool) (out []string)
 	return out
 }
 
-// visible works out what must be shown to someone who has seen v: of the documents that exist those that do not go with a
-// parent, and of the removed ones those that the shown ones refer to.
+// visible computes the documents that must be visible at vector v: the existing ones that are not hidden with a parent,
+// and the removed ones that a visible document refers to.
 func visible(l *Ledger, links []Link, v clock.Vector) map[string]string {
 	all := map[string]linkedDocument{}
 	for p := range l.docs {
@@ -85,18 +86,18 @@ func visible(l *Ledger, links []Link, v clock.Vector) map[string]string {
 			out[id] = d.text
 		}
 	}
-	for gone := 1; gone > 0; {
+	for removed := 1; removed > 0; {
 		before := len(out)
 		maps.DeleteFunc(out, func(id, _ string) bool {
-			return slices.ContainsFunc(all[id].goes, func(parent string) bool { _, there := out[parent]; return !there })
+			return slices.ContainsFunc(all[id].requiredParents, func(parent string) bool { _, found := out[parent]; return !found })
 		})
-		gone = before - len(out)
+		removed = before - len(out)
 	}
 	for todo := slices.Collect(maps.Keys(out)); len(todo) > 0; {
 		id := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
 		for _, parent := range all[id].parents {
-			if _, there := out[parent]; !there {
+			if _, found := out[parent]; !found {
 				out[parent] = all[parent].text
 				todo = append(todo, parent)
 			}

@@ -7,16 +7,16 @@ import (
 	"slices"
 )
 
-// Sales adds up sales as a pipeline with windows should, one after the other.
+// Sales is the sequential reference model of a pipeline that sums sales in windows.
 type Sales struct {
-	window  int64 // milliseconds
-	perSite bool  // each origin has windows of its own
-	old     string
-	sold    map[saleGroup]saleSum
-	rows    map[saleGroup]saleSum
-	messy   string // a row that cannot be right
-	late    uint64 // sales that may come too late
-	counted uint64 // of those, in rows
+	window     int64 // milliseconds
+	perSite    bool  // each origin has windows of its own
+	lateShop   string
+	sold       map[saleGroup]saleSum
+	rows       map[saleGroup]saleSum
+	invalidRow string // a malformed or duplicate row
+	late       uint64 // sales that may come too late
+	counted    uint64 // the late sales that rows include
 }
 
 type saleGroup struct {
@@ -26,21 +26,22 @@ type saleGroup struct {
 
 type saleSum struct{ N, Sum int64 }
 
-// NewSales begins. The sales of one shop are old, and may come after their window has closed: then they are counted and not added up.
-func NewSales(window int64, perSite bool, old string) *Sales {
-	return &Sales{window: window, perSite: perSite, old: old, sold: map[saleGroup]saleSum{}, rows: map[saleGroup]saleSum{}}
+// NewSales returns an empty model. The sales of lateShop may arrive after their window has closed. They are then counted as late
+// and not summed.
+func NewSales(window int64, perSite bool, lateShop string) *Sales {
+	return &Sales{window: window, perSite: perSite, lateShop: lateShop, sold: map[saleGroup]saleSum{}, rows: map[saleGroup]saleSum{}}
 }
 
-// Sold takes a sale in.
+// Sold records a sale.
 func (s *Sales) Sold(at int64, text string) {
 	var m struct {
 		At, Shop      string
 		Pieces, Price int64
 	}
 	if json.Unmarshal([]byte(text), &m) != nil {
-		s.messy = text
+		s.invalidRow = text
 	}
-	if m.Shop == s.old {
+	if m.Shop == s.lateShop {
 		s.late++
 		return
 	}
@@ -51,40 +52,40 @@ func (s *Sales) Sold(at int64, text string) {
 	s.sold[g] = saleSum{s.sold[g].N + 1, s.sold[g].Sum + m.Pieces*m.Price}
 }
 
-// Row takes in what a location shows.
+// Row records a result row of a location.
 func (s *Sales) Row(text string) {
 	var m struct {
 		saleGroup
 		saleSum
 	}
 	if json.Unmarshal([]byte(text), &m) != nil {
-		s.messy = text
+		s.invalidRow = text
 	}
-	if _, there := s.rows[m.saleGroup]; there {
-		s.messy = text + " and another row for its window"
+	if _, exists := s.rows[m.saleGroup]; exists {
+		s.invalidRow = text + " and another row for its window"
 	}
-	if s.rows[m.saleGroup] = m.saleSum; m.Shop == s.old {
+	if s.rows[m.saleGroup] = m.saleSum; m.Shop == s.lateShop {
 		s.counted += uint64(m.N)
 	}
 }
 
-// Judge compares rows and sales. late is how many sales the pipeline has counted as such. In the end there must be a row for each window, and
-// no old sale may be missing from both.
-func (s *Sales) Judge(r *Report, site, pipeline string, late uint64, end bool) {
-	if s.messy != "" {
-		r.Fail(Delivery, site, "the pipeline %s made %s", pipeline, s.messy)
+// Check compares the rows with the sales. late is the pipeline's count of late sales. At the end of a run every window must have a row, and
+// every old sale must be in a row or counted as late.
+func (s *Sales) Check(r *Report, site, pipeline string, late uint64, end bool) {
+	if s.invalidRow != "" {
+		r.Fail(Delivery, site, "the pipeline %s made %s", pipeline, s.invalidRow)
 	}
 	order := func(a, b saleGroup) int {
 		return cmp.Or(cmp.Compare(a.Since, b.Since), cmp.Compare(a.At+a.Shop, b.At+b.Shop))
 	}
 	for _, g := range slices.SortedFunc(maps.Keys(s.rows), order) {
-		if want := s.sold[g]; s.rows[g] != want && g.Shop != s.old {
+		if want := s.sold[g]; s.rows[g] != want && g.Shop != s.lateShop {
 			r.Fail(Delivery, site, "the pipeline %s made %+v for %+v, want %+v", pipeline, s.rows[g], g, want)
 			return
 		}
 	}
 	for _, g := range slices.SortedFunc(maps.Keys(s.sold), order) {
-		if _, there := s.rows[g]; end && !there {
+		if _, exists := s.rows[g]; end && !exists {
 			r.Fail(Delivery, site, "the pipeline %s made nothing for %+v, want %+v", pipeline, g, s.sold[g])
 			return
 		}

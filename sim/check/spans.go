@@ -2,8 +2,8 @@ package check
 
 import "encoding/json"
 
-// Ordered says whether a document that has a start and an end has them in this order. It is what the check "end > start" must
-// come to, read with another decoder.
+// Ordered reports whether a document's end is after its start, if it has both. It is an independent implementation of the
+// check "end > start".
 func Ordered(text []byte) bool {
 	var doc struct{ Start, End *float64 }
 	if json.Unmarshal(text, &doc) != nil {

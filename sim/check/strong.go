@@ -8,29 +8,28 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Registers keeps what clients wrote to strong documents and read of them, and when, to find out whether there is one order
-// of all that explains it: an operation comes after those that were answered before it began.
+// Registers records the history of reads and writes of strong documents, and checks that it is linearizable.
 type Registers struct {
 	documents map[string][]*Access
 	forgotten map[string]bool
-	moment    int64 // grows with each begin and end, so that no two are at once
+	clock     int64 // a logical clock that advances with each call and reply
 }
 
-// Access is one read or write of a document that holds a number. Zero stands for an absent document.
+// Access is one read or write of a document that holds a number. Zero means an absent document.
 type Access struct {
 	registers  *Registers
 	site       string
 	write      bool
 	value      int64
-	began, end int64 // end is 0 as long as there is no answer
+	began, end int64 // end is 0 until the reply
 }
 
-// Read notes that a client begins to read a document.
+// Read records the start of a read.
 func (r *Registers) Read(site, document string) *Access {
 	return r.begin(document, &Access{site: site})
 }
 
-// Write notes that a client begins to write a number that nobody else writes to the document.
+// Write records the start of a write. n must be unique for the document.
 func (r *Registers) Write(site, document string, n int64) *Access {
 	return r.begin(document, &Access{site: site, write: true, value: n})
 }
@@ -39,27 +38,28 @@ func (r *Registers) begin(document string, a *Access) *Access {
 	if r.documents == nil {
 		r.documents = map[string][]*Access{}
 	}
-	r.moment++
-	a.registers, a.began = r, r.moment
+	r.clock++
+	a.registers, a.began = r, r.clock
 	if !r.forgotten[document] {
 		r.documents[document] = append(r.documents[document], a)
 	}
 	return a
 }
 
-// Wrote notes the answer to a write.
+// Wrote records the reply to a write.
 func (a *Access) Wrote() {
-	a.registers.moment++
-	a.end = a.registers.moment
+	a.registers.clock++
+	a.end = a.registers.clock
 }
 
-// Found notes the answer to a read.
+// Found records the reply to a read.
 func (a *Access) Found(n int64) { a.value = n; a.Wrote() }
 
-// Refused notes that a write is certain not to have happened.
+// Refused records that a write certainly had no effect.
 func (a *Access) Refused() { a.write = false }
 
-// Forget takes a document out, for good: its home was lost, or set back, with writes that nobody else has.
+// Forget excludes a document from all checks, because its home was lost or rolled back with writes that no other
+// location has.
 func (r *Registers) Forget(document string) {
 	delete(r.documents, document)
 	if r.forgotten == nil {
@@ -68,8 +68,8 @@ func (r *Registers) Forget(document string) {
 	r.forgotten[document] = true
 }
 
-// Judge looks for the order. It gives the number of answers that it explains.
-func (r *Registers) Judge(report *Report) (answers uint64) {
+// Check reports each document whose history is not linearizable, and returns the number of operations checked.
+func (r *Registers) Check(report *Report) (answers uint64) {
 	model := porcupine.Model{
 		Init: func() any { return int64(0) },
 		Step: func(state, input, output any) (bool, any) {
@@ -95,15 +95,16 @@ func (r *Registers) Judge(report *Report) (answers uint64) {
 		if porcupine.CheckOperations(model, history) {
 			continue
 		}
-		wrong := shortest(model, history)
+		failing := shortestFailingPrefix(model, history)
 		report.Fail(Linearizability, r.documents[document][0].site, "%s: no order explains %d operations; the last of them gave %v, asked at %d, answered at %d",
-			document, wrong, history[wrong-1].Output, history[wrong-1].Call, history[wrong-1].Return)
+			document, failing, history[failing-1].Output, history[failing-1].Call, history[failing-1].Return)
 	}
 	return answers
 }
 
-// shortest sorts a history by its answers, and gives the length of the shortest beginning that has no order.
-func shortest(model porcupine.Model, history []porcupine.Operation) int {
+// shortestFailingPrefix sorts a history by reply time, and returns the length of its shortest prefix that is not
+// linearizable.
+func shortestFailingPrefix(model porcupine.Model, history []porcupine.Operation) int {
 	slices.SortFunc(history, func(a, b porcupine.Operation) int {
 		return int(min(a.Return, math.MaxInt32) - min(b.Return, math.MaxInt32))
 	})

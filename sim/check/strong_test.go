@@ -35,7 +35,7 @@ func TestRegisters(t *testing.T) {
 		var r check.Registers
 		report := &check.Report{}
 		c.run(&r)
-		r.Judge(report)
+		r.Check(report)
 		if ok := report.Count == 0; ok != c.ok {
 			t.Errorf("%s: %v", c.name, report.Violations)
 		}

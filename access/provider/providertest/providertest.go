@@ -1,8 +1,9 @@
-// Package providertest is a small OpenID Connect provider on loopback for tests. Everybody is signed in at once, as whom the
-// test says.
+// Package providertest is a small OpenID Connect provider on loopback for tests. It signs in
+// every request immediately, with the claims that the test sets.
 package providertest
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
@@ -32,13 +33,21 @@ const (
 type Provider struct {
 	URL string
 
-	t     testing.TB
-	key   *rsa.PrivateKey
-	mu    sync.Mutex
-	says  map[string]any // claims, over the usual ones
-	more  map[string]any // told to the bearer of the token alone
-	down  bool
-	codes map[string]url.Values // what each code was asked for with
+	t              testing.TB
+	key            *rsa.PrivateKey
+	mu             sync.Mutex
+	tokenClaims    map[string]any // overrides the default claims
+	userInfoClaims map[string]any // claims of the UserInfo endpoint
+	down           bool
+	pages          map[string]page // replace endpoints, by path
+	sign           func(jwt.MapClaims) (string, error)
+	codes          map[string]url.Values // the authorization request of each code
+}
+
+// page is a fixed reply.
+type page struct {
+	status int
+	body   string
 }
 
 // New starts a provider.
@@ -48,18 +57,23 @@ func New(t testing.TB) *Provider {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Provider{t: t, key: key, codes: map[string]url.Values{}}
+	p := &Provider{t: t, key: key, codes: map[string]url.Values{}, pages: map[string]page{}}
+	p.sign = p.signWithKey
 	mux := http.NewServeMux()
 	mux.HandleFunc("/.well-known/openid-configuration", p.describe)
 	mux.HandleFunc("/authorize", p.authorize)
 	mux.HandleFunc("/token", p.token)
 	mux.HandleFunc("/keys", p.keys)
-	mux.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { p.answer(w, p.more) })
+	mux.HandleFunc("/userinfo", p.userInfo)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.down {
 			http.Error(w, "down", http.StatusBadGateway)
+			return
+		}
+		if fixed, ok := p.pages[r.URL.Path]; ok {
+			http.Error(w, fixed.body, fixed.status)
 			return
 		}
 		mux.ServeHTTP(w, r)
@@ -69,25 +83,54 @@ func New(t testing.TB) *Provider {
 	return p
 }
 
-// Says sets claims of the next tokens; nil takes a claim away.
-func (p *Provider) Says(claims map[string]any) {
+// SetTokenClaims overrides claims of later tokens. A nil value removes a claim.
+func (p *Provider) SetTokenClaims(claims map[string]any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.says = claims
+	p.tokenClaims = claims
 }
 
-// Tells sets the claims that are not in the token but told to its bearer.
-func (p *Provider) Tells(claims map[string]any) {
+// SetUserInfo sets the claims of the UserInfo endpoint.
+func (p *Provider) SetUserInfo(claims map[string]any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.more = claims
+	p.userInfoClaims = claims
 }
 
-// Fail takes the provider down, or up again.
+// Fail takes the provider down or brings it back.
 func (p *Provider) Fail(down bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.down = down
+}
+
+// Break makes one endpoint, such as /keys, answer with a status and a text. The status 0 repairs it.
+func (p *Provider) Break(path string, status int, body string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pages[path] = (page{status, body}); status == 0 {
+		delete(p.pages, path)
+	}
+}
+
+// SetSigner replaces the signing of later tokens.
+func (p *Provider) SetSigner(sign func(jwt.MapClaims) (string, error)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sign = sign
+}
+
+func (p *Provider) signWithKey(claims jwt.MapClaims) (string, error) {
+	token := jwt.NewWithClaims(jwt.SigningMethodRS256, claims)
+	token.Header["kid"] = "1"
+	return token.SignedString(p.key)
+}
+
+// userInfo describes the subject of the tokens, unless the test has set another.
+func (p *Provider) userInfo(w http.ResponseWriter, _ *http.Request) {
+	claims := map[string]any{"sub": cmp.Or[any](p.tokenClaims["sub"], "1")}
+	maps.Copy(claims, p.userInfoClaims)
+	p.answer(w, claims)
 }
 
 func (p *Provider) answer(w http.ResponseWriter, v any) {
@@ -99,7 +142,7 @@ func (p *Provider) answer(w http.ResponseWriter, v any) {
 
 func (p *Provider) describe(w http.ResponseWriter, _ *http.Request) {
 	p.answer(w, map[string]any{"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
-		"jwks_uri": p.URL + "/keys", "userinfo_endpoint": p.URL + "/userinfo", "id_token_signing_alg_values_supported": []string{"RS256"}})
+		"jwks_uri": p.URL + "/keys", "userinfo_endpoint": p.URL + "/userinfo", "id_token_signing_alg_values_supported": []string{"RS256", "HS256", "none"}})
 }
 
 func (p *Provider) keys(w http.ResponseWriter, _ *http.Request) {
@@ -109,38 +152,36 @@ func (p *Provider) keys(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
-	asked := r.URL.Query()
-	if asked.Get("client_id") != ClientID || asked.Get("response_type") != "code" || asked.Get("code_challenge_method") != "S256" {
+	authRequest := r.URL.Query()
+	if authRequest.Get("client_id") != ClientID || authRequest.Get("response_type") != "code" || authRequest.Get("code_challenge_method") != "S256" {
 		http.Error(w, "bad request of a client: "+r.URL.RawQuery, http.StatusBadRequest)
 		return
 	}
 	code := rand.Text()
-	p.codes[code] = asked
-	back := url.Values{"code": {code}, "state": {asked.Get("state")}}
-	http.Redirect(w, r, asked.Get("redirect_uri")+"?"+back.Encode(), http.StatusFound)
+	p.codes[code] = authRequest
+	params := url.Values{"code": {code}, "state": {authRequest.Get("state")}}
+	http.Redirect(w, r, authRequest.Get("redirect_uri")+"?"+params.Encode(), http.StatusFound)
 }
 
 func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
-	asked, known := p.codes[r.PostFormValue("code")]
+	authRequest, known := p.codes[r.PostFormValue("code")]
 	delete(p.codes, r.PostFormValue("code"))
 	id, secret, _ := r.BasicAuth()
 	secret, _ = url.QueryUnescape(secret)
 	sum := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
-	if !known || id != ClientID || secret != ClientSecret || base64.RawURLEncoding.EncodeToString(sum[:]) != asked.Get("code_challenge") ||
-		r.PostFormValue("redirect_uri") != asked.Get("redirect_uri") {
+	if !known || id != ClientID || secret != ClientSecret || base64.RawURLEncoding.EncodeToString(sum[:]) != authRequest.Get("code_challenge") ||
+		r.PostFormValue("redirect_uri") != authRequest.Get("redirect_uri") {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
 		p.answer(w, map[string]any{"error": "invalid_grant"})
 		return
 	}
 	now := time.UnixMilli(env.RealClock().WallMs())
-	claims := jwt.MapClaims{"iss": p.URL, "aud": ClientID, "sub": "1", "iat": now.Unix(), "exp": now.Add(time.Minute).Unix(), "nonce": asked.Get("nonce"),
+	claims := jwt.MapClaims{"iss": p.URL, "aud": ClientID, "sub": "1", "iat": now.Unix(), "exp": now.Add(time.Minute).Unix(), "nonce": authRequest.Get("nonce"),
 		"email": "ana@example.org", "email_verified": true, "name": "Ana", "groups": []string{"everybody", "makers"}}
-	maps.Copy(claims, p.says)
+	maps.Copy(claims, p.tokenClaims)
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == nil })
-	token := jwt.NewWithClaims(jwt.SigningMethodRS256, claims)
-	token.Header["kid"] = "1"
-	signed, err := token.SignedString(p.key)
+	signed, err := p.sign(claims)
 	if err != nil {
 		p.t.Error(err)
 	}

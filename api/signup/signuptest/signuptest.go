@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Post is a mail server on loopback that keeps what it takes.
-func Post(t testing.TB) (address string, mails <-chan string) {
+// StartServer starts a mail server on loopback that passes each mail it receives to the channel.
+func StartServer(t testing.TB) (address string, mails <-chan string) {
 	t.Helper()
 	l, err := env.Real().Net.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -26,18 +26,18 @@ func Post(t testing.TB) (address string, mails <-chan string) {
 			if err != nil {
 				return
 			}
-			go take(conn, out)
+			go serve(conn, out)
 		}
 	}()
 	return l.Addr().String(), out
 }
 
-// take speaks as much SMTP as a client without TLS needs.
-func take(conn net.Conn, out chan<- string) {
+// serve speaks as much SMTP as a client without TLS needs.
+func serve(conn net.Conn, out chan<- string) {
 	defer func() { _ = conn.Close() }()
 	in := bufio.NewScanner(conn)
-	say := func(text string) { fmt.Fprintf(conn, "%s\r\n", text) }
-	say("220 post")
+	reply := func(text string) { fmt.Fprintf(conn, "%s\r\n", text) }
+	reply("220 post")
 	mail, data := "", false
 	for in.Scan() {
 		line := in.Text()
@@ -46,18 +46,18 @@ func take(conn net.Conn, out chan<- string) {
 			data = false
 			out <- mail
 			mail = ""
-			say("250 taken")
+			reply("250 taken")
 		case data:
 			mail += line + "\n"
 		case strings.HasPrefix(line, "DATA"):
 			data = true
-			say("354 go on")
+			reply("354 go on")
 		case strings.HasPrefix(line, "QUIT"):
-			say("221 bye")
+			reply("221 bye")
 			return
 		default:
 			mail += line + "\n"
-			say("250 fine")
+			reply("250 fine")
 		}
 	}
 }

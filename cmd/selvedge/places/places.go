@@ -71,12 +71,6 @@ func At(n int) Place {
 	return p
 }
 
-// Fields are the values as CSV has them, tags joined by a bar.
-func (p Place) Fields() []string {
-	return []string{p.Key, p.Name, p.Kind, p.City, p.Country, p.Address, number(p.Latitude, 5), number(p.Longitude, 5),
-		number(p.Rating, 1), fmt.Sprint(p.Visits), p.Open, strings.Join(p.Tags, "|"), p.Description}
-}
-
 // number has no zeros at its end, so that its text is the same in every form.
 func number(f float64, digits int) string {
 	text := strings.TrimRight(fmt.Sprintf("%.*f", digits, f), "0")

@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 func TestSameEveryTime(t *testing.T) {
@@ -60,11 +60,11 @@ func TestFormsAgree(t *testing.T) {
 	if err := WriteCSV(&table, 50); err != nil {
 		t.Fatal(err)
 	}
-	a, err := rowsource.Open(&lines, rowsource.Options{Format: rowsource.JSONL})
+	a, err := rowfile.Open(rowfile.Input{Stream: &lines}, rowfile.Options{Format: rowfile.JSONL})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := rowsource.Open(&table, rowsource.Options{Format: rowsource.CSV})
+	b, err := rowfile.Open(rowfile.Input{Stream: &table}, rowfile.Options{Format: rowfile.CSV})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,12 @@ package places
 
 import (
 	"bufio"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 // WriteJSONL writes places 1 to count, one JSON object a line.
@@ -26,21 +28,27 @@ func WriteJSONL(w io.Writer, count int) error {
 // WriteCSV writes a record with the names of the columns, then places 1 to
 // count.
 func WriteCSV(w io.Writer, count int) error {
-	out := csv.NewWriter(w)
-	if err := out.Write(Columns()); err != nil {
+	out, err := rowfile.NewCSVWriter(w, rowfile.CSVOptions{Columns: Columns()})
+	if err != nil {
 		return err
 	}
 	for n := 1; n <= count; n++ {
-		if err := out.Write(At(n).Fields()); err != nil {
+		p := At(n)
+		row, err := p.marshal(strings.Join(p.Tags, "|"))
+		if err != nil {
+			return err
+		}
+		if err := out.Write(row); err != nil {
 			return err
 		}
 	}
-	out.Flush()
-	return out.Error()
+	return out.Close()
 }
 
 // JSON is the place as a document, members in the order of Columns.
-func (p Place) JSON() ([]byte, error) {
+func (p Place) JSON() ([]byte, error) { return p.marshal(p.Tags) }
+
+func (p Place) marshal(tags any) ([]byte, error) {
 	line, err := json.Marshal(struct {
 		Key         string      `json:"_key"`
 		Name        string      `json:"name"`
@@ -53,10 +61,10 @@ func (p Place) JSON() ([]byte, error) {
 		Rating      json.Number `json:"rating"`
 		Visits      int         `json:"visits"`
 		Open        string      `json:"open"`
-		Tags        []string    `json:"tags"`
+		Tags        any         `json:"tags"`
 		Description string      `json:"description"`
 	}{p.Key, p.Name, p.Kind, p.City, p.Country, p.Address, json.Number(number(p.Latitude, 5)),
-		json.Number(number(p.Longitude, 5)), json.Number(number(p.Rating, 1)), p.Visits, p.Open, p.Tags, p.Description})
+		json.Number(number(p.Longitude, 5)), json.Number(number(p.Rating, 1)), p.Visits, p.Open, tags, p.Description})
 	if err != nil {
 		return nil, fmt.Errorf("place %s: %w", p.Key, err)
 	}

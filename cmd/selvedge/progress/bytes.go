@@ -9,7 +9,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 )
 
-// Bytes is the progress of work on files, which learns its size after it has begun. One goroutine uses it.
+// Bytes shows the progress of work on files whose total size becomes known after the start. It is for one goroutine.
 type Bytes struct {
 	out         io.Writer
 	verb        string
@@ -38,9 +38,9 @@ func (b *Bytes) Set(done, total int64) {
 		b.bar.SetCurrent(done)
 	} else if time.Since(b.last) >= ReportEvery {
 		b.last = time.Now()
-		took, share := time.Since(b.start), float64(done)/float64(total)
-		left := time.Duration(float64(took) * (1 - share) / share).Round(time.Second)
-		fmt.Fprintf(b.out, "%s %.0f %%, %.0f MiB/s, %s left\n", b.verb, share*100, float64(done>>20)/took.Seconds(), left)
+		took, fraction := time.Since(b.start), float64(done)/float64(total)
+		remaining := time.Duration(float64(took) * (1 - fraction) / fraction).Round(time.Second)
+		fmt.Fprintf(b.out, "%s %.0f %%, %.0f MiB/s, %s left\n", b.verb, fraction*100, float64(done>>20)/took.Seconds(), remaining)
 	}
 }
 

@@ -22,10 +22,19 @@ import (
 // ReportEvery is how often progress is told where no bar can be drawn.
 const ReportEvery = 5 * time.Second
 
-// Reader knows how much was read through it.
+// Reader knows how far an input was read through it: R in order, or At in any order. For a compressed input that is the
+// place in the compressed bytes.
 type Reader struct {
-	R io.Reader
-	n atomic.Int64
+	R  io.Reader
+	At io.ReaderAt
+	n  atomic.Int64
+}
+
+// ReadAt notes where the read ends.
+func (c *Reader) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := c.At.ReadAt(p, offset)
+	c.n.Store(offset + int64(n))
+	return n, err
 }
 
 func (c *Reader) Read(p []byte) (int, error) {

@@ -26,8 +26,8 @@ export interface Database {
   remove(collection: string, key: string): Written
   /** Publishes a message. Times are in Unix milliseconds; no consumer receives the message before `due`. */
   publish(stream: string, value: unknown, options?: { key?: string; properties?: Record<string, string>; eventTime?: number; due?: number }): void
-  /** Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. */
-  request(url: string, options?: { method?: string; headers?: Record<string, string>; body?: unknown; reply?: string }): void
+  /** Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does. */
+  request(url: string, options?: { method?: string; headers?: Record<string, string>; body?: unknown; reply?: string; sign?: string }): void
 }
 
 /** Entries of key-value collections, in the same transaction. */
@@ -89,6 +89,10 @@ export interface Caller {
 export interface Message<T = any> {
   id: string
   stream: string
+  /** The MQTT topic, which follows from the stream and the key. */
+  topic: string
+  /** The parts of the topic between its slashes. */
+  levels: string[]
   publishedAt: number
   attempt: number
   value: T

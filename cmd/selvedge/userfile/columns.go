@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
-// What a column can hold.
+// The kinds of columns.
 const (
 	idColumn        = "id"
 	cityColumn      = "city"
@@ -21,12 +21,12 @@ const (
 // columns names the column of each kind that a file has.
 type columns map[string]string
 
-// places tells whether the columns say where something is.
-func (c columns) places() bool {
+// hasPosition reports whether the columns identify a place.
+func (c columns) hasPosition() bool {
 	return c[cityColumn] != "" || c[countryColumn] != "" || c[latitudeColumn] != "" && c[longitudeColumn] != ""
 }
 
-// names lists what people call the columns, folded as names of cities are; the best first.
+// names lists common column names, folded like city names, best first.
 func names() []struct{ kind, names string } {
 	return []struct{ kind, names string }{
 		{latitudeColumn, "latitude,lat,breitengrad,geografische breite,geographische breite,breite,latitud,latitudine,breddegrad,y"},
@@ -43,33 +43,33 @@ func names() []struct{ kind, names string } {
 }
 
 // recognizeColumns finds out what the columns with these names hold.
-func recognizeColumns(have []string) columns {
+func recognizeColumns(header []string) columns {
 	found := columns{}
-	folded := make([]string, len(have))
-	for i, name := range have {
+	folded := make([]string, len(header))
+	for i, name := range header {
 		folded[i] = cities.Fold(name)
 	}
 	for _, kind := range names() {
 		for name := range strings.SplitSeq(kind.names, ",") {
 			if at := slices.Index(folded, name); at >= 0 {
-				found[kind.kind] = have[at]
+				found[kind.kind] = header[at]
 				break
 			}
 		}
 	}
 	if found[countColumn] == "" { // as in "Number of customers (2025)"
-		found.countAmong(have, folded)
+		found.guessCount(header, folded)
 	}
 	return found
 }
 
-// countAmong takes the first column for that of numbers whose name has a word for users in it.
-func (c columns) countAmong(have, folded []string) {
+// guessCount picks the first column whose name contains a word for users as the count column.
+func (c columns) guessCount(header, folded []string) {
 	for _, kind := range names() {
 		for name := range strings.SplitSeq(kind.names, ",") {
-			for i, whole := range folded {
-				if kind.kind == countColumn && slices.Contains(strings.Fields(whole), name) && !slices.Contains(c.list(), have[i]) {
-					c[countColumn] = have[i]
+			for i, columnName := range folded {
+				if kind.kind == countColumn && slices.Contains(strings.Fields(columnName), name) && !slices.Contains(c.list(), header[i]) {
+					c[countColumn] = header[i]
 					return
 				}
 			}
@@ -77,7 +77,7 @@ func (c columns) countAmong(have, folded []string) {
 	}
 }
 
-// list gives the names of the columns that are known.
+// list returns the names of the recognized columns.
 func (c columns) list() (out []string) {
 	for _, name := range c {
 		out = append(out, name)

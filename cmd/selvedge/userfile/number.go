@@ -10,11 +10,11 @@ import (
 
 // separators decides what points and commas mean in the numbers of one column, after it has seen all of them.
 type separators struct {
-	point, comma bool // it stands before decimals somewhere
+	point, comma bool // the character was seen as a decimal separator
 }
 
-// bare is a number without what may stand around its digits: spaces and apostrophes between thousands, a percent sign.
-func bare(text string) string {
+// stripNumber strips spaces, apostrophes and percent signs from a number.
+func stripNumber(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || strings.ContainsRune("'’%", r) {
 			return -1
@@ -23,29 +23,29 @@ func bare(text string) string {
 	}, text)
 }
 
-// see learns from one number. 12.5 and 0.125 and 1,234.567 tell that the point stands before decimals. 12.345 does not: it may
-// be twelve thousand.
-func (s *separators) see(text string) {
-	text = bare(text)
+// observe learns from one number. 12.5, 0.125 and 1,234.567 prove a decimal point. 12.345
+// does not, because it may be twelve thousand.
+func (s *separators) observe(text string) {
+	text = stripNumber(text)
 	last := strings.LastIndexAny(text, ".,")
 	if last < 0 {
 		return
 	}
-	whole, mark := strings.TrimPrefix(text[:last], "-"), text[last:last+1]
-	other := strings.ContainsAny(strings.ReplaceAll(whole, mark, ""), ".,")
-	if strings.Contains(whole, mark) || !other && len(text)-last-1 == 3 && len(whole) > 0 && len(whole) <= 3 && whole != "0" {
+	integerPart, mark := strings.TrimPrefix(text[:last], "-"), text[last:last+1]
+	other := strings.ContainsAny(strings.ReplaceAll(integerPart, mark, ""), ".,")
+	if strings.Contains(integerPart, mark) || !other && len(text)-last-1 == 3 && len(integerPart) > 0 && len(integerPart) <= 3 && integerPart != "0" {
 		return
 	}
 	s.point = s.point || mark == "."
 	s.comma = s.comma || mark == ","
 }
 
-// read gives the value of a number.
+// read parses a number.
 func (s separators) read(text string) (float64, error) {
 	if s.point && s.comma {
 		return 0, errors.New("the column has numbers with a decimal point and others with a decimal comma: write all in one way")
 	}
-	number := bare(text)
+	number := stripNumber(text)
 	thousands := ".,"
 	switch {
 	case s.point:
@@ -78,10 +78,10 @@ func (s separators) read(text string) (float64, error) {
 const maxCount = 1e12
 
 // degrees reads a coordinate: 52.52, 52,52, 52.52° N or 52° 31' 12" N.
-func degrees(text string, most float64) (float64, error) {
-	wrong := fmt.Errorf("%.40q is not a coordinate: want degrees, as 52.52 or 13,405", text)
+func degrees(text string, limit float64) (float64, error) {
+	errInvalid := fmt.Errorf("%.40q is not a coordinate: want degrees, as 52.52 or 13,405", text)
 	sign, rest := 1.0, strings.ToUpper(text)
-	if at := strings.IndexAny(rest, "NSEWO"); at >= 0 { // O: Ost, Ouest is not told apart
+	if at := strings.IndexAny(rest, "NSEWO"); at >= 0 { // O is read as Ost (east), although it may mean Ouest
 		if rest[at] == 'S' || rest[at] == 'W' {
 			sign = -1
 		}
@@ -91,26 +91,26 @@ func degrees(text string, most float64) (float64, error) {
 		return unicode.IsSpace(r) || strings.ContainsRune("°º'’′\"”″", r)
 	})
 	if len(parts) == 0 || len(parts) > 3 {
-		return 0, wrong
+		return 0, errInvalid
 	}
 	value := 0.0
 	for i, unit := range []float64{1, 60, 3600}[:len(parts)] {
 		part, err := strconv.ParseFloat(parts[i], 64)
 		if err != nil || i > 0 && (part < 0 || part >= 60) || strings.ContainsFunc(parts[i], unicode.IsLetter) {
-			return 0, wrong
+			return 0, errInvalid
 		}
 		if i == 0 && strings.HasPrefix(parts[0], "-") {
 			sign, part = -sign, -part
 		}
 		value += part / unit
 	}
-	if value > most {
-		return 0, fmt.Errorf("%.40q is beyond %g degrees: are latitude and longitude exchanged?", text, most)
+	if value > limit {
+		return 0, fmt.Errorf("%.40q is beyond %g degrees: are latitude and longitude exchanged?", text, limit)
 	}
 	return sign * value, nil
 }
 
-// pair reads latitude and longitude that stand in one field, as "52.52, 13.405" or "(52.52 13.405)".
+// pair parses a latitude and a longitude in one field, such as "52.52, 13.405" or "(52.52 13.405)".
 func pair(text string) (latitude, longitude float64, ok bool) {
 	parts := strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("(),;[]/", r) })
 	if len(parts) != 2 || !strings.ContainsAny(parts[0], "0123456789") {

@@ -8,21 +8,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
 	"github.com/selvedge-db/selvedge/placement/cities"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// reader makes rows of a file.
+// reader converts a file to rows.
 type reader struct {
 	*File
-	known   *cities.Cities
-	columns columns
-	numbers separators
-	rows    []textRow
-	nations map[string]float64 // users of whom only the country is known
+	known        *cities.Cities
+	columns      columns
+	numbers      separators
+	rows         []textRow
+	countryUsers map[string]float64 // users with only a country, by country
 }
 
-// textRow is a row before its number is read: all numbers of the column tell what its points and commas mean.
+// textRow is a row whose number is not parsed yet, because the whole column decides what
+// points and commas mean.
 type textRow struct {
 	Row
 	count       string
@@ -39,7 +40,7 @@ type LineError struct {
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Err) }
 func (e *LineError) Unwrap() error { return e.Err }
 
-func (r *reader) readAll(source rowsource.Source) error {
+func (r *reader) readAll(source *rowfile.Reader) error {
 	for {
 		row, err := source.Next()
 		switch {
@@ -54,10 +55,10 @@ func (r *reader) readAll(source rowsource.Source) error {
 		if err != nil {
 			return &LineError{row.Line, err}
 		}
-		if r.columns == nil { // JSON: its first row tells
-			have := slices.Sorted(maps.Keys(values))
-			if r.columns = recognizeColumns(have); !r.columns.places() {
-				return &LineError{row.Line, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoted(have))}
+		if r.columns == nil { // the format has no header, so its first row names the columns
+			header := slices.Sorted(maps.Keys(values))
+			if r.columns = recognizeColumns(header); !r.columns.hasPosition() {
+				return &LineError{row.Line, fmt.Errorf("no field says where the users are: it has %s; want city, or latitude and longitude", quoted(header))}
 			}
 		}
 		if err := r.add(row.Line, values); err != nil {
@@ -66,14 +67,14 @@ func (r *reader) readAll(source rowsource.Source) error {
 	}
 }
 
-// add reads a row but for its number.
+// add parses a row, except for its number.
 func (r *reader) add(line int, values map[string]string) error {
 	get := func(kind string) string { return values[r.columns[kind]] }
 	row := textRow{Row: Row{Line: line, ID: get(idColumn), City: get(cityColumn)}, count: get(countColumn)}
 	if isTotal(row.City) || row.City == "" && isTotal(get(countryColumn)) {
 		return nil
 	}
-	r.numbers.see(row.count)
+	r.numbers.observe(row.count)
 	row.Country, _ = r.known.Country(get(countryColumn))
 	switch found, err := r.coordinates(&row, get(latitudeColumn), get(longitudeColumn)); {
 	case err != nil:
@@ -86,7 +87,8 @@ func (r *reader) add(line int, values map[string]string) error {
 	return nil
 }
 
-// coordinates takes the place from the coordinates of a row, if it has any. Programs write 0, 0 where they know none.
+// coordinates takes the position from a row's coordinates, if it has any. 0, 0 counts as
+// unknown, because programs write it as a placeholder.
 func (r *reader) coordinates(row *textRow, latitude, longitude string) (found bool, err error) {
 	if latitude == "" && longitude == "" {
 		var ok bool
@@ -139,11 +141,11 @@ func (r *reader) finish() error {
 		case row.unknown:
 			r.Unknown = append(r.Unknown, row.Row)
 		case row.countryOnly:
-			if _, seen := r.nations[row.Country]; !seen {
-				r.Nations = append(r.Nations, row.Row)
+			if _, seen := r.countryUsers[row.Country]; !seen {
+				r.CountryOnlyRows = append(r.CountryOnlyRows, row.Row)
 			}
-			r.nations[row.Country] += row.Count
-			if row.City != "" && len(r.Unlisted) < mostUnlisted && !slices.Contains(r.Unlisted, row.City) {
+			r.countryUsers[row.Country] += row.Count
+			if row.City != "" && len(r.Unlisted) < maxUnlisted && !slices.Contains(r.Unlisted, row.City) {
 				r.Unlisted = append(r.Unlisted, row.City)
 			}
 		default:
@@ -159,9 +161,9 @@ func (r *reader) finish() error {
 
 // spread shares the users of countries between their cities.
 func (r *reader) spread() {
-	for _, country := range slices.Sorted(maps.Keys(r.nations)) {
-		r.ByCountry += r.nations[country]
-		r.known.Share(country, r.nations[country], func(city cities.City, count float64) {
+	for _, country := range slices.Sorted(maps.Keys(r.countryUsers)) {
+		r.ByCountry += r.countryUsers[country]
+		r.known.Distribute(country, r.countryUsers[country], func(city cities.City, count float64) {
 			r.Rows = append(r.Rows, Row{City: city.Name, Country: city.Country, Latitude: city.Latitude, Longitude: city.Longitude, Count: count})
 		})
 	}

@@ -1,14 +1,16 @@
-// Package userfile reads where users are from tables as people have them: exports of analytics programs, spreadsheets saved as
-// CSV, results of queries.
+// Package userfile reads the positions of users from everyday tables: analytics exports,
+// spreadsheets saved as CSV, and query results.
 //
-// Guarantees: delimiter, encoding, titles above the header, and the ways to write numbers are recognized. A line that cannot be
-// understood is an error that names it and what to do. Rows whose place nobody knows are counted, not lost in silence.
+// Guarantees: a file is parsed as package rowfile parses it for an import. An invalid line
+// is an error that names the line and the remedy. Rows with an unknown place are counted,
+// never dropped silently.
 //
 // # Shapes
 //
-// Rows are CSV, JSON Lines or JSON, with names of columns in many languages (columns.go). A row says where in one of these ways,
-// the first that it has: latitude and longitude; a city, with or without its region and country; a country, whose cities then
-// share the number. Without a column of numbers each row counts as one user.
+// Column names are recognized in many languages (columns.go). A row's position is the first
+// of these that it has: latitude and longitude; a city, optionally with region and country;
+// a country, whose cities then share the count. Without a count column, each row is one
+// user.
 package userfile
 
 import (
@@ -21,18 +23,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/cmd/selvedge/rowsource"
-	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/placement/cities"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 // MaxBytes is how large a file may be.
 const MaxBytes = 64 << 20
 
-// mostUnlisted is how many cities File.Unlisted names.
-const mostUnlisted = 10
+// maxUnlisted bounds File.Unlisted.
+const maxUnlisted = 10
 
-// Row is one row that says where something is.
+// Row is one row with a position.
 type Row struct {
 	Line      int
 	ID        string
@@ -45,119 +46,92 @@ type Row struct {
 
 // File is what a file holds.
 type File struct {
-	Rows      []Row
-	Counted   bool     // there is a column of numbers; otherwise each row counts one
-	Unknown   []Row    // rows whose place nobody knows, with what they call it as City
-	ByCountry float64  // users of whom only the country is known; Rows has them by city
-	Nations   []Row    // the first rows of these, one of each country
-	Unlisted  []string // the first cities of which only the country is known
-	Notes     []string // what was assumed, for people
+	Rows            []Row
+	Counted         bool     // there is a column of numbers; otherwise each row counts one
+	Unknown         []Row    // rows with an unknown place, whose given name is in City
+	ByCountry       float64  // users of whom only the country is known; Rows has them by city
+	CountryOnlyRows []Row    // the first such row of each country
+	Unlisted        []string // the first few city names that were not found in a known country
+	Notes           []string // assumptions to show to the user
 }
 
 // Read reads a file to its end.
-func Read(in io.Reader, known *cities.Cities) (*File, error) {
-	text, err := io.ReadAll(io.LimitReader(in, MaxBytes+1))
-	if err != nil {
-		return nil, err
+func Read(in rowfile.Input, known *cities.Cities) (*File, error) {
+	if in.Stream == nil {
+		in.Stream = io.NewSectionReader(in.At, 0, in.Size)
 	}
-	if len(text) > MaxBytes {
+	text, err := io.ReadAll(io.LimitReader(in.Stream, MaxBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > MaxBytes:
 		return nil, fmt.Errorf("the file is larger than %d MiB: add up the users of each city first", MaxBytes>>20)
+	case len(bytes.TrimSpace(text)) == 0:
+		return nil, errors.New("the file is empty")
 	}
-	// JSON Lines can begin with anything but what is no file of rows at all.
-	if _, err := rowsource.Open(bytes.NewReader(text), rowsource.Options{Format: rowsource.JSONL}); err != nil {
-		return nil, err
+	in.Stream, in.At, in.Size = nil, bytes.NewReader(text), int64(len(text))
+	f, err := read(in, rowfile.Options{MaxExpanded: MaxBytes}, known)
+	if err != nil && bytes.Contains(text, []byte(`\"`)) { // the command has no flag for quotes that a backslash escapes
+		if escaped, err := read(in, rowfile.Options{MaxExpanded: MaxBytes, Escape: '\\'}, known); err == nil {
+			return escaped, nil
+		}
 	}
-	f := &File{}
-	text, foreign := textinput.Decode(text)
-	if foreign {
-		f.Notes = append(f.Notes, "the text is not UTF-8 and was read as Windows-1252; save it as UTF-8 if names look wrong")
-	}
-	options, columns, err := recognize(text)
+	return f, err
+}
+
+func read(in rowfile.Input, o rowfile.Options, known *cities.Cities) (*File, error) {
+	source, columns, err := open(in, o)
 	if err != nil {
 		return nil, err
 	}
-	source, err := rowsource.Open(bytes.NewReader(text), options)
-	if err != nil {
-		return nil, err
-	}
-	r := reader{File: f, known: known, columns: columns, nations: map[string]float64{}}
+	defer func() { _ = source.Close() }() // it was only read
+	r := reader{File: &File{}, known: known, columns: columns, countryUsers: map[string]float64{}}
 	if err := r.readAll(source); err != nil {
 		return nil, err
 	}
-	return f, r.finish()
+	for _, warning := range source.Warnings() {
+		warning, _, _ = strings.Cut(warning, "; --") // the rest names flags of an import
+		r.Notes = append(r.Notes, warning)
+	}
+	return r.File, r.finish()
 }
 
-// recognize finds the format, the delimiter and the columns.
-func recognize(text []byte) (rowsource.Options, columns, error) {
-	switch begin := bytes.TrimLeft(text, " \t\r\n"); {
-	case len(begin) == 0:
-		return rowsource.Options{}, nil, errors.New("the file is empty")
-	case begin[0] == '{':
-		return rowsource.Options{Format: rowsource.JSONL}, nil, nil
-	case begin[0] == '[':
-		return rowsource.Options{Format: rowsource.JSON}, nil, nil
+// open starts reading and recognizes the columns, which are nil for a format without a header. CSV fields are read as text,
+// because only this package knows that 1.200 users are twelve hundred.
+func open(in rowfile.Input, o rowfile.Options) (*rowfile.Reader, columns, error) {
+	source, err := rowfile.Open(in, o)
+	if err != nil || source.Detected().Format != rowfile.CSV {
+		return source, nil, err
 	}
-	options, found, err := recognizeCSV(text, nil)
-	for above := 1; err != nil && above <= mostTitles; above++ { // a title with a delimiter in it looks like a header
-		if below, found, again := recognizeCSV(text, &above); again == nil {
-			return below, found, nil
-		}
+	o.Types = map[string]string{}
+	for _, c := range source.Detected().Columns {
+		o.Types[c.Name] = rowfile.Text
 	}
-	return options, found, err
-}
-
-// mostTitles is how many lines above the header are skipped one by one.
-const mostTitles = 10
-
-// recognizeCSV finds the delimiter and the columns; above is as in rowsource.Options.
-func recognizeCSV(text []byte, above *int) (rowsource.Options, columns, error) {
-	var best columns
-	var names []string
-	options := rowsource.Options{Format: rowsource.CSV}
-	var failed error
-	for _, delimiter := range []byte(",;\t|") {
-		o := rowsource.Options{Format: rowsource.CSV, Delimiter: delimiter, Above: above}
-		if bytes.Contains(text, []byte(`\"`)) {
-			o.Escape = '\\'
-		}
-		types, _, err := rowsource.Infer(bytes.NewReader(text[:min(len(text), 64<<10)]), o, true)
-		if err != nil {
-			failed = errors.Join(failed, err)
-			continue
-		}
-		have := slices.Sorted(maps.Keys(types))
-		if found := recognizeColumns(have); found.places() && len(found) > len(best) || best == nil && len(have) > len(names) {
-			best, names, options = found, have, o
-		}
-	}
-	if names == nil {
-		return options, nil, failed
-	}
-	if !best.places() {
-		return options, nil, fmt.Errorf("no column says where the users are: the first line names %s; want a line like city,country,users or latitude,longitude,users above the rows",
+	_ = source.Close() // it was only read
+	names := slices.Sorted(maps.Keys(o.Types))
+	found := recognizeColumns(names)
+	if !found.hasPosition() {
+		return nil, nil, fmt.Errorf("no column says where the users are: the first line names %s; want a line like city,country,users or latitude,longitude,users above the rows",
 			quoted(names))
 	}
-	options.Types = map[string]string{}
-	for _, name := range names {
-		options.Types[name] = rowsource.Text // numbers are read here, with their separators
-	}
-	return options, best, nil
+	source, err = rowfile.Open(in, o)
+	return source, found, err
 }
 
-// quoted lists names, the first few.
+// quoted quotes and joins the first few names.
 func quoted(names []string) string {
-	const most = 8
+	const maxListed = 8
 	var out []string
-	for _, name := range names[:min(len(names), most)] {
+	for _, name := range names[:min(len(names), maxListed)] {
 		out = append(out, fmt.Sprintf("%.40q", name))
 	}
-	if len(names) > most {
-		out = append(out, fmt.Sprintf("and %d more", len(names)-most))
+	if len(names) > maxListed {
+		out = append(out, fmt.Sprintf("and %d more", len(names)-maxListed))
 	}
 	return strings.Join(out, ", ")
 }
 
-// fields gives the values of a row as texts.
+// fields returns the values of a row as strings.
 func fields(document []byte) (map[string]string, error) {
 	values := map[string]any{}
 	decoder := json.NewDecoder(bytes.NewReader(document))
@@ -172,6 +146,9 @@ func fields(document []byte) (map[string]string, error) {
 			out[name] = strings.TrimSpace(value)
 		case json.Number:
 			out[name] = value.String()
+			if _, decimals, _ := strings.Cut(out[name], "."); len(decimals) == 3 {
+				out[name] += "0" // the point in the JSON number 12.345 is not a thousands separator
+			}
 		}
 	}
 	return out, nil

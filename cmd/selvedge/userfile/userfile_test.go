@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/placement/cities"
+	"github.com/selvedge-db/selvedge/rowfile"
 )
 
 // summary tells where a file has users, in the order of its rows.
@@ -41,11 +42,12 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 		"no numbers":          {"city\nOslo\nOslo\n", "Oslo 1, Oslo 1"},
 		"JSON Lines":          {`{"city":"Wien","users":5}` + "\n" + `{"city":"Graz","users":2.0}`, "Vienna 5, Graz 2"},
 		"JSON":                {`[{"lat":1,"lon":2,"users":"5"}]`, " 5"},
+		"three decimals":      {`{"city":"Oslo","users":12.345}`, "Oslo 12"},
 		"null island":         {"city,lat,lon,users\nNowhere at all,0,0,4\nOslo,0,0,1\n", "Oslo 1, ?Nowhere at all 4"},
 		"quotes by backslash": {"city,note,users\nOslo,\"the \\\"old\\\" one\",4\n", "Oslo 4"},
 		"no number in a row":  {"city,users\nOslo,\nRome,2\n", "Rome 2"},
 	} {
-		f, err := Read(strings.NewReader(c.text), known)
+		f, err := Read(rowfile.Input{Stream: strings.NewReader(c.text)}, known)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if got := summary(f); got != c.want {
@@ -57,7 +59,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 // Users of a country are where its people are.
 func TestCountryAlone(t *testing.T) {
 	t.Parallel()
-	f, err := Read(strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n"), cities.Load())
+	f, err := Read(rowfile.Input{Stream: strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n")}, cities.Load())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +78,7 @@ func TestCountryAlone(t *testing.T) {
 
 func TestRowsWithoutACountAreNoted(t *testing.T) {
 	t.Parallel()
-	f, err := Read(strings.NewReader("City;Country;Users\nBerlin;Germany;100\nChicago;USA;\n"), cities.Load())
+	f, err := Read(rowfile.Input{Stream: strings.NewReader("City;Country;Users\nBerlin;Germany;100\nChicago;USA;\n")}, cities.Load())
 	if err != nil || summary(f) != "Berlin 100" || len(f.Notes) != 1 || !strings.HasSuffix(f.Notes[0], "left out: 1, the first in line 3") {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -98,11 +100,11 @@ func TestErrorsNameLineAndCure(t *testing.T) {
 		"lat,lon,users\n10,20,1\n10,,1":       {"line 3", "only one coordinate"},
 		"city,users\nOslo,1\nRome,Italy,1\n":  {"line 3", "correct the line"},
 		"city,users\nOslo,1\n\"Rome,1\n":      {"line 3", "never closed"},
-		"PK\x03\x04abc":                       {"zip archive"},
+		"PK\x03\x04abc":                       {"zip"},
 		`{"users":5}`:                         {"line 1", "latitude and longitude"},
 		`{"city":"Oslo"}` + "\n" + `{"city":`: {"line 2"},
 	} {
-		_, err := Read(strings.NewReader(text), known)
+		_, err := Read(rowfile.Input{Stream: strings.NewReader(text)}, known)
 		if err == nil {
 			t.Errorf("%q: no error", text)
 			continue
@@ -113,7 +115,7 @@ func TestErrorsNameLineAndCure(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Read(endless{}, known); err == nil || !strings.Contains(err.Error(), "64 MiB") {
+	if _, err := Read(rowfile.Input{Stream: endless{}}, known); err == nil || !strings.Contains(err.Error(), "64 MiB") {
 		t.Errorf("a file without end: %v", err)
 	}
 }
@@ -129,7 +131,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(`[{"city":"(1 2)","count":"1'000 %"}]`)
 	known := cities.Load()
 	f.Fuzz(func(t *testing.T, text string) {
-		file, err := Read(strings.NewReader(text), known)
+		file, err := Read(rowfile.Input{Stream: strings.NewReader(text)}, known)
 		var line *LineError
 		if err != nil {
 			if errors.As(err, &line) && line.Line < 1 {

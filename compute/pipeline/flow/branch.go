@@ -12,62 +12,62 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Patterns whose matches can go on in several ways: with stages of several rows, with AND and OR, and sequences. All others are in pattern.go,
-// which finds matches by the stage that they wait for.
+// This file matches branching patterns, whose matches can continue in several ways: those with repeated stages, AND or OR
+// pairs, and sequences. pattern.go handles all others, and indexes matches by the stage that they wait for.
 
-// course is a match that lacks some of its rows, and how far it has come.
-type course struct {
-	partial
-	at     int   // the stage whose rows it takes, or that it waits for; of a pair the first one
-	had    int   // how many rows of that stage it has; of a pair: 1 when it has that of the first stage, 2 for the second
-	latest int64 // the number of the last row that it took, as branching counts them
+// branchMatch is a partial match of a branching pattern.
+type branchMatch struct {
+	partialMatch
+	stage  int   // the stage that it is filling or waiting for; for a pair, the first of the two
+	taken  int   // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
+	latest int64 // the number of the last row that it took, as branchState counts them
 }
 
-// branching is what a query with such a pattern holds.
-type branching struct {
-	over  int64 // it has been looked after up to this time
-	begun bool  // a match has begun, where there is one only
-	open  map[string][]*course
-	rows  int64 // since the run began
+// branchState is the state of a query with a branching pattern.
+type branchState struct {
+	expiredUpto int64 // matches have been expired up to this time
+	begun       bool  // a match has started, in a pattern without EVERY
+	open        map[string][]*branchMatch
+	rows        int64 // counts the rows offered since the run began
 }
 
-// branches tells whether matches of a pattern can go on in several ways.
+// branches reports whether matches of a pattern can continue in several ways.
 func branches(p *pipeline.Pattern) bool {
-	return p != nil && (p.Adjacent || p.Again || slices.ContainsFunc(p.Stages, func(s pipeline.Stage) bool { return s.Most > 0 || s.Pair != "" }))
+	return p != nil && (p.Adjacent || p.Restarts || slices.ContainsFunc(p.Stages, func(s pipeline.Stage) bool { return s.Max > 0 || s.Pair != "" }))
 }
 
-// commonField finds the field of the first row that all others have to be equal to. Matches are found by its value; nil when there is none.
+// commonField returns the field of the first row that all later stages test for equality, or nil if there is none. Matches are indexed by its value.
 func commonField(p *pipeline.Pattern) *ast.Variable {
-	first, common := &p.Stages[0], p.Stages[len(p.Stages)-1].Past
-	if p.Adjacent || first.Most > 0 || first.Pair != "" || common == nil || common.ID >= len(first.From.Fields) {
+	first, common := &p.Stages[0], p.Stages[len(p.Stages)-1].EarlierField
+	if p.Adjacent || first.Max > 0 || first.Pair != "" || common == nil || common.ID >= len(first.From.Fields) {
 		return nil
 	}
 	for _, s := range p.Stages[1:] {
-		if s.Own == nil || s.Past != common {
+		if s.JoinField == nil || s.EarlierField != common {
 			return nil
 		}
 	}
 	return common
 }
 
-// canTake tells whether the next row of a match can be that of a stage.
-func (c *course) canTake(stages []pipeline.Stage, stage int) bool {
-	for at, had := c.at, c.had; at <= stage; at, had = at+1, 0 {
+// canTake reports whether the match can accept a row of the given stage next.
+func (c *branchMatch) canTake(stages []pipeline.Stage, stage int) bool {
+	for at, taken := c.stage, c.taken; at <= stage; at, taken = at+1, 0 {
 		s := &stages[at]
 		switch {
 		case s.Pair != "":
-			return stage == at && had != 1 || stage == at+1 && had != 2
+			return stage == at && taken != 1 || stage == at+1 && taken != 2
 		case at == stage:
-			return s.Most == 0 || had < s.Most
-		case had < s.Least || s.Most == 0:
+			return s.Max == 0 || taken < s.Max
+		case taken < s.Min || s.Max == 0:
 			return false
 		}
 	}
 	return false
 }
 
-// took notes that the match has a row of a stage, and tells whether it is complete.
-func (c *course) took(stages []pipeline.Stage, stage int) bool {
+// advance records that the match has a row of a stage, and reports whether it is complete.
+func (c *branchMatch) advance(stages []pipeline.Stage, stage int) bool {
 	s, first := &stages[stage], stage
 	if stage > 0 && stages[stage-1].Pair != "" {
 		first--
@@ -75,26 +75,26 @@ func (c *course) took(stages []pipeline.Stage, stage int) bool {
 	switch {
 	case stages[first].Pair != "":
 		other := &stages[first+1-(stage-first)]
-		if stages[first].Pair == pipeline.Either || other.Never || c.at == first && c.had > 0 {
-			c.at, c.had = first+2, 0
+		if stages[first].Pair == pipeline.Either || other.Never || c.stage == first && c.taken > 0 {
+			c.stage, c.taken = first+2, 0
 		} else {
-			c.at, c.had = first, 1+stage-first
+			c.stage, c.taken = first, 1+stage-first
 		}
-	case s.Most > 0:
-		if c.at != stage {
-			c.at, c.had = stage, 0
+	case s.Max > 0:
+		if c.stage != stage {
+			c.stage, c.taken = stage, 0
 		}
-		if c.had++; c.had == s.Most || stage == len(stages)-1 && c.had >= s.Least {
-			c.at, c.had = stage+1, 0
+		if c.taken++; c.taken == s.Max || stage == len(stages)-1 && c.taken >= s.Min {
+			c.stage, c.taken = stage+1, 0
 		}
 	default:
-		c.at, c.had = stage+1, 0
+		c.stage, c.taken = stage+1, 0
 	}
-	return c.at == len(stages)
+	return c.stage == len(stages)
 }
 
-// put puts a row of a stage into the match, and tells whether it fits. A row that must not come is not kept.
-func (c *course) put(r *Run, q *query, stage int, row []value.Value, m moment) bool {
+// put stores a row of a stage in the match, and reports whether it meets the stage's condition. The row of a NOT stage is only tested.
+func (c *branchMatch) put(r *Run, q *query, stage int, row []value.Value, m eventMeta) bool {
 	s := &q.Pattern.Stages[stage]
 	fields := c.row[s.First : s.First+len(s.From.Fields)]
 	before := slices.Clone(fields)
@@ -107,83 +107,83 @@ func (c *course) put(r *Run, q *query, stage int, row []value.Value, m moment) b
 	if s.Absent > 0 || s.Never {
 		return true
 	}
-	more := 0
+	growth := 0
 	for i := range fields {
 		fields[i] = fields[i].Clone()
-		more += weight(fields[i]) - weight(before[i])
+		growth += encodedSize(fields[i]) - encodedSize(before[i])
 	}
-	if s.Most > 0 {
+	if s.Max > 0 {
 		members := make([]value.Member, len(fields))
 		for i, f := range s.From.Fields {
 			members[i] = value.Member{Name: f.Name, Value: fields[i]}
 		}
 		all := &c.row[s.First+len(fields)]
 		longer := value.Array(append(slices.Clip(all.Items()), value.Object(members...))...)
-		if more += weight(longer) - weight(*all); r.size+more <= MostState {
+		if growth += encodedSize(longer) - encodedSize(*all); r.size+growth <= MaxStateBytes {
 			*all = longer
 		}
 	}
-	if more > 0 && r.size+more > MostState {
+	if growth > 0 && r.size+growth > MaxStateBytes {
 		copy(fields, before)
-		r.fail(errFull)
+		r.fail(errStateFull)
 		return false
 	}
-	c.size += more
-	c.Time, c.Depth, c.latest = max(c.Time, m.Time), max(c.Depth, m.Depth), r.in(q).branches.rows
+	c.size += growth
+	c.Time, c.Depth, c.latest = max(c.Time, m.Time), max(c.Depth, m.Depth), r.current(q).branches.rows
 	return true
 }
 
-// branch gives a row to a pattern. Later stages look at it before earlier ones, and a match takes it once.
-func branch(r *Run, number int, from *pipeline.Stream, row []value.Value, m moment) {
+// offerToBranches offers a row to a branching pattern. Later stages see it before earlier ones, and a match takes it once.
+func offerToBranches(r *Run, number int, from *pipeline.Stream, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[number]
-	in, stages := &r.in(q).branches, q.Pattern.Stages
-	in.rows++
-	var complete []*course
+	state, stages := &r.current(q).branches, q.Pattern.Stages
+	state.rows++
+	var complete []*branchMatch
 	begins, taken := true, false
 	for stage := len(stages) - 1; stage >= 0; stage-- {
 		if stages[stage].From != from {
 			continue
 		}
-		for _, c := range in.offer(r, q, stage, row, m) {
+		for _, c := range state.offer(r, q, stage, row, m) {
 			taken, begins = true, begins && !isFirst(stages, stage)
-			if c.at == len(stages) {
+			if c.stage == len(stages) {
 				complete = append(complete, c)
 			}
 		}
 	}
-	if begins && r.failed == nil && (q.Pattern.Every || !taken && in.again(r, q, m.Time)) {
-		if c := in.begin(r, q, from, row, m); c != nil && c.at == len(stages) {
+	if begins && r.failed == nil && (q.Pattern.Every || !taken && state.canRestart(r, q, m.Time)) {
+		if c := state.begin(r, q, from, row, m); c != nil && c.stage == len(stages) {
 			complete = append(complete, c)
 		}
 	}
-	if q.Pattern.Adjacent { // matches that the row is no part of come to nothing
-		for _, key := range slices.Sorted(maps.Keys(in.open)) {
-			in.look(r, q, key, func(c *course) bool { return c.latest == in.rows })
+	if q.Pattern.Adjacent { // matches that cannot take the row fail
+		for _, key := range slices.Sorted(maps.Keys(state.open)) {
+			state.retain(r, q, key, func(c *branchMatch) bool { return c.latest == state.rows })
 		}
 	}
 	for _, c := range complete {
-		in.begun = in.begun && !q.Pattern.Again
+		state.begun = state.begun && !q.Pattern.Restarts
 		c.row[len(c.row)-1] = value.Int(c.Time)
-		r.pass(number, c.row, c.moment)
+		r.filterRow(number, c.row, c.eventMeta)
 	}
 }
 
-// offer gives a row to the matches that wait for a stage, and returns those that take it.
-func (in *branching) offer(r *Run, q *query, stage int, row []value.Value, m moment) (taking []*course) {
+// offer offers a row to the matches that wait for a stage, and returns those that take it.
+func (state *branchState) offer(r *Run, q *query, stage int, row []value.Value, m eventMeta) (taking []*branchMatch) {
 	stages, key := q.Pattern.Stages, ""
 	s := &stages[stage]
 	if q.common != nil {
 		if stage == 0 {
 			return nil
 		}
-		key = string(value.AppendJSON(nil, row[s.Own.ID-s.First]))
+		key = string(value.AppendJSON(nil, row[s.JoinField.ID-s.First]))
 	}
-	in.look(r, q, key, func(c *course) bool {
+	state.retain(r, q, key, func(c *branchMatch) bool {
 		passAbsences(q, c, m.Time, len(stages)-1)
 		switch {
-		case c.latest == in.rows || r.failed != nil || !c.canTake(stages, stage) || q.awaits(c, m.Time):
+		case c.latest == state.rows || r.failed != nil || !c.canTake(stages, stage) || q.awaits(c, m.Time):
 			return true
-		case q.tooLate(&c.partial, m.Time):
+		case q.tooLate(&c.partialMatch, m.Time):
 			return false
 		case s.Absent > 0 && (m.Time < c.Time || m.Time >= c.Time+s.Absent) || !c.put(r, q, stage, row, m):
 			return true
@@ -191,161 +191,162 @@ func (in *branching) offer(r *Run, q *query, stage int, row []value.Value, m mom
 			return false
 		}
 		taking = append(taking, c)
-		return !c.took(stages, stage)
+		return !c.advance(stages, stage)
 	})
 	return taking
 }
 
 // begin begins a match with a row, if it fits a stage that can be the first one.
-func (in *branching) begin(r *Run, q *query, from *pipeline.Stream, row []value.Value, m moment) *course {
+func (state *branchState) begin(r *Run, q *query, from *pipeline.Stream, row []value.Value, m eventMeta) *branchMatch {
 	stages := q.Pattern.Stages
 	for stage := 0; stage < len(stages) && isFirst(stages, stage); stage++ {
 		if stages[stage].From != from || stages[stage].Never {
 			continue
 		}
-		c := &course{partial: partial{moment: m, first: m.Time, row: make([]value.Value, len(q.From.Row))}}
+		c := &branchMatch{partialMatch: partialMatch{eventMeta: m, first: m.Time, row: make([]value.Value, len(q.From.Row))}}
 		if !c.put(r, q, stage, row, m) {
 			continue
 		}
-		if c.took(stages, stage) || in.add(r, q, c) {
-			in.begun = true
+		if c.advance(stages, stage) || state.add(r, q, c) {
+			state.begun = true
 		}
 		return c
 	}
 	return nil
 }
 
-// isFirst tells whether a match can begin with a row of a stage.
+// isFirst reports whether a match can begin with a row of a stage.
 func isFirst(stages []pipeline.Stage, stage int) bool {
 	return stage == 0 || stage == 1 && stages[0].Pair != ""
 }
 
-// look looks at the matches that a key finds, and drops those of which keep says so.
-func (in *branching) look(r *Run, q *query, key string, keep func(c *course) bool) {
-	list := in.open[key]
+// retain drops the matches under a key for which keep returns false.
+func (state *branchState) retain(r *Run, q *query, key string, keep func(c *branchMatch) bool) {
+	list := state.open[key]
 	if len(list) == 0 {
 		return
 	}
 	r.work += len(list)
-	list = slices.DeleteFunc(list, func(c *course) bool {
+	list = slices.DeleteFunc(list, func(c *branchMatch) bool {
 		before := c.size
 		if keep(c) {
 			r.grow(c.size - before)
 			return false
 		}
 		r.grow(-before)
-		in.begun = in.begun && c.at == len(q.Pattern.Stages)
+		state.begun = state.begun && c.stage == len(q.Pattern.Stages)
 		return true
 	})
-	if in.open[key] = list; len(list) == 0 {
-		delete(in.open, key)
+	if state.open[key] = list; len(list) == 0 {
+		delete(state.open, key)
 	}
 }
 
-// add keeps a match that has begun, if there is room.
-func (in *branching) add(r *Run, q *query, c *course) bool {
+// add stores a newly begun match, if the state has room for it.
+func (state *branchState) add(r *Run, q *query, c *branchMatch) bool {
 	key := ""
 	if q.common != nil {
 		key = string(value.AppendJSON(nil, c.row[q.common.ID]))
 	}
-	if r.size+c.size+len(key) > MostState {
-		r.fail(errFull)
+	if r.size+c.size+len(key) > MaxStateBytes {
+		r.fail(errStateFull)
 		return false
 	}
-	in.insert(r, key, c)
+	state.insert(r, key, c)
 	return true
 }
 
-func (in *branching) insert(r *Run, key string, c *course) {
-	if in.open == nil {
-		in.open = map[string][]*course{}
+func (state *branchState) insert(r *Run, key string, c *branchMatch) {
+	if state.open == nil {
+		state.open = map[string][]*branchMatch{}
 	}
 	c.size += 24 + len(c.row) + len(key)
 	r.grow(c.size)
-	in.open[key] = append(in.open[key], c)
+	state.open[key] = append(state.open[key], c)
 }
 
-// again tells whether the only match can begin again, since there is none or it is too old.
-func (in *branching) again(r *Run, q *query, at int64) bool {
-	for key := range in.open { // there is one at most
-		in.look(r, q, key, func(c *course) bool { return !q.tooLate(&c.partial, at) || q.awaits(c, at) })
+// canRestart reports whether a pattern without EVERY can begin a match, because it has none or its match is too old.
+func (state *branchState) canRestart(r *Run, q *query, at int64) bool {
+	for key := range state.open { // there is one at most
+		state.retain(r, q, key, func(c *branchMatch) bool { return !q.tooLate(&c.partialMatch, at) || q.awaits(c, at) })
 	}
-	return !in.begun
+	return !state.begun
 }
 
-// awaits tells whether a match is complete at a time, as its last row had to be absent, and only waits until that is certain.
-func (q *query) awaits(c *course, at int64) bool {
+// awaits reports whether a match that ends with NOT ... FOR has outlasted that period by the given time, and only waits for the watermark to confirm it.
+func (q *query) awaits(c *branchMatch, at int64) bool {
 	last := len(q.Pattern.Stages) - 1
 	absent := q.Pattern.Stages[last].Absent
-	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.tooLate(&c.partial, c.Time+absent)
+	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.tooLate(&c.partialMatch, c.Time+absent)
 }
 
-// passAbsences takes a match over the rows that had to be absent up to a time, in stages before one. It tells whether the match is complete.
-func passAbsences(q *query, c *course, at int64, before int) bool {
+// passAbsences advances a match past the NOT ... FOR stages whose periods have ended by the time at. It considers only
+// stages with an index below before, and reports whether the match is complete.
+func passAbsences(q *query, c *branchMatch, at int64, before int) bool {
 	stages := q.Pattern.Stages
-	for stage := c.at; stage < before; stage++ {
+	for stage := c.stage; stage < before; stage++ {
 		absent := stages[stage].Absent
-		if absent > 0 && c.Time+absent <= at && c.canTake(stages, stage) && !q.tooLate(&c.partial, c.Time+absent) {
+		if absent > 0 && c.Time+absent <= at && c.canTake(stages, stage) && !q.tooLate(&c.partialMatch, c.Time+absent) {
 			c.Time += absent
-			c.took(stages, stage)
+			c.advance(stages, stage)
 		}
 	}
-	return c.at == len(stages)
+	return c.stage == len(stages)
 }
 
-// lookAfterBranches drops matches that are too old, and goes on with those whose row did not come, as it had to be.
-func lookAfterBranches(r *Run, q *query, in *branching) {
-	pace := q.paceOf()
-	if pace == 0 {
+// expireBranches drops the matches that are too old, and advances those whose forbidden row has not come.
+func expireBranches(r *Run, q *query, state *branchState) {
+	interval := q.expiryInterval()
+	if interval == 0 {
 		return
 	}
-	in.over = floor(r.clocks.mark-q.lag, pace)
-	r.nextClose = min(r.nextClose, in.over+pace+q.lag)
-	var complete []*course
-	for _, key := range slices.Sorted(maps.Keys(in.open)) {
-		in.look(r, q, key, func(c *course) bool {
-			if passAbsences(q, c, in.over, len(q.Pattern.Stages)) {
+	state.expiredUpto = floor(r.clocks.mark-q.lag, interval)
+	r.nextClose = min(r.nextClose, state.expiredUpto+interval+q.lag)
+	var complete []*branchMatch
+	for _, key := range slices.Sorted(maps.Keys(state.open)) {
+		state.retain(r, q, key, func(c *branchMatch) bool {
+			if passAbsences(q, c, state.expiredUpto, len(q.Pattern.Stages)) {
 				complete = append(complete, c)
 				return false
 			}
-			return !q.tooLate(&c.partial, in.over)
+			return !q.tooLate(&c.partialMatch, state.expiredUpto)
 		})
 	}
-	slices.SortStableFunc(complete, func(a, b *course) int { return cmp.Compare(a.Time, b.Time) })
+	slices.SortStableFunc(complete, func(a, b *branchMatch) int { return cmp.Compare(a.Time, b.Time) })
 	for _, c := range complete {
-		in.begun = in.begun && !q.Pattern.Again
+		state.begun = state.begun && !q.Pattern.Restarts
 		c.row[len(c.row)-1] = value.Int(c.Time)
-		r.alone(c.Depth, func() { r.pass(q.number, c.row, c.moment) })
+		r.isolated(c.Depth, func() { r.filterRow(q.number, c.row, c.eventMeta) })
 	}
 }
 
-// waits gives the earliest time of an event clock at which a row that must not come has not come.
-func (in *branching) waits(q *query) int64 {
+// deadline returns the earliest event time at which a NOT ... FOR stage can be confirmed.
+func (state *branchState) deadline(q *query) int64 {
 	for stage, s := range q.Pattern.Stages {
 		if s.Absent == 0 {
 			continue
 		}
-		for _, list := range in.open {
-			if slices.ContainsFunc(list, func(c *course) bool { return c.canTake(q.Pattern.Stages, stage) }) {
-				return in.over + q.paceOf() + q.lag
+		for _, list := range state.open {
+			if slices.ContainsFunc(list, func(c *branchMatch) bool { return c.canTake(q.Pattern.Stages, stage) }) {
+				return state.expiredUpto + q.expiryInterval() + q.lag
 			}
 		}
 	}
 	return math.MaxInt64
 }
 
-func (in *branching) append(b []byte) []byte {
-	b = binary.AppendVarint(b, in.over)
+func (state *branchState) append(b []byte) []byte {
+	b = binary.AppendVarint(b, state.expiredUpto)
 	b = append(b, 0)
-	if in.begun {
+	if state.begun {
 		b[len(b)-1] = 1
 	}
-	b = binary.AppendUvarint(b, uint64(len(in.open)))
-	for _, key := range slices.Sorted(maps.Keys(in.open)) {
-		b = binary.AppendUvarint(appendText(b, key), uint64(len(in.open[key])))
-		for _, c := range in.open[key] {
+	b = binary.AppendUvarint(b, uint64(len(state.open)))
+	for _, key := range slices.Sorted(maps.Keys(state.open)) {
+		b = binary.AppendUvarint(appendText(b, key), uint64(len(state.open[key])))
+		for _, c := range state.open[key] {
 			b = append(appendTimes(b, c.first, c.Time), c.Depth)
-			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(c.at)), uint64(c.had))
+			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(c.stage)), uint64(c.taken))
 			for _, v := range c.row[:len(c.row)-1] {
 				b = appendValue(b, v)
 			}
@@ -354,25 +355,25 @@ func (in *branching) append(b []byte) []byte {
 	return b
 }
 
-func restoreBranches(r *Run, in *reader, q *query, h *held) {
-	to := &h.branches
-	to.over, to.begun = in.int(), in.byte() == 1
-	for range in.count() {
-		key := in.text()
-		for range in.count() {
-			c := &course{partial: partial{row: make([]value.Value, len(q.From.Row))}}
-			c.first, c.Time = in.times()
-			c.Depth = in.byte()
-			c.at, c.had = int(in.uint()), int(in.uint())
-			if c.at < 0 || c.at >= len(q.Pattern.Stages) {
-				in.fail = true
+func restoreBranches(r *Run, dec *decoder, q *query, h *keyState) {
+	state := &h.branches
+	state.expiredUpto, state.begun = dec.int(), dec.byte() == 1
+	for range dec.count() {
+		key := dec.text()
+		for range dec.count() {
+			c := &branchMatch{partialMatch: partialMatch{row: make([]value.Value, len(q.From.Row))}}
+			c.first, c.Time = dec.times()
+			c.Depth = dec.byte()
+			c.stage, c.taken = int(dec.uint()), int(dec.uint())
+			if c.stage < 0 || c.stage >= len(q.Pattern.Stages) {
+				dec.fail = true
 				return
 			}
 			for i := range c.row[:len(c.row)-1] {
-				c.row[i] = in.value()
-				c.size += weight(c.row[i])
+				c.row[i] = dec.value()
+				c.size += encodedSize(c.row[i])
 			}
-			to.insert(r, key, c)
+			state.insert(r, key, c)
 		}
 	}
 }

@@ -144,7 +144,7 @@ func TestLongPatternsAreBounded(t *testing.T) {
 		_, failed := do(run, 0, long)
 		faults += len(failed)
 	}
-	if faults < 10 || len(run.State()) > 2*flow.MostState {
+	if faults < 10 || len(run.State()) > 2*flow.MaxStateBytes {
 		t.Errorf("%d faults, %d bytes", faults, len(run.State()))
 	}
 }
@@ -154,7 +154,7 @@ func TestOnlyMatchesThatFindNoRoom(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{"a=s -> b=s[v == 'b']", "a=s+ -> b=s[v == 'b']"} {
 		run := compile(t, `CREATE STREAM s (v STRING); INSERT INTO o SELECT b.v AS v FROM `+pattern+`;`).New()
-		_, faults := do(run, 0, event(1, fmt.Sprintf(`{"v": %q}`, strings.Repeat("a", flow.MostState))))
+		_, faults := do(run, 0, event(1, fmt.Sprintf(`{"v": %q}`, strings.Repeat("a", flow.MaxStateBytes))))
 		rows, _ := do(run, 0, event(2, `{"v": "a"}`), event(3, `{"v": "b"}`))
 		if len(faults) != 1 || len(rows) != 1 {
 			t.Errorf("%s: %d faults, then %q", pattern, len(faults), rows)

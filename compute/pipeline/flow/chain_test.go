@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestRowsThatComeLateByThemselves has queries behind sessions and absences, whose rows are about a time that has passed when they come. The
-// windows behind them wait for these rows.
+// TestRowsThatComeLateByThemselves has queries after sessions and absences, whose rows are about a time that has passed when they come. The
+// windows after them wait for these rows.
 func TestRowsThatComeLateByThemselves(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ first, want string }{
@@ -41,7 +41,7 @@ func TestOneFullQueryLeavesTheOthers(t *testing.T) {
 INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 hour); INSERT INTO out SELECT str:length(v) AS n FROM all;`).New()
 	got := 0
 	for i := range 30 {
-		rows, _ := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MostState/20))))
+		rows, _ := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		got += len(rows)
 	}
 	if got != 30 || r.Faults == 0 {
@@ -58,9 +58,9 @@ func TestLongValuesFillWindows(t *testing.T) {
 			do(r, 0, event(1, fmt.Sprintf(`{"k":%d,"v":"a"}`, i)))
 		}
 		for i := range 60 {
-			do(r, 0, event(2, fmt.Sprintf(`{"k":%d,"v":"%s"}`, i, strings.Repeat("x", flow.MostState/20))))
+			do(r, 0, event(2, fmt.Sprintf(`{"k":%d,"v":"%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		}
-		if n := len(r.State()); n > flow.MostState*5/4 || r.Faults < 40 {
+		if n := len(r.State()); n > flow.MaxStateBytes*5/4 || r.Faults < 40 {
 			t.Errorf("%s: the state has %d bytes, with %d faults", window, n, r.Faults)
 		}
 	}

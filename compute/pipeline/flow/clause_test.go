@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestClauseExamples runs the example of each part of the language: with a restart behind each event, and all at once.
+// TestClauseExamples runs the example of each part of the language: with a restart after each event, and all at once.
 func TestClauseExamples(t *testing.T) {
 	t.Parallel()
 	for _, c := range pipeline.Clauses() {

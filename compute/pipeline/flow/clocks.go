@@ -6,76 +6,77 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// mostAhead is how far the time of an event may be ahead of its publication, in milliseconds, to count as the present. An event that is further ahead says
-// nothing about the time of the others.
-const mostAhead = 60_000
+// maxAhead is how far, in milliseconds, an event's time may be ahead of its publication and still move the clock. An event
+// that is further ahead says nothing about the time of other events.
+const maxAhead = 60_000
 
-// unset is the time of an origin that has only had events far ahead. Its clock starts with its next other event, or when it is silent.
+// unset is the event time of an origin (incarnation of a location) whose events have all been more than maxAhead ahead.
+// Its clock starts with its next normal event, or when it goes idle.
 const unset = math.MinInt64
 
-// clocks tell the time of events.
+// clocks track the event time of each origin.
 type clocks struct {
-	alone  bool // the slice has the events of one origin
-	others int64
-	list   []origin
-	mark   int64 // the highest watermark, which never falls
-	marked bool
+	oneOrigin bool  // the partition has the events of one origin
+	others    int64 // the event time of origins that have no clock in list
+	list      []originClock
+	mark      int64 // the highest watermark, which never falls
+	marked    bool
 }
 
-// origin is a location, in one of its incarnations, and a stream that has events of it.
-type origin struct {
-	id   clock.Origin
-	in   int   // the number of the stream
-	at   int64 // the time up to which its publications are known
-	seen int64 // the time of its events at that time
+// originClock is the event time of one incarnation of a location in one input.
+type originClock struct {
+	id        clock.Origin
+	input     int   // the number of the stream
+	published int64 // the time up to which its publications are known
+	eventTime int64 // the event time that it had reached by then
 }
 
-// saw notes an event. No clock passes the time of publication: it would stay ahead, and all punctual events would be late.
-func (c *clocks) saw(id clock.Origin, in int, published, at int64) {
-	if at > published+mostAhead {
+// observe records an event. A clock never passes the time of publication, because it would stay ahead and make all on-time events late.
+func (c *clocks) observe(id clock.Origin, input int, published, at int64) {
+	if at > published+maxAhead {
 		at = unset
 	}
 	at = min(at, published)
 	for i := range c.list {
-		if o := &c.list[i]; o.id == id && o.in == in {
+		if o := &c.list[i]; o.id == id && o.input == input {
 			if at != unset {
-				o.at, o.seen = max(o.at, published), max(min(o.seen, o.at), at) // a stored clock may be ahead
+				o.published, o.eventTime = max(o.published, published), max(min(o.eventTime, o.published), at) // a stored clock may be ahead
 			}
 			return
 		}
 	}
-	c.list = append(c.list, origin{id, in, published, at})
+	c.list = append(c.list, originClock{id, input, published, at})
 }
 
-// silence notes that there is nothing else up to a time.
-func (c *clocks) silence(upto int64) {
+// advanceIdle advances the clocks, given that no further event was published up to the time upto.
+func (c *clocks) advanceIdle(upto int64) {
 	if upto == 0 {
 		return
 	}
 	for i := range c.list {
-		if o := &c.list[i]; upto > o.at {
-			if o.seen == unset {
-				o.seen = o.at
+		if o := &c.list[i]; upto > o.published {
+			if o.eventTime == unset {
+				o.eventTime = o.published
 			}
-			o.seen, o.at = min(o.seen, o.at)+upto-o.at, upto
+			o.eventTime, o.published = min(o.eventTime, o.published)+upto-o.published, upto
 		}
 	}
 	c.others = max(c.others, upto)
 }
 
-// slowest is the time of the slowest clock; false when there is none.
+// slowest returns the time of the slowest clock, or false if there is none.
 func (c *clocks) slowest() (int64, bool) {
 	if len(c.list) == 0 {
 		return 0, false
 	}
-	least := int64(math.MaxInt64)
-	if !c.alone {
-		least = c.others
+	earliest := int64(math.MaxInt64)
+	if !c.oneOrigin {
+		earliest = c.others
 	}
 	for i := range c.list {
-		least = min(least, c.list[i].seen)
+		earliest = min(earliest, c.list[i].eventTime)
 	}
-	return least, least != math.MinInt64
+	return earliest, earliest != math.MinInt64
 }
 
 // watermark is the time before which no event is expected any more.

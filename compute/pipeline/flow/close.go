@@ -6,57 +6,55 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// Results of time: what the watermark has reached ends.
-
-// A step that has given or done so much goes on with the next one.
+// A step that reaches one of these limits leaves the rest for the next one.
 const (
-	mostRows  = 8000
-	mostTexts = 16 << 20 // bytes
-	// overfull is how many times as much a step may give that began its last event before it was full. It still fits into a transaction.
-	overfull = 4
-	// maxReleased replaces overfull*mostRows for rows that an output rate or a pattern has held and releases at one moment. A full state has fewer of
-	// them, and a transaction takes that many.
+	maxStepRows  = 8000
+	maxStepBytes = 16 << 20 // bytes
+	// overflowFactor is how far the last event of a step may take it beyond its limits. The result still fits into a transaction.
+	overflowFactor = 4
+	// maxReleased replaces overflowFactor*maxStepRows as the limit for rows that an output rate or a pattern has buffered and
+	// releases all at once. Even a full state holds fewer rows, and a transaction can take this many.
 	maxReleased = 96_000
-	// mostWork is how many rows and documents a step looks at for others. Then the next pipeline has its turn.
-	mostWork = 2_000_000
+	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline.
+	maxStepWork = 2_000_000
 )
 
 func (r *Run) full() bool {
-	return len(r.out.Rows)+len(r.out.Faults) >= mostRows || len(r.texts) >= mostTexts || r.work >= mostWork
+	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.texts) >= maxStepBytes || r.work >= maxStepWork
 }
 
-// overflows tells whether a step has given more than it may. What is at hand fails then.
+// overflows reports whether a step has exceeded its hard limits, and then fails the current event.
 func overflows(r *Run) bool {
-	limit := overfull * mostRows
+	limit := overflowFactor * maxStepRows
 	if r.releasing {
 		limit = maxReleased
 	}
-	if len(r.out.Rows) < limit && len(r.texts) < overfull*mostTexts {
+	if len(r.out.Rows) < limit && len(r.texts) < overflowFactor*maxStepBytes {
 		return false
 	}
-	r.fail(errMuch)
+	r.fail(errTooManyRows)
 	return true
 }
 
-// late notes that a row came too late for a query.
-func (r *Run) late() {
+// countLate records that a row came too late for a query.
+func (r *Run) countLate() {
 	r.Late++
-	r.missed = true
+	r.eventLate = true
 }
 
-// closeDue tells whether a window may have results to give.
+// closeDue reports whether a window may have results.
 func closeDue(r *Run) bool { return r.clocks.watermark(r.plan.Program.Lateness) >= r.nextClose }
 
 // closeLater leaves results of closed windows for the next step, because this one is full. They stay in the state until then.
 func closeLater(r *Run) { r.nextClose = math.MinInt64 + 1 }
 
-// close closes the windows that the watermark has reached, in the order in which queries depend on each other. It leaves some for the next step
-// when the results of this one are many, and tells whether it did not.
-func (r *Run) close() (whole bool) {
+// close closes the windows that the watermark has reached, in the order in which queries depend on each other. It returns false when the step became
+// full before all were closed.
+func (r *Run) close() (closedAll bool) {
 	r.nextClose = math.MaxInt64
 	for i := range r.plan.queries {
 		q := &r.plan.queries[i]
-		eachPart(r, q, func(h *held) {
+		eachKey(r, q, func(h *keyState) {
 			if r.full() {
 				closeLater(r)
 				return
@@ -70,19 +68,19 @@ func (r *Run) close() (whole bool) {
 	return true
 }
 
-// closeQuery closes what a query holds of one part.
-func closeQuery(r *Run, q *query, h *held) {
+// closeQuery closes the due windows of a query for one key of PARTITION WITH.
+func closeQuery(r *Run, q *query, h *keyState) {
 	switch {
 	case q.branches:
-		lookAfterBranches(r, q, &h.branches)
+		expireBranches(r, q, &h.branches)
 	case q.Pattern != nil:
-		r.lookAfter(q.number, &h.matches)
+		r.expireMatches(q.number, &h.matches)
 	}
-	if q.Meeting != nil && q.paceOfMeeting() > 0 {
-		pace := q.paceOfMeeting()
-		h.meets.over = floor(r.clocks.mark-q.lag, pace)
-		separate(r, q, &h.meets)
-		r.nextClose = min(r.nextClose, h.meets.over+pace+q.lag)
+	if q.StreamJoin != nil && q.evictInterval() > 0 {
+		interval := q.evictInterval()
+		h.streamJoin.evictedUpto = floor(r.clocks.mark-q.lag, interval)
+		evictJoinRows(r, q, &h.streamJoin)
+		r.nextClose = min(r.nextClose, h.streamJoin.evictedUpto+interval+q.lag)
 	}
 	if q.Window != nil && !q.timeless() {
 		closeWindows(r, q, &h.windows)
@@ -91,71 +89,71 @@ func closeQuery(r *Run, q *query, h *held) {
 		closeBatches(r, q, &h.windows)
 	}
 	if q.Rate != nil && !q.Rate.Events && r.nextClose != math.MinInt64+1 {
-		releaseRows(r, q, &h.rates)
+		closePeriods(r, q, &h.rates)
 	}
 }
 
-func closeWindows(r *Run, q *query, in *gathering) {
-	pace := q.pace()
-	in.over = floor(r.clocks.mark-q.lag, pace)
+func closeWindows(r *Run, q *query, state *windowState) {
+	interval := q.closeInterval()
+	state.closedUpto = floor(r.clocks.mark-q.lag, interval)
 	switch q.Window.Kind {
 	case pipeline.Session:
-		r.closeSessions(q.number, in)
+		r.closeSessions(q.number, state)
 	case pipeline.Sliding:
-		r.forget(in, in.over-q.Window.Size)
+		r.evict(state, state.closedUpto-q.Window.Size)
 	default:
-		for len(in.open) > 0 && in.open[0].start+q.Window.Size <= in.over {
-			if !r.closeFirst(q, in, in.open[0].start+q.Window.Size-1) {
+		for len(state.open) > 0 && state.open[0].start+q.Window.Size <= state.closedUpto {
+			if !r.closeFirst(q, state, state.open[0].start+q.Window.Size-1) {
 				return
 			}
 		}
 	}
-	r.nextClose = min(r.nextClose, in.over+pace+q.lag)
+	r.nextClose = min(r.nextClose, state.closedUpto+interval+q.lag)
 }
 
-// Wait is how many milliseconds the input has to be silent until something happens by itself; 0 when nothing does.
+// Wait returns how many milliseconds the input has to be idle until a window closes or a trigger fires, or 0 when nothing is pending.
 func (r *Run) Wait() int64 {
 	wait := untilTrigger(r)
-	least := int64(math.MaxInt64)
+	earliest := int64(math.MaxInt64)
 	for i := range r.plan.queries {
 		q := &r.plan.queries[i]
-		least = min(least, r.holds[i].waits(q))
-		for _, h := range r.holds[i].parts {
-			least = min(least, h.waits(q))
+		earliest = min(earliest, r.states[i].deadline(q))
+		for _, h := range r.states[i].parts {
+			earliest = min(earliest, h.deadline(q))
 		}
 	}
-	if least == math.MaxInt64 {
+	if earliest == math.MaxInt64 {
 		return wait
 	}
 	now, ok := r.clocks.slowest()
 	if !ok {
 		return 1
 	}
-	if least = max(1, least+r.plan.Program.Lateness-now); wait == 0 || least < wait {
-		wait = least
+	if earliest = max(1, earliest+r.plan.Program.Lateness-now); wait == 0 || earliest < wait {
+		wait = earliest
 	}
 	return wait
 }
 
-// waits gives the earliest time of an event clock at which something that is held comes to an end.
-func (h *held) waits(q *query) int64 {
-	least := h.rates.waits(q)
+// deadline returns the earliest event time at which the state has a result.
+func (h *keyState) deadline(q *query) int64 {
+	earliest := h.rates.deadline(q)
 	switch {
 	case q.branches:
-		least = min(least, h.branches.waits(q))
+		earliest = min(earliest, h.branches.deadline(q))
 	case q.Pattern != nil:
-		least = min(least, h.matches.waits(q))
+		earliest = min(earliest, h.matches.deadline(q))
 	}
 	if q.Window == nil {
-		return least
+		return earliest
 	}
-	switch in := &h.windows; {
-	case q.Window.Kind == pipeline.Tumbling && len(in.open) > 0:
-		least = min(least, in.open[0].start+q.Window.Size+q.lag)
-	case q.Window.Kind == pipeline.Batch && len(in.open) > 1:
-		least = min(least, in.open[0].last)
-	case q.Window.Kind == pipeline.Session && len(in.sessions) > 0:
-		least = min(least, in.over+q.pace()+q.lag)
+	switch state := &h.windows; {
+	case q.Window.Kind == pipeline.Tumbling && len(state.open) > 0:
+		earliest = min(earliest, state.open[0].start+q.Window.Size+q.lag)
+	case q.Window.Kind == pipeline.Batch && len(state.open) > 1:
+		earliest = min(earliest, state.open[0].last)
+	case q.Window.Kind == pipeline.Session && len(state.sessions) > 0:
+		earliest = min(earliest, state.closedUpto+q.closeInterval()+q.lag)
 	}
-	return least
+	return earliest
 }

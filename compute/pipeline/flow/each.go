@@ -2,20 +2,20 @@ package flow
 
 import "github.com/selvedge-db/selvedge/value"
 
-// eachElement makes a row of each element of a list, or of each member of an object.
-func eachElement(r *Run, number int, row []value.Value, m moment) {
+// eachElement produces one row for each element of a list, or for each member of an object.
+func eachElement(r *Run, number int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[number]
 	fields := len(q.Each.Stream.Fields)
-	both := make([]value.Value, len(q.From.Row))
-	copy(both, row[:fields])
-	both[len(both)-1] = value.Int(m.Time)
-	of := q.key(r.env, both)
-	for i, item := range of.Items() {
-		both[fields], both[fields+1] = value.Int(int64(i)), item
-		r.pass(number, both, m)
+	joined := make([]value.Value, len(q.From.Row))
+	copy(joined, row[:fields])
+	joined[len(joined)-1] = value.Int(m.Time)
+	source := q.key(r.env, joined)
+	for i, item := range source.Items() {
+		joined[fields], joined[fields+1] = value.Int(int64(i)), item
+		r.filterRow(number, joined, m)
 	}
-	for _, member := range of.Members() {
-		both[fields], both[fields+1] = value.String(member.Name), member.Value
-		r.pass(number, both, m)
+	for _, member := range source.Members() {
+		joined[fields], joined[fields+1] = value.String(member.Name), member.Value
+		r.filterRow(number, joined, m)
 	}
 }

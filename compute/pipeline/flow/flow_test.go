@@ -27,7 +27,7 @@ func compile(t testing.TB, text string) *flow.Plan {
 	return plan
 }
 
-// do runs events in one step, and gives the rows as text, each behind the name of its stream.
+// do runs events in one step, and returns the rows as text, each after the name of its stream.
 func do(r *flow.Run, upto int64, events ...flow.Event) (rows []string, faults []flow.Fault) {
 	out := r.Do(&flow.Step{Events: events, Now: 1, Upto: upto, Random: func() uint64 { return 1 << 62 }})
 	for _, row := range out.Rows {
@@ -90,7 +90,7 @@ func TestTimesOfFields(t *testing.T) {
 	}
 }
 
-// TestExamplesOfWindowsAndTotals runs those of the reference page, with a restart behind each row.
+// TestExamplesOfWindowsAndTotals runs those of the reference page, with a restart after each row.
 func TestExamplesOfWindowsAndTotals(t *testing.T) {
 	t.Parallel()
 	run := func(query string, rows [][2]int64) (got []string) {
@@ -131,7 +131,7 @@ func TestExamplesOfWindowsAndTotals(t *testing.T) {
 func TestEmptyListsTakeNoRoom(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (l OBJECT); INSERT INTO o SELECT unionSet(l) AS l FROM s WINDOW TUMBLING_TIME(1 hour);`).New()
-	events := slices.Repeat([]flow.Event{event(1, `{"l": []}`)}, flow.MostState/12+1)
+	events := slices.Repeat([]flow.Event{event(1, `{"l": []}`)}, flow.MaxStateBytes/12+1)
 	if _, faults := do(run, 0, append(events, event(1, `{"l": [1]}`))...); len(faults) > 0 {
 		t.Error(len(faults), faults[0].Err)
 	}
@@ -292,7 +292,7 @@ func TestFullWindowsRefuseFurtherGroups(t *testing.T) {
 	if _, faults := do(r, 0, events...); len(faults) != 10 || faults[0].Event != 20 {
 		t.Errorf("%d faults: %v", len(faults), faults)
 	}
-	if n := len(r.State()); n > flow.MostState+100_000 {
+	if n := len(r.State()); n > flow.MaxStateBytes+100_000 {
 		t.Errorf("the state has %d bytes", n)
 	}
 	if rows, _ := do(r, 0, event(6, `{"k": "0`+long+`"}`), event(8_000_000, `{"k": "a"}`)); len(rows) != 20 {
@@ -322,7 +322,7 @@ func BenchmarkTumblingWindowOf10000Keys(b *testing.B) {
 	benchmark(b, `CREATE STREAM s (k STRING, v DOUBLE); INSERT INTO out SELECT k, avg(v) AS v, count() AS n FROM s WINDOW TUMBLING_TIME(5 sec) GROUP BY k;`)
 }
 
-// benchmark runs steps of 5,000 events, with the state behind each, as at a location.
+// benchmark runs steps of 5,000 events, with the state after each, as at a location.
 func benchmark(b *testing.B, text string) {
 	r := compile(b, text).New()
 	events := make([]flow.Event, 10_000)
@@ -345,7 +345,7 @@ func benchmark(b *testing.B, text string) {
 	b.ReportMetric(float64(done)/b.Elapsed().Seconds(), "events/s")
 }
 
-// TestKindsOfWindows compares each kind with what it is to give, with a restart behind each event.
+// TestKindsOfWindows compares each kind with what it is to give, with a restart after each event.
 func TestKindsOfWindows(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -442,7 +442,7 @@ func TestFullWindowsSaySo(t *testing.T) {
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO n SELECT distinctcount(v) AS n FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	counted := 0
 	for i := range 30 {
-		rows, faults := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MostState/20))))
+		rows, faults := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		if counted += 1 - len(faults); len(rows) > 0 {
 			t.Fatal(rows)
 		}
@@ -456,8 +456,8 @@ func TestChangesOfCollections(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE SOURCE orders WITH (type = 'database', collection = 'sales', map.type = 'json') (_key STRING, sum DOUBLE);
 INSERT INTO large SELECT _key AS id FROM orders[sum > 5];`)
-	if in := plan.Inputs[0]; in.Of != "sales" || in.Target != "sales:events" {
-		t.Errorf("it reads %s of %s", in.Target, in.Of)
+	if in := plan.Inputs[0]; in.ChangesOf != "sales" || in.Target != "sales:events" {
+		t.Errorf("it reads %s of %s", in.Target, in.ChangesOf)
 	}
 	rows, faults := do(plan.New(), 0, event(1, `{"type": "insert", "key": "a", "after": {"_key": "a", "sum": 7}}`), event(2, `{"type": "remove", "key": "a", "before": {"_key": "a", "sum": 7}}`))
 	if !slices.Equal(rows, []string{`large{"id":"a"}`}) || len(faults) > 0 {

@@ -10,17 +10,17 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// A state lists what the queries hold by their position, behind a print of the program. The print names the owner of each position, so that Resume
-// refuses the state of a program whose queries, inputs or triggers stand in another order. Adopt then gives each part to its owner.
+// A stored state lists the states of the queries by position, after a fingerprint of the program. The fingerprint covers which query, input or trigger
+// is at each position, so Resume refuses the state of a program that orders them differently. Adopt then maps each part to its new position.
 
 // identity identifies a query independently of its position in the program.
 type identity struct {
 	role    string // the streams that it reads and writes, and the layout of its state
-	columns string // with filters, these tell queries of one role apart
+	columns string // columns and filters distinguish queries that have the same role
 	filters string
 }
 
-// identify gives the identity of a query.
+// identify returns the identity of a query.
 func identify(q *pipeline.Query) identity {
 	var role, columns, filters strings.Builder
 	note := func(filter ast.Expr) {
@@ -36,17 +36,17 @@ func identify(q *pipeline.Query) identity {
 			reads = append(reads, q.Pattern.Stages[i].From)
 			note(q.Pattern.Stages[i].Filter)
 		}
-	case q.Meeting != nil:
-		reads = []*pipeline.Stream{q.Meeting.Sides[0].From, q.Meeting.Sides[1].From}
-		note(q.Meeting.Sides[0].Filter)
-		note(q.Meeting.Sides[1].Filter)
-		note(q.Meeting.On)
+	case q.StreamJoin != nil:
+		reads = []*pipeline.Stream{q.StreamJoin.Sides[0].From, q.StreamJoin.Sides[1].From}
+		note(q.StreamJoin.Sides[0].Filter)
+		note(q.StreamJoin.Sides[1].Filter)
+		note(q.StreamJoin.On)
 	case q.Join != nil:
 		reads = []*pipeline.Stream{q.Join.Stream, q.Join.Table}
 		note(q.Join.On)
 	case q.Each != nil:
 		reads = []*pipeline.Stream{q.Each.Stream}
-		note(q.Each.Of)
+		note(q.Each.Source)
 	}
 	note(q.Filter)
 	note(q.Having)
@@ -55,16 +55,16 @@ func identify(q *pipeline.Query) identity {
 			fmt.Fprintf(&role, "%q ", s.Target)
 		}
 	}
-	printQuery(&role, 0, q)
+	hashQuery(&role, 0, q)
 	for _, column := range q.Select {
 		fmt.Fprintf(&columns, "%q %q ", column.Name, ast.String(column.Expr))
 	}
 	return identity{role.String(), columns.String(), filters.String()}
 }
 
-// namedPrint adds the owners of all positions to the layout. Columns and filters count only where they tell two queries apart: elsewhere they can
-// change without an effect on the state.
-func (p *Plan) namedPrint() uint64 {
+// namedFingerprint hashes the layout together with the input, trigger or query at each position. Columns and filters count
+// only where they tell two queries apart: elsewhere they can change without an effect on the state.
+func (p *Plan) namedFingerprint() uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%x", p.layout)
 	for _, s := range p.Inputs {
@@ -79,7 +79,7 @@ func (p *Plan) namedPrint() uint64 {
 	}
 	for i := range p.queries {
 		q := &p.queries[i]
-		if !q.holds() {
+		if !q.stateful() {
 			continue
 		}
 		if fmt.Fprintf(h, "\nquery %q", q.identity.role); roles[q.identity.role] > 1 {
@@ -89,29 +89,29 @@ func (p *Plan) namedPrint() uint64 {
 	return h.Sum64()
 }
 
-// Print differs between programs that cannot Resume each other's states.
-func (p *Plan) Print() uint64 { return p.print }
+// Fingerprint differs between programs that cannot Resume each other's states.
+func (p *Plan) Fingerprint() uint64 { return p.fingerprint }
 
-// Unnamed gives the plan as earlier versions have it: the print of its states covers their layout, and no names.
-func (p *Plan) Unnamed() *Plan {
+// WithLegacyFingerprint returns a copy of the plan with the fingerprint that earlier versions use, which covers the layout of the state but no names.
+func (p *Plan) WithLegacyFingerprint() *Plan {
 	out := *p
-	out.print = p.layout
+	out.fingerprint = p.layout
 	return &out
 }
 
-// matching gives for each query the number of the query of another program whose state it takes over, -1 for none. Both have the same role. Among several
-// of one role, columns decide and then filters; where neither does, the queries begin again.
-func (p *Plan) matching(before *Plan) []int {
-	out, taken := slices.Repeat([]int{-1}, len(p.queries)), make([]bool, len(before.queries))
+// matchQueries returns, for each query, the index of the query in previous whose state it takes over, or -1. Both must have
+// the same role. Among several of one role, columns decide and then filters; where neither does, the queries start empty.
+func (p *Plan) matchQueries(previous *Plan) []int {
+	out, taken := slices.Repeat([]int{-1}, len(p.queries)), make([]bool, len(previous.queries))
 	for round, key := range []func(identity) identity{
 		func(i identity) identity { return i },
 		func(i identity) identity { return identity{role: i.role, columns: i.columns} },
 		func(i identity) identity { return identity{role: i.role, filters: i.filters} },
 		func(i identity) identity { return identity{role: i.role} },
 	} {
-		old := before.holdersBy(key, func(number int) bool { return !taken[number] })
-		for k, numbers := range p.holdersBy(key, func(number int) bool { return out[number] < 0 }) {
-			if round > 0 && (len(numbers) > 1 || len(old[k]) > 1) { // queries that are equal in everything go on in their order
+		old := previous.statefulBy(key, func(number int) bool { return !taken[number] })
+		for k, numbers := range p.statefulBy(key, func(number int) bool { return out[number] < 0 }) {
+			if round > 0 && (len(numbers) > 1 || len(old[k]) > 1) { // queries that are equal in everything are matched in order
 				continue
 			}
 			for i := range min(len(numbers), len(old[k])) {
@@ -122,11 +122,11 @@ func (p *Plan) matching(before *Plan) []int {
 	return out
 }
 
-// holdersBy groups the numbers of the queries that hold something and are still free.
-func (p *Plan) holdersBy(key func(identity) identity, free func(number int) bool) map[identity][]int {
+// statefulBy groups the numbers of the stateful queries that are not matched yet.
+func (p *Plan) statefulBy(key func(identity) identity, unmatched func(number int) bool) map[identity][]int {
 	out := map[identity][]int{}
 	for i := range p.queries {
-		if q := &p.queries[i]; q.holds() && free(i) {
+		if q := &p.queries[i]; q.stateful() && unmatched(i) {
 			out[key(q.identity)] = append(out[key(q.identity)], i)
 		}
 	}

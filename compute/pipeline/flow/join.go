@@ -10,78 +10,78 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// mostScanned bounds the documents of a table without an index that joins look at.
-const mostScanned = 10_000
+// maxScanned limits the documents that a join reads from a table without an index.
+const maxScanned = 10_000
 
-// tables are the documents that joins look for, as a step has left them.
+// tables gives joins access to documents, including those that the current step has written.
 type tables struct {
-	find func(table, field string, is value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
-	own  map[string]value.Value // those that the step has written, by table and key; null when they are gone
-	// written has the keys of own by table and field, then by the value of the field. scanned has the documents of tables without an index.
+	find       func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
+	stepWrites map[string]value.Value // documents that the step has written, by table and key; null for removed ones
+	// written indexes the keys of stepWrites by table and field, then by the value of the field. scanned caches the documents of tables without an index.
 	written map[string]map[string]map[string]bool
 	scanned map[string]scan
 }
 
-// join adds the fields of documents to a row.
-func (r *Run) join(number int, row []value.Value, m moment) {
+// joinTable adds the fields of documents to a row.
+func (r *Run) joinTable(number int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[number]
 	fields := len(q.Join.Stream.Fields)
-	both := make([]value.Value, len(q.From.Row))
-	copy(both, row[:fields])
-	both[len(both)-1] = value.Int(m.Time)
+	joined := make([]value.Value, len(q.From.Row))
+	copy(joined, row[:fields])
+	joined[len(joined)-1] = value.Int(m.Time)
 	if q.Join.Table == nil {
-		r.pass(number, both, m)
+		r.filterRow(number, joined, m)
 		return
 	}
-	documents, met := r.documents(q, both), 0
+	documents, matches := r.documents(q, joined), 0
 	r.work += 10 * len(documents) // their fields are read as well
 	for _, doc := range documents {
 		for i, f := range q.From.Fields[fields:] {
-			both[fields+i], _ = doc.Get(f.Name)
+			joined[fields+i], _ = doc.Get(f.Name)
 		}
-		if !q.on(r.env, both) || r.failed != nil {
+		if !q.on(r.env, joined) || r.failed != nil {
 			continue
 		}
-		if met++; met > mostMet {
-			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make the condition behind ON narrower", q.Join.Stream.Name, mostMet, q.Join.Table.Name))
+		if matches++; matches > maxJoinMatches {
+			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make the condition after ON narrower", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 			return
 		}
-		r.pass(number, both, m)
+		r.filterRow(number, joined, m)
 	}
-	if met == 0 && q.Join.Left && r.failed == nil {
-		clear(both[fields : len(both)-1])
-		r.pass(number, both, m)
+	if matches == 0 && q.Join.Left && r.failed == nil {
+		clear(joined[fields : len(joined)-1])
+		r.filterRow(number, joined, m)
 	}
 }
 
-// documents gives those that a row can meet, by their keys.
+// documents returns the candidates that a row can match, sorted by key.
 func (r *Run) documents(q *query, row []value.Value) (out []value.Value) {
-	j, is := q.Join, value.Null()
+	j, wanted := q.Join, value.Null()
 	if q.key != nil {
-		if is = q.key(r.env, row); is.IsNull() || r.failed != nil {
+		if wanted = q.key(r.env, row); wanted.IsNull() || r.failed != nil {
 			return nil
 		}
 	}
 	if j.Field == "_key" {
-		if doc := r.document(j.Table.Target, fn.ToString(is)); !doc.IsNull() {
+		if doc := r.document(j.Table.Target, fn.ToString(wanted)); !doc.IsNull() {
 			out = append(out, doc)
 		}
 		return out
 	}
-	of := j.Table.Target + "/"
-	stored := r.stored(q, is)
-	keys := r.tables.written[of+j.Field][string(value.AppendKey(nil, is))]
-	if len(r.tables.own) == 0 {
+	prefix := j.Table.Target + "/"
+	stored := r.stored(q, wanted)
+	keys := r.tables.written[prefix+j.Field][string(value.AppendKey(nil, wanted))]
+	if len(r.tables.stepWrites) == 0 {
 		return stored
 	}
 	for _, doc := range stored {
 		key, _ := doc.Get("_key")
-		if _, own := r.tables.own[of+key.Str()]; !own {
+		if _, overwritten := r.tables.stepWrites[prefix+key.Str()]; !overwritten {
 			out = append(out, doc)
 		}
 	}
 	for key := range keys {
-		if doc := r.tables.own[of+key]; !doc.IsNull() {
+		if doc := r.tables.stepWrites[prefix+key]; !doc.IsNull() {
 			out = append(out, doc)
 		}
 	}
@@ -95,19 +95,19 @@ func byKey(a, b value.Value) int {
 	return cmp.Compare(x.Str(), y.Str())
 }
 
-// stored finds the documents of the fabric in which the field of a join has a value.
-func (r *Run) stored(q *query, is value.Value) (out []value.Value) {
+// stored returns the documents in the fabric whose join field has the given value.
+func (r *Run) stored(q *query, wanted value.Value) (out []value.Value) {
 	j := q.Join
 	name := j.Table.Target + "/" + j.Field
 	all, known := r.tables.scanned[name]
 	if !known && j.Field != "" {
-		indexed, err := r.tables.find(j.Table.Target, j.Field, is, func(doc value.Value) bool {
+		indexed, err := r.tables.find(j.Table.Target, j.Field, wanted, func(doc value.Value) bool {
 			out = append(out, doc)
-			return len(out) <= mostMet
+			return len(out) <= maxJoinMatches
 		})
 		if indexed || err != nil {
-			if len(out) > mostMet && err == nil { // the others were not looked at
-				err = fmt.Errorf("more than %d documents of %s have one %s: let the condition behind ON begin with a field that fewer of them share", mostMet, j.Table.Name, j.Field)
+			if len(out) > maxJoinMatches && err == nil { // the others were not examined
+				err = fmt.Errorf("more than %d documents of %s have one %s: let the condition after ON begin with a field that fewer of them share", maxJoinMatches, j.Table.Name, j.Field)
 			}
 			r.fail(err)
 			return out
@@ -121,41 +121,41 @@ func (r *Run) stored(q *query, is value.Value) (out []value.Value) {
 		r.tables.scanned[name] = all
 	}
 	r.fail(all.err)
-	return all.by[string(value.AppendKey(nil, is))]
+	return all.byValue[string(value.AppendKey(nil, wanted))]
 }
 
-// scan has all documents of a table by the value of a field, or why that is not possible.
+// scan holds all documents of a table by the value of a field, or the error that prevented the scan.
 type scan struct {
-	by  map[string][]value.Value
-	err error
+	byValue map[string][]value.Value
+	err     error
 }
 
 func (t *tables) scan(table, field string) scan {
-	all, count, size := scan{by: map[string][]value.Value{}}, 0, 0
+	all, count, size := scan{byValue: map[string][]value.Value{}}, 0, 0
 	_, all.err = t.find(table, "", value.Null(), func(doc value.Value) bool {
-		by := valueBy(doc, field)
-		all.by[by] = append(all.by[by], doc)
+		byValue := valueBy(doc, field)
+		all.byValue[byValue] = append(all.byValue[byValue], doc)
 		count, size = count+1, size+doc.Memory()
-		return count <= mostScanned && size <= mostTexts
+		return count <= maxScanned && size <= maxStepBytes
 	})
-	if count > mostScanned || size > mostTexts {
-		all.err = fmt.Errorf("%s is too large for a join without an index: create an index on %s, or name the _key behind ON", table, cmp.Or(field, "a field, write behind ON what it is equal to"))
+	if count > maxScanned || size > maxStepBytes {
+		all.err = fmt.Errorf("%s is too large for a join without an index: create an index on %s, or name the _key after ON", table, cmp.Or(field, "a field, write after ON what it is equal to"))
 	}
 	return all
 }
 
-// valueBy is the value of a field of a document as the keys of maps have it. All documents have the same where no field is named.
+// valueBy encodes a field of a document as a map key. If field is empty, all documents get the same key.
 func valueBy(doc value.Value, field string) string {
-	of := value.Null()
+	fieldValue := value.Null()
 	if field != "" {
-		of, _ = doc.Get(field)
+		fieldValue, _ = doc.Get(field)
 	}
-	return string(value.AppendKey(nil, of))
+	return string(value.AppendKey(nil, fieldValue))
 }
 
-// document finds a document as the step has left it; null when there is none.
+// document returns a document, including the step's own writes to it, or null if there is none.
 func (r *Run) document(table, key string) value.Value {
-	if doc, own := r.tables.own[table+"/"+key]; own {
+	if doc, written := r.tables.stepWrites[table+"/"+key]; written {
 		return doc
 	}
 	doc := value.Null()
@@ -167,18 +167,18 @@ func (r *Run) document(table, key string) value.Value {
 	return doc
 }
 
-// noteDocument keeps what happened to a document that a query may look for later in the step.
-func noteDocument(r *Run, row *Row) {
-	sought := row.Into.Sought()
-	if len(sought) == 0 {
+// recordWrite records a write, because a join may find the document later in the step.
+func recordWrite(r *Run, row *Row) {
+	lookupFields := row.Into.LookupFields()
+	if len(lookupFields) == 0 {
 		return
 	}
 	doc := value.Lazy(row.Text)
-	named, some := doc.Get("_key")
-	if !some {
+	keyField, hasKey := doc.Get("_key")
+	if !hasKey {
 		return
 	}
-	table, key := row.Into.Target, fn.ToString(named)
+	table, key := row.Into.Target, fn.ToString(keyField)
 	switch row.Change {
 	case pipeline.Remove:
 		doc = value.Null()
@@ -192,23 +192,23 @@ func noteDocument(r *Run, row *Row) {
 		}
 		doc = before
 	}
-	if r.tables.own == nil {
-		r.tables.own, r.tables.written = map[string]value.Value{}, map[string]map[string]map[string]bool{}
+	if r.tables.stepWrites == nil {
+		r.tables.stepWrites, r.tables.written = map[string]value.Value{}, map[string]map[string]map[string]bool{}
 	}
-	r.tables.own[table+"/"+key] = doc
-	for _, field := range sought {
+	r.tables.stepWrites[table+"/"+key] = doc
+	for _, field := range lookupFields {
 		if field == "_key" || doc.IsNull() {
 			continue
 		}
-		by := valueBy(doc, field)
+		encoded := valueBy(doc, field)
 		all := r.tables.written[table+"/"+field]
 		if all == nil {
 			all = map[string]map[string]bool{}
 			r.tables.written[table+"/"+field] = all
 		}
-		if all[by] == nil {
-			all[by] = map[string]bool{}
+		if all[encoded] == nil {
+			all[encoded] = map[string]bool{}
 		}
-		all[by][key] = true
+		all[encoded][key] = true
 	}
 }

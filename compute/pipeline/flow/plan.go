@@ -13,54 +13,54 @@ import (
 
 // Plan is a program that is ready to run. Any number of Runs can share it.
 type Plan struct {
-	Program  *pipeline.Program
-	Inputs   []*pipeline.Stream // those of the fabric that it reads
-	shape    closure.Shape
-	first    [][]reading // who reads each of Inputs
-	triggers []trigger
-	queries  []query
-	layout   uint64 // differs when a state has other parts
-	print    uint64 // of its states, see namedPrint
+	Program      *pipeline.Program
+	Inputs       []*pipeline.Stream // the streams of the fabric that the program reads
+	shape        closure.Shape
+	inputReaders [][]streamReader // the readers of each of Inputs
+	triggers     []trigger
+	queries      []query
+	layout       uint64 // a hash of the layout of its states
+	fingerprint  uint64 // of its states, see namedFingerprint
 }
 
-// query is a compiled one.
+// query is a compiled query.
 type query struct {
 	*pipeline.Query
 	filter, having closure.Test    // nil for none
-	keys, args     []closure.Eval  // of the window; an argument is nil for count()
-	fields         []closure.Eval  // of a row for other queries
-	emit           closure.Emit    // the row as it leaves the program, nil when it does not
-	key            closure.Eval    // what a field of joined documents is, or the list of which each element is a row; nil for none
-	on             closure.Test    // whether they are the right ones
-	stages         []closure.Test  // of the pattern; nil for none
+	keys, args     []closure.Eval  // the window's grouping keys and aggregate arguments; an argument is nil for count()
+	fields         []closure.Eval  // compute the fields of a row that other queries read
+	emit           closure.Emit    // encodes a row that leaves the program; nil if no rows leave it
+	key            closure.Eval    // the value that a join looks up, or the list that a tokenizer splits; nil for none
+	on             closure.Test    // the condition of the join
+	stages         []closure.Test  // the condition of each pattern stage; nil for none
 	branches       bool            // see branch.go
-	common         *ast.Variable   // likewise
-	sides          [2]closure.Test // of streams that are joined; nil for none
-	next           []reading       // who reads Into
+	common         *ast.Variable   // the field by which branching matches are indexed
+	sides          [2]closure.Test // the filter of each joined stream; nil for none
+	next           []streamReader  // the readers of Into
 	number         int
-	identity       identity // of one that holds something
-	lag            int64    // how far behind the clock rows may be that come from other queries, in milliseconds
-	own            int64    // likewise, how much further its results are behind
+	identity       identity // of a stateful query
+	lag            int64    // how far rows from other queries may lag behind the clock, in milliseconds
+	ownLag         int64    // the lag that this query adds to its results
 }
 
 // Compile prepares a program.
 func Compile(program *pipeline.Program) (*Plan, error) {
 	p := &Plan{Program: program, queries: make([]query, len(program.Queries))}
-	for i, of := range program.Queries {
+	for i, source := range program.Queries {
 		q := &p.queries[i]
 		q.number = i
-		err := q.compile(&p.shape, of)
+		err := q.compile(&p.shape, source)
 		if err == nil {
-			q.next, err = p.readers(of.Into)
+			q.next, err = p.readers(source.Into)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if q.holds() {
-			q.identity = identify(of)
+		if q.stateful() {
+			q.identity = identify(source)
 		}
 	}
-	p.delay()
+	p.computeLags()
 	for _, s := range program.Streams {
 		if !s.Input && s.Trigger == nil {
 			continue
@@ -70,20 +70,20 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 		case err != nil:
 			return nil, err
 		case s.Input:
-			p.Inputs, p.first = append(p.Inputs, s), append(p.first, readers)
+			p.Inputs, p.inputReaders = append(p.Inputs, s), append(p.inputReaders, readers)
 		case len(readers) > 0:
 			p.triggers = append(p.triggers, trigger{s, readers})
 		}
 	}
-	p.layout = p.sum()
-	p.print = p.namedPrint()
+	p.layout = p.layoutHash()
+	p.fingerprint = p.namedFingerprint()
 	return p, nil
 }
 
-// delay finds out which queries wait for rows about a time that has passed: those of sessions, and of rows that did not come.
-func (p *Plan) delay() {
+// computeLags finds the queries whose input lags behind the watermark, because it comes from session windows or from patterns with NOT ... FOR.
+func (p *Plan) computeLags() {
 	lags := map[*pipeline.Stream]int64{}
-	for i := range p.queries { // those that write a stream stand before those that read it
+	for i := range p.queries { // those that write a stream precede those that read it
 		q := &p.queries[i]
 		q.lag = lags[q.From]
 		if q.Join != nil {
@@ -92,47 +92,47 @@ func (p *Plan) delay() {
 		if q.Each != nil {
 			q.lag = max(q.lag, lags[q.Each.Stream])
 		}
-		if q.Meeting != nil {
-			q.lag = max(q.lag, lags[q.Meeting.Sides[0].From], lags[q.Meeting.Sides[1].From])
+		if q.StreamJoin != nil {
+			q.lag = max(q.lag, lags[q.StreamJoin.Sides[0].From], lags[q.StreamJoin.Sides[1].From])
 		}
 		if q.Pattern != nil {
 			for _, s := range q.Pattern.Stages {
 				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 {
-					q.own = q.paceOf()
+					q.ownLag = q.expiryInterval()
 				}
 			}
 		}
 		if q.Window != nil && q.Window.Kind == pipeline.Session {
-			q.own += q.Window.Size + q.pace()
+			q.ownLag += q.Window.Size + q.closeInterval()
 		}
-		lags[q.Into] = max(lags[q.Into], q.lag+q.own)
+		lags[q.Into] = max(lags[q.Into], q.lag+q.ownLag)
 	}
 }
 
-// sum tells programs with different windows apart.
-func (p *Plan) sum() uint64 {
+// layoutHash differs between programs whose states have different layouts.
+func (p *Plan) layoutHash() uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, p.Program.Placement)
 	if len(p.Inputs) != 1 || len(p.triggers) > 0 {
 		fmt.Fprintf(h, " %d %d", len(p.Inputs), len(p.triggers))
 	}
 	for i, q := range p.Program.Queries {
-		printQuery(h, i, q)
+		hashQuery(h, i, q)
 	}
 	return h.Sum64()
 }
 
-// printQuery writes what the state of a query depends on.
-func printQuery(h io.Writer, number int, q *pipeline.Query) {
-	printMore(h, number, q)
+// hashQuery writes what the state of a query depends on.
+func hashQuery(h io.Writer, number int, q *pipeline.Query) {
+	hashClauses(h, number, q)
 	for i := 0; q.Pattern != nil && i < len(q.Pattern.Stages); i++ {
 		s := &q.Pattern.Stages[i]
 		fmt.Fprintf(h, "\n%d %t %d %v", s.Absent, q.Pattern.Every, q.Pattern.Within, s.From.Fields)
-		if s.Own != nil {
-			fmt.Fprintf(h, " %d %d", s.Own.ID, s.Past.ID)
+		if s.JoinField != nil {
+			fmt.Fprintf(h, " %d %d", s.JoinField.ID, s.EarlierField.ID)
 		}
 		if branches(q.Pattern) {
-			fmt.Fprintf(h, " %d %d %s %t %t %t", s.Least, s.Most, s.Pair, s.Never, q.Pattern.Adjacent, q.Pattern.Again)
+			fmt.Fprintf(h, " %d %d %s %t %t %t", s.Min, s.Max, s.Pair, s.Never, q.Pattern.Adjacent, q.Pattern.Restarts)
 		}
 	}
 	if q.Window == nil {
@@ -142,7 +142,7 @@ func printQuery(h io.Writer, number int, q *pipeline.Query) {
 	for _, key := range q.Window.Keys {
 		fmt.Fprintf(h, " %q", ast.String(key))
 	}
-	for _, t := range q.Window.Totals {
+	for _, t := range q.Window.Aggregates {
 		fmt.Fprintf(h, " %s", t.Kind)
 		if t.Arg != nil {
 			fmt.Fprintf(h, " %q", ast.String(t.Arg))
@@ -150,8 +150,8 @@ func printQuery(h io.Writer, number int, q *pipeline.Query) {
 	}
 }
 
-// printMore has what a state means besides windows and patterns.
-func printMore(h io.Writer, number int, q *pipeline.Query) {
+// hashClauses writes what the state depends on besides windows and patterns.
+func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 	for _, part := range q.Parts {
 		if fmt.Fprintf(h, "\npart of %d", number); part.Key != nil {
 			fmt.Fprintf(h, " %q", ast.String(part.Key))
@@ -163,66 +163,66 @@ func printMore(h io.Writer, number int, q *pipeline.Query) {
 			fmt.Fprintf(h, " %v", q.From.Fields)
 		}
 	}
-	for i := 0; q.Meeting != nil && i < len(q.Meeting.Sides); i++ {
-		s := &q.Meeting.Sides[i]
+	for i := 0; q.StreamJoin != nil && i < len(q.StreamJoin.Sides); i++ {
+		s := &q.StreamJoin.Sides[i]
 		fmt.Fprintf(h, "\nside %s %d %v", s.Kind, s.Size, s.From.Fields)
-		if s.Own != nil {
-			fmt.Fprintf(h, " %d", s.Own.ID)
+		if s.JoinField != nil {
+			fmt.Fprintf(h, " %d", s.JoinField.ID)
 		}
 	}
 }
 
-// reading is a query that reads a stream, as its input or as a stage of its pattern.
-type reading struct {
+// streamReader is a query that reads a stream, as its input or as a stage of its pattern.
+type streamReader struct {
 	query, stage int
-	part         closure.Eval // the part of a partition to which a row belongs; nil when it stays where it is
+	part         closure.Eval // computes the key of PARTITION WITH; nil when a row keeps its key
 	from         *pipeline.Stream
 }
 
-// Stages that are none.
+// These values of streamReader.stage mark readers that are not a single stage of a pattern.
 const (
 	asInput = -1
-	asJoin  = -2 // with a table
-	asLeft  = -3 // of two streams
+	asJoin  = -2 // the stream side of a join with a table
+	asLeft  = -3 // the left side of a join of two streams
 	asRight = -4
-	asAny   = -5 // any stage of a pattern whose matches can go on in several ways
+	asAny   = -5 // any stage of a pattern whose matches can continue in several ways
 	asList  = -6 // each element is a row
 )
 
-// readers lists who reads a stream. A row is the later one of a pattern before it begins another match.
-func (p *Plan) readers(of *pipeline.Stream) (out []reading, err error) {
+// readers lists the readers of a stream. Later stages of a pattern come first, so a row continues a match before it starts another.
+func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) {
 	for i, q := range p.Program.Queries {
-		one := reading{query: i, from: of}
+		reader := streamReader{query: i, from: stream}
 		for _, part := range q.Parts {
-			if part.Of == of && part.Key != nil {
-				if one.part, err = over(&p.shape, of.Row).Eval(part.Key); err != nil {
+			if part.Stream == stream && part.Key != nil {
+				if reader.part, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
 					return nil, err
 				}
 			}
 		}
-		add := func(as int) { one.stage = as; out = append(out, one) }
-		if q.From == of {
+		add := func(role int) { reader.stage = role; out = append(out, reader) }
+		if q.From == stream {
 			add(asInput)
 		}
-		if q.Join != nil && q.Join.Stream == of {
+		if q.Join != nil && q.Join.Stream == stream {
 			add(asJoin)
 		}
-		if q.Each != nil && q.Each.Stream == of {
+		if q.Each != nil && q.Each.Stream == stream {
 			add(asList)
 		}
-		for side := 0; q.Meeting != nil && side < 2; side++ {
-			if q.Meeting.Sides[side].From == of {
+		for side := 0; q.StreamJoin != nil && side < 2; side++ {
+			if q.StreamJoin.Sides[side].From == stream {
 				add(asLeft - side)
 			}
 		}
 		if branches(q.Pattern) {
-			if slices.ContainsFunc(q.Pattern.Stages, func(s pipeline.Stage) bool { return s.From == of }) {
+			if slices.ContainsFunc(q.Pattern.Stages, func(s pipeline.Stage) bool { return s.From == stream }) {
 				add(asAny)
 			}
 			continue
 		}
 		for k := 0; q.Pattern != nil && k < len(q.Pattern.Stages); k++ {
-			if stage := len(q.Pattern.Stages) - 1 - k; q.Pattern.Stages[stage].From == of {
+			if stage := len(q.Pattern.Stages) - 1 - k; q.Pattern.Stages[stage].From == stream {
 				add(stage)
 			}
 		}
@@ -230,59 +230,59 @@ func (p *Plan) readers(of *pipeline.Stream) (out []reading, err error) {
 	return out, nil
 }
 
-func over(shape *closure.Shape, row []*ast.Variable) *closure.Compiler {
+func compilerFor(shape *closure.Shape, row []*ast.Variable) *closure.Compiler {
 	return &closure.Compiler{Shape: shape, Slot: func(v *ast.Variable) int { return slices.Index(row, v) }}
 }
 
-func (q *query) compile(shape *closure.Shape, of *pipeline.Query) (err error) {
-	q.Query = of
-	in := over(shape, of.From.Row)
-	out := in
-	if err = q.compileKey(in, of); err != nil {
+func (q *query) compile(shape *closure.Shape, source *pipeline.Query) (err error) {
+	q.Query = source
+	input := compilerFor(shape, source.From.Row)
+	out := input
+	if err = q.compileKey(input, source); err != nil {
 		return err
 	}
-	for i := 0; of.Meeting != nil && i < 2; i++ {
-		if filter := of.Meeting.Sides[i].Filter; filter != nil {
-			if q.sides[i], err = in.Test(filter); err != nil {
+	for i := 0; source.StreamJoin != nil && i < 2; i++ {
+		if filter := source.StreamJoin.Sides[i].Filter; filter != nil {
+			if q.sides[i], err = input.Test(filter); err != nil {
 				return err
 			}
 		}
-		if q.on, err = in.Test(of.Meeting.On); err != nil {
+		if q.on, err = input.Test(source.StreamJoin.On); err != nil {
 			return err
 		}
 	}
-	if of.Pattern != nil {
-		if err = q.compilePattern(in, of.Pattern); err != nil {
+	if source.Pattern != nil {
+		if err = q.compilePattern(input, source.Pattern); err != nil {
 			return err
 		}
 	}
-	if of.Filter != nil {
-		if q.filter, err = in.Test(of.Filter); err != nil {
+	if source.Filter != nil {
+		if q.filter, err = input.Test(source.Filter); err != nil {
 			return err
 		}
 	}
-	if w := of.Window; w != nil {
-		out = over(shape, append(slices.Clone(w.Row), w.When, w.Start))
-		if q.keys, err = in.Evals(w.Keys); err != nil {
+	if w := source.Window; w != nil {
+		out = compilerFor(shape, append(slices.Clone(w.Row), w.EventTime, w.Start))
+		if q.keys, err = input.Evals(w.Keys); err != nil {
 			return err
 		}
-		q.args = make([]closure.Eval, len(w.Totals))
-		for i, t := range w.Totals {
+		q.args = make([]closure.Eval, len(w.Aggregates))
+		for i, t := range w.Aggregates {
 			if t.Arg == nil {
 				continue
 			}
-			if q.args[i], err = in.Eval(t.Arg); err != nil {
+			if q.args[i], err = input.Eval(t.Arg); err != nil {
 				return err
 			}
 		}
 	}
-	if of.Having != nil {
-		if q.having, err = out.Test(of.Having); err != nil {
+	if source.Having != nil {
+		if q.having, err = out.Test(source.Having); err != nil {
 			return err
 		}
 	}
 	row := &ast.Object{}
-	for _, column := range of.Select {
+	for _, column := range source.Select {
 		eval, err := out.Eval(column.Expr)
 		if err != nil {
 			return err
@@ -290,32 +290,32 @@ func (q *query) compile(shape *closure.Shape, of *pipeline.Query) (err error) {
 		q.fields = append(q.fields, eval)
 		row.Members = append(row.Members, ast.ObjectMember{Name: column.Name, Value: column.Expr})
 	}
-	if of.Into.Output {
+	if source.Into.Output {
 		q.emit, err = out.Emit(row)
 	}
 	return err
 }
 
-func (q *query) compileKey(in *closure.Compiler, of *pipeline.Query) (err error) {
-	if of.Each != nil {
-		q.key, err = in.Eval(of.Each.Of)
+func (q *query) compileKey(input *closure.Compiler, source *pipeline.Query) (err error) {
+	if source.Each != nil {
+		q.key, err = input.Eval(source.Each.Source)
 	}
-	if j := of.Join; j != nil && j.Table != nil {
-		if q.on, err = in.Test(j.On); err == nil && j.Is != nil {
-			q.key, err = in.Eval(j.Is)
+	if j := source.Join; j != nil && j.Table != nil {
+		if q.on, err = input.Test(j.On); err == nil && j.Equals != nil {
+			q.key, err = input.Eval(j.Equals)
 		}
 	}
 	return err
 }
 
-func (q *query) compilePattern(in *closure.Compiler, p *pipeline.Pattern) (err error) {
+func (q *query) compilePattern(input *closure.Compiler, p *pipeline.Pattern) (err error) {
 	if q.branches = branches(p); q.branches {
 		q.common = commonField(p)
 	}
 	q.stages = make([]closure.Test, len(p.Stages))
 	for i := range p.Stages {
 		if filter := p.Stages[i].Filter; filter != nil {
-			if q.stages[i], err = in.Test(filter); err != nil {
+			if q.stages[i], err = input.Test(filter); err != nil {
 				return err
 			}
 		}

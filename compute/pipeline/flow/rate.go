@@ -9,71 +9,71 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rating is what a query holds back by its output rate.
-type rating struct {
-	over    int64    // periods that end up to this time have given their rows
-	periods []period // by time; one for a number of rows
-	latest  []result // of a snapshot: the last row of each group, by group
+// rateState holds the rows that the output rate of a query delays.
+type rateState struct {
+	closedUpto int64        // periods that end up to this time have emitted their rows
+	periods    []period     // sorted by time; at most one if the rate counts rows
+	latest     []delayedRow // for SNAPSHOT, the last row of each group, sorted by group
 }
 
-// period has the rows of a time, or of a number of rows.
+// period holds the rows of one interval of an output rate, which is a span of time or a number of rows.
 type period struct {
-	start int64 // the time, or how many rows there were
-	rows  []result
-	at    map[string]int // where the row of a group is, for rates that keep one
+	start   int64 // the start time, or the rows seen so far if the rate counts rows
+	rows    []delayedRow
+	indexOf map[string]int // the index in rows of each group, for rates that keep one row per group
 }
 
-// result is a row that a query has made and not given.
-type result struct {
-	moment
+// delayedRow is a row that a query has computed and not emitted yet.
+type delayedRow struct {
+	eventMeta
 	group string
-	row   []value.Value // nil once it was given, which happens to the first one
+	row   []value.Value // nil for OUTPUT FIRST, which has emitted the row already
 }
 
-func (in *rating) empty() bool { return len(in.periods)+len(in.latest) == 0 }
+func (state *rateState) empty() bool { return len(state.periods)+len(state.latest) == 0 }
 
-func (in *rating) waits(q *query) int64 {
+func (state *rateState) deadline(q *query) int64 {
 	switch {
-	case q.Rate == nil || q.Rate.Events || in.empty():
+	case q.Rate == nil || q.Rate.Events || state.empty():
 		return math.MaxInt64
-	case len(in.latest) > 0 || len(in.periods) == 0:
-		return in.over + q.Rate.Every + q.lag + q.own
+	case len(state.latest) > 0 || len(state.periods) == 0:
+		return state.closedUpto + q.Rate.Every + q.lag + q.ownLag
 	}
-	return in.periods[0].start + q.Rate.Every + q.lag + q.own
+	return state.periods[0].start + q.Rate.Every + q.lag + q.ownLag
 }
 
-// holdBack takes a row that a query gives. It goes on at once, later, or not at all.
-func holdBack(r *Run, q *query, group string, row []value.Value, m moment) {
-	in, start := &r.in(q).rates, int64(0)
+// limitRate takes a result row of a query, and emits it at once, later or never.
+func limitRate(r *Run, q *query, group string, row []value.Value, m eventMeta) {
+	state, start := &r.current(q).rates, int64(0)
 	if !q.Rate.Events {
-		start = max(floor(m.Time, q.Rate.Every), in.over) // a row that comes late counts for what follows
+		start = max(floor(m.Time, q.Rate.Every), state.closedUpto) // a late row counts towards the first open period
 	}
-	i := len(in.periods)
-	for i > 0 && in.periods[i-1].start > start && !q.Rate.Events {
+	i := len(state.periods)
+	for i > 0 && state.periods[i-1].start > start && !q.Rate.Events {
 		i--
 	}
-	if i == 0 || !q.Rate.Events && in.periods[i-1].start != start {
-		in.periods = slices.Insert(in.periods, i, period{start: start, at: map[string]int{}})
+	if i == 0 || !q.Rate.Events && state.periods[i-1].start != start {
+		state.periods = slices.Insert(state.periods, i, period{start: start, indexOf: map[string]int{}})
 		i++
 	}
-	p := &in.periods[i-1]
-	at, known := p.at[group]
-	switch one := (result{moment: m, group: group}); {
+	p := &state.periods[i-1]
+	index, known := p.indexOf[group]
+	switch delayed := (delayedRow{eventMeta: m, group: group}); {
 	case q.Rate.Kind == pipeline.RateFirst && known:
 	case q.Rate.Kind == pipeline.RateFirst:
-		if putBack(r, p, &one); r.failed == nil {
+		if addToPeriod(r, p, &delayed); r.failed == nil {
 			r.emit(q.number, row, m)
 		}
 	default:
-		one.row = make([]value.Value, len(row))
+		delayed.row = make([]value.Value, len(row))
 		for k := range row {
-			one.row[k] = row[k].Clone()
+			delayed.row[k] = row[k].Clone()
 		}
 		if known && q.Rate.Kind != pipeline.RateAll {
-			r.grow(one.size() - p.rows[at].size())
-			p.rows[at] = one
+			r.grow(delayed.size() - p.rows[index].size())
+			p.rows[index] = delayed
 		} else {
-			putBack(r, p, &one)
+			addToPeriod(r, p, &delayed)
 		}
 	}
 	if r.failed != nil || !q.Rate.Events {
@@ -81,72 +81,72 @@ func holdBack(r *Run, q *query, group string, row []value.Value, m moment) {
 	}
 	if p.start++; p.start == q.Rate.Every {
 		rows := p.rows
-		in.periods = nil
-		letGo(r, q, rows, m.Time)
+		state.periods = nil
+		emitDelayed(r, q, rows, m.Time)
 	}
 }
 
-// putBack adds a row to a period, if there is room.
-func putBack(r *Run, p *period, one *result) {
-	if r.size+one.size() > MostState {
-		r.fail(errFull)
+// addToPeriod adds a row to a period, if there is room.
+func addToPeriod(r *Run, p *period, delayed *delayedRow) {
+	if r.size+delayed.size() > MaxStateBytes {
+		r.fail(errStateFull)
 		return
 	}
-	r.grow(one.size())
-	p.at[one.group] = len(p.rows)
-	p.rows = append(p.rows, *one)
+	r.grow(delayed.size())
+	p.indexOf[delayed.group] = len(p.rows)
+	p.rows = append(p.rows, *delayed)
 }
 
-// size is about what the row takes in State.
-func (x *result) size() int {
+// size estimates what the row takes in State.
+func (x *delayedRow) size() int {
 	size := 8 + len(x.group)
 	for _, v := range x.row {
-		size += weight(v) + 1
+		size += encodedSize(v) + 1
 	}
 	return size
 }
 
-// letGo gives rows that were held back, at a time.
-func letGo(r *Run, q *query, rows []result, at int64) {
+// emitDelayed emits delayed rows with an event time.
+func emitDelayed(r *Run, q *query, rows []delayedRow, at int64) {
 	for i := range rows {
 		if r.grow(-rows[i].size()); rows[i].row != nil {
-			r.alone(rows[i].Depth, func() { r.emit(q.number, rows[i].row, moment{at, rows[i].Depth}) })
+			r.isolated(rows[i].Depth, func() { r.emit(q.number, rows[i].row, eventMeta{at, rows[i].Depth}) })
 		}
 	}
 }
 
-// releaseRows gives what was held back for the times that are over.
-func releaseRows(r *Run, q *query, in *rating) {
-	last := in.over
-	in.over = floor(r.clocks.mark-q.lag-q.own, q.Rate.Every)
-	r.nextClose = min(r.nextClose, in.over+q.Rate.Every+q.lag+q.own)
-	for len(in.periods) > 0 && in.periods[0].start+q.Rate.Every <= in.over {
-		p := in.periods[0]
-		in.periods = slices.Delete(in.periods, 0, 1)
+// closePeriods emits the rows of the periods that have ended.
+func closePeriods(r *Run, q *query, state *rateState) {
+	last := state.closedUpto
+	state.closedUpto = floor(r.clocks.mark-q.lag-q.ownLag, q.Rate.Every)
+	r.nextClose = min(r.nextClose, state.closedUpto+q.Rate.Every+q.lag+q.ownLag)
+	for len(state.periods) > 0 && state.periods[0].start+q.Rate.Every <= state.closedUpto {
+		p := state.periods[0]
+		state.periods = slices.Delete(state.periods, 0, 1)
 		last = p.start + q.Rate.Every
 		if q.Rate.Kind != pipeline.RateSnapshot {
-			letGo(r, q, p.rows, last-1)
+			emitDelayed(r, q, p.rows, last-1)
 			continue
 		}
-		for _, one := range p.rows {
-			i, known := slices.BinarySearchFunc(in.latest, one.group, func(x result, group string) int { return cmp.Compare(x.group, group) })
+		for _, delayed := range p.rows {
+			i, known := slices.BinarySearchFunc(state.latest, delayed.group, func(x delayedRow, group string) int { return cmp.Compare(x.group, group) })
 			if known {
-				r.grow(-in.latest[i].size())
-				in.latest[i] = one
+				r.grow(-state.latest[i].size())
+				state.latest[i] = delayed
 			} else {
-				in.latest = slices.Insert(in.latest, i, one)
+				state.latest = slices.Insert(state.latest, i, delayed)
 			}
 		}
-		showLatest(r, q, in, last)
+		emitSnapshot(r, q, state, last)
 	}
-	if in.over > last { // nothing came since
-		showLatest(r, q, in, in.over)
+	if state.closedUpto > last { // the latest periods had no rows
+		emitSnapshot(r, q, state, state.closedUpto)
 	}
 }
 
-// showLatest gives the last row of each group, which stay.
-func showLatest(r *Run, q *query, in *rating, end int64) {
-	for i := range in.latest {
-		r.alone(in.latest[i].Depth, func() { r.emit(q.number, in.latest[i].row, moment{end - 1, in.latest[i].Depth}) })
+// emitSnapshot emits the last row of each group, and keeps them.
+func emitSnapshot(r *Run, q *query, state *rateState, end int64) {
+	for i := range state.latest {
+		r.isolated(state.latest[i].Depth, func() { r.emit(q.number, state.latest[i].row, eventMeta{end - 1, state.latest[i].Depth}) })
 	}
 }

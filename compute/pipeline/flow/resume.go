@@ -11,16 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ErrState means that a state is not one of a program with these windows.
+// ErrState means that a state is damaged, or was stored by a program with another fingerprint.
 var ErrState = errors.New("the state of the pipeline cannot be read")
 
-// reader reads a state. After the first failure it gives zeros.
-type reader struct {
+// decoder reads a state. After the first failure it returns zeros.
+type decoder struct {
 	b    []byte
 	fail bool
 }
 
-func (r *reader) took(n int) {
+func (r *decoder) advance(n int) {
 	if n <= 0 {
 		r.fail, r.b = true, nil
 		return
@@ -28,19 +28,19 @@ func (r *reader) took(n int) {
 	r.b = r.b[n:]
 }
 
-func (r *reader) uint() uint64 {
+func (r *decoder) uint() uint64 {
 	v, n := binary.Uvarint(r.b)
-	r.took(n)
+	r.advance(n)
 	return v
 }
 
-func (r *reader) int() int64 {
+func (r *decoder) int() int64 {
 	v, n := binary.Varint(r.b)
-	r.took(n)
+	r.advance(n)
 	return v
 }
 
-func (r *reader) byte() (b byte) {
+func (r *decoder) byte() (b byte) {
 	if len(r.b) == 0 {
 		r.fail = true
 		return 0
@@ -49,8 +49,8 @@ func (r *reader) byte() (b byte) {
 	return b
 }
 
-// count reads how many things follow, each of a byte at least.
-func (r *reader) count() int {
+// count reads the length of a list, whose elements have at least one byte each.
+func (r *decoder) count() int {
 	n := r.uint()
 	if n > uint64(len(r.b)) {
 		r.fail, r.b = true, nil
@@ -59,52 +59,52 @@ func (r *reader) count() int {
 	return int(n)
 }
 
-func (r *reader) text() string {
+func (r *decoder) text() string {
 	n := r.count()
 	s := string(r.b[:n])
 	r.b = r.b[n:]
 	return s
 }
 
-// Resume goes on from a state of this program. An empty one is that of a new slice.
+// Resume continues from a state of this program. An empty state is that of a new partition.
 func (p *Plan) Resume(state []byte) (*Run, error) {
 	r := p.New()
 	if len(state) == 0 {
 		return r, nil
 	}
-	if len(state) < stateHead || state[0] != stateVersion || binary.LittleEndian.Uint64(state[1:]) != p.print {
+	if len(state) < stateHead || state[0] != stateVersion || binary.LittleEndian.Uint64(state[1:]) != p.fingerprint {
 		return nil, ErrState
 	}
-	in := &reader{b: state[stateHead:]}
-	r.Counts = in.counts()
-	r.clocks.mark = in.int()
+	dec := &decoder{b: state[stateHead:]}
+	r.Counts = dec.counts()
+	r.clocks.mark = dec.int()
 	r.clocks.marked = r.clocks.mark != math.MinInt64
-	r.clocks.others = in.int()
-	for range in.count() {
-		o := origin{id: clock.Origin(in.uint())}
+	r.clocks.others = dec.int()
+	for range dec.count() {
+		o := originClock{id: clock.Origin(dec.uint())}
 		if len(p.Inputs) > 1 {
-			o.in = int(in.uint())
+			o.input = int(dec.uint())
 		}
-		o.at, o.seen = in.int(), in.int()
+		o.published, o.eventTime = dec.int(), dec.int()
 		r.clocks.list = append(r.clocks.list, o)
 	}
 	for _, s := range sections {
 		for i := range p.queries {
 			if q := &p.queries[i]; s.has(q) {
-				restoreQuery(r, in, q, &s)
+				restoreQuery(r, dec, q, &s)
 			}
 		}
 	}
-	for i := range r.fires {
-		r.fires[i] = in.int()
+	for i := range r.nextFire {
+		r.nextFire[i] = dec.int()
 	}
-	if in.fail || len(in.b) > 0 {
+	if dec.fail || len(dec.b) > 0 {
 		return nil, ErrState
 	}
-	return r, nil // r.next is in the past, so that the first step looks at all windows
+	return r, nil // r.nextClose is in the past, so the first step checks all windows
 }
 
-func (r *reader) counts() Counts {
+func (r *decoder) counts() Counts {
 	return Counts{Events: r.uint(), Rows: r.uint(), Late: r.uint(), Faults: r.uint()}
 }
 
@@ -113,68 +113,68 @@ func CountsIn(state []byte) Counts {
 	if len(state) < stateHead || state[0] != stateVersion {
 		return Counts{}
 	}
-	return (&reader{b: state[stateHead:]}).counts()
+	return (&decoder{b: state[stateHead:]}).counts()
 }
 
-func restoreQuery(r *Run, in *reader, q *query, s *section) {
-	if !q.parted() {
-		s.restore(r, in, q, &r.holds[q.number].held)
+func restoreQuery(r *Run, dec *decoder, q *query, s *section) {
+	if !q.keyed() {
+		s.restore(r, dec, q, &r.states[q.number].keyState)
 		return
 	}
-	for range in.count() {
-		part := in.text()
-		h := r.holds[q.number].parts[part]
+	for range dec.count() {
+		part := dec.text()
+		h := r.states[q.number].parts[part]
 		if h == nil {
-			h = newPart(r, q, part)
+			h = newKeyState(r, q, part)
 		}
-		s.restore(r, in, q, h)
+		s.restore(r, dec, q, h)
 	}
 }
 
-func restoreWindows(r *Run, in *reader, q *query, h *held) {
-	to := &h.windows
-	to.over, to.rows = in.int(), in.int()
-	for range in.count() {
+func restoreWindows(r *Run, dec *decoder, q *query, h *keyState) {
+	target := &h.windows
+	target.closedUpto, target.rows = dec.int(), dec.int()
+	for range dec.count() {
 		w := window{groups: map[string]*group{}}
-		w.start, w.last = in.times()
-		for range in.count() {
-			key := in.text()
-			g, size := in.group(q.Window.Totals)
+		w.start, w.last = dec.times()
+		for range dec.count() {
+			key := dec.text()
+			g, size := dec.group(q.Window.Aggregates)
 			w.groups[key] = &g
 			w.size += r.grow(len(key) + 2 + size)
 		}
-		to.open = append(to.open, w)
+		target.open = append(target.open, w)
 	}
-	to.trails = readTrails(r, in, len(q.args))
-	if n := in.count(); n > 0 {
-		to.sessions = make(map[string][]*session, n)
+	target.buffers = readBuffers(r, dec, len(q.args))
+	if n := dec.count(); n > 0 {
+		target.sessions = make(map[string][]*session, n)
 		for range n {
-			key := in.text()
-			for range in.count() {
-				one := &session{}
-				one.start, one.last = in.times()
-				one.group, one.size = in.group(q.Window.Totals)
-				one.size += len(key) + 12
-				r.grow(one.size)
-				to.sessions[key] = append(to.sessions[key], one)
+			key := dec.text()
+			for range dec.count() {
+				item := &session{}
+				item.start, item.last = dec.times()
+				item.group, item.size = dec.group(q.Window.Aggregates)
+				item.size += len(key) + 12
+				r.grow(item.size)
+				target.sessions[key] = append(target.sessions[key], item)
 			}
 		}
 	}
 }
 
-func readTrails(r *Run, in *reader, values int) map[string][]entry {
-	n := in.count()
+func readBuffers(r *Run, dec *decoder, values int) map[string][]bufferedRow {
+	n := dec.count()
 	if n == 0 {
 		return nil
 	}
-	out := make(map[string][]entry, n)
+	out := make(map[string][]bufferedRow, n)
 	for range n {
-		key := in.text()
+		key := dec.text()
 		r.grow(len(key) + 2)
-		for range in.count() {
-			e := entry{moment{in.int(), in.byte()}, make([]value.Value, values)}
+		for range dec.count() {
+			e := bufferedRow{eventMeta{dec.int(), dec.byte()}, make([]value.Value, values)}
 			for i := range e.args {
-				e.args[i] = in.value()
+				e.args[i] = dec.value()
 			}
 			r.grow(e.size())
 			out[key] = append(out[key], e)
@@ -183,82 +183,82 @@ func readTrails(r *Run, in *reader, values int) map[string][]entry {
 	return out
 }
 
-func restoreMeets(r *Run, in *reader, q *query, h *held) {
-	h.meets.over = in.int()
-	for i := range h.meets.sides {
-		to := &h.meets.sides[i]
-		to.rows = readTrails(r, in, len(q.Meeting.Sides[i].From.Fields))
-		for range in.count() {
-			key := in.text()
+func restoreStreamJoin(r *Run, dec *decoder, q *query, h *keyState) {
+	h.streamJoin.evictedUpto = dec.int()
+	for i := range h.streamJoin.sides {
+		target := &h.streamJoin.sides[i]
+		target.rows = readBuffers(r, dec, len(q.StreamJoin.Sides[i].From.Fields))
+		for range dec.count() {
+			key := dec.text()
 			r.grow(len(key) + 2)
-			to.order = append(to.order, key)
+			target.order = append(target.order, key)
 		}
 	}
 }
 
-func restoreRates(r *Run, in *reader, _ *query, h *held) {
-	results := func() (out []result) {
-		for range in.count() {
-			one := result{group: in.text(), moment: moment{in.int(), in.byte()}}
-			if n := in.count(); n > 0 {
-				one.row = make([]value.Value, n)
+func restoreRates(r *Run, dec *decoder, _ *query, h *keyState) {
+	results := func() (out []delayedRow) {
+		for range dec.count() {
+			item := delayedRow{group: dec.text(), eventMeta: eventMeta{dec.int(), dec.byte()}}
+			if n := dec.count(); n > 0 {
+				item.row = make([]value.Value, n)
 			}
-			for i := range one.row {
-				one.row[i] = in.value()
+			for i := range item.row {
+				item.row[i] = dec.value()
 			}
-			r.grow(one.size())
-			out = append(out, one)
+			r.grow(item.size())
+			out = append(out, item)
 		}
 		return out
 	}
-	h.rates.over = in.int()
-	for range in.count() {
-		p := period{start: in.int(), at: map[string]int{}, rows: results()}
+	h.rates.closedUpto = dec.int()
+	for range dec.count() {
+		p := period{start: dec.int(), indexOf: map[string]int{}, rows: results()}
 		for i := range p.rows {
-			p.at[p.rows[i].group] = i
+			p.indexOf[p.rows[i].group] = i
 		}
 		h.rates.periods = append(h.rates.periods, p)
 	}
 	h.rates.latest = results()
 }
 
-func restoreMatches(r *Run, in *reader, q *query, h *held) {
-	to := &h.matches
-	to.over, to.begun = in.int(), in.byte() == 1
-	for stage := range to.waiting {
-		for range in.count() {
-			key := in.text()
-			for range in.count() {
-				p := &partial{row: make([]value.Value, len(q.From.Row)), size: 24 + len(key)}
-				p.first, p.Time = in.times()
-				p.Depth = in.byte()
+func restoreMatches(r *Run, dec *decoder, q *query, h *keyState) {
+	target := &h.matches
+	target.expiredUpto, target.begun = dec.int(), dec.byte() == 1
+	for stage := range target.waiting {
+		for range dec.count() {
+			key := dec.text()
+			for range dec.count() {
+				p := &partialMatch{row: make([]value.Value, len(q.From.Row)), size: 24 + len(key)}
+				p.first, p.Time = dec.times()
+				p.Depth = dec.byte()
 				for i := range p.row {
-					p.row[i] = in.value()
+					p.row[i] = dec.value()
 				}
 				for i := range p.row[:q.Pattern.Stages[stage].First] {
-					p.size += weight(p.row[i]) + 1
+					p.size += encodedSize(p.row[i]) + 1
 				}
 				r.grow(p.size)
-				to.wait(stage, key, p, q.Pattern.Stages[stage].Absent)
+				target.wait(stage, key, p, q.Pattern.Stages[stage].Absent)
 			}
 		}
 	}
 }
 
-func (r *reader) times() (start, last int64) {
+func (r *decoder) times() (start, last int64) {
 	start = r.int()
 	return start, start + r.int()
 }
 
-func (r *reader) group(totals []pipeline.Total) (g group, size int) {
-	g = group{depth: r.byte(), totals: make([]total, len(totals))}
-	for i := range g.totals {
-		size += g.totals[i].read(r, totals[i].Kind)
+func (r *decoder) group(aggregates []pipeline.AggregateCall) (g group, size int) {
+	g = group{depth: r.byte(), aggregates: make([]accumulator, len(aggregates))}
+	for i := range g.aggregates {
+		size += g.aggregates[i].read(r, aggregates[i].Kind)
 	}
 	return g, size
 }
 
-func (r *reader) value() value.Value {
+func (r *decoder) value() value.Value {
 	text := r.text()
 	if text == "" {
 		return value.Null()
@@ -268,24 +268,24 @@ func (r *reader) value() value.Value {
 	return v
 }
 
-// read reads a total, and gives its size as add counts it.
-func (t *total) read(in *reader, kind string) (size int) {
-	t.count, t.whole = in.int(), in.int()
-	t.sum, t.more = math.Float64frombits(in.uint()), math.Float64frombits(in.uint())
-	t.value = in.value()
+// read reads an aggregate, and returns its size as add counts it.
+func (t *accumulator) read(dec *decoder, kind string) (size int) {
+	t.count, t.intSum = dec.int(), dec.int()
+	t.sum, t.squares = math.Float64frombits(dec.uint()), math.Float64frombits(dec.uint())
+	t.value = dec.value()
 	if t.count > 0 {
-		size = fixed + weight(t.value)
+		size = accumulatorSize + encodedSize(t.value)
 	}
 	if kind == "collect" {
 		t.list, t.value = slices.Clone(t.value.Items()), value.Null()
 		for _, v := range t.list {
-			size += itemWeight(v)
+			size += itemSize(v)
 		}
 	}
-	if n := in.count(); n > 0 {
+	if n := dec.count(); n > 0 {
 		t.seen = map[string]struct{}{}
 		for range n {
-			s := in.text()
+			s := dec.text()
 			t.seen[s] = struct{}{}
 			size += len(s) + 1
 		}
@@ -298,9 +298,9 @@ func WatermarkIn(state []byte) int64 {
 	if len(state) < stateHead || state[0] != stateVersion {
 		return 0
 	}
-	in := reader{b: state[stateHead:]}
-	in.counts()
-	if mark := in.int(); mark != math.MinInt64 {
+	dec := decoder{b: state[stateHead:]}
+	dec.counts()
+	if mark := dec.int(); mark != math.MinInt64 {
 		return mark
 	}
 	return 0

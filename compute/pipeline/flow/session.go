@@ -5,67 +5,67 @@ import (
 	"slices"
 )
 
-// gatherSession is the rows of a group that follow each other.
+// session holds the rows of a group that follow each other without a gap.
 type session struct {
 	group
 	start, last int64
 	size        int
 }
 
-// gatherSession is gather for sessions: a row belongs to those that are nearer than the gap, and joins them.
-func gatherSession(r *Run, q *query, key []byte, m moment) {
-	in, gap := &r.in(q).windows, q.Window.Size
-	if m.Time+gap <= in.over {
-		r.late()
+// addToSession is addToWindow for session windows. A row joins every session that is closer than the gap, which merges them.
+func addToSession(r *Run, q *query, key []byte, m eventMeta) {
+	state, gap := &r.current(q).windows, q.Window.Size
+	if m.Time+gap <= state.closedUpto {
+		r.countLate()
 		return
 	}
-	list := in.sessions[string(key)]
+	list := state.sessions[string(key)]
 	near := func(s *session) bool { return m.Time < s.last+gap && m.Time > s.start-gap }
 	i := slices.IndexFunc(list, near)
 	var g *group
 	if i >= 0 {
 		g = &list[i].group
 	}
-	if !r.room(q, g, key) {
+	if !r.hasRoom(q, g, key) {
 		return
 	}
 	if i < 0 {
-		s := &session{group: group{totals: make([]total, len(q.args))}, start: m.Time, last: m.Time, size: r.grow(len(key) + 12)}
+		s := &session{group: group{aggregates: make([]accumulator, len(q.args))}, start: m.Time, last: m.Time, size: r.grow(len(key) + 12)}
 		for i = 0; i < len(list) && list[i].start < m.Time; i++ {
 		}
 		list = slices.Insert(list, i, s)
 	}
 	s := list[i]
-	s.size += r.add(q, &s.group, m)
+	s.size += r.aggregate(q, &s.group, m)
 	s.start, s.last = min(s.start, m.Time), max(s.last, m.Time)
 	for i+1 < len(list) && near(list[i+1]) { // the row has closed a gap
-		s.join(q, list[i+1])
+		s.merge(q, list[i+1])
 		list = slices.Delete(list, i+1, i+2)
 	}
-	if in.sessions == nil {
-		in.sessions = map[string][]*session{}
+	if state.sessions == nil {
+		state.sessions = map[string][]*session{}
 	}
-	in.sessions[string(key)] = list
+	state.sessions[string(key)] = list
 }
 
-// join takes in a later session.
-func (s *session) join(q *query, o *session) {
-	for i := range s.totals {
-		s.totals[i].join(q.Window.Totals[i].Kind, &o.totals[i])
+// merge absorbs a later session.
+func (s *session) merge(q *query, o *session) {
+	for i := range s.aggregates {
+		s.aggregates[i].merge(q.Window.Aggregates[i].Kind, &o.aggregates[i])
 	}
 	s.last, s.size, s.depth = max(s.last, o.last), s.size+o.size, max(s.depth, o.depth)
 }
 
-// closeSessions hands on the sessions that have ended, in order of their ends and keys.
-func (r *Run) closeSessions(number int, in *gathering) {
+// closeSessions emits the sessions that have ended, in order of their ends and keys.
+func (r *Run) closeSessions(number int, state *windowState) {
 	q := &r.plan.queries[number]
 	type ended struct {
 		key string
 		*session
 	}
 	var list []ended
-	for key, open := range in.sessions {
-		for n := 0; n < len(open) && open[n].last+q.Window.Size <= in.over; n++ {
+	for key, open := range state.sessions {
+		for n := 0; n < len(open) && open[n].last+q.Window.Size <= state.closedUpto; n++ {
 			list = append(list, ended{key, open[n]})
 		}
 	}
@@ -75,10 +75,10 @@ func (r *Run) closeSessions(number int, in *gathering) {
 			closeLater(r)
 			return
 		}
-		if in.sessions[s.key] = in.sessions[s.key][1:]; len(in.sessions[s.key]) == 0 {
-			delete(in.sessions, s.key)
+		if state.sessions[s.key] = state.sessions[s.key][1:]; len(state.sessions[s.key]) == 0 {
+			delete(state.sessions, s.key)
 		}
 		r.grow(-s.size)
-		r.result(number, s.key, &s.group, s.start, s.last)
+		r.emitGroup(number, s.key, &s.group, s.start, s.last)
 	}
 }

@@ -7,91 +7,91 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// entry is a row that a sliding window holds: what its totals add up.
-type entry struct {
-	moment
+// bufferedRow is a row that a sliding window or a join of streams holds.
+type bufferedRow struct {
+	eventMeta
 	args []value.Value
 }
 
-// gatherSliding is gather for windows that slide: each row gives a row over the window that ends with it.
-func gatherSliding(r *Run, number int, key []byte, m moment) {
+// addToSliding is addToWindow for sliding windows: each row gives a result over the window that ends with it.
+func addToSliding(r *Run, number int, key []byte, m eventMeta) {
 	q := &r.plan.queries[number]
-	in := &r.in(q).windows
-	trail := in.trails[string(key)]
-	if q.Window.Kind == pipeline.Sliding && m.Time+q.Window.Size <= in.over {
-		r.late()
+	state := &r.current(q).windows
+	buffer := state.buffers[string(key)]
+	if q.Window.Kind == pipeline.Sliding && m.Time+q.Window.Size <= state.closedUpto {
+		r.countLate()
 		return
 	}
-	e := entry{m, make([]value.Value, len(q.args))}
+	e := bufferedRow{m, make([]value.Value, len(q.args))}
 	for i, v := range r.args {
 		e.args[i] = v.Clone()
 	}
 	size := e.size()
-	if len(trail) == 0 {
+	if len(buffer) == 0 {
 		size += len(key) + 2
 	}
-	if r.size+size > MostState {
-		r.fail(errFull)
+	if r.size+size > MaxStateBytes {
+		r.fail(errStateFull)
 		return
 	}
-	at := len(trail)
-	for q.Window.Kind == pipeline.Sliding && at > 0 && trail[at-1].Time > m.Time {
+	at := len(buffer)
+	for q.Window.Kind == pipeline.Sliding && at > 0 && buffer[at-1].Time > m.Time {
 		at--
 	}
-	trail = slices.Insert(trail, at, e)
+	buffer = slices.Insert(buffer, at, e)
 	r.grow(size)
 	first := 0
-	for first < at && (q.Window.Kind == pipeline.LastRows && int64(at-first) >= q.Window.Size || q.Window.Kind == pipeline.Sliding && trail[first].Time <= m.Time-q.Window.Size) {
+	for first < at && (q.Window.Kind == pipeline.LastRows && int64(at-first) >= q.Window.Size || q.Window.Kind == pipeline.Sliding && buffer[first].Time <= m.Time-q.Window.Size) {
 		first++
 	}
-	g := &group{totals: make([]total, len(q.args))}
+	g := &group{aggregates: make([]accumulator, len(q.args))}
 	r.work += at - first
-	for _, one := range trail[first : at+1] {
-		g.depth = max(g.depth, one.Depth)
-		for i := range g.totals {
-			g.totals[i].add(q.Window.Totals[i].Kind, q.args[i] == nil, one.args[i])
+	for _, buffered := range buffer[first : at+1] {
+		g.depth = max(g.depth, buffered.Depth)
+		for i := range g.aggregates {
+			g.aggregates[i].add(q.Window.Aggregates[i].Kind, q.args[i] == nil, buffered.args[i])
 		}
 	}
-	start := trail[first].Time
+	start := buffer[first].Time
 	if q.Window.Kind == pipeline.LastRows {
-		trail = r.cut(trail, first)
+		buffer = r.dropOldest(buffer, first)
 	}
-	if in.trails == nil {
-		in.trails = map[string][]entry{}
+	if state.buffers == nil {
+		state.buffers = map[string][]bufferedRow{}
 	}
-	in.trails[string(key)] = trail
-	r.result(number, string(key), g, start, m.Time)
+	state.buffers[string(key)] = buffer
+	r.emitGroup(number, string(key), g, start, m.Time)
 }
 
-// size is about what the row takes in State.
-func (e *entry) size() int {
+// size estimates what the row takes in State.
+func (e *bufferedRow) size() int {
 	size := 8
 	for _, v := range e.args {
-		size += weight(v) + 1
+		size += encodedSize(v) + 1
 	}
 	return size
 }
 
-// cut drops the first rows of a trail.
-func (r *Run) cut(trail []entry, n int) []entry {
-	for i := range trail[:n] {
-		r.grow(-trail[i].size())
+// dropOldest drops the first n rows of a buffer.
+func (r *Run) dropOldest(buffer []bufferedRow, n int) []bufferedRow {
+	for i := range buffer[:n] {
+		r.grow(-buffer[i].size())
 	}
-	return slices.Delete(trail, 0, n)
+	return slices.Delete(buffer, 0, n)
 }
 
-// forget drops rows that no window can hold any more: those up to a time.
-func (r *Run) forget(in *gathering, upto int64) {
-	for key, trail := range in.trails {
+// evict drops the rows up to a time, which no window can hold any more.
+func (r *Run) evict(state *windowState, upto int64) {
+	for key, buffer := range state.buffers {
 		n := 0
-		for n < len(trail) && trail[n].Time <= upto {
+		for n < len(buffer) && buffer[n].Time <= upto {
 			n++
 		}
-		if trail = r.cut(trail, n); len(trail) == 0 {
+		if buffer = r.dropOldest(buffer, n); len(buffer) == 0 {
 			r.grow(-len(key) - 2)
-			delete(in.trails, key)
+			delete(state.buffers, key)
 			continue
 		}
-		in.trails[key] = trail
+		state.buffers[key] = buffer
 	}
 }

@@ -9,25 +9,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stateVersion is the first byte of a state. Numbers are varints, texts have their length before them:
+// stateVersion is the first byte of a state. Numbers are varints, and strings are prefixed with their length:
 //
-//	version | Plan.Print, 8 bytes | events | rows | late | faults | watermark, if there is one | time of the others | origins: id, time, time of its events
+//	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | watermark, if there is one | time of the others | origins: id, time, time of its events
 //	| for each query with a window: time up to which windows are closed | rows in the window
-//	  | windows: start, last - start, groups: keys, depth, totals | trails: keys, rows: time, depth, values | sessions: keys, list: start, last - start, depth, totals
+//	  | windows: start, last - start, groups: keys, depth, aggregates | sliding buffers: keys, rows: time, depth, values | sessions: keys, list: start, last - start, depth, aggregates
 //
-//	| for each query with a pattern: time up to which it was looked after | 1 when a match has begun
+//	| for each query with a pattern: time up to which matches were expired | 1 when a match has begun
 //	  | for each stage: keys, list: time of the first row, of the last one - first, depth, values
 //
-// Lists have their lengths before them. A total is count, whole and the bits of sum and more, then the value as JSON and the number of different values with each of them.
+// Lists are prefixed with their length. An aggregate is stored as the fields of accumulator: count, intSum, the bits of
+// sum and squares, the value as JSON, and the list of distinct values.
 const (
 	stateVersion = 1
 	stateHead    = 9
 )
 
-// State is everything that Resume needs.
+// State returns everything that Resume needs.
 func (r *Run) State() []byte {
 	b := make([]byte, 0, r.size+r.size/4+64)
-	b = binary.LittleEndian.AppendUint64(append(b, stateVersion), r.plan.print)
+	b = binary.LittleEndian.AppendUint64(append(b, stateVersion), r.plan.fingerprint)
 	for _, n := range []uint64{r.Events, r.Rows, r.Late, r.Faults} {
 		b = binary.AppendUvarint(b, n)
 	}
@@ -40,34 +41,34 @@ func (r *Run) State() []byte {
 	for _, o := range r.clocks.list {
 		b = binary.AppendUvarint(b, uint64(o.id))
 		if len(r.plan.Inputs) > 1 {
-			b = binary.AppendUvarint(b, uint64(o.in))
+			b = binary.AppendUvarint(b, uint64(o.input))
 		}
-		b = binary.AppendVarint(binary.AppendVarint(b, o.at), o.seen)
+		b = binary.AppendVarint(binary.AppendVarint(b, o.published), o.eventTime)
 	}
 	for _, s := range sections {
 		for i := range r.plan.queries {
 			if q := &r.plan.queries[i]; s.has(q) {
-				b = s.of(b, q, &r.holds[i])
+				b = s.appendQuery(b, q, &r.states[i])
 			}
 		}
 	}
-	for _, at := range r.fires {
+	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
 	return b
 }
 
-// section is one kind of what queries hold, in the order of a state.
+// section is one kind of query state. sections lists them in the order in which they are stored.
 type section struct {
 	has     func(q *query) bool
-	append  func(h *held, b []byte) []byte
-	restore func(r *Run, in *reader, q *query, to *held)
+	append  func(h *keyState, b []byte) []byte
+	restore func(r *Run, dec *decoder, q *query, target *keyState)
 }
 
-// of writes what a query holds.
-func (s *section) of(b []byte, q *query, all *holder) []byte {
-	if !q.parted() {
-		return s.append(&all.held, b)
+// appendQuery appends the state of a query.
+func (s *section) appendQuery(b []byte, q *query, all *queryState) []byte {
+	if !q.keyed() {
+		return s.append(&all.keyState, b)
 	}
 	b = binary.AppendUvarint(b, uint64(len(all.parts)))
 	for _, part := range slices.Sorted(maps.Keys(all.parts)) {
@@ -77,27 +78,27 @@ func (s *section) of(b []byte, q *query, all *holder) []byte {
 }
 
 var sections = []section{
-	{func(q *query) bool { return q.Window != nil }, func(h *held, b []byte) []byte { return h.windows.append(b) }, restoreWindows},
-	{func(q *query) bool { return q.Pattern != nil && !q.branches }, func(h *held, b []byte) []byte { return h.matches.append(b) }, restoreMatches},
-	{func(q *query) bool { return q.branches }, func(h *held, b []byte) []byte { return h.branches.append(b) }, restoreBranches},
-	{func(q *query) bool { return q.Meeting != nil }, func(h *held, b []byte) []byte { return h.meets.append(b) }, restoreMeets},
-	{func(q *query) bool { return q.Rate != nil }, func(h *held, b []byte) []byte { return h.rates.append(b) }, restoreRates},
+	{func(q *query) bool { return q.Window != nil }, func(h *keyState, b []byte) []byte { return h.windows.append(b) }, restoreWindows},
+	{func(q *query) bool { return q.Pattern != nil && !q.branches }, func(h *keyState, b []byte) []byte { return h.matches.append(b) }, restoreMatches},
+	{func(q *query) bool { return q.branches }, func(h *keyState, b []byte) []byte { return h.branches.append(b) }, restoreBranches},
+	{func(q *query) bool { return q.StreamJoin != nil }, func(h *keyState, b []byte) []byte { return h.streamJoin.append(b) }, restoreStreamJoin},
+	{func(q *query) bool { return q.Rate != nil }, func(h *keyState, b []byte) []byte { return h.rates.append(b) }, restoreRates},
 }
 
-func (in *meeting) append(b []byte) []byte {
-	b = binary.AppendVarint(b, in.over)
-	for i := range in.sides {
-		b = appendTrails(b, in.sides[i].rows)
-		b = binary.AppendUvarint(b, uint64(len(in.sides[i].order)))
-		for _, key := range in.sides[i].order {
+func (state *streamJoinState) append(b []byte) []byte {
+	b = binary.AppendVarint(b, state.evictedUpto)
+	for i := range state.sides {
+		b = appendBuffers(b, state.sides[i].rows)
+		b = binary.AppendUvarint(b, uint64(len(state.sides[i].order)))
+		for _, key := range state.sides[i].order {
 			b = appendText(b, key)
 		}
 	}
 	return b
 }
 
-func (in *rating) append(b []byte) []byte {
-	results := func(list []result) {
+func (state *rateState) append(b []byte) []byte {
+	results := func(list []delayedRow) {
 		b = binary.AppendUvarint(b, uint64(len(list)))
 		for i := range list {
 			b = append(binary.AppendVarint(appendText(b, list[i].group), list[i].Time), list[i].Depth)
@@ -107,22 +108,22 @@ func (in *rating) append(b []byte) []byte {
 			}
 		}
 	}
-	b = binary.AppendUvarint(binary.AppendVarint(b, in.over), uint64(len(in.periods)))
-	for _, p := range in.periods {
+	b = binary.AppendUvarint(binary.AppendVarint(b, state.closedUpto), uint64(len(state.periods)))
+	for _, p := range state.periods {
 		b = binary.AppendVarint(b, p.start)
 		results(p.rows)
 	}
-	results(in.latest)
+	results(state.latest)
 	return b
 }
 
-func (in *matching) append(b []byte) []byte {
-	b = binary.AppendVarint(b, in.over)
+func (state *patternState) append(b []byte) []byte {
+	b = binary.AppendVarint(b, state.expiredUpto)
 	b = append(b, 0)
-	if in.begun {
+	if state.begun {
 		b[len(b)-1] = 1
 	}
-	for _, waiting := range in.waiting {
+	for _, waiting := range state.waiting {
 		b = binary.AppendUvarint(b, uint64(len(waiting)))
 		for _, key := range slices.Sorted(maps.Keys(waiting)) {
 			b = binary.AppendUvarint(appendText(b, key), uint64(len(waiting[key])))
@@ -137,31 +138,31 @@ func (in *matching) append(b []byte) []byte {
 	return b
 }
 
-func (in *gathering) append(b []byte) []byte {
-	b = binary.AppendVarint(binary.AppendVarint(b, in.over), in.rows)
-	b = binary.AppendUvarint(b, uint64(len(in.open)))
-	for _, w := range in.open {
+func (state *windowState) append(b []byte) []byte {
+	b = binary.AppendVarint(binary.AppendVarint(b, state.closedUpto), state.rows)
+	b = binary.AppendUvarint(b, uint64(len(state.open)))
+	for _, w := range state.open {
 		b = binary.AppendUvarint(appendTimes(b, w.start, w.last), uint64(len(w.groups)))
 		for _, key := range slices.Sorted(maps.Keys(w.groups)) {
 			b = w.groups[key].append(appendText(b, key))
 		}
 	}
-	b = appendTrails(b, in.trails)
-	b = binary.AppendUvarint(b, uint64(len(in.sessions)))
-	for _, key := range slices.Sorted(maps.Keys(in.sessions)) {
-		b = binary.AppendUvarint(appendText(b, key), uint64(len(in.sessions[key])))
-		for _, one := range in.sessions[key] {
-			b = one.append(appendTimes(b, one.start, one.last))
+	b = appendBuffers(b, state.buffers)
+	b = binary.AppendUvarint(b, uint64(len(state.sessions)))
+	for _, key := range slices.Sorted(maps.Keys(state.sessions)) {
+		b = binary.AppendUvarint(appendText(b, key), uint64(len(state.sessions[key])))
+		for _, item := range state.sessions[key] {
+			b = item.append(appendTimes(b, item.start, item.last))
 		}
 	}
 	return b
 }
 
-func appendTrails(b []byte, trails map[string][]entry) []byte {
-	b = binary.AppendUvarint(b, uint64(len(trails)))
-	for _, key := range slices.Sorted(maps.Keys(trails)) {
-		b = binary.AppendUvarint(appendText(b, key), uint64(len(trails[key])))
-		for _, e := range trails[key] {
+func appendBuffers(b []byte, buffers map[string][]bufferedRow) []byte {
+	b = binary.AppendUvarint(b, uint64(len(buffers)))
+	for _, key := range slices.Sorted(maps.Keys(buffers)) {
+		b = binary.AppendUvarint(appendText(b, key), uint64(len(buffers[key])))
+		for _, e := range buffers[key] {
 			b = append(binary.AppendVarint(b, e.Time), e.Depth)
 			for _, v := range e.args {
 				b = appendValue(b, v)
@@ -175,7 +176,7 @@ func appendTimes(b []byte, start, last int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(b, start), last-start)
 }
 
-// appendValue writes nothing for null.
+// appendValue appends a value as length-prefixed JSON. Null is stored as an empty string.
 func appendValue(b []byte, v value.Value) []byte {
 	if v.IsNull() {
 		return append(b, 0)
@@ -185,8 +186,8 @@ func appendValue(b []byte, v value.Value) []byte {
 
 func (g *group) append(b []byte) []byte {
 	b = append(b, g.depth)
-	for i := range g.totals {
-		b = g.totals[i].append(b)
+	for i := range g.aggregates {
+		b = g.aggregates[i].append(b)
 	}
 	return b
 }
@@ -195,9 +196,9 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-func (t *total) append(b []byte) []byte {
-	b = binary.AppendVarint(binary.AppendVarint(b, t.count), t.whole)
-	b = binary.AppendUvarint(binary.AppendUvarint(b, math.Float64bits(t.sum)), math.Float64bits(t.more))
+func (t *accumulator) append(b []byte) []byte {
+	b = binary.AppendVarint(binary.AppendVarint(b, t.count), t.intSum)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, math.Float64bits(t.sum)), math.Float64bits(t.squares))
 	kept := t.value
 	if t.list != nil {
 		kept = value.Array(t.list...)
@@ -209,8 +210,8 @@ func (t *total) append(b []byte) []byte {
 	return b
 }
 
-// weight is about how many bytes a value takes in State.
-func weight(v value.Value) int {
+// encodedSize estimates how many bytes a value takes in State.
+func encodedSize(v value.Value) int {
 	if v.Kind() >= value.KindArray {
 		return v.Memory()
 	}

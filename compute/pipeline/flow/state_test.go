@@ -16,7 +16,7 @@ INSERT INTO sums SELECT k, sum(v) AS sum, distinctCount(v) AS n, max(k) AS most 
 INSERT INTO trails SELECT k, avg(v) AS v FROM s WINDOW SLIDING_TIME(5 sec) GROUP BY k;
 INSERT INTO visits SELECT k, count() AS n FROM s WINDOW SESSION(2 sec) GROUP BY k;
 INSERT INTO jumps SELECT a.k AS k, b.v AS v FROM EVERY a=s[v < 5] -> b=s[v > 5 AND k == a.k] WITHIN 5 sec;
-INSERT INTO quiet SELECT a.k AS k FROM EVERY (a=s) -> NOT s[k == a.k] FOR 3 sec;`).Unnamed()
+INSERT INTO quiet SELECT a.k AS k FROM EVERY (a=s) -> NOT s[k == a.k] FOR 3 sec;`).WithLegacyFingerprint()
 	state, err := base64.StdEncoding.DecodeString(stored)
 	if err != nil {
 		t.Fatal(err)

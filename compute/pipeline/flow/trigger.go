@@ -7,47 +7,47 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// trigger is a stream whose rows come by the time, with its readers.
+// trigger is a stream that produces rows on a schedule, together with its readers.
 type trigger struct {
 	stream  *pipeline.Stream
-	readers []reading
+	readers []streamReader
 }
 
-// begun is the next time of a trigger that comes at the beginning alone, once it has come.
-const begun = math.MaxInt64
+// firedAtStart is the value of Run.nextFire for a 'start' trigger that has fired.
+const firedAtStart = math.MaxInt64
 
-// fireTriggers gives the rows of triggers whose time has come. Of several that were missed there is the last one.
+// fireTriggers emits the rows of the triggers that are due. Of several missed times only the last one fires.
 func fireTriggers(r *Run, now int64) {
 	for i := range r.plan.triggers {
-		t, next := &r.plan.triggers[i], &r.fires[i]
-		at, some := now, true
+		t, next := &r.plan.triggers[i], &r.nextFire[i]
+		at, due := now, true
 		switch {
-		case t.stream.Trigger.Start && *next == begun:
+		case t.stream.Trigger.Start && *next == firedAtStart:
 			continue
 		case t.stream.Trigger.Start:
-			*next = begun
+			*next = firedAtStart
 		case *next > now:
-			*next = min(*next, t.stream.Trigger.At.Next(now)) // the program may have had another time for it
+			*next = min(*next, t.stream.Trigger.At.Next(now)) // an earlier program may have had another schedule
 			continue
-		case *next == 0: // it is new
+		case *next == 0: // the trigger is new
 			*next, r.out.Fired = t.stream.Trigger.At.Next(now), true
 			continue
 		default:
-			at, some = t.stream.Trigger.At.Latest(*next-1, now)
+			at, due = t.stream.Trigger.At.Latest(*next-1, now)
 			*next = t.stream.Trigger.At.Next(now)
 		}
-		if !some { // next was that of another program
+		if !due { // next came from the schedule of an earlier program
 			continue
 		}
 		r.out.Fired = true
-		r.alone(0, func() { r.share(t.readers, []value.Value{value.Int(at), value.Int(at)}, moment{Time: at}) })
+		r.isolated(0, func() { r.fanOut(t.readers, []value.Value{value.Int(at), value.Int(at)}, eventMeta{Time: at}) })
 	}
 }
 
-// untilTrigger is how many milliseconds it takes until the next trigger; 0 when there is none.
+// untilTrigger returns the milliseconds until the next trigger fires, or 0 if none will.
 func untilTrigger(r *Run) (wait int64) {
-	for i, next := range r.fires {
-		if !(r.plan.triggers[i].stream.Trigger.Start && next == begun) && (wait == 0 || next-r.now < wait) {
+	for i, next := range r.nextFire {
+		if !(r.plan.triggers[i].stream.Trigger.Start && next == firedAtStart) && (wait == 0 || next-r.now < wait) {
 			wait = max(1, next-r.now)
 		}
 	}

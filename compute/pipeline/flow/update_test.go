@@ -91,7 +91,7 @@ INSERT INTO out SELECT a.k AS k FROM a WINDOW SLIDING_LENGTH(100000) JOIN b ON a
 	one := event(5, `{"k": "`+strings.Repeat("k", 1000)+`"}`)
 	do(run, 0, slices.Repeat([]flow.Event{one}, 3000)...)
 	state := run.State()
-	if len(state) > flow.MostState*11/10 || run.Faults == 0 {
+	if len(state) > flow.MaxStateBytes*11/10 || run.Faults == 0 {
 		t.Errorf("the state has %d bytes, and %d rows were refused", len(state), run.Faults)
 	}
 	again, err := plan.Resume(state)

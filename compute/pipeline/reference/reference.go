@@ -1,4 +1,4 @@
-// Package reference writes the page of the documentation about the functions of pipelines from their declarations.
+// Package reference generates the reference page for the functions of pipelines from their declarations.
 package reference
 
 import (
@@ -13,20 +13,20 @@ var families = []struct{ name, title string }{
 	{"", "Core"}, {"str", "Text"}, {"math", "Numbers"}, {"time", "Time"}, {"json", "JSON"}, {"list", "Lists"}, {"map", "Objects"}, {"regex", "Regular expressions"}, {"geo", "Places"},
 }
 
-// declarations has what stands around expressions.
+// declarations writes the sections about statements.
 func declarations(b *strings.Builder) {
 	b.WriteString("## Declarations\n\n| declaration | what it is |\n| --- | --- |\n")
 	for _, d := range pipeline.Declarations() {
 		fmt.Fprintf(b, "| `%s` | %s |\n", d.Example, d.Doc)
 	}
 	b.WriteString("\nTypes are `STRING`, `INT`, `LONG`, `DOUBLE`, `FLOAT`, `BOOL` and `OBJECT`, which takes any JSON. A field that a message lacks is null.\n\n")
-	b.WriteString("## Annotations\n\nThey stand before a program.\n\n| annotation | what it says |\n| --- | --- |\n")
+	b.WriteString("## Annotations\n\nThey precede a program.\n\n| annotation | what it says |\n| --- | --- |\n")
 	for _, a := range pipeline.Annotations() {
 		fmt.Fprintf(b, "| `%s` | %s |\n", a.Form, a.Doc)
 	}
-	b.WriteString("\n## Options\n\nThey stand in `WITH (...)` of declarations.\n\n| option | of | what it says |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Options\n\nThey go in `WITH (...)` of declarations.\n\n| option | of | what it says |\n| --- | --- | --- |\n")
 	for _, o := range pipeline.Options() {
-		fmt.Fprintf(b, "| `%s` | %s | %s |\n", o.Form, o.Of, o.Doc)
+		fmt.Fprintf(b, "| `%s` | %s | %s |\n", o.Form, o.AppliesTo, o.Doc)
 	}
 	fmt.Fprintf(b, "\n## Queries\n\nThe examples have these declarations before them:\n\n```sql\n%s```\n", pipeline.Streams)
 	for _, c := range pipeline.Clauses() {
@@ -43,15 +43,15 @@ func declarations(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// Page is the page, in Markdown.
+// Page returns the reference page in Markdown.
 func Page() []byte {
 	var b strings.Builder
 	b.WriteString(`# Windows and functions of pipelines
 
-This page is written from the data that the checker of programs reads (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../guides/pipelines.md) says how
+This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../guides/pipelines.md) says how
 programs use them.
 
-Names may be written in any case. What stands in square brackets may be left out, and ` + "`...`" + ` follows what may come several times. An argument of a wrong type gives null.
+Names may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. An argument of a wrong type gives null.
 
 `)
 	declarations(&b)
@@ -68,7 +68,7 @@ The examples give ` + "`sum(v)`" + ` for rows in which ` + "`v`" + ` is 1, 2 and
 	b.WriteString(`
 ## Totals
 
-Totals add up the rows of a window. Nulls do not count. In the four rows of the examples ` + "`v`" + ` is 3, 1, 2 and 2.
+Totals are the aggregate functions over the rows of a window. They ignore nulls. In the four rows of the examples ` + "`v`" + ` is 3, 1, 2 and 2.
 
 | total | what it gives | example |
 | --- | --- | --- |
@@ -76,18 +76,18 @@ Totals add up the rows of a window. Nulls do not count. In the four rows of the 
 	for _, a := range pipeline.Aggregates() {
 		fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", a.Signature(), a.Doc, a.Example, a.Result)
 	}
-	b.WriteString("\n## Lists in rows\n\nThese functions stand behind the name of a stream, as in `FROM s#list:tokenize(field)`. Rows get further fields.\n\n| function | what it gives | fields |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Lists in rows\n\nThese functions follow the name of a stream, as in `FROM s#list:tokenize(field)`. Rows get further fields.\n\n| function | what it gives | fields |\n| --- | --- | --- |\n")
 	for _, t := range pipeline.Tokenizers() {
-		fmt.Fprintf(&b, "| `%s` | %s | `%s` |\n", t.Signature(), t.Doc, strings.Trim(t.At+"`, `"+t.Value, "`, "))
+		fmt.Fprintf(&b, "| `%s` | %s | `%s` |\n", t.Signature(), t.Doc, strings.Trim(t.KeyField+"`, `"+t.ValueField, "`, "))
 	}
 	for _, f := range families {
 		fmt.Fprintf(&b, "\n## %s\n\n| function | what it gives | example |\n| --- | --- | --- |\n", f.title)
 		if f.name == "" {
 			b.WriteString("| `eventTimestamp()` | The time of the event, in Unix milliseconds. Of a window: its last millisecond. | |\n| `windowStart()` | The first millisecond of the window. | |\n")
 		}
-		for _, one := range pipeline.Functions() {
-			if one.Family == f.name {
-				fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", one.Signature(), one.Doc, one.Example, one.Result)
+		for _, fn := range pipeline.Functions() {
+			if fn.Family == f.name {
+				fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", fn.Signature(), fn.Doc, fn.Example, fn.Result)
 			}
 		}
 	}

@@ -1,23 +1,23 @@
-// Package wasitest writes small programs in WebAssembly for tests, which need no compiler for them.
+// Package wasitest assembles small WebAssembly programs, so that tests need no compiler.
 package wasitest
 
 import "encoding/binary"
 
 // The functions that the code of a Program can call, by their numbers.
 const (
-	FdRead   = iota // descriptor, list of buffers, their number, where the size goes -> errno
-	FdWrite         // the same
-	ProcExit        // code
-	Ask             // what, bytes, arguments, bytes -> size
-	Answer          // to
+	FdRead   = iota // (descriptor, iovec list, its length, address for the byte count) -> errno
+	FdWrite         // the same signature as FdRead
+	ProcExit        // (exit code)
+	Ask             // (name, its length, arguments, their length) -> size of the answer
+	Answer          // (address for the answer)
 )
 
-// Program is the module of a program with some code, which is that of _start, and data at an address. Its memory has 2 pages.
+// Program returns a module with code as its _start, data at an address, and 2 pages of memory.
 func Program(code []byte, at int32, data string) []byte {
 	return Module("selvedge", "_start", 2, code, at, data)
 }
 
-// Module is Program with another name for the module of the host, for the exported function, and for the number of pages.
+// Module is like Program, with a choice of host module name, export name and page count.
 func Module(host, export string, pages uint32, code []byte, at int32, data string) []byte {
 	const i32 = 0x7f
 	out := []byte("\x00asm\x01\x00\x00\x00")
@@ -40,7 +40,7 @@ func Module(host, export string, pages uint32, code []byte, at int32, data strin
 	section(3, []byte{1, 2})
 	section(5, []byte{1, 0}, binary.AppendUvarint(nil, uint64(pages)))
 	section(7, []byte{2}, text("memory"), []byte{2, 0}, text(export), []byte{0, 5})
-	body := append(append([]byte{0}, code...), 0x0b) // without variables
+	body := append(append([]byte{0}, code...), 0x0b) // no locals
 	section(10, []byte{1}, binary.AppendUvarint(nil, uint64(len(body))), body)
 	section(11, []byte{1, 0}, Number(at), []byte{0x0b}, text(data))
 	return out
@@ -48,7 +48,7 @@ func Module(host, export string, pages uint32, code []byte, at int32, data strin
 
 func text(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s))), s...) }
 
-// Number is the instruction that gives a number.
+// Number returns the instruction that pushes a constant.
 func Number(n int32) []byte {
 	out := []byte{0x41}
 	for {
@@ -68,19 +68,19 @@ func Call(function byte, numbers ...int32) (out []byte) {
 	return append(out, 0x10, function)
 }
 
-// Drop forgets what a function gave.
+// Drop discards the top of the stack.
 var Drop = []byte{0x1a}
 
-// Store writes what a function gives at an address.
+// Store writes the value of an expression to an address.
 func Store(at int32, value []byte) []byte { return append(append(Number(at), value...), 0x36, 2, 0) }
 
-// Load gives the number at an address.
+// Load pushes the number at an address.
 func Load(at int32) []byte { return append(Number(at), 0x28, 2, 0) }
 
-// Forever is a loop without an end.
+// Forever is an infinite loop.
 var Forever = []byte{0x03, 0x40, 0x0c, 0, 0x0b}
 
-// Code puts instructions together.
+// Code concatenates instructions.
 func Code(parts ...[]byte) (out []byte) {
 	for _, p := range parts {
 		out = append(out, p...)
@@ -89,20 +89,20 @@ func Code(parts ...[]byte) (out []byte) {
 }
 
 // Asking is a program that asks for a method with arguments and writes the answer as its result.
-func Asking(what, arguments string) []byte {
+func Asking(method, arguments string) []byte {
 	const data, size, buffer = 1024, 512, 4096
-	at := int32(data + len(what))
+	at := int32(data + len(method))
 	return Program(Code(
-		Store(0, Number(buffer)), Store(4, Call(Ask, data, int32(len(what)), at, int32(len(arguments)))), Call(Answer, buffer),
-		Call(FdWrite, 1, 0, 1, size), Drop), data, what+arguments)
+		Store(0, Number(buffer)), Store(4, Call(Ask, data, int32(len(method)), at, int32(len(arguments)))), Call(Answer, buffer),
+		Call(FdWrite, 1, 0, 1, size), Drop), data, method+arguments)
 }
 
-// Echo is a program that gives its event, of up to 60 KiB.
+// Echo is a program that returns its event, up to 60 KiB.
 func Echo() []byte {
 	return Program(Code(Store(0, Number(4096)), Store(4, Number(60<<10)), Call(FdRead, 0, 0, 1, 4), Drop, Call(FdWrite, 1, 0, 1, 8), Drop), 1024, "")
 }
 
 // Failing is a program that writes to its standard error and ends with exit code 3.
-func Failing(said string) []byte {
-	return Program(Code(Store(0, Number(1024)), Store(4, Number(int32(len(said)))), Call(FdWrite, 2, 0, 1, 8), Drop, Call(ProcExit, 3)), 1024, said)
+func Failing(message string) []byte {
+	return Program(Code(Store(0, Number(1024)), Store(4, Number(int32(len(message)))), Call(FdWrite, 2, 0, 1, 8), Drop, Call(ProcExit, 3)), 1024, message)
 }

@@ -13,7 +13,7 @@ import { copyField } from './copy.js'
 import { rolesCell } from './holding.js'
 import { ticketDialog } from './tickets.js'
 
-// accounts shows both lists, and answers a function that ends what they still ask for.
+// accounts shows both lists, and returns a function that aborts their requests.
 export function accounts(panel, context) {
   const stop = new AbortController()
   const work = { api: context.api.system, context, signal: AbortSignal.any([context.signal, stop.signal]), users: null, keys: null }
@@ -215,7 +215,7 @@ function secretDialog(work, reply) {
       copyField('The whole key', reply.key, 'system-key-secret')),
     actions: [{ label: 'I have saved it', kind: 'primary', testid: 'system-secret-close' }],
   })
-  hold(shown.node) // the browser asks before the secret goes with the tab
+  hold(shown.node) // the browser asks before it closes the tab with the secret
 }
 
 function done(work, which, message) {

@@ -1,4 +1,4 @@
-// Attributes of a user, a key or a ticket: names with values, which the conditions of roles ask for as @name.
+// Attributes of a user, a key or a ticket: named values that the conditions of roles refer to as @name.
 
 import { append, h } from '../../app/dom.js'
 import { icon } from '../../app/icons.js'

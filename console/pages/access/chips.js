@@ -4,7 +4,7 @@ import { append, h } from '../../app/dom.js'
 import { visible } from '../../app/text.js'
 
 /**
- * Lets people choose some of a few: {node, chosen, offer(more)}. With `other` a choice can be typed that is not among them.
+ * A multiple choice of a few options: {node, chosen, offer(more)}. With `other`, a further option can be typed.
  * @param {{label: string, testid: string, options: string[], chosen?: string[], changed?: (chosen: string[]) => void, hint?: string,
  *   other?: string, place?: string, name?: (value: string) => string, disabled?: boolean}} how
  */

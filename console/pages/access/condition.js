@@ -1,4 +1,4 @@
-// Conditions of roles, such as d.owner == @user: what they ask for, and which documents they match.
+// Conditions of roles, such as d.owner == @user: the attributes that they use, and the documents that they match.
 
 /** The attributes that a condition asks for, without those in texts. @param {string} condition @returns {string[]} */
 export function attributesIn(condition) {
@@ -18,8 +18,8 @@ const most = 10_000 // documents that are counted
 const shown = 5
 
 /**
- * Counts the documents of a collection that a condition matches, and gives some of them. An export only reads, whatever is
- * typed into the condition.
+ * Counts the documents of a collection that a condition matches, and returns some of them. It uses an export, which
+ * cannot write regardless of the condition's text.
  * @param {any} api @param {string} collection @param {string} condition @param {Record<string, any>} attributes @param {AbortSignal} signal
  * @returns {Promise<{count: string, all: string, some: any[]}>}
  */

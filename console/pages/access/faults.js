@@ -1,4 +1,4 @@
-// Shows what the server says of a role at the field that it speaks of.
+// Shows the server's error about a role at the field that it concerns.
 
 import { h } from '../../app/dom.js'
 import { visible } from '../../app/text.js'

@@ -1,8 +1,8 @@
-// Who has which roles in the chosen fabric: users and API keys.
+// The users and API keys that hold roles in the chosen fabric.
 
 import { segment } from '../../app/api.js'
 
-const most = 300 // users and keys that are asked for their roles at once
+const maxHolders = 300 // users and keys whose roles are requested
 
 /** @typedef {{kind: 'user' | 'key', name: string, of?: string}} Holder `of` is the user of a key */
 /** @typedef {{roles: string[], unlimited: boolean}} Held */
@@ -19,13 +19,13 @@ export async function heldBy(api, holder, signal) {
   return { roles: reply.result ?? [], unlimited: reply.unlimited }
 }
 
-/** Lists users and keys, each with its roles; `more` tells how many were left out. */
+/** Lists users and keys, each with its roles. `more` counts those that were left out. */
 export async function holders(api, signal) {
   const [users, keys] = await Promise.all(['/user', '/key'].map((path) => api.system.call('GET', path, { signal })))
   const all = [
     ...users.result.map((one) => ({ kind: 'user', name: one.user })),
     ...keys.result.map((one) => ({ kind: 'key', name: one.keyid, of: one.user })),
   ]
-  const list = await Promise.all(all.slice(0, most).map(async (one) => ({ ...one, ...await heldBy(api, one, signal) })))
+  const list = await Promise.all(all.slice(0, maxHolders).map(async (one) => ({ ...one, ...await heldBy(api, one, signal) })))
   return { list, more: all.length - list.length }
 }

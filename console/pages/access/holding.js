@@ -8,12 +8,12 @@ import { attributes } from './attributes.js'
 import { chips } from './chips.js'
 import { heldBy, pathOf } from './holders.js'
 
-const mostFabrics = 12 // that are shown besides the chosen one
+const maxFabrics = 12 // that are shown besides the chosen one
 
 /** @typedef {import('./holders.js').Holder} Holder */
 
 /**
- * A button with the roles of somebody, which opens the dialog.
+ * A button that shows a holder's roles and opens the dialog.
  * @param {any} context @param {Holder} holder @param {AbortSignal} signal
  */
 export function rolesCell(context, holder, signal) {
@@ -38,10 +38,10 @@ export function rolesCell(context, holder, signal) {
 async function fabricsOf(context) {
   const { result } = await context.api.system.call('GET', '/database/user', { signal: context.signal })
   const others = result.map((one) => one.name).filter((name) => name !== context.fabric)
-  return { names: [context.fabric, ...others.slice(0, mostFabrics)], more: Math.max(0, others.length - mostFabrics) }
+  return { names: [context.fabric, ...others.slice(0, maxFabrics)], more: Math.max(0, others.length - maxFabrics) }
 }
 
-/** What somebody has in a fabric, and which roles there are. */
+/** Reads a holder's roles in a fabric, and the roles that exist there. */
 async function inFabric(context, name, holder) {
   const api = context.api.at('', name)
   const [held, { result }] = await Promise.all([heldBy(api, holder, context.signal), api.call('GET', '/role', { signal: context.signal })])
@@ -77,7 +77,7 @@ export async function rolesDialog(context, holder, changed) {
       warning.hidden = !free || !fabrics.some(differs)
     },
   }))
-  const own = attributes({ testid: 'access-attributes', given, hint: 'Conditions of roles ask for them as @name.' })
+  const own = attributes({ testid: 'access-attributes', given, hint: 'Conditions of roles refer to them as @name.' })
   const save = async () => {
     for (const one of fabrics.filter(differs)) await one.api.call('PUT', `${pathOf(holder)}/roles`, { body: one.chosen, signal })
     const next = own.value

@@ -16,7 +16,7 @@ export function mount(root, context) {
     panel.classList.add('access-body')
     return render(panel, context)
   } })), {
-    label: 'Who may do what',
+    label: 'Access control',
     selected: chosen(context.route),
     onSelect: () => context.navigate('access', all.selected === parts[0][0] ? [] : [all.selected], {}, { replace: true }),
   })

@@ -1,4 +1,4 @@
-// What a role says of one collection: the right, hidden fields, fields that may be changed, and which documents.
+// The part of a role for one collection: the right, hidden fields, writable fields, and the row condition.
 
 import { h } from '../../app/dom.js'
 import { icon } from '../../app/icons.js'

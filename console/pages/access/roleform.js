@@ -1,4 +1,4 @@
-// The editor of a role. The rules that are sent stand beside it as JSON.
+// The editor of a role. It shows the resulting rules beside the form, as JSON.
 
 import { segment } from '../../app/api.js'
 import { dialog } from '../../app/dialog.js'
@@ -20,7 +20,7 @@ export function roleForm(context, role, saved) {
   const life = new AbortController()
   const signal = AbortSignal.any([context.signal, life.signal])
   const name = h('input', { value: before, required: true, maxlength: 64, autocomplete: 'off', spellcheck: 'false', placeholder: 'clerk', data: { testid: 'access-role-name' } })
-  const json = h('pre', { class: 'json', tabindex: 0, aria: { label: 'The role as it is sent' }, data: { testid: 'access-role-json' } })
+  const json = h('pre', { class: 'json', tabindex: 0, aria: { label: 'JSON of the role' }, data: { testid: 'access-role-json' } })
   const show = () => {
     json.textContent = visible(`PUT /_fabric/${context.fabric}/_api/role/${name.value || 'NAME'}\n\n${JSON.stringify(rules, null, 2)}`, { lines: true })
   }
@@ -32,7 +32,7 @@ export function roleForm(context, role, saved) {
   dialog({
     title: before ? `Role ${visible(before)}` : `New role in the fabric ${visible(context.fabric)}`,
     testid: 'access-role-dialog', wide: true, onClose: () => life.abort(),
-    body: h('div', { class: 'access-editor' }, form, h('aside', { class: 'col', aria: { label: 'As JSON' } }, h('h3', {}, 'As it is sent'), json)),
+    body: h('div', { class: 'access-editor' }, form, h('aside', { class: 'col', aria: { label: 'As JSON' } }, h('h3', {}, 'JSON'), json)),
     actions: [{ label: 'Cancel', kind: '' }, {
       label: before ? 'Save role' : 'Create role', kind: 'primary', testid: 'access-role-save',
       run: async () => {
@@ -63,7 +63,7 @@ function general(rules, changed) {
   return h('label', { class: 'field', data: { place: 'fabric' } }, h('span', {}, 'Everything in the fabric'), right)
 }
 
-/** The collections that the role speaks of, and a list to add others. */
+/** The collections that the role names, and a list to add others. */
 function collections({ rules, context, signal, changed }) {
   const schema = schemaOf(context.api, signal)
   const list = h('div', { class: 'col' })

@@ -1,4 +1,4 @@
-// The condition that says which documents of a collection a role shows, with the documents that it matches.
+// The condition that selects the documents of a collection that a role can see, with a preview of the matches.
 
 import { aborted } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
@@ -33,7 +33,7 @@ export function rowsField({ of, value, context, signal, changed }) {
   preview.show(value)
   return {
     node: h('fieldset', { class: 'access-pick', data: { place: `rows.${of}` } }, h('legend', {}, 'Which documents'),
-      h('p', { class: 'muted' }, 'Empty: all. @user is the name of the user who asks; other attributes work in the same way.'), maker, condition, preview.node),
+      h('p', { class: 'muted' }, 'Empty: all. @user is the name of the caller; other attributes work in the same way.'), maker, condition, preview.node),
     offer(fields) {
       maker.hidden = fields.length === 0
       replace(field, fields.map((one) => h('option', { value: one }, visible(one))))

@@ -40,7 +40,7 @@ export function rolesTab(panel, context) {
 
 const refused = (context) => h('p', { data: { testid: 'access-roles-refused' } }, `Only administrators of the fabric ${visible(context.fabric)} see its roles.`)
 
-/** Writes into each role who has it. That is a help: it is left out when the caller does not see the users. */
+/** Adds its holders to each role. They are omitted if the caller may not list the users. */
 async function showHolders(context, having, free, signal) {
   let found
   try {
@@ -51,7 +51,7 @@ async function showHolders(context, having, free, signal) {
   }
   for (const [role, node] of having) {
     const list = found.list.filter((one) => one.roles.includes(role))
-    replace(node, h('span', { class: 'muted' }, list.length > 0 ? 'Held by' : 'Nobody has it'), list.map((one) => h('span', { class: 'badge' }, one.kind === 'key' ? `key ${visible(one.name)}` : visible(one.name))))
+    replace(node, h('span', { class: 'muted' }, list.length > 0 ? 'Held by' : 'Not assigned'), list.map((one) => h('span', { class: 'badge' }, one.kind === 'key' ? `key ${visible(one.name)}` : visible(one.name))))
   }
   const all = found.list.filter((one) => one.unlimited && one.kind === 'user').map((one) => visible(one.name))
   const rest = found.more > 0 ? ` ${plural(found.more, 'more user or key is', 'more users and keys are')} not shown here.` : ''
@@ -82,7 +82,7 @@ function roleItem(context, role, having, again) {
 }
 
 async function remove(context, name, again) {
-  if (!await context.confirm({ title: `Remove the role ${visible(name)}?`, body: 'A role that somebody has cannot be removed: take it from them first.', action: 'Remove role', danger: true })) return
+  if (!await context.confirm({ title: `Remove the role ${visible(name)}?`, body: 'An assigned role cannot be removed: unassign it first.', action: 'Remove role', danger: true })) return
   try {
     await context.api.call('DELETE', `/role/${segment(name)}`, { signal: context.signal })
     context.toast('good', `The role ${visible(name)} was removed.`)

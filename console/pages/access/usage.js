@@ -15,8 +15,8 @@ const groups = [
   { id: 'requests', title: 'Requests', unit: '', total: sum, lines: [line('reads', '--accent', 'reads'), line('writes', '--good', 'writes'), line('queries', '--warn', 'queries'), line('others', '--muted', 'calls')] },
   { id: 'processor', title: 'Processor time', unit: 's', total: sum, lines: [line('used', '--accent', 'processorS')] },
   { id: 'traffic', title: 'Traffic', unit: 'bytes', bytes: true, total: sum, lines: [line('received', '--good', 'bytesIn'), line('sent', '--accent', 'bytesOut')] },
-  { id: 'stored', title: 'Stored, at most', unit: 'bytes', bytes: true, total: most, lines: [line('documents', '--accent', 'storedBytes')] },
-  { id: 'streams', title: 'Open streams, at most', unit: '', total: most, lines: [line('open', '--accent', 'openStreams')] },
+  { id: 'stored', title: 'Peak storage', unit: 'bytes', bytes: true, total: most, lines: [line('documents', '--accent', 'storedBytes')] },
+  { id: 'streams', title: 'Peak open streams', unit: '', total: most, lines: [line('open', '--accent', 'openStreams')] },
 ]
 
 /** What limits are called, by their name in plans. */
@@ -37,7 +37,7 @@ export function usageTab(panel, context) {
       return await context.api.system.call('GET', '/usage', { query: { span, ...(state.tenant && { tenant: state.tenant }) }, signal, timeout: 10_000 })
     } catch (error) {
       replace(limits)
-      if (error.status === 403 && !signal.aborted) { // it will not be told later either
+      if (error.status === 403 && !signal.aborted) { // a retry would be refused too
         stop.abort()
         replace(panel, failure(error))
       }
@@ -62,7 +62,7 @@ export function usageTab(panel, context) {
   return () => stop.abort()
 }
 
-/** Offers all tenants to callers who may see them: others are told of their own alone, and need no choice. */
+/** Offers all tenants to callers who may list them. Other callers get only their own, and need no choice. */
 async function fillTenants(context, picker, signal) {
   try {
     const { result } = await context.api.system.call('GET', '/tenants', { signal })

@@ -13,7 +13,7 @@ export function viewDialog(context, role) {
   const wanted = [...new Set(Object.values(role.rows ?? {}).flatMap((one) => attributesIn(one)))]
   const given = attributes({
     testid: 'access-view-attributes', given: Object.fromEntries(wanted.map((name) => [name, ''])),
-    hint: wanted.length > 0 ? 'The role shows documents by these attributes of the person who looks.' : 'This role asks for no attributes.',
+    hint: wanted.length > 0 ? 'The role selects documents by these attributes of the viewer.' : 'This role uses no attributes.',
   })
   dialog({
     title: `See what ${visible(role.name)} sees`, testid: 'access-view-dialog',

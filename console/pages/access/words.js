@@ -32,7 +32,7 @@ export function rightsTo(rules, collection) {
   return rules.collections?.[collection] ?? rules.collections?.['*'] ?? rules.fabric ?? ['read']
 }
 
-/** The collections that a role speaks of, those with a name first. */
+/** The collections that a role mentions, named ones before the wildcard. */
 export function collectionsOf(rules) {
   const all = new Set([...Object.keys(rules.collections ?? {}), ...Object.keys(rules.fields ?? {}), ...Object.keys(rules.rows ?? {})])
   return [...all].sort((a, b) => Number(a === '*') - Number(b === '*') || (a < b ? -1 : 1))
@@ -53,6 +53,10 @@ export function sentences(rules) {
   }
   const workers = Object.keys(rules.workers ?? {})
   if (workers.length > 0) out.push(`runs ${workers.map((one) => (one === '*' ? 'all query workers' : visible(one))).join(', ')}`)
+  for (const pattern of Object.keys(rules.topics ?? {})) {
+    const verbs = [['publish', 'publishes'], ['subscribe', 'subscribes']].filter(([right]) => rules.topics[pattern].includes(right))
+    out.push(`${verbs.map(([, verb]) => verb).join(' and ')} to the MQTT topics ${visible(short(pattern, 120))}`)
+  }
   if (rules.operations?.deny?.length > 0) out.push(`is denied ${visible(rules.operations.deny.join(', '))}`)
   return (out.length > 0 ? out : ['allows nothing']).map((one) => one[0].toUpperCase() + one.slice(1))
 }

@@ -53,14 +53,27 @@ export async function provide(api, lacks, signal) {
 }
 
 /**
- * Makes a version of a function, or gives a pipeline its program, with all that it needs. agreed is asked before a pipeline drops windows or totals; if it
- * is not, there is no answer.
+ * Makes a version of a function, or gives a pipeline its program, with all that it needs. agreed is asked before a pipeline drops windows or totals, and
+ * before a function drops unhandled messages. If it refuses, the result is null.
  * @param {any} api @param {any} draft @param {AbortSignal} [signal] @param {(why: string) => Promise<any>} [agreed]
  */
 export async function deploy(api, draft, signal, agreed = async () => true) {
   if (draft.kind === 'pipeline') return deployPipeline(api, draft, signal, agreed)
+  const loss = await backlogLoss(api, draft, signal)
+  if (loss && !await agreed(loss)) return null
   await provide(api, await missing(api, draft, signal), signal)
   return (await api.call('PUT', `/functions/${segment(draft.name)}`, { body: settingsOf(draft), signal })).result
+}
+
+/**
+ * Describes the unhandled messages that a draft would drop because it has another trigger than the version in use; '' if there are none.
+ * @param {any} api @param {any} draft @param {AbortSignal} [signal] @returns {Promise<string>}
+ */
+export async function backlogLoss(api, draft, signal) {
+  const { result } = await api.call('GET', '/functions?figures=true', { signal })
+  const used = result.find((/** @type {{name: string}} */ one) => one.name === draft.name)
+  if (!used?.figures.backlog || (used.schedule ? draft.trigger.on === 'schedule' : used.stream === streamOf(draft))) return ''
+  return `${used.name} gets another trigger, and will never handle the messages of ${used.stream} that are waiting (${used.figures.backlog}).`
 }
 
 const beginsAgain = 30082 // the error of a program that would drop something

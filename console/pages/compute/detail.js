@@ -1,10 +1,11 @@
-// One function or pipeline: its code with test events, and of one that is deployed its log, versions, and where it runs.
+// One function or pipeline: its code with test events, and of one that is deployed its log, deliveries, versions, and where it runs.
 
 import { aborted, segment } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
 import { busy, empty, failure } from '../../app/states.js'
 import { tabs } from '../../app/tabs.js'
 import { visible } from '../../app/text.js'
+import { deliveriesView } from './deliveries.js'
 import { draftOf } from './deploying.js'
 import { draftView } from './draft.js'
 import { kindWords } from './gallery.js'
@@ -36,7 +37,7 @@ class Detail {
     this.work = null
     /** @type {any} */
     this.bar = null
-    this.watching = null // is told of new figures
+    this.watching = null // called with new figures
     this.stopping = new AbortController()
     this.state = h('span')
     this.why = h('p', { class: 'compute-why', hidden: true, role: 'status', data: { testid: 'compute-why' } })
@@ -48,7 +49,7 @@ class Detail {
       h('span', { class: 'grow' }), this.actions), this.why, this.body)
   }
 
-  // begin opens the editor with what is not deployed yet.
+  // begin opens the editor with a draft that is not deployed yet.
   begin(sample) {
     this.draft = draftView(this.context, { ...structuredClone(sample), hosts: null }, { sample, deployed: (made) => this.context.navigate('compute', [`${this.kind}s`, made.name], {}, { replace: true }) })
     replace(this.body, this.draft.node)
@@ -66,7 +67,7 @@ class Detail {
     replace(this.actions, this.buttons())
     this.draw(route)
     this.work = new Workers(this.context, (workers) => this.told(workers), () => {}) // the banner says when the location does not answer
-    this.work.look()
+    this.work.poll()
   }
 
   gone() {
@@ -86,6 +87,7 @@ class Detail {
     this.bar = tabs([
       { id: 'code', label: 'Code', testid: 'compute-tab-code', render: code },
       { id: 'log', label: this.kind === 'function' ? 'Log' : 'Errors', testid: 'compute-tab-log', render: (panel) => logView(panel, context, this.now, this.kind) },
+      { id: 'deliveries', label: 'Deliveries', testid: 'compute-tab-deliveries', render: (panel) => deliveriesView(panel, context, this.kind, this.name) },
       ...(this.kind === 'function' ? [{ id: 'versions', label: 'Versions', testid: 'compute-tab-versions', render: (panel) => versionsView(panel, context, this.name, () => this.returned()) }] : []),
       { id: 'where', label: 'Where it runs', testid: 'compute-tab-where', render: (panel) => this.where(panel) },
     ], { selected: route.query.get('tab') ?? 'code', label: `${kindWords[this.kind]} ${this.name}`, onSelect: (tab) => this.remember(tab) })
@@ -110,7 +112,7 @@ class Detail {
     }
   }
 
-  // told shows how it is doing.
+  // told shows the latest state and figures.
   told(workers) {
     this.worker = workers.find((one) => one.kind === this.kind && one.name === this.name)
     if (!this.worker) return
@@ -131,10 +133,10 @@ class Detail {
   deployed(made) {
     this.now = { ...this.now, ...made }
     replace(this.actions, this.buttons())
-    this.work?.look()
+    this.work?.poll()
   }
 
-  // returned shows the code of the version that is in use again.
+  // returned reloads the code after a rollback.
   async returned() {
     this.draft?.close()
     this.draft = null
@@ -145,7 +147,7 @@ class Detail {
     try {
       const { result } = await this.context.api.call('PUT', `/pipelines/${segment(this.name)}`, { body: { text: this.now.text, active }, signal: this.stopping.signal })
       this.deployed(result)
-      this.context.toast('good', active ? `${visible(this.name)} goes on` : `${visible(this.name)} is stopped. Its messages wait.`)
+      this.context.toast('good', active ? `${visible(this.name)} is resumed` : `${visible(this.name)} is stopped. Its messages wait.`)
     } catch (error) {
       if (!aborted(error)) this.context.toast('bad', `${error.message}. ${error.next ?? ''}`)
     }
@@ -153,7 +155,7 @@ class Detail {
 
   async drop() {
     const { context } = this
-    const body = this.kind === 'function' ? 'Its versions go as well, and programs that call it get an error.' : 'What it has written stays. What its open windows hold is lost.'
+    const body = this.kind === 'function' ? 'Its versions are removed too, and programs that call it get an error.' : 'What it has written stays. What its open windows hold is lost.'
     if (!await context.confirm({ title: `Drop ${visible(this.name)}?`, body, action: 'Drop', danger: true })) return
     try {
       await context.api.call('DELETE', `/${this.kind}s/${segment(this.name)}`, { signal: this.stopping.signal })

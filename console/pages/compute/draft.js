@@ -1,4 +1,4 @@
-// The editor of a function or pipeline: its code, which the location reads as people type, its settings, and test events beside it.
+// The editor of a function or pipeline: its code, which the location checks while the user types, its settings, and test events.
 
 import { aborted } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
@@ -55,7 +55,7 @@ class DraftView {
   }
 
   restored() {
-    return h('p', { class: 'compute-note', role: 'status', data: { testid: 'compute-restored' } }, 'Your changes that are not deployed yet are here again. ',
+    return h('p', { class: 'compute-note', role: 'status', data: { testid: 'compute-restored' } }, 'Your undeployed changes were restored. ',
       h('button', { class: 'button small', type: 'button', onclick: () => this.discard() }, 'Discard them'))
   }
 
@@ -92,7 +92,7 @@ class DraftView {
     this.readSoon()
   }
 
-  // read lets the location read the code, and marks the first mistake.
+  // read has the location check the code, and marks the first error.
   async read() {
     const { code } = this.draft
     if (this.stopping.signal.aborted) return
@@ -107,7 +107,7 @@ class DraftView {
     }
   }
 
-  // say shows a mistake at its line and below the editor, or takes both away.
+  // say shows an error at its line and below the editor, or clears both.
   say(error) {
     this.code?.mark(null)
     const at = error && place(error)
@@ -123,7 +123,8 @@ class DraftView {
     replace(this.trouble)
     try {
       if (this.isNew && !await this.agreed()) return
-      const made = await deploy(context.api, draft, this.stopping.signal, (why) => context.confirm({ title: 'Begin totals again?', body: visible(why), action: 'Deploy', danger: true }))
+      const title = draft.kind === 'pipeline' ? 'Reset the totals?' : 'Drop the waiting messages?'
+      const made = await deploy(context.api, draft, this.stopping.signal, (why) => context.confirm({ title, body: visible(why), action: 'Deploy', danger: true }))
       if (!made) return
       this.saved = draft.code
       this.unsaved.set(null)
@@ -139,7 +140,7 @@ class DraftView {
     }
   }
 
-  // agreed asks before a new one takes the place of another.
+  // agreed asks for confirmation before a new draft replaces an existing one of that name.
   async agreed() {
     const { api, confirm } = this.context
     const { kind, name } = this.draft

@@ -1,4 +1,4 @@
-// Where a mistake is, and what the location says about it. Pipelines say "at line 2, column 5", functions "(line 2, column 5)".
+// Parses the position and the text of a compile error. Pipelines report "at line 2, column 5", functions "(line 2, column 5)".
 
 const spot = /[ (]*(?:at )?line (\d+), column (\d+)\)?/
 
@@ -7,7 +7,7 @@ export function place(error) {
   return found ? { line: Number(found[1]), column: Number(found[2]) } : null
 }
 
-// plain gives the message without the place, the excerpt of the text, and what every such error begins with.
+// plain returns the message without its position, its source excerpt and its common prefix.
 export function plain(error) {
   const [first] = String(error?.message ?? error).split('\n')
   const text = first.replace(spot, '').replace(/^(?:the program of the pipeline is wrong|the function cannot be loaded|bad parameter): /, '').trim()

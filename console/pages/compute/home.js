@@ -10,7 +10,7 @@ import { workMap } from './workmap.js'
 
 const pathOf = (worker) => [`${worker.kind}s`, worker.name]
 
-// What changes while somebody looks: it is written into the cells that are there, so that a click meets what people see.
+// These figures are updated within the existing cells, so that a click is not lost to a redraw.
 const figures = {
   state: (one) => stateBadge(one),
   rate: (one) => perSecond(one.rate),
@@ -53,7 +53,7 @@ export function home(context) {
     }
     kept = is
     show()
-  }, (error) => replace(kept ? trouble : body, failure(error, () => work.look())))
+  }, (error) => replace(kept ? trouble : body, failure(error, () => work.poll())))
 
   function show() {
     replace(summary, words(workers))
@@ -63,7 +63,7 @@ export function home(context) {
     for (const node of grid.node.querySelectorAll('[data-figure]')) replace(node, figures[node.dataset.figure](latest.get(node.dataset.worker)))
     map.set?.(placesOf(context, workers))
   }
-  work.look()
+  work.poll()
 
   return {
     node: h('section', { class: 'col compute' }, h('div', { class: 'toolbar' }, h('h1', {}, 'Functions and pipelines'), summary,
@@ -94,7 +94,7 @@ function nothing(context) {
   sampleCards(context)]
 }
 
-// placesOf gives what the map shows: the members of the fabric, with the calls and messages there.
+// placesOf returns the data of the map: the members of the fabric, with their calls and messages.
 export function placesOf(context, workers) {
   return (context.live.last?.locations ?? []).filter((one) => one.member !== false).map((one) => {
     const here = workers.map((worker) => worker.at.get(one.name) && { ...worker.at.get(one.name), state: worker.state }).filter(Boolean)

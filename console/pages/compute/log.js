@@ -1,20 +1,25 @@
-// What a function logs at all locations, as it comes, and what could not be handled.
+// The live log of a function at all locations, and the messages that could not be handled.
 
 import { aborted, segment } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
 import { empty, failure } from '../../app/states.js'
 import { places } from '../../app/subscriptions.js'
 import { clock, short, visible } from '../../app/text.js'
+import { retryButton } from './retry.js'
 
-const most = 500 // lines that are shown
-const restMs = 3000 // after a location did not answer
+const maxLines = 500 // lines that are shown
+const retryMs = 3000 // after a location did not answer
 const waitSeconds = 20
 
-/** Fills a panel; answers what ends it. */
+/** Fills a panel, and returns a function that closes it. */
 export function logView(panel, context, worker, kind) {
   const stopping = new AbortController()
   if (kind === 'function') functionLog(panel, context, worker.name, stopping.signal)
-  faults(panel, context, worker.faultStream ?? `${worker.name}-faults`, stopping.signal)
+  const host = h('div', { class: 'col', data: { testid: 'compute-faults' } })
+  panel.append(host)
+  const show = () => faults(host, context, worker.faultStream ?? `${worker.name}-faults`, retry, stopping.signal)
+  const retry = retryButton(context, kind, worker.name, show, stopping.signal)
+  show()
   return () => stopping.abort()
 }
 
@@ -34,7 +39,7 @@ function functionLog(panel, context, name, signal) {
       if (after) after.after(node)
       else list.prepend(node)
     }
-    while (list.children.length > most) list.firstElementChild.remove()
+    while (list.children.length > maxLines) list.firstElementChild.remove()
     if (down) list.scrollTop = list.scrollHeight
   }
 
@@ -49,7 +54,7 @@ function functionLog(panel, context, name, signal) {
         if (aborted(error) || signal.aborted) return
         quiet.add(place.name)
         after = 0 // a location that was started again counts from the beginning
-        await new Promise((resolve) => setTimeout(resolve, restMs))
+        await new Promise((resolve) => setTimeout(resolve, retryMs))
       }
       const words = quiet.size > 0 ? `Not shown: the log of ${[...quiet].map((one) => visible(one)).join(', ')}.` : ''
       if (silent.textContent !== words) silent.textContent = words
@@ -58,17 +63,18 @@ function functionLog(panel, context, name, signal) {
   for (const place of places(context)) follow(place)
 }
 
-/** The last messages that could not be handled. */
-async function faults(panel, context, stream, signal) {
-  const host = h('div', { class: 'col', data: { testid: 'compute-faults' } })
-  panel.append(host)
+/**
+ * Shows the last messages that could not be handled.
+ * @param {HTMLElement} host @param {any} context @param {string} stream @param {HTMLElement} retry @param {AbortSignal} signal
+ */
+async function faults(host, context, stream, retry, signal) {
   const link = () => h('a', { href: context.href('data', [stream]) }, visible(stream))
   try {
     const { result } = await context.api.call('GET', `/streams/${segment(stream)}/messages`, { query: { after: 'latest-20', limit: 20 }, signal })
     if (result.length === 0) return replace(host, h('p', { class: 'muted' }, 'All messages could be handled. Others would go to the stream ', link(), '.'))
-    replace(host, h('h2', {}, 'Messages that could not be handled'), h('ul', { class: 'compute-writes' }, result.reverse().map(({ value }) => h('li', {}, h('span', { class: 'bad' }, visible(short(value?.error ?? '', 400))), ' ',
+    replace(host, h('h2', {}, 'Failed messages'), retry, h('ul', { class: 'compute-writes' }, result.reverse().map(({ value }) => h('li', {}, h('span', { class: 'bad' }, visible(short(value?.error ?? '', 400))), ' ',
       h('code', { class: 'compute-value' }, visible(short(JSON.stringify(value?.event?.value ?? value?.event ?? value?.document ?? ''), 400)))))),
-    h('p', { class: 'muted' }, 'All of them are in the stream ', link(), '.'))
+    h('p', { class: 'muted' }, 'All of them are in the stream ', link(), ', and stay there after a retry.'))
   } catch (error) {
     if (!aborted(error) && error.status !== 404) replace(host, failure(error))
   }

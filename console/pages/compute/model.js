@@ -1,15 +1,16 @@
 // What runs in the fabric: its functions and pipelines, with figures of all locations.
 //
-// A worker is {kind, name, runs, state, why, rate, waiting, errors, at}: runs says for what, state is one of looks, rate is calls or messages a
-// second (null until there were two looks), and at has the figures of each location: a Map from its name to {rate, waiting, errors, why, bytes}.
+// A worker is {kind, name, runs, state, why, rate, waiting, errors, at}. runs describes its trigger, state is a key of `looks`, and rate is
+// calls or messages a second (null until the second poll). at has the figures of each location: a Map from its name to {rate, waiting, errors,
+// why, bytes}.
 
 import { aborted } from '../../app/api.js'
 import { places } from '../../app/subscriptions.js'
 
-const lookMs = 2000
-const recentMs = 60_000 // for so long an error makes a worker one that fails
+const pollMs = 2000
+const recentMs = 60_000 // a worker counts as failing for this long after an error
 
-// looks are the words for states, and their colours.
+// looks maps each state to its label and colour.
 export const looks = {
   running: ['running', 'good'],
   failing: ['failing', 'bad'],
@@ -23,15 +24,15 @@ export class Workers {
     this.context = context
     this.shown = shown
     this.failed = failed
-    this.before = new Map() // what was counted at the last look: {at, done, errors, failedAt}
+    this.before = new Map() // the counters at the last poll: {at, done, errors, failedAt}
     /** @type {any} */
     this.timer = 0
     this.stopping = new AbortController()
     context.signal.addEventListener('abort', () => this.close(), { once: true })
   }
 
-  // look asks all locations, and again as long as the page is looked at.
-  async look() {
+  // poll asks all locations, and repeats while the page is visible.
+  async poll() {
     clearTimeout(this.timer)
     const began = performance.now()
     const { signal } = this.stopping
@@ -43,8 +44,8 @@ export class Workers {
       this.failed(error)
     }
     if (signal.aborted) return
-    if (document.hidden) document.addEventListener('visibilitychange', () => this.look(), { once: true, signal })
-    else this.timer = setTimeout(() => this.look(), Math.max(lookMs, 4 * (performance.now() - began))) // a planet that is large or busy is asked less often
+    if (document.hidden) document.addEventListener('visibilitychange', () => this.poll(), { once: true, signal })
+    else this.timer = setTimeout(() => this.poll(), Math.max(pollMs, 4 * (performance.now() - began))) // a planet that is large or busy is asked less often
   }
 
   async read(signal) {
@@ -57,7 +58,8 @@ export class Workers {
         return error.status === 404 ? [] : null // a member that does not have the fabric yet runs nothing
       }))),
     ])
-    // Only the home of a slice knows why it does not go on. With the placement everywhere, each location also counts for itself.
+    // Only the owner of a partition knows why it is stalled. With the placement everywhere, each location also counts for
+    // itself.
     const asked = others.filter((place) => pipelines.some((one) => one.placement === 'everywhere' || one.slices.some((slice) => slice.home === place.name && slice.backlog > 0)))
     const elsewhere = await Promise.all(asked.map((place) => place.api.call('GET', '/pipelines', { signal, timeout: 8000 })
       .then((reply) => ({ name: place.name, list: reply.result }), () => ({ name: place.name, list: [] }))))
@@ -83,7 +85,7 @@ export class Workers {
       const own = list.find((one) => one.name === p.name)
       if (own && (!p.locations?.length || p.locations.includes(name))) add(at, name, { ...nothing, ...this.counted(`pipeline ${p.name} ${name}`, own.events, own.faults), waiting: own.backlog, why: own.waits, bytes: NaN })
     }
-    for (const slice of p.slices) { // one can move from a location to another, with all that it has counted
+    for (const slice of p.slices) { // a partition keeps its counters when it moves to another location
       const stalled = told.find(({ name }) => name === slice.home)?.list.find((one) => one.name === p.name)?.waits
       const why = obstacle(slice) || (stalled ? `at ${slice.home}: ${stalled}` : '')
       add(at, slice.home, { ...this.counted(`pipeline ${p.name} ${slice.name}`, slice.events, slice.faults), waiting: slice.backlog, why, bytes: slice.bytes })
@@ -94,7 +96,7 @@ export class Workers {
     return p.waits ? { ...worker, state: 'waiting', why: p.waits } : worker
   }
 
-  // counted makes rates of counts that grow. A location that was started again begins at 0.
+  // counted derives rates from counters. A restarted location begins at 0.
   counted(key, done, errors) {
     const now = performance.now()
     const before = this.before.get(key)
@@ -110,7 +112,7 @@ export class Workers {
   }
 }
 
-// failing tells whether a function does not work. One that is called may refuse some calls; one that handles messages has to handle each.
+// failing reports whether a function is broken. A called function may refuse some calls, but a triggered one must handle every message.
 function failing(f, { failing: last, calls, failed }) {
   return last && (Boolean(f.stream) || 2 * failed > calls)
 }

@@ -13,7 +13,7 @@ export function field(label, control, hint = '') {
 
 export const input = (testid, props) => h('input', { type: 'text', autocomplete: 'off', spellcheck: 'false', data: { testid }, ...props })
 
-// soon gives a function that calls another one when it was not called for a while; cancel forgets the call.
+// soon debounces a function. Its cancel() drops the pending call.
 export function soon(fn, ms) {
   /** @type {any} */
   let timer = 0
@@ -25,10 +25,10 @@ export function soon(fn, ms) {
   return call
 }
 
-const most = 50
-const texts = new Map() // by the user, the fabric, and what it is
+const maxDrafts = 50
+const texts = new Map() // by user, fabric and draft
 
-// unsaved keeps code that is not deployed while somebody is on another page, and lets the browser ask before it goes with the tab.
+// unsaved keeps undeployed code while the user is on another page, and makes the browser ask before it closes the tab.
 export function unsaved({ tenant, user, fabric }, what) {
   const key = JSON.stringify([tenant, user, fabric, what])
   return {
@@ -36,7 +36,7 @@ export function unsaved({ tenant, user, fabric }, what) {
     set(text) {
       texts.delete(key)
       if (text !== null) texts.set(key, text)
-      if (texts.size > most) texts.delete(texts.keys().next().value)
+      if (texts.size > maxDrafts) texts.delete(texts.keys().next().value)
       hold(texts, texts.size > 0)
     },
   }

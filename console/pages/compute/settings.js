@@ -1,5 +1,5 @@
-// What there is to say about a function besides its code: its name, when it runs, and where it may send requests. Of a pipeline the program says all
-// but the name; the form tells what it reads and writes.
+// The settings of a function: its name, its trigger, and the hosts to which it may send requests. A pipeline has only a name, and the form shows its
+// inputs and outputs.
 
 import { segment } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
@@ -7,12 +7,12 @@ import { short, visible } from '../../app/text.js'
 import { hostsOf } from './deploying.js'
 import { field, input } from './parts.js'
 
-const triggers = [['call', 'somebody calls it over HTTP'], ['stream', 'a message arrives in a stream'], ['changes', 'documents of a collection change'], ['schedule', 'it is time']]
+const triggers = [['call', 'HTTP call'], ['stream', 'Stream message'], ['changes', 'Collection change'], ['schedule', 'Schedule']]
 
 const kinds = {
-  stream: { label: 'Stream', hint: 'Each message once on the planet. The stream is made if it does not exist.', pattern: '[A-Za-z][A-Za-z0-9_\\-:]*' },
+  stream: { label: 'Stream', hint: 'Each message is handled once on the planet. A missing stream is created.', pattern: '[A-Za-z][A-Za-z0-9_\\-:]*' },
   changes: { label: 'Collection', hint: 'Each document that is inserted, changed or removed, from now on.', pattern: '[A-Za-z_][A-Za-z0-9_\\-]*' },
-  schedule: { label: 'Times', hint: '“every 10m”, or five fields as in cron, in UTC: “30 3 * * mon”.', pattern: '.*\\S.*' },
+  schedule: { label: 'Times', hint: '“every 10m”, “@daily”, or cron: “30 3 * * mon”. UTC, or begin with “CRON_TZ=Europe/Berlin”.', pattern: '.*\\S.*' },
 }
 
 /** {node, valid(), typed(), found(check)}: typed is called when the code has changed, found with what the location found in it. */
@@ -52,7 +52,7 @@ export function settingsForm(context, draft, isNew, onChange) {
   }
   ask()
   const hosts = input('compute-hosts', { value: hostsOf(draft).join(', '), placeholder: 'api.example.org', oninput: () => { draft.hosts = listOf(hosts.value) } })
-  const requests = field('May send requests to', hosts, 'Servers that db.request may reach.')
+  const requests = field('Allowed hosts', hosts, 'Servers that db.request may reach.')
   const more = () => { requests.hidden = hostsOf(draft).length === 0 && !draft.code.includes('db.request') }
   more()
   const language = h('select', { value: draft.language ?? 'js', data: { testid: 'compute-language' }, onchange: () => {
@@ -63,7 +63,7 @@ export function settingsForm(context, draft, isNew, onChange) {
   const line = h('div', { class: 'compute-call', hidden: isNew || draft.trigger.on !== 'call' }, h('h3', {}, 'Call it'), h('code', { tabindex: 0, data: { testid: 'compute-curl' } }, callLine(context, draft)))
   const secrets = input('compute-secrets', { value: (draft.secrets ?? []).join(', '), placeholder: 'none', oninput: () => { draft.secrets = listOf(secrets.value) } })
   const open = h('input', { type: 'checkbox', checked: draft.public ?? false, data: { testid: 'compute-public' }, onchange: () => { draft.public = open.checked } })
-  form.append(field('It runs when', on), of, requests, field('It may read these secrets', secrets, 'selvedge fn secret set NAME sets one.'), field('It may do what these roles allow', roles), field('Language', language), h('label', { class: 'check' }, open, 'Anybody may call it without a key'), line)
+  form.append(field('Trigger', on), of, requests, field('Secrets', secrets, 'Set one with selvedge fn secret set NAME.'), field('Roles', roles), field('Language', language), h('label', { class: 'check' }, open, 'Public: callable without a key'), line)
   return {
     node: form, valid, found() {},
     typed() {
@@ -84,5 +84,5 @@ const code = (text) => h('code', {}, visible(short(text, 64)))
 
 function flowOf({ reads, writes }) {
   const names = (list) => list.flatMap((one, i) => [i > 0 ? ', ' : '', code(one)])
-  return [reads ? ['Reads ', names(reads.split(', ')), '. '] : null, writes.length > 0 ? ['Writes ', names(writes), '. '] : null, 'What does not exist is made.']
+  return [reads ? ['Reads ', names(reads.split(', ')), '. '] : null, writes.length > 0 ? ['Writes ', names(writes), '. '] : null, 'Missing ones are created.']
 }

@@ -13,23 +13,23 @@ import { streamsIn, tryFunction, tryPipeline } from './trying.js'
 
 const methods = { insert: 'inserts into', upsert: 'writes to', update: 'updates in', replace: 'replaces in', remove: 'removes from', publish: 'publishes to', request: 'sends a request to' }
 
-// What people tested with last, as long as the tab is open.
+// The last test events, kept while the tab is open.
 const events = new Map()
-const mostEvents = 50
+const maxEvents = 50
 
 function remember(key, text) {
   events.set(key, text)
-  if (events.size > mostEvents) events.delete(events.keys().next().value)
+  if (events.size > maxEvents) events.delete(events.keys().next().value)
 }
 
-/** What a test event of a function looks like that has no sample. */
+/** Returns the default test event of a function without a sample. */
 function eventFor({ on, of }) {
   if (on === 'stream') return { stream: of, attempt: 1, value: {} }
   if (on === 'changes') return { value: { type: 'insert', key: 'a', after: { _key: 'a' } } }
   return on === 'schedule' ? { value: { scheduledAt: Date.now() } } : {}
 }
 
-/** What came last in the streams that the code handles, as an event or messages; null when there is nothing. */
+/** Returns the latest messages of the streams that the code handles, as test input, or null if there are none. */
 async function latestOf({ api, toast }, draft, signal) {
   const last = async (stream, n) => parse(await api.call('GET', `/streams/${segment(stream)}/messages`, { query: { after: `latest-${n}` }, signal, raw: true })).result
   const streams = draft.kind === 'function' ? [streamOf(draft)] : streamsIn(await read(api, draft, signal))
@@ -52,7 +52,7 @@ export function trialPanel(context, draft, sample, marked) {
   const host = h('div', { class: 'compute-event' })
   const out = h('div', { class: 'col compute-outcome', role: 'status', data: { testid: 'compute-outcome' } })
   const button = h('button', { class: 'button', type: 'button', title: 'Ctrl+Enter', data: { testid: 'compute-try', needs: 'admin' }, onclick: () => run() }, 'Test')
-  const fetches = h('button', { class: 'button quiet', type: 'button', title: 'Test with what came last in the stream', data: { testid: 'compute-latest' }, onclick: () => latest() }, isFunction ? 'Latest message' : 'Latest messages')
+  const fetches = h('button', { class: 'button quiet', type: 'button', title: 'Test with the newest data in the stream', data: { testid: 'compute-latest' }, onclick: () => latest() }, isFunction ? 'Latest message' : 'Latest messages')
   editor(host, { language: 'json', value: text, label: isFunction ? 'Test event' : 'Test messages', testid: 'compute-event', lines: 5, onChange: (now) => { text = now }, onRun: () => run() })
     .then((made) => { stopping.signal.aborted ? made.destroy() : code = made }, (error) => replace(host, failure(error)))
 
@@ -86,7 +86,7 @@ export function trialPanel(context, draft, sample, marked) {
     }
   }
 
-  // offer makes the collections that the code needs: a test writes nothing, so it cannot.
+  // offer creates the collections that the code needs, because a test run cannot write.
   function offer(lacks) {
     const names = lacks.collections.map((one) => visible(one)).join(' and ')
     return h('div', { class: 'row compute-note' }, h('span', { class: 'grow' }, `${names} ${lacks.collections.length === 1 ? 'does' : 'do'} not exist yet. Deploying creates ${lacks.collections.length === 1 ? 'it' : 'them'}.`),
@@ -120,7 +120,7 @@ function ofFunction(did) {
   return [
     did.error ? part('Error', h('p', { class: 'bad compute-said', data: { testid: 'compute-error' } }, visible(short(plain({ message: did.error }), 2000), { lines: true })))
       : part(`Result, after ${ms(Number(did.ms))}`, jsonView(did.result ?? null, { label: 'Result' })),
-    did.writes.length > 0 ? part(did.error ? 'It had asked for this, and nothing of it is written' : 'When it is deployed, it', h('ul', { class: 'compute-writes' }, did.writes.map(writeOf))) : null,
+    did.writes.length > 0 ? part(did.error ? 'Writes discarded because of the error' : 'When it is deployed, it', h('ul', { class: 'compute-writes' }, did.writes.map(writeOf))) : null,
     did.omitted > 0 ? h('p', { class: 'muted' }, `${plural(Number(did.omitted), 'further write')}, too large to be shown.`) : null,
     did.logs.length > 0 ? part('Log', h('ul', { class: 'compute-log' }, did.logs.map((line) => h('li', { data: { level: line.level } }, visible(short(line.text, 4000), { lines: true }))))) : null,
   ]
@@ -134,7 +134,7 @@ function writeOf({ method, arguments: [where, ...rest] }) {
 function ofPipeline(did) {
   const targets = [...new Set(did.rows.map((row) => row.into))]
   return [
-    did.rows.length === 0 ? h('p', {}, 'No rows come of it.') : null,
+    did.rows.length === 0 ? h('p', {}, 'No output rows.') : null,
     targets.map((into) => part(visible(into), h('ul', { class: 'compute-writes' }, did.rows.filter((row) => row.into === into).slice(0, 200).map((row) => h('li', {}, h('code', { class: 'compute-value' }, visible(short(stringify(row.value), 600)))))))),
     did.omitted > 0 ? h('p', { class: 'muted' }, `${plural(Number(did.omitted), 'further row')}.`) : null,
     did.faults.length > 0 ? part('Errors', h('ul', { class: 'compute-writes' }, did.faults.map((fault) => h('li', { class: 'bad' }, visible(short(`${Number(fault.message) < 0 ? '' : `Message ${Number(fault.message) + 1}: `}${fault.error}`, 600)))))) : null,

@@ -18,7 +18,7 @@ export async function tryPipeline(api, draft, given, signal) {
     const streams = streamsIn((await api.call('POST', '/pipelines/try', { body: { text: draft.code }, signal })).result)
     const all = Object.entries(value ?? {})
     const wrong = all.find(([, list]) => !Array.isArray(list))
-    if (wrong || !streams.some((name) => value?.[name])) throw Object.assign(new Error(wrong ? `${wrong[0]} is no array` : `there are no messages of ${streams.join(', ')}`), { next: `Write {"${streams[0]}": [...]}, with an object for each message.` })
+    if (wrong || !streams.some((name) => value?.[name])) throw Object.assign(new Error(wrong ? `${wrong[0]} is not an array` : `there are no messages of ${streams.join(', ')}`), { next: `Write {"${streams[0]}": [...]}, with an object for each message.` })
     messages = all.filter(([name]) => streams.includes(name)).flatMap(([name, list]) => list.map((one) => publication(one, name)))
     documents = Object.fromEntries(all.filter(([name]) => !streams.includes(name)))
   }
@@ -26,7 +26,7 @@ export async function tryPipeline(api, draft, given, signal) {
   return parse(await api.call('POST', '/pipelines/try', { body, signal, raw: true })).result
 }
 
-// publication makes a message of a value. One that says its eventTime itself has the value beside it.
+// publication makes a message from a value. An object with an eventTime has its value in a separate member.
 function publication(one, stream = '') {
   const message = one !== null && typeof one === 'object' && 'value' in one && 'eventTime' in one ? one : { value: one }
   return stream ? { ...message, properties: { stream } } : message

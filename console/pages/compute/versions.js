@@ -5,9 +5,10 @@ import { h, replace } from '../../app/dom.js'
 import { editor } from '../../app/editor.js'
 import { busy, failure } from '../../app/states.js'
 import { time, visible } from '../../app/text.js'
+import { backlogLoss, draftOf } from './deploying.js'
 import { runsFor } from './model.js'
 
-/** Fills a panel; answers what ends it. returned is called when another version is used. */
+/** Fills a panel, and returns a function that closes it. returned is called after a rollback. */
 export function versionsView(panel, context, name, returned) {
   const stopping = new AbortController()
   const { signal } = stopping
@@ -43,6 +44,8 @@ export function versionsView(panel, context, name, returned) {
 
   async function back(one) {
     try {
+      const loss = await backlogLoss(context.api, draftOf(one), signal)
+      if (loss && !await context.confirm({ title: 'Drop the waiting messages?', body: visible(loss), action: 'Use', danger: true })) return
       await context.api.call('POST', `${path}/rollback`, { body: { version: one.version }, signal })
       context.toast('good', `The version of ${time(one.deployed)} is in use again`)
       await returned()

@@ -27,7 +27,7 @@ export function whereView(panel, context, now, kind) {
     h('div', { class: 'data-scroll', tabindex: 0, role: 'group', aria: { label: 'Locations' } }, h('table', { class: 'compute-table', data: { testid: 'compute-places' } },
       h('thead', {}, h('tr', {}, isPipeline ? h('th', { scope: 'col' }, 'Runs here') : null, titles.map((one, i) => h('th', { scope: 'col', class: i > 0 && i < titles.length - 1 ? 'right' : '' }, one)))), rows)), move?.node))
   const map = workMap(picture, stopping.signal)
-  const cells = new Map() // of each location: its figures are written into them, so that a click meets what people see
+  const cells = new Map() // by location; they are updated in place, so that a click is not lost to a redraw
   return {
     set(worker) {
       const places = placesOf(context, [worker])
@@ -55,10 +55,11 @@ export function whereView(panel, context, now, kind) {
   }
 }
 
-// mover lets people choose where a pipeline runs: {node, box(location, label), clear(), set(locations)}. No locations are all.
+// mover is the control for where a pipeline runs: {node, box(location, label), clear(), set(locations)}. An empty list means
+// all locations.
 function mover(context, name, signal) {
   const boxes = new Map() // by location
-  let is = [] // as the location said last
+  let is = [] // the locations that the server reported last
   const chosen = () => [...boxes].filter(([, box]) => box.checked).map(([place]) => place)
   const listed = () => (is.length > 0 ? [...boxes.keys()].filter((place) => is.includes(place)) : [...boxes.keys()])
   const button = h('button', { class: 'button primary', type: 'button', data: { testid: 'compute-move', needs: 'admin' }, onclick: () => run() }, 'Move it')

@@ -1,15 +1,15 @@
-// The order in which a file that was imported had its columns. Documents keep
-// their members by name, so the browser remembers it, as long as its session.
+// The order of the columns of an imported file. Documents store their members sorted by name, so the browser remembers
+// the order for its session.
 
 const KEPT = 'selvedge.columns'
-const MOST = 50 // collections
+const MAX_COLLECTIONS = 50 // collections
 
 /** @returns {[string, string[]][]} collections with their columns, the latest last */
 function kept() {
   try {
     return JSON.parse(sessionStorage.getItem(KEPT) ?? '[]')
   } catch {
-    return [] // storage that is closed, or of another version
+    return [] // the storage is unavailable, or has another format
   }
 }
 
@@ -20,7 +20,7 @@ const idOf = ({ name, context }) => `${context.fabric}/${name}`
 export function rememberOrder(host, names) {
   const id = idOf(host)
   try {
-    sessionStorage.setItem(KEPT, JSON.stringify([...kept().filter(([other]) => other !== id), [id, names.slice(0, 200)]].slice(-MOST)))
+    sessionStorage.setItem(KEPT, JSON.stringify([...kept().filter(([other]) => other !== id), [id, names.slice(0, 200)]].slice(-MAX_COLLECTIONS)))
   } catch { /* without storage columns stand by name */ }
 }
 

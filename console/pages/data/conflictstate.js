@@ -1,5 +1,5 @@
-// What has become of conflicts. The feed of conflicts only says what happened
-// then; whether the value that was kept still stands is in the documents.
+// The current state of conflicts. The feed of conflicts reports only the outcome at the time, so the documents are read
+// to see which value is still in use.
 import { elements, kind, member, members } from './scan.js'
 import { at, canonical, parsePath, read, write } from './tree.js'
 

@@ -3,10 +3,11 @@ import { h, replace } from '../../app/dom.js'
 import { button, checkbox, field, formDialog, input, nameInput, select, words } from './parts.js'
 import { KINDS } from './store.js'
 import { declarationForm } from './declaring.js'
-import { headOf } from './files.js'
-import { foreign } from './foreign.js'
 import { promisedFields } from './promises.js'
 import { together } from './promising.js'
+import { columnNames, dryRun } from './upload.js'
+
+const NAMES_OPTION = /\b(member|sheet|encoding|delimiter|decimal|dateFormat|skipLines|columns|format)\b/
 
 /** A button that asks for a file and makes a collection for it, into which it is then imported. */
 export function importNew(store, testid, props = {}) {
@@ -14,14 +15,15 @@ export function importNew(store, testid, props = {}) {
     const [file] = chooser.files
     chooser.value = ''
     if (!file) return
+    const name = file.name.replace(/(\.[^.]*)?\.gz$|\.[^.]*$/, '').replace(/[^A-Za-z0-9_-]+/g, '_').replace(/^[^A-Za-z]+/, '').slice(0, 64)
     try {
-      const { bytes, text } = await headOf(file, 4096)
-      const wrong = foreign(file.name, bytes)
-      if (wrong) throw wrong
-      const name = file.name.replace(/\.[^.]*$/, '').replace(/[^A-Za-z0-9_-]+/g, '_').replace(/^[^A-Za-z]+/, '').slice(0, 64)
-      createCollection(store, name, { file, kind: /\b_from\b/.test(text) && /\b_to\b/.test(text) ? 'edge' : 'document' })
+      const columns = columnNames(await dryRun(store.api, file, { collection: name || 'rows' }, store.context.signal))
+      createCollection(store, name, { file, kind: columns.includes('_from') && columns.includes('_to') ? 'edge' : 'document' })
     } catch (error) {
-      store.context.toast('bad', error.next ? `${error.message} ${error.next}` : `The file cannot be read: ${error.message}.`)
+      if (store.context.signal.aborted) return
+      // The tab Import has the options that may correct it, and the user may have the right to another name.
+      if (error.code === 'bad-file' && !NAMES_OPTION.test(error.message)) store.context.toast('bad', error.message)
+      else createCollection(store, name, { file })
     }
   } })
   return h('span', null, button(testid, 'Import a file', () => chooser.click(), props), chooser)

@@ -2,6 +2,7 @@
 // or CSV. It is taken as it comes. A browser that can writes it to a
 // file at once, so its size costs no memory; else the browser keeps it first.
 import { h, replace } from '../../app/dom.js'
+import { escapeFormula, textField } from '../../app/formula.js'
 import { bytes, count, ms, plural } from '../../app/text.js'
 import { button, checkbox, field, problem, save, scope, select } from './parts.js'
 import { KINDS } from './store.js'
@@ -15,13 +16,15 @@ const FORMATS = {
   csv: { title: 'CSV', ending: 'csv', type: 'text/csv' },
 }
 const PIECE = 1 << 20 // characters that are written at once
-const LEARN = 1000 // rows that say which columns a table has
+const SEPARATOR = '\0' // between rows of JSON, which cannot contain it
 
 export function exportView(host) {
   const life = scope(host.signal)
   let own = null
   const filter = host.kept.filter ?? fromQuery(host.route.query)
-  const format = select('data-export-format', Object.entries(FORMATS).map(([id, f]) => [id, f.title]))
+  const format = select('data-export-format', Object.entries(FORMATS).map(([id, f]) => [id, f.title]), { onchange: () => { formulas.node.hidden = format.value !== 'csv' } })
+  const formulas = checkbox('data-export-formulas', 'Keep texts that begin with =, +, - or @ from becoming formulas in a spreadsheet, by an apostrophe before them', { checked: true })
+  formulas.node.hidden = true
   const what = select('data-export-what', [['all', `the whole collection`], ['query', 'the result of a query']], { value: isEmpty(filter) ? 'all' : 'query', onchange: () => { text.parentElement.hidden = what.value === 'all' } })
   const text = h('textarea', { rows: '6', class: 'mono', spellcheck: 'false', value: safeQuery(host, filter), data: { testid: 'data-export-query' } })
   const direct = checkbox('data-export-direct', 'Stream to the file, for exports of several gigabytes; the browser asks where to save it', { disabled: !window.showSaveFilePicker })
@@ -50,17 +53,16 @@ export function exportView(host) {
     try {
       const total = what.value === 'all' ? await host.store.count(host.name, own.signal) : null
       if (total) bar.max = total
-      const writer = rowWriter(format.value, out)
+      const writer = rowWriter(format.value, out, formulas.box.checked ? escapeFormula : text => text, own.signal)
       await readRows(host, what.value === 'all' ? null : text.value, own.signal, async rows => {
         await writer.rows(rows)
         state.rows += rows.length
         if (total) bar.value = Math.min(total, state.rows)
-        line.textContent = `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}${total ? ' of ' + count(total) : ''}, ${bytes(out.size)}`
+        line.textContent = `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}${total ? ' of ' + count(total) : ''}, ${bytes((writer.waiting ?? out).size)}`
       })
       await writer.end()
       await out.close()
-      replace(report, h('p', { class: 'data-good', data: { testid: 'data-export-done' } }, `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}, ${bytes(out.size)} in ${ms(performance.now() - began)}, as ${name}.`),
-        writer.left?.size > 0 ? h('p', null, `Fields that first appear after ${count(LEARN)} rows are not in the table: ${[...writer.left].slice(0, 20).join(', ')}. JSON lines have all.`) : null)
+      replace(report, h('p', { class: 'data-good', data: { testid: 'data-export-done' } }, `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}, ${bytes(out.size)} in ${ms(performance.now() - began)}, as ${name}.`))
     } catch (error) {
       await out.abort()
       if (life.signal.aborted) return
@@ -76,7 +78,7 @@ export function exportView(host) {
   box.hidden = what.value === 'all'
   return {
     node: h('section', { class: 'card col', data: { testid: 'data-export' } }, h('p', { class: 'muted' }, 'The file is a snapshot: it has no writes that are made during the export. It contains _key, but not _id and _rev.'),
-      h('div', { class: 'data-grid' }, field('What', what), field('Format', format)), box, direct.node, h('div', { class: 'row' }, start, cancel), report),
+      h('div', { class: 'data-grid' }, field('What', what), field('Format', format)), box, formulas.node, direct.node, h('div', { class: 'row' }, start, cancel), report),
     close() { own?.close(); life.close() },
   }
 }
@@ -145,8 +147,8 @@ function buffered(put, close, abort) {
   return out
 }
 
-function rowWriter(format, out) {
-  if (format === 'csv') return new TableWriter(out)
+function rowWriter(format, out, escape, signal) {
+  if (format === 'csv') return new TableWriter(out, escape, signal)
   if (format === 'lines') return { rows: rows => out.write(rows.join('\n') + '\n'), end() {} }
   let first = true
   return {
@@ -155,45 +157,43 @@ function rowWriter(format, out) {
   }
 }
 
-/** A table whose columns are those of its first rows. */
+/** A table with a column for every member. The rows wait in blobs, which the browser may keep on disk, until the last one is known. */
 class TableWriter {
-  held = []
-  names = null
-  left = new Set()
+  names = new Set()
+  blobs = []
+  waiting = buffered(text => { this.blobs.push(new Blob([text])) }, () => {}, () => {})
 
-  constructor(out) { this.out = out }
+  constructor(out, escape, signal) { Object.assign(this, { out, escape, signal }) }
 
-  async rows(rows) {
-    if (this.names) return this.put(rows)
-    this.held.push(...rows)
-    if (this.held.length >= LEARN) await this.begin()
+  rows(rows) {
+    for (const row of rows) for (const name of cellsOf(row).keys()) this.names.add(name)
+    return this.waiting.write(rows.join(SEPARATOR) + SEPARATOR)
   }
 
-  async begin() {
-    const seen = new Set()
-    for (const row of this.held.slice(0, LEARN)) if (kind(row) === 'object') for (const m of members(row)) seen.add(m.name)
-    this.names = seen.size > 0 ? [...seen] : ['value']
-    await this.out.write(this.names.map(quoted).join(',') + '\r\n')
-    await this.put(this.held)
-    this.held = []
+  async end() {
+    await this.waiting.close()
+    const names = this.names.size > 0 ? [...this.names] : ['value']
+    await this.out.write(names.map(name => textField(this.escape(name))).join(',') + '\r\n')
+    const breathe = pace()
+    for (let blob = this.blobs.shift(); blob; blob = this.blobs.shift()) {
+      for (const row of (await blob.text()).split(SEPARATOR).slice(0, -1)) {
+        await breathe()
+        this.signal.throwIfAborted()
+        const cells = cellsOf(row)
+        await this.out.write(names.map(name => cellText(cells.get(name), this.escape)).join(',') + '\r\n')
+      }
+    }
   }
+}
 
-  async put(rows) {
-    const lines = rows.map(row => {
-      const cells = kind(row) === 'object' ? new Map(members(row).map(m => [m.name, m.text])) : new Map([['value', row]])
-      for (const name of cells.keys()) if (!this.names.includes(name)) this.left.add(name)
-      return this.names.map(name => cellText(cells.get(name))).join(',') + '\r\n'
-    })
-    await this.out.write(lines.join(''))
-  }
-
-  end() { return this.names ? undefined : this.begin() }
+/** The JSON of a row's values by column. */
+function cellsOf(row) {
+  return new Map(kind(row) === 'object' ? members(row).map(m => [m.name, m.text]) : [['value', row]])
 }
 
 /** Texts as they are, nothing for what is not there, JSON for arrays and objects. */
-function cellText(text) {
+function cellText(text, escape) {
   if (text === undefined || text === 'null') return ''
-  return quoted(kind(text) === 'text' ? JSON.parse(text) : text)
+  if (kind(text) === 'text') return textField(escape(JSON.parse(text)))
+  return /^[[{]/.test(text) ? textField(text) : text
 }
-
-function quoted(text) { return /[",\r\n]|^\s|\s$/.test(text) || text === '' ? '"' + text.replaceAll('"', '""') + '"' : text }

@@ -1,100 +1,164 @@
-// The options of an import, and the first rows of the file with the type of
-// each column.
+// The options of an import. Those that are left empty are detected by the location.
 import { h, replace } from '../../app/dom.js'
-import { bytes, plural, short, visible } from '../../app/text.js'
-import { button, checkbox, field, input, scroller, select } from './parts.js'
-import { kind, members, string } from './scan.js'
-import { TYPES } from './columntype.js'
+import { bytes, short, visible } from '../../app/text.js'
+import { button, checkbox, field, input, select } from './parts.js'
+import { string } from './scan.js'
+import { columnNames } from './upload.js'
 
-const NAMES = 30 // columns that are shown
+/** @typedef {import('./upload.js').Preview} Preview */
+
 const GENERATED = 'generated, or _key of the row'
 
-/**
- * The controls for a file; look() follows when its rows are to be read in another way.
- * @param {{kind: string, name: string}} host
- * @param {File} file
- * @param {{format: string, delimiter: string, above: (delimiter: string) => number}} guessed
- * @param {{look: () => void, start: () => void}} calls
- */
-export function importForm(host, file, guessed, { look, start }) {
-  const ends = host.kind === 'edge'
-  const note = h('div', { class: 'col', role: 'status' })
-  const tell = () => replace(note, ends ? edgeNote(form.rows, form.from.value, form.to.value) : null)
-  const form = {
-    rows: /** @type {Map<string, string>[]} */ ([]),
-    format: select('data-import-format', [['csv', 'CSV'], ['lines', 'JSON lines'], ['array', 'JSON array']], { value: guessed.format, onchange: () => { fit(); look() } }),
-    delimiter: select('data-import-delimiter', [[',', 'comma'], [';', 'semicolon'], ['\t', 'tab'], ['|', 'vertical bar']], { value: guessed.delimiter, onchange: () => { form.above.value = String(guessed.above(form.delimiter.value)); look() } }),
-    above: h('input', { type: 'number', min: '0', value: String(guessed.above(guessed.delimiter)), data: { testid: 'data-import-above' }, onchange: look }),
-    header: checkbox('data-import-header', 'The first line of the table has the column names', { checked: true, onchange: look }),
-    empty: select('data-import-empty', [['fit', 'null, "" in text columns'], ['null', 'null'], ['leave', 'no field']], { onchange: look }),
-    nullText: input('data-import-null', { placeholder: 'NULL or \\N', onchange: look }),
-    key: select('data-import-key', [['', GENERATED]], {}),
-    duplicate: select('data-import-duplicate', [['error', 'reject the row'], ['update', 'merge the row into the document'], ['replace', 'replace the document'], ['ignore', 'skip the row']], {}),
-    first: checkbox('data-import-overwrite', 'Empty the collection first', {}),
-    from: input('data-import-from', { placeholder: 'places', oninput: tell }), to: input('data-import-to', { placeholder: 'places', oninput: tell }),
-    size: h('input', { type: 'number', min: '1', max: '10000', value: '1000', data: { testid: 'data-import-rows' } }),
-    stop: checkbox('data-import-stop', 'Stop at the first rejected row', {}),
-    /** Offers the columns as keys, and tells what the rows lack. @param {Map<string, string>[]} rows @param {string[]} names */
-    take(rows, names) {
-      form.rows = rows
-      tell()
-      const was = form.key.value
-      replace(form.key, h('option', { value: '' }, GENERATED), names.filter(n => n !== '_key').map(n => h('option', { value: n }, visible(n))))
-      form.key.value = names.includes('_key') ? '' : names.includes(was) ? was : names.find(n => ['id', 'key'].includes(n.toLowerCase())) ?? ''
-    },
+/** The choices for what the location detects, by the name of the parameter. */
+const CHOICES = {
+  format: [['csv', 'CSV'], ['jsonl', 'JSON lines'], ['json', 'JSON'], ['xlsx', 'Excel workbook'], ['parquet', 'Parquet']],
+  encoding: [['utf-8', 'UTF-8'], ['utf-16le', 'UTF-16 LE'], ['utf-16be', 'UTF-16 BE'], ['windows-1252', 'Windows-1252']],
+  delimiter: [[',', 'comma'], [';', 'semicolon'], ['\t', 'tab'], ['|', 'vertical bar']],
+  decimal: [['.', 'point'], [',', 'comma']],
+}
+
+/** The formats that a parameter belongs to. The others belong to all. */
+const FORMATS_OF = {
+  encoding: ['csv', 'jsonl', 'json', 'geojson'], delimiter: ['csv'], decimal: ['csv'], dateFormat: ['csv'], null: ['csv', 'xlsx'], sheet: ['xlsx'],
+  skipLines: ['csv', 'xlsx'], columns: ['csv', 'xlsx'], emptyValues: ['csv', 'xlsx'], types: ['csv', 'xlsx'],
+}
+
+/** @param {keyof typeof CHOICES} parameter @param {string} value */
+const choiceTitle = (parameter, value) => [...CHOICES[parameter], ['geojson', 'GeoJSON']].find(([one]) => one === value)?.[1] ?? value
+
+/** One record of CSV, as the parameters with lists take it. @param {string[]} entries */
+const list = (entries) => entries.map((entry) => `"${entry.replaceAll('"', '""')}"`).join(',')
+
+export class ImportForm {
+  /** @type {Preview | null} */
+  preview = null
+  /** @type {Map<string, string>} the types that the user has chosen, by column */
+  types = new Map()
+  // Of the header that was detected last. Given column names make the location look for none.
+  headerLine = 1
+  columnCount = 0
+  keyChosen = false
+  detectedFormat = ''
+  compression = ''
+
+  /** @param {{kind: string}} host @param {File} file @param {{onchange: () => void, start: () => void}} calls onchange follows when the file is to be read in another way */
+  constructor(host, file, { onchange, start }) {
+    this.kind = host.kind
+    const changed = () => { this.types.clear(); onchange() } // the columns may be others then
+    const otherContent = () => { this.detectedFormat = ''; changed() }
+    const detected = (/** @type {keyof typeof CHOICES} */ name) => select(`data-import-${name}`, [['', 'detect'], ...CHOICES[name]], { onchange: name === 'format' ? otherContent : changed })
+    /** @type {[string, string, HTMLInputElement, string?][]} parameter, label, control, hint */
+    const reading = [
+      ['format', 'Format', detected('format')],
+      ['member', 'File in the archive', input('data-import-member', { onchange: otherContent })],
+      ['sheet', 'Sheet', input('data-import-sheet', { onchange: changed })],
+      ['encoding', 'Encoding', detected('encoding')],
+      ['delimiter', 'Delimiter', detected('delimiter')],
+      ['decimal', 'Decimal sign', detected('decimal')],
+      ['dateFormat', 'Date format', input('data-import-dates', { placeholder: 'DD.MM.YYYY', onchange }), 'Such dates become ISO 8601 text.'],
+      ['skipLines', 'Lines above the column names', input('data-import-above', { type: 'number', min: '0', onchange: changed })],
+      ['columns', 'Column names', input('data-import-columns', { placeholder: 'from the file', onchange: changed }), 'With commas between. An empty name leaves a column out.'],
+      ['emptyValues', 'Empty values become', select('data-import-empty', [['', 'null, "" in text columns'], ['null', 'null'], ['omit', 'no field']], { onchange })],
+      ['null', 'Text that means null', input('data-import-null', { placeholder: 'NULL or \\N', onchange })],
+    ]
+    this.reading = Object.fromEntries(reading.map(([name, label, control, hint]) => [name, { control, node: field(label, control, hint) }]))
+    this.header = checkbox('data-import-header', 'The first line of the table has the column names', { checked: true, onchange: changed })
+    this.key = select('data-import-key', [['', GENERATED]], { onchange: () => { this.keyChosen = true } })
+    this.duplicate = select('data-import-duplicate', [['error', 'reject the row'], ['update', 'merge the row into the document'], ['replace', 'replace the document'], ['ignore', 'skip the row']])
+    this.from = input('data-import-from', { placeholder: 'places', oninput: () => this.showEdgeNotes() })
+    this.to = input('data-import-to', { placeholder: 'places', oninput: () => this.showEdgeNotes() })
+    this.overwrite = checkbox('data-import-overwrite', 'Empty the collection first')
+    this.stop = checkbox('data-import-stop', 'Stop at the first rejected row')
+    this.start = button('data-import-start', 'Import', start, { kind: 'primary', disabled: true })
+    this.notes = h('div', { class: 'col', role: 'status' })
+    this.summary = h('p', { data: { testid: 'data-import-detected' } })
+    this.details = h('details', { class: 'data-reading', data: { testid: 'data-import-reading' } }, h('summary', null, 'Change how the file is read'),
+      h('div', { class: 'col' }, h('div', { class: 'data-grid' }, Object.values(this.reading).map(({ node }) => node)), this.header.node))
+    this.node = h('section', { class: 'card col' }, h('h3', null, `${visible(file.name)}, ${bytes(file.size)}`), this.summary, this.details,
+      h('div', { class: 'data-grid' }, this.writingFields()), this.notes, this.overwrite.node, this.stop.node, h('div', { class: 'row' }, this.start))
   }
-  const table = [field('Delimiter', form.delimiter), field('Lines above the column names', form.above), field('Empty values become', form.empty), field('Text that means null', form.nullText)]
-  const fit = () => { for (const node of [...table, form.header.node]) node.hidden = form.format.value !== 'csv' }
-  fit()
-  const keyed = host.kind !== 'series'
-  return Object.assign(form, { node: h('section', { class: 'card col' }, h('h3', null, `${visible(file.name)}, ${bytes(file.size)}`), h('div', { class: 'data-grid' }, field('Format', form.format), table),
-    h('div', { class: 'data-grid' }, keyed ? [field('Key', form.key, host.kind === 'kv' ? 'Rows have a key, a value, and expireAt if they expire.' : 'The column whose values become the keys.'), field('If the key exists', form.duplicate)] : null,
-      ends ? [field('Collection of _from', form.from, 'For rows in which _from is only a key.'), field('Collection of _to', form.to, 'For rows in which _to is only a key.')] : null,
-      field('Rows per request', form.size)), note, form.header.node, form.first.node, form.stop.node,
-    h('div', { class: 'row' }, button('data-import-start', 'Import', start, { kind: 'primary' }))) })
+
+  writingFields() {
+    const keyHint = this.kind === 'kv' ? 'Rows have a key, a value, and expireAt if they expire.' : 'The column whose values become the keys.'
+    return [
+      this.kind === 'series' ? null : [field('Key', this.key, keyHint), field('If the key exists', this.duplicate)],
+      this.kind === 'edge' ? [field('Collection of _from', this.from, 'For rows in which _from is only a key.'), field('Collection of _to', this.to, 'For rows in which _to is only a key.')] : null,
+    ]
+  }
+
+  /** Whether a parameter belongs to the format of the file. All do while that is unknown. @param {string} name */
+  applies(name) {
+    if (name === 'member') return !this.detectedFormat || this.compression.split('+').includes('zip')
+    return !this.format() || (FORMATS_OF[name]?.includes(this.format()) ?? true)
+  }
+
+  format() { return this.reading.format.control.value || this.detectedFormat }
+
+  /** The parameters that say how the file is read. */
+  readingQuery() {
+    const query = Object.fromEntries(Object.entries(this.reading).filter(([name, { control }]) => control.value !== '' && this.applies(name)).map(([name, { control }]) => [name, control.value]))
+    const types = [...(this.format() === 'csv' ? ['auto'] : []), ...[...this.types].map(([name, type]) => `${name}=${type}`)]
+    if (types.length > 0) query.types = list(types)
+    if (!this.applies('columns')) return query
+    if (!this.header.box.checked) query.columns ??= Array.from({ length: this.columnCount }, (_, i) => `column${i + 1}`).join(',')
+    else if (query.columns) query.skipLines = String(query.skipLines ? Number(query.skipLines) + 1 : this.headerLine) // given names replace those of the file
+    return query
+  }
+
+  /** The parameters that say how the rows are written. */
+  writingQuery() {
+    return {
+      details: true, overwrite: this.overwrite.box.checked || undefined, onError: this.stop.box.checked ? 'stop' : undefined,
+      ...(this.kind === 'series' ? {} : { onDuplicate: this.duplicate.value, primaryKey: this.key.value || undefined }),
+      ...(this.kind === 'edge' ? { fromPrefix: this.from.value.trim() || undefined, toPrefix: this.to.value.trim() || undefined } : {}),
+    }
+  }
+
+  /** Shows what a dry run has found. Null stands for one that failed, and opens the options that may correct it. @param {Preview | null} preview */
+  show(preview) {
+    this.preview = preview
+    if (preview) Object.assign(this, { detectedFormat: preview.detected.format, compression: preview.detected.compression ?? '' })
+    this.start.disabled = !preview
+    this.details.open ||= !preview
+    for (const [name, { node }] of Object.entries(this.reading)) node.hidden = !this.applies(name)
+    this.header.node.hidden = !this.applies('columns')
+    this.summary.textContent = preview ? describe(preview.detected) : ''
+    this.showEdgeNotes()
+    if (!preview) return
+    const { detected } = preview
+    if (detected.headerLine) Object.assign(this, { headerLine: detected.headerLine, columnCount: detected.columns?.length ?? 0 })
+    for (const name of /** @type {(keyof typeof CHOICES)[]} */ (Object.keys(CHOICES))) {
+      const { control } = this.reading[name]
+      if (control.value === '') control.firstChild.textContent = detected[name] ? `detected: ${choiceTitle(name, detected[name])}` : 'detect'
+    }
+    this.reading.skipLines.control.placeholder = detected.headerLine ? `detected: ${detected.headerLine - 1}` : ''
+    this.reading.sheet.control.placeholder = detected.sheet ?? ''
+    this.offerKeys(columnNames(preview))
+  }
+
+  /** @param {string[]} names */
+  offerKeys(names) {
+    const was = this.key.value
+    replace(this.key, h('option', { value: '' }, GENERATED), names.filter((name) => name !== '_key').map((name) => h('option', { value: name }, visible(name))))
+    if (this.keyChosen && (was === '' || names.includes(was))) this.key.value = was
+    else this.key.value = names.includes('_key') ? '' : names.find((name) => ['id', 'key'].includes(name.toLowerCase())) ?? ''
+  }
+
+  /** Says what the ends of edges lack. */
+  showEdgeNotes() {
+    const rows = this.kind === 'edge' ? this.preview?.documents ?? [] : []
+    const note = (/** @type {string} */ text) => h('p', { class: 'data-news', data: { testid: 'data-import-note' } }, text)
+    replace(this.notes, [['_from', this.from.value], ['_to', this.to.value]].map(([name, collection]) => {
+      if (rows.length > 0 && !rows.some((row) => row.has(name))) return note(`The file has no column ${name}. An edge needs _from and _to: rename the columns that name the two documents.`)
+      const plain = rows.map((row) => string(row.get(name) ?? '')).find((text) => text !== '' && !text.includes('/'))
+      return plain && collection.trim() === '' ? note(`${name} has keys without a collection, such as "${visible(short(plain, 60))}". Enter their collection in "Collection of ${name}".`) : null
+    }))
+  }
 }
 
-/** What the ends of edges lack, in words. @param {Map<string, string>[]} rows @param {string} from @param {string} to */
-function edgeNote(rows, from, to) {
-  return [['_from', from], ['_to', to]].map(([name, collection]) => {
-    if (rows.length > 0 && !rows.some(r => r.has(name))) return warning(`The file has no column ${name}. An edge needs _from and _to: rename the columns that name the two documents.`)
-    const plain = rows.map(r => string(r.get(name) ?? '')).find(text => text !== '' && !text.includes('/'))
-    return plain && collection.trim() === '' ? warning(`${name} has keys without a collection, such as "${visible(short(plain, 60))}". Enter their collection in "Collection of ${name}".`) : null
-  })
-}
-
-/** @param {string} text */
-const warning = text => h('p', { class: 'data-news', data: { testid: 'data-import-note' } }, text)
-
-/**
- * The first rows as a table. `tally` has what the columns of a CSV file hold, `types` their types; choose(name, type) follows when one is changed.
- * @param {{number: number, text?: string, error?: string}[]} rows
- * @param {{tally: import('./columntype.js').Tally | null, types: Record<string, string>, choose: (name: string, type: string) => void, take: (rows: Map<string, string>[], names: string[]) => void}} columns
- */
-export function previewTable(rows, { tally, types, choose, take }) {
-  const good = rows.filter(r => r.text !== undefined).map(r => new Map(members(r.text).map(m => [m.name, m.text])))
-  const names = [...new Set([...Object.keys(types), ...good.flatMap(r => [...r.keys()])])]
-  const shown = names.slice(0, NAMES)
-  const bad = rows.filter(r => r.error)
-  take(good, names)
-  return h('section', { class: 'card col' }, h('h3', null, `The first ${plural(rows.length, 'row')}`), rows.length === 0 ? h('p', { class: 'muted' }, 'The file has no rows.') : null,
-    bad.slice(0, 5).map(r => h('p', { class: 'data-bad' }, `Row ${r.number}: ${visible(short(r.error, 200))}`)),
-    tally && bad.length * 2 > rows.length ? h('p', null, 'Most rows do not fit the first line. Choose another delimiter, or enter above how many lines stand over the column names.') : null,
-    shown.length === 0 ? null : scroller('The first rows', h('table', { class: 'data-plain data-preview', data: { testid: 'data-import-preview' } },
-      h('thead', null, h('tr', null, shown.map(n => h('th', { scope: 'col' }, visible(short(n, 40))))),
-        tally ? h('tr', null, shown.map(n => h('td', null, typeChoice(n, types[n], tally, choose)))) : null),
-      h('tbody', null, good.map(r => h('tr', null, shown.map(n => h('td', null, r.has(n) ? cell(r.get(n)) : ''))))))))
-}
-
-/** @param {string} text */
-function cell(text) {
-  return visible(short(kind(text) === 'text' ? JSON.parse(text) : text, 60))
-}
-
-/** @param {string} name @param {string} type @param {import('./columntype.js').Tally} tally @param {(name: string, type: string) => void} choose */
-function typeChoice(name, type, tally, choose) {
-  if (name.startsWith('_')) return h('span', { class: 'muted' }, 'text')
-  const odd = type === 'text' ? tally.oddOf(name) : undefined
-  const control = select(`data-import-type-${name}`, TYPES, { value: type, label: `Type of ${visible(short(name, 80))}`, onchange: () => choose(name, control.value) })
-  return [control, odd ? h('small', { class: 'muted data-odd' }, `row ${odd.row}: ${visible(short(odd.text, 20))}`) : null]
+/** @param {import('./upload.js').Detected} detected */
+function describe({ format, compression, sheet, encoding, delimiter, decimal, headerLine }) {
+  return 'Read as ' + [choiceTitle('format', format), compression && `compressed with ${compression}`, sheet && `sheet "${visible(sheet)}"`,
+    encoding && choiceTitle('encoding', encoding), delimiter && `delimiter ${choiceTitle('delimiter', delimiter)}`,
+    decimal && `decimal ${choiceTitle('decimal', decimal)}`, headerLine && `column names in line ${headerLine}`].filter(Boolean).join(', ') + '.'
 }

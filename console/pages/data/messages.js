@@ -11,7 +11,7 @@ import { light } from '../../app/light.js'
 import { publishDialog } from './publish.js'
 
 const PAGE = 200
-const MOST = 20_000 // rows; beyond, the first ones go
+const MAX_ROWS = 20_000 // rows; older ones are dropped
 const WAIT = 25 // seconds that the location waits for a message before it answers
 
 /** {node, close()} */
@@ -29,7 +29,7 @@ class Messages {
     this.last = PAGE // how many of the latest ones are shown
     this.next = '' // the place after the last message
     this.done = false // the end was reached
-    this.turn = null // of reading from one place
+    this.turn = null // aborts the current read
     this.from = select('data-messages-from', [['latest', 'Latest'], ['earliest', 'Earliest'], ['time', 'From a time']], { label: 'Show messages', onchange: () => this.choose() })
     this.at = input('data-messages-at', { type: 'datetime-local', step: 1, hidden: true, aria: { label: 'From this time' }, onchange: () => { if (this.at.value) this.begin() } })
     this.live = checkbox('data-messages-live', 'Live', { checked: true, title: 'Show new messages as they arrive', onchange: () => { if (this.live.box.checked) this.follow() } })
@@ -84,7 +84,7 @@ class Messages {
     if (this.turn === turn) this.grid.setBusy(false)
   }
 
-  /** Follows when the end is reached, else more come as the table is scrolled. */
+  /** Starts following at the end of the stream. Before that, scrolling loads more. */
   reached(got, asked) {
     this.done = this.from.value === 'latest' || got < asked
     this.grid.setMore(this.done ? null : () => this.more())
@@ -106,7 +106,7 @@ class Messages {
     return reply.result
   }
 
-  /** Takes messages as they come; one loop at a time. */
+  /** Appends messages as they arrive. Only one loop runs at a time. */
   async follow() {
     const { turn } = this
     if (!this.done || turn.following) return
@@ -130,7 +130,7 @@ class Messages {
     const { grid } = this.grid.table
     const atEnd = grid.scrollTop + grid.clientHeight > grid.scrollHeight - 40
     const all = this.grid.rows.length + rows.length
-    if (all > MOST) this.grid.setRows([...this.grid.rows, ...rows].slice(-MOST / 2))
+    if (all > MAX_ROWS) this.grid.setRows([...this.grid.rows, ...rows].slice(-MAX_ROWS / 2))
     else this.grid.append(rows)
     if (atEnd) this.toEnd()
     const first = this.grid.rows.length - rows.length
@@ -147,7 +147,7 @@ class Messages {
 
   showFoot() {
     const n = this.grid.rows.length
-    const some = this.from.value === 'latest' && n >= this.last && this.last < MOST / 2
+    const some = this.from.value === 'latest' && n >= this.last && this.last < MAX_ROWS / 2
     replace(this.foot, n === 0 ? null : h('span', null, `${plural(n, 'message')} shown${this.done ? '' : ', more as you scroll'}`),
       some ? button('data-messages-more', `Show the last ${count(this.last * 5)}`, () => { this.last *= 5; this.begin() }, { kind: 'small' }) : null)
   }
@@ -180,7 +180,7 @@ function textOf(payload) {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(raw)
   } catch {
-    return `${bytes(raw.length)} that are no text`
+    return `${bytes(raw.length)} of binary data`
   }
 }
 

@@ -1,11 +1,11 @@
-// What a collection promises: each promise in plain words, how far it is, and declaring another.
+// The promises of a collection: each in plain words with its state, and a form to declare another.
 import { h, replace } from '../../app/dom.js'
 import { plural, time, visible } from '../../app/text.js'
 import { button, problem, scope } from './parts.js'
 import { KINDS, kindOfError, promiseForm, promisesOf, together } from './promising.js'
 import { handleLink } from './store.js'
 
-const AGAIN = 2000 // milliseconds until a pending promise is looked at again
+const POLL_MS = 2000 // milliseconds between polls of a pending promise
 
 export function promisesView(host) {
   const life = scope(host.signal)
@@ -34,7 +34,7 @@ export function promisesView(host) {
     const all = promisesOf(next)
     if (shown !== JSON.stringify(all)) replace(list, all.length === 0 ? nothing() : h('ul', { class: 'data-promises', data: { testid: 'data-promises' } }, all.map((one) => line(host, one, withdraw))))
     shown = JSON.stringify(all)
-    if (all.some((one) => one.state !== 'active') && !life.signal.aborted) timer = setTimeout(load, AGAIN)
+    if (all.some((one) => one.state !== 'active') && !life.signal.aborted) timer = setTimeout(load, POLL_MS)
   }
 
   async function add() {
@@ -113,7 +113,7 @@ export function promisedFields(store) {
   return {
     node,
     value: () => together(forms.map((form) => form.change()).filter(Boolean)),
-    /** Shows an error at the form that it is about, and throws what is left to say. */
+    /** Shows an error at the form that it concerns, and throws any other error. */
     fail(error) {
       const kind = kindOfError(error)
       const form = forms.find((one) => one.kind() === kind)

@@ -21,7 +21,7 @@ const list = (names) => (names.length < 2 ? names.join('') : `${names.slice(0, -
  * @param {{strong?: any, invariants?: any, promises?: any[], crdt?: any}} info
  */
 export function promisesOf({ strong = false, invariants, promises, crdt }) {
-  invariants ??= {} // null for who sees a part of the collection
+  invariants ??= {} // null for a caller with restricted rights
   const states = new Map((promises ?? []).map((one) => [one.name, one]))
   const out = []
   const add = (kind, name, text, rest) => out.push({ kind, name, text, rest, ...pick(states.get(name)) })
@@ -52,7 +52,7 @@ function homeWords(strong) {
 
 function referenceWords(from, to) {
   const goes = to.onConflict === 'child'
-  return `${from} refers to an existing document of ${to.collection ?? to}.${goes ? ' If another location removes that document at the same time, this document goes too.' : ''}`
+  return `${from} refers to an existing document of ${to.collection ?? to}.${goes ? ' If another location removes that document at the same time, this document is removed too.' : ''}`
 }
 
 function boundWords(path, { min, max }) {
@@ -116,13 +116,13 @@ function partsOf(testid, collections) {
   }
 }
 
-/** A bound as the database takes it; what is no number stays as it is, so that the database says so. */
+/** Converts a bound for the request. Text that is not a number is sent unchanged, so that the server reports the error. */
 function bound(name, control) {
   const text = control.value.trim()
   return text === '' ? {} : { [name]: Number.isFinite(Number(text)) ? Number(text) : text }
 }
 
-/** Puts what several forms declare into one request; existing is what the collection has already. */
+/** Merges the declarations of several forms into one request. existing holds the collection's current promises. */
 export function together(changes, existing = {}) {
   const out = {}
   for (const one of changes) {

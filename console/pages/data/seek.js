@@ -35,7 +35,7 @@ export function seekDialog(host, s, what, done) {
   formDialog({
     title: what === 'skip' ? `Skip the backlog of ${visible(s.name)}` : `Replay to ${visible(s.name)}`, testid: 'data-seek', danger: what === 'skip',
     action: what === 'skip' ? 'Skip' : 'Replay',
-    body: h('div', { class: 'col' }, what === 'skip' ? null : [field('Begin with', from), time], happens),
+    body: h('div', { class: 'col' }, what === 'skip' ? null : [field('Start position', from), time], happens),
     async run(signal) {
       const { backlog } = (await ask({ after: after() }, signal)).result
       host.context.toast('good', `${s.name} has ${plural(backlog, 'message')} to deliver`)

@@ -6,7 +6,7 @@ import { table } from '../../app/table.js'
 import { aborted, button, checkbox, field, formDialog, input, nameInput, problem, scope } from './parts.js'
 import { link } from './store.js'
 
-const LOOK = 3000 // milliseconds between two looks at the number of messages
+const POLL_MS = 3000 // milliseconds between polls of the number of messages
 
 /** The view Streams of the part Data: {node, close()} */
 export function streamsView(host) {
@@ -51,17 +51,17 @@ export function streamsView(host) {
     }
   }
 
-  /** Counts those in sight. */
-  async function look() {
+  /** Counts the messages of the visible streams. */
+  async function poll() {
     if (!document.hidden) {
       const seen = [...grid.node.querySelectorAll('[data-count]')].map(node => node.dataset.count)
       await Promise.all(seen.map(name => store.count(name, life.signal).catch(() => {})))
     }
-    if (!life.signal.aborted) timer = setTimeout(look, LOOK)
+    if (!life.signal.aborted) timer = setTimeout(poll, POLL_MS)
   }
   let timer
   show()
-  load().then(look)
+  load().then(poll)
   const stop = store.subscribe(name => {
     if (name === undefined) load()
     else for (const node of grid.node.querySelectorAll('[data-count]')) if (node.dataset.count === name) node.textContent = count(store.collections.get(name)?.count)

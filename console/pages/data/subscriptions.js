@@ -9,7 +9,7 @@ import { aborted, button, field, formDialog, input, problem, scope, select } fro
 import { seekDialog } from './seek.js'
 import { link } from './store.js'
 
-const LOOK = 3000 // milliseconds between two looks
+const POLL_MS = 3000 // milliseconds between polls
 
 const TYPES = { exclusive: 'Exclusive: one consumer receives all messages', failover: 'Failover: the next consumer takes over when one leaves', shared: 'Shared: each message goes to any consumer', 'key-shared': 'Key-shared: messages of a key go to the same consumer, in order' }
 
@@ -36,7 +36,7 @@ export function subscriptionsView(host) {
   const notes = h('div', { class: 'col' })
   const foot = h('p', { class: 'muted', role: 'status' })
 
-  /** Draws rows anew where they stand, so that the place of the keyboard stays. */
+  /** Redraws rows in place, so that the keyboard focus stays. */
   function show(rows) {
     const now = JSON.stringify(rows.map(({ place, ...s }) => [place.name, s]))
     if (now === shown) return
@@ -57,7 +57,7 @@ export function subscriptionsView(host) {
       if (aborted(error) || host.lost(error)) return
       replace(notes, problem(error))
     }
-    if (!life.signal.aborted) timer = setTimeout(look, LOOK)
+    if (!life.signal.aborted) timer = setTimeout(look, POLL_MS)
   }
 
   async function read() {
@@ -73,7 +73,9 @@ export function subscriptionsView(host) {
     const silent = others.filter(one => one.error)
     replace(notes, silent.length > 0 ? h('p', { class: 'muted', role: 'status', data: { testid: 'data-subscriptions-silent' } },
       `Not shown: the subscriptions at ${silent.map(one => visible(one.place.name)).join(', ')}. ${silent.length === 1 ? 'The location does' : 'These locations do'} not answer; see the Planet page.`) : null)
-    replace(foot, rows.length > 0 ? `${plural(rows.length, 'subscription')}. Open one to replay or skip messages.` : '')
+    const more = all.reduce((sum, one) => sum + (one.more ?? 0), 0)
+    const unlisted = more > 0 ? `, and ${plural(more, 'MQTT session')} not listed` : ''
+    replace(foot, rows.length > 0 ? `${plural(rows.length, 'subscription')}${unlisted}. Open one to replay or skip messages.` : '')
   }
   look()
   return {
@@ -83,7 +85,7 @@ export function subscriptionsView(host) {
   }
 }
 
-/** Everything about one, and what can be done with it. */
+/** Opens the details and actions of a subscription. */
 function open(host, s, done) {
   const act = (testid, label, run, kind = '') => button(testid, label, () => { shown.close(); run() }, { kind })
   const shown = dialog({
@@ -91,8 +93,8 @@ function open(host, s, done) {
     body: h('div', { class: 'col' },
       h('dl', { class: 'kv' }, [
         ['Location', handledAt(s)], ...(s.slices ?? []).filter(one => one.waits).map(one => ['Waits', `${plural(one.backlog, 'message')}: ${one.waits}`]), ['Type', TYPES[s.type]], ['Backlog', plural(s.backlog, 'message')], ['Consumers', count(s.consumers)],
-        ['Time to acknowledge', s.ackTimeout ? ms(s.ackTimeout) : 'as long as the consumer is connected'], ['Deliveries', s.attempts > 0 ? `up to ${s.attempts}, then the message goes to ${s.deadLetter}` : 'until the message is acknowledged'],
-        ...(s.skipped > 0 ? [['Removed by the retention', plural(s.skipped, 'message')]] : []),
+        ['Acknowledgement timeout', s.ackTimeout ? ms(s.ackTimeout) : 'as long as the consumer is connected'], ['Deliveries', s.attempts > 0 ? `up to ${s.attempts}, then the message goes to ${s.deadLetter}` : 'until the message is acknowledged'],
+        ...(s.skipped > 0 ? [['Expired unacknowledged', plural(s.skipped, 'message')]] : []),
       ].map(([name, value]) => [h('dt', null, name), h('dd', null, visible(value))])),
       s.worker ? h('p', { class: 'muted', data: { testid: 'data-subscription-worker' } }, 'This subscription belongs to a function or pipeline. Change or drop that under Compute.') : h('div', { class: 'row' },
         act('data-replay', 'Replay', () => seekDialog(host, s, 'replay', done)), act('data-skip', 'Skip the backlog', () => seekDialog(host, s, 'skip', done)),
@@ -110,8 +112,8 @@ function subscribe(host, done) {
   const attempts = input('data-subscribe-attempts', { type: 'number', min: 1, max: 1000, placeholder: 'any number' })
   formDialog({
     title: 'New subscription', testid: 'data-subscribe-dialog', action: 'Create',
-    body: h('div', { class: 'col' }, field('Name', name), field('Type', type), field('Location', at, 'A location delivers what was published at any location.'), field('Begin with', after),
-      field('Deliveries of a message', attempts, 'After so many without an acknowledgement, the message goes to a dead-letter stream.')),
+    body: h('div', { class: 'col' }, field('Name', name), field('Type', type), field('Location', at, 'A location delivers what was published at any location.'), field('Start position', after),
+      field('Maximum deliveries', attempts, 'After so many without an acknowledgement, the message goes to a dead-letter stream.')),
     async run(signal) {
       const body = { type: type.value, after: after.value, attempts: Number(attempts.value), ...(at.value === '' && { scope: 'global' }) }
       const place = all.find(one => one.name === at.value) ?? all[0]

@@ -1,111 +1,74 @@
-// Sends rows to the location in chunks, one after another: the file is never
-// in memory as a whole, and a slow location slows the reading.
-import { hold } from '../../app/unload.js'
+// Sends a file to POST /import, which reads it: as a dry run for the preview, or to be written.
+import { elements, member, members } from './scan.js'
 
-const BYTES = 4 << 20 // characters of one request at most, but for a single row
-const TURNS = 30 // of sending a chunk to a location that has no room for it
-const REPORTED = 10_000 // refused rows that are kept for the report
+const SAMPLE = 2 << 20 // bytes of a larger file that the preview is made from
+const ATTEMPTS = 30 // at a location that is overloaded
 
-function rest(milliseconds, signal) {
+/**
+ * @typedef {{line: number, errorMessage: string, document?: object}} BadRow
+ * @typedef {{format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: number, sheet?: string, columns?: {name: string, type: string}[]}} Detected
+ * @typedef {{rows: number, created: number, updated: number, ignored: number, errors: number, badRows?: BadRow[], detected?: Detected, warnings?: string[]}} Report
+ * @typedef {Report & {documents: Map<string, string>[], whole: boolean}} Preview the documents have the JSON text of each member
+ * @typedef {Record<string, string | number | boolean | undefined>} Query
+ */
+
+/**
+ * Posts a body and gives the text of the reply. It sends again to an overloaded location that has taken no row.
+ * @param {any} api @param {Blob} body @param {Query} query @param {AbortSignal} signal @param {(sent: number) => void} [onUpload]
+ * @returns {Promise<string>}
+ */
+export async function post(api, body, query, signal, onUpload) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await api.call('POST', '/import', { query, body, signal, onUpload, raw: true, timeout: 0, headers: { 'Content-Type': 'application/octet-stream' } })
+    } catch (error) {
+      if (error.code !== 'overloaded' || error.body?.rows > 0 || attempt === ATTEMPTS) throw error
+      await sleep((error.retryAfter || 1) * 1000, signal)
+    }
+  }
+}
+
+/** @param {number} milliseconds @param {AbortSignal} signal */
+function sleep(milliseconds, signal) {
   return new Promise((resolve, reject) => {
     const stop = () => { clearTimeout(timer); reject(signal.reason) }
-    const timer = setTimeout(() => { signal.removeEventListener('abort', stop); resolve() }, milliseconds)
+    const timer = setTimeout(() => { signal.removeEventListener('abort', stop); resolve(null) }, milliseconds)
     signal.addEventListener('abort', stop, { once: true })
   })
 }
 
-export class Upload {
-  /** options: query of /import, rows of a request, stop at the first refused row, signal, onProgress(state). */
-  constructor(api, options) {
-    Object.assign(this, { api, ...options, running: false, cancelled: false })
-    this.own = new AbortController()
-    this.signal = AbortSignal.any([options.signal, this.own.signal])
-    this.state = { read: 0, rows: 0, created: 0, updated: 0, ignored: 0, errors: 0, failed: [] }
-    this.chunk = []
-    this.size = 0
-  }
-
-  cancel() {
-    this.cancelled = true
-    this.own.abort()
-  }
-
-  /** Takes what fileRows yields, to its end; throws what ended it before. */
-  async run(source) {
-    this.running = true
-    hold(this)
+/**
+ * What an import would do. Of a large file only the beginning is sent, unless that cannot be read alone, as of a workbook.
+ * @param {any} api @param {File} file @param {Query} options @param {AbortSignal} signal
+ * @returns {Promise<Preview>}
+ */
+export async function dryRun(api, file, options, signal) {
+  const query = { ...options, fileName: file.name, dryRun: true }
+  if (file.size > SAMPLE) {
     try {
-      for await (const { rows, read } of source) {
-        for (const row of rows) {
-          if (row.error) this.refuse(row.number, row.error)
-          else {
-            this.chunk.push(row)
-            this.size += row.text.length
-          }
-          if (this.chunk.length >= this.rowsOf() || this.size >= BYTES) await this.flush()
-        }
-        this.state.read = read
-        this.onProgress(this.state)
-      }
-      await this.flush()
-    } finally {
-      this.running = false
-      hold(this, false)
-      this.onProgress(this.state)
+      return previewOf(await post(api, await sampleOf(file), query, signal), false)
+    } catch (error) {
+      if (error.code !== 'bad-file') throw error
+      if (error.body.preview?.length > 0) return previewOf(error.text, false) // the cut has broken an array or a quoted value
     }
   }
+  return previewOf(await post(api, file, query, signal), true)
+}
 
-  rowsOf() { return Math.max(1, this.rows) }
+/** The beginning of a file up to a line end, so that no character is cut in two. @param {File} file */
+async function sampleOf(file) {
+  const head = new Uint8Array(await file.slice(0, SAMPLE + 1).arrayBuffer())
+  const end = head.subarray(0, SAMPLE).findLastIndex((byte) => byte === 10 || byte === 13) + 1 || SAMPLE
+  return file.slice(0, head[end] === 0 && end % 2 === 1 ? end + 1 : end) // a line end of UTF-16 has two bytes
+}
 
-  async flush() {
-    if (this.chunk.length === 0) return
-    this.signal.throwIfAborted()
-    const { chunk } = this
-    this.chunk = []
-    this.size = 0
-    // A row may have line ends between its members, which would part it.
-    const body = chunk.map(row => row.text.replace(/[\r\n]+/g, ' ')).join('\n')
-    const done = await this.send(body)
-    const s = this.state
-    s.rows += chunk.length
-    s.created += done.created
-    s.updated += done.updated
-    s.ignored += done.ignored
-    this.refused(chunk, done)
-    this.onProgress(s)
-  }
+/** Takes the documents from the text, because JSON.parse would round their numbers. @param {string} text @param {boolean} whole */
+function previewOf(text, whole) {
+  const documents = elements(member(text, 'preview')).map((row) => new Map(members(row).map((m) => [m.name, m.text])))
+  return { ...JSON.parse(text), documents, whole }
+}
 
-  /** Sends a chunk; one that the location had no room for was not begun and is sent again after a while. */
-  async send(body) {
-    for (let turn = 1; ; turn++) {
-      try {
-        return await this.api.call('POST', '/import', { query: this.query, body, timeout: 0, headers: { 'Content-Type': 'application/x-ndjson' }, signal: this.signal })
-      } catch (error) {
-        if (error.code !== 'overloaded' || turn === TURNS) throw error
-        await rest((error.retryAfter || 1) * 1000, this.signal)
-      }
-    }
-  }
-
-  /** Finds the rows of the details, which count from the beginning of the request. */
-  refused(chunk, done) {
-    const details = done.details ?? []
-    const s = this.state
-    for (const detail of details) {
-      const [, n, why] = /^(?:row|line) (\d+): (.*)$/s.exec(detail) ?? [null, 0, detail]
-      const row = chunk[Number(n) - 1]
-      this.note({ number: row?.number ?? 0, error: why, text: row?.text })
-    }
-    s.errors += done.errors
-    if (done.errors > 0 && this.stop) throw Object.assign(new Error(details[0] ?? 'a row was rejected'), { next: 'Correct the row and import again; existing rows can be skipped.' })
-  }
-
-  refuse(number, error) {
-    this.state.errors++
-    this.state.rows++
-    this.note({ number, error })
-    if (this.stop) throw Object.assign(new Error(`row ${number}: ${error}`), { next: 'Correct the row and import again; existing rows can be skipped.' })
-  }
-
-  note(failed) { if (this.state.failed.length < REPORTED) this.state.failed.push(failed) }
+/** The names of the columns in the order of the file. @param {Preview} preview */
+export function columnNames({ detected, documents }) {
+  return [...new Set([...(detected.columns ?? []).map((column) => column.name), ...documents.flatMap((row) => [...row.keys()])])].filter(Boolean)
 }

@@ -6,8 +6,8 @@ import { count } from '../../app/text.js'
 import { AmountsPanel } from './amountspanel.js'
 import { legend } from './legend.js'
 
-const lookMs = 2_000 // from one look at the numbers to the next, at least
-const restful = 4 // times as long as a look took
+const pollMs = 2_000 // the minimum time between polls
+const pauseFactor = 4 // the pause is at least this many times the duration of a poll
 
 export class Amounts {
   /** changed() is called when there are other numbers. */
@@ -25,7 +25,7 @@ export class Amounts {
 
   get total() { return [...this.amounts.values()].reduce((sum, n) => sum + (n || 0), 0) }
 
-  /** Takes what can be chosen. */
+  /** Sets the subjects that can be chosen. */
   offer(subjects) {
     if (subjects.map((one) => one.id).join('\n') === this.subjects.map((one) => one.id).join('\n')) return
     this.subjects = subjects
@@ -37,14 +37,14 @@ export class Amounts {
     this.key = key
     this.amounts = new Map()
     this.failure = null
-    if (this.shown) this.look()
+    if (this.shown) this.poll()
   }
 
   /** Shows the numbers on the map, by note(texts), until stop. */
   start(note) {
     this.shown = true
     this.note = note
-    this.look()
+    this.poll()
   }
 
   stop() {
@@ -53,7 +53,7 @@ export class Amounts {
     this.note?.(null)
   }
 
-  async look() {
+  async poll() {
     clearTimeout(this.timer)
     const { subject } = this
     const began = performance.now()
@@ -67,7 +67,7 @@ export class Amounts {
     if (!this.shown || subject !== this.subject) return
     this.note(new Map([...this.amounts].map(([name, n]) => [name, count(n)])))
     this.changed()
-    this.timer = setTimeout(() => this.look(), Math.max(lookMs, restful * (performance.now() - began)))
+    this.timer = setTimeout(() => this.poll(), Math.max(pollMs, pauseFactor * (performance.now() - began)))
   }
 
   side(tools) {

@@ -1,4 +1,4 @@
-// The side of the page for a layer with numbers: what is looked at, and the number of each location.
+// The side panel of a layer with numbers: the chosen subject, and the number of each location.
 
 import { h } from '../../app/dom.js'
 import { count, visible } from '../../app/text.js'

@@ -25,7 +25,7 @@ export class Backlogs extends Amounts {
   }
 
   async read(subject) {
-    const { subscriptions } = await import('../../app/subscriptions.js') // the first view does without
+    const { subscriptions } = await import('../../app/subscriptions.js') // loaded late, because the first view does not need it
     const all = await subscriptions(this.context, subject.stream, { local: subject.local, signal: this.context.signal })
     if (subject !== this.subject) return
     const known = all.flatMap((one) => one.list ?? [])

@@ -1,5 +1,5 @@
-// The sold-out concert, really done: all locations sell the same seats at once, one of them is cut off in the middle and comes
-// back, and in the end each seat is sold once. Here is the sale; concertview.js shows it.
+// The sold-out concert demo: all locations sell the same seats concurrently, one of them is cut off midway and returns, and
+// each seat is sold exactly once. This module runs the sale; concertview.js shows it.
 
 import { aborted, segment } from '../../app/api.js'
 import { rightsOf } from '../../app/rights.js'
@@ -11,18 +11,18 @@ import { consoleOf } from './words.js'
 export const seats = 1000
 export const key = 'tonight'
 const field = 'seats'
-const mostShops = 10
+const maxShops = 10
 
-const saleMs = 18_000 // how long the sale takes when nobody waits
+const saleMs = 18_000 // the duration of the sale without waits
 const cutAfter = 0.3 // of the seats
 const healAfter = 0.7
-const cutMs = 9_000 // at most, as fewer seats are sold once others would have to be asked
-const patienceMs = 120_000
+const cutMs = 9_000 // a limit, because sales slow down once a location needs escrow from the others
+const timeoutMs = 120_000
 const pollMs = 400
-const comeBackMs = 700 // until the next buyer tries where other locations could not be asked
+const comeBackMs = 700 // until the next buyer tries at a location that could not reach the others
 const lastBuyers = 3 // that each location turns away at the end
-const demand = [1.4, 0.6, 1, 1.2, 0.8] // buyers come in different numbers, so that shares have to move
-const mostTries = 20
+const demand = [1.4, 0.6, 1, 1.2, 0.8] // uneven demand forces transfers of escrow
+const maxTries = 20
 
 /** Why the concert cannot be sold on this planet now, or null. */
 export function whyNoConcert(model) {
@@ -30,7 +30,7 @@ export function whyNoConcert(model) {
   return shopsOf(model).length < 2 ? 'This needs two locations that are up.' : null
 }
 
-const shopsOf = (model) => model.members().filter((one) => one.look === 'up' && consoleOf(one.url)).slice(0, mostShops)
+const shopsOf = (model) => model.members().filter((one) => one.look === 'up' && consoleOf(one.url)).slice(0, maxShops)
 
 export class Concert {
   /** tools: {model, context, bender}; changed is called after every change. */
@@ -57,7 +57,7 @@ export class Concert {
 
   get sold() { return this.shops.reduce((sum, shop) => sum + shop.sold, 0) }
   get refused() { return this.shops.reduce((sum, shop) => sum + shop.refused, 0) }
-  /** Each seat was sold once: what buyers were told and what the database counts agree. */
+  /** Whether each seat was sold once: the replies to buyers and the database's counter agree. */
   get exact() { return this.sold === seats && this.counter === 0 && this.unsure === 0 }
 
   enter(phase) {
@@ -69,7 +69,7 @@ export class Concert {
     return shop.api.call(method, path, { signal: this.signal, timeout: 15_000, ...options })
   }
 
-  /** From the first seat to the last one. */
+  /** Runs the whole sale. */
   async run() {
     this.enter('opening')
     await this.open()
@@ -104,7 +104,7 @@ export class Concert {
     const { name } = this.far.location
     const cut = toCutOff(this.model, name)
     const before = this.far.sold
-    this.cut = cut // already now: a cut that fails in the middle is healed too
+    this.cut = cut // set first, so that a partly applied cut is healed too
     await this.bender.setState(cut, 'cut', `Cut off ${name} from all others`)
     this.enter('cut')
     const end = performance.now() + cutMs
@@ -120,7 +120,7 @@ export class Concert {
     this.cut = []
   }
 
-  /** Buyers come one after another, until some were told that all is sold. */
+  /** Sends buyers one after another, until several find the concert sold out. */
   async sellAt(shop) {
     shop.state = 'open'
     const all = this.shops.reduce((sum, one) => sum + one.demand, 0)
@@ -151,13 +151,13 @@ export class Concert {
         if (error.code === 'out-of-bounds') return 'sold out'
         if (error.code === 'rights-unreachable') return 'waiting'
         if (error.status === 0 && !aborted(error)) this.unsure++ // it may have been sold
-        if (!['write-conflict', 'overloaded'].includes(error.code) || tries === mostTries) throw error
+        if (!['write-conflict', 'overloaded'].includes(error.code) || tries === maxTries) throw error
       }
       await this.rest(20 * tries)
     }
   }
 
-  /** Compares what buyers were told with what every location counts. */
+  /** Compares the replies to buyers with the counter at every location. */
   async count() {
     await this.everywhere('all locations have the same number of seats', (left, all) => all.every((one) => one === left) && left + this.sold <= seats)
   }
@@ -175,7 +175,7 @@ export class Concert {
     try {
       return (await this.call(shop, 'GET', `/document/${segment(this.collection)}/${key}`))[field]
     } catch (error) {
-      if (error.status === 404) return null // it has not heard of it yet
+      if (error.status === 404) return null // the collection has not reached this location yet
       throw error
     }
   }
@@ -197,9 +197,9 @@ export class Concert {
   }
 
   async until(check, what = '') {
-    const end = performance.now() + patienceMs
+    const end = performance.now() + timeoutMs
     while (!(await check())) {
-      if (performance.now() > end) throw Object.assign(new Error(`Timed out after ${patienceMs / 1000} s${what && `, waiting until ${what}`}`), { next: 'Look for links in trouble, heal them, and start again.' })
+      if (performance.now() > end) throw Object.assign(new Error(`Timed out after ${timeoutMs / 1000} s${what && `, waiting until ${what}`}`), { next: 'Look for links in trouble, heal them, and start again.' })
       await this.rest(100)
     }
   }
@@ -230,7 +230,7 @@ export class Concert {
     this.collection = ''
   }
 
-  /** What came out, in a sentence. */
+  /** Summarises the outcome in a sentence. */
   verdict() {
     if (this.exact) return `Exactly ${seats.toLocaleString('en')} seats are sold, each one once.`
     const told = `${plural(this.sold, 'sale')} confirmed, ${plural(this.counter, 'seat')} left`

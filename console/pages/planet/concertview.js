@@ -9,6 +9,7 @@ import { flag, mark, say, show } from './paint.js'
 import { placeName } from './words.js'
 
 const title = 'Sold-out concert'
+const redrawMs = 100
 const stages = { ready: 0, opening: 0, selling: 0, cut: 1, healed: 2, counting: 2, done: 3 }
 const states = { closed: '', open: 'selling', waiting: 'waits for the others', 'sold out': 'sold out' }
 
@@ -82,9 +83,9 @@ export class ConcertView {
     this.update()
   }
 
-  /** Draws once for all changes of a frame. */
+  /** Draws at most once in redrawMs. Seats sell faster than anyone reads, and each drawing repaints the map's labels. */
   changed() {
-    this.due ??= requestAnimationFrame(() => { this.due = null; this.update() })
+    this.due ??= setTimeout(() => { this.due = null; this.update() }, redrawMs)
   }
 
   update() {
@@ -159,7 +160,7 @@ export class ConcertView {
     if (await this.tidy()) this.tools.close()
   }
 
-  /** The tab is closed or loaded anew. */
+  /** Called when the tab is closed or reloaded. */
   hidden() {
     noteCuts(this.concert?.cut ?? [])
     this.tools.close()

@@ -1,11 +1,11 @@
-// Links that a demonstration cut: it takes them back when it ends, also when the page is left in the middle of it.
+// Links that a demonstration cut. It heals them when it ends, even if the page is left midway.
 
 import { segment } from '../../app/api.js'
 
 const left = 'selvedge.planet.left'
-const mostRequests = 64 // that are to outlive the page; browsers refuse a few hundred
+const maxRequests = 64 // requests that outlive the page; browsers refuse a few hundred
 
-/** The cuts [from, to] of a demonstration in whose middle the page was loaded anew, told once; else null. */
+/** Returns, once, the cuts [from, to] of a demonstration that a reload interrupted, or null. */
 export function cutsLeft() {
   try {
     const was = JSON.parse(sessionStorage.getItem(left) ?? 'null')
@@ -16,13 +16,13 @@ export function cutsLeft() {
   }
 }
 
-/** Keeps cuts for cutsLeft, as the tab is being closed or loaded anew. */
+/** Saves cuts for cutsLeft, when the tab is closed or reloaded. */
 export function noteCuts(cut) {
   if (cut.length === 0) return
   try {
     sessionStorage.setItem(left, JSON.stringify(cut.map(({ from, to }) => [from, to])))
   } catch {
-    // Without storage nobody is told of them after the page was loaded anew.
+    // Without storage, the cuts are not reported after a reload.
   }
 }
 
@@ -30,7 +30,7 @@ export function noteCuts(cut) {
 export function healLeft(context, cut) {
   if (cut.length === 0) return
   const heal = ({ from, to }) => context.api.call('PUT', `/mesh/links/${segment(from)}/${segment(to)}`, { body: { state: 'up' }, keepalive: true, renew: false })
-  const requests = cut.length > mostRequests ? [context.api.call('DELETE', '/mesh/links', { keepalive: true, renew: false })] : cut.map(heal)
+  const requests = cut.length > maxRequests ? [context.api.call('DELETE', '/mesh/links', { keepalive: true, renew: false })] : cut.map(heal)
   Promise.all(requests).then(
     () => context.toast('good', 'You left the demonstration; its links are healed'),
     () => context.toast('bad', 'You left the demonstration, and not all of its links could be healed. Select Heal all links on the Planet page.'))

@@ -1,5 +1,5 @@
-// The aircraft of the flights demo, as a live query tells where they are. They are drawn some times a second, which is enough for what
-// moves a few pixels in that time.
+// The aircraft of the flights demo, positioned by a live query. They are drawn a few times a second, which is enough because they move
+// only a few pixels in that time.
 
 import { colour, onTheme } from '../../app/appearance.js'
 import { ask } from '../../app/asked.js'
@@ -43,7 +43,7 @@ export class Flights {
   }
 
   async follow(signal) {
-    const { liveQuery } = await import('../../app/livequery.js') // the first view does without
+    const { liveQuery } = await import('../../app/livequery.js') // loaded late, because the first view does not need it
     if (!signal.aborted) liveQuery(this.context.api, { query: text }, { signal, onRows: (rows, fresh) => this.take(rows, fresh), onError: () => this.clear() })
   }
 
@@ -109,7 +109,7 @@ export class Flights {
   clear() {
     this.planes.clear()
     show(this.note, false)
-    this.canvas.width = 0 // which takes the picture away
+    this.canvas.width = 0 // this clears the canvas
   }
 
   close() {

@@ -6,7 +6,7 @@ import { overlap } from './labels.js'
 import { flag, mark, say } from './paint.js'
 import { byRegion, groupedAbove, isWrong } from './regions.js'
 
-const leastLocations = 4 // of a region that can be closed
+const minLocations = 4 // of a region that can be closed
 const roomForName = 34 // pixels to the nearest other location
 const openShare = 0.7 // a region that takes this much of the free room is open; zooming to one fills more
 const badgeHeight = 22
@@ -59,7 +59,7 @@ export class Groups {
       const extent = extentOf(own, quarter)
       this.extents.set(name, extent)
       const large = extent.width > openShare * room.width || extent.height > openShare * room.height
-      if (own.length >= leastLocations && !large && !closest && median(own.map((place) => place.gap)) < roomForName) closed.set(name, own)
+      if (own.length >= minLocations && !large && !closest && median(own.map((place) => place.gap)) < roomForName) closed.set(name, own)
     }
     for (const place of places) place.grouped = false
     for (const [name, badge] of this.badges) {

@@ -1,5 +1,5 @@
-// The layer Homes: at which location strong documents are at home, and which location has how many rights to a counter. It is
-// offered when a collection has one of both.
+// The layer Homes: the home locations of strong documents, and each location's escrow of a bounded counter. It is offered
+// when a collection has either.
 
 import { segment } from '../../app/api.js'
 import { rightsOf } from '../../app/rights.js'
@@ -73,7 +73,7 @@ export class Homes extends Amounts {
   }
 }
 
-/** How many of all documents are at home where. Those that no location was given are with the owner. */
+/** Counts the documents by home. Those that were never moved are at the owner. */
 export function spread({ home, owner, locations }, all) {
   const given = Object.entries(locations)
   if (home === 'collection') return new Map([[given[0]?.[0] ?? owner, all]])

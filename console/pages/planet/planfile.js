@@ -4,8 +4,8 @@ import { bytes, short } from '../../app/text.js'
 
 export const planCommand = 'selvedge plan --users users.csv --output json > plan.json'
 
-const mostBytes = 1 << 20 // a plan of 300 locations, the most that the command makes, has about 60 KiB
-const mostPlaces = 1_000
+const maxBytes = 1 << 20 // a plan of 300 locations, the most that the command makes, has about 60 KiB
+const maxPlaces = 1_000
 
 // The model of delays by which the command plans; see mesh.Reach.
 const nearMs = 2
@@ -17,7 +17,7 @@ export const reachKm = (withinMs) => Math.max(0, (withinMs - nearMs) * 100 / msP
 /** Returns the plan in a file, or throws an Error that says what is wrong with the file. */
 export async function readPlan(file) {
   const wrong = (why) => new Error(`${short(file.name, 60)} is not a plan: ${why}`)
-  if (file.size > mostBytes) throw wrong(`it has ${bytes(file.size)}, and a plan has less than ${bytes(mostBytes)}`)
+  if (file.size > maxBytes) throw wrong(`it has ${bytes(file.size)}, and a plan has less than ${bytes(maxBytes)}`)
   const text = await textOf(file).catch(() => { throw wrong('it cannot be read as a file') })
   let plan
   try {
@@ -50,7 +50,7 @@ function check(plan) {
   if (missing) return `it has no number "${missing}"`
   const lists = { locations: plan.locations, farthest: plan.farthest ?? [], next: plan.next ? [plan.next] : [] }
   for (const [name, places] of Object.entries(lists)) {
-    if (!Array.isArray(places) || places.length > mostPlaces) return `"${name}" is not a list of at most ${mostPlaces} places`
+    if (!Array.isArray(places) || places.length > maxPlaces) return `"${name}" is not a list of at most ${maxPlaces} places`
     const bad = places.findIndex((one) => typeof one?.city !== 'string' || !isNumber(one.latitude, -90, 90) || !isNumber(one.longitude, -180, 180) || !isNumber(one.users))
     if (bad >= 0) return `place ${bad + 1} of "${name}" needs a city, a latitude, a longitude and a number of users`
   }

@@ -1,7 +1,7 @@
 // Regions of the world, by which the page groups the locations of a large planet. They follow from coordinates alone,
 // because a location need not have a country; near a border a location may fall into the neighbouring region.
 
-/** Planets with more locations than this are no full mesh, and are grouped by region. */
+/** Planets with more locations than this are not a full mesh, and are grouped by region. */
 export const groupedAbove = 32
 
 /** @param {{latitude?: number, longitude?: number}} place */

@@ -1,7 +1,7 @@
 // The layer Replication: how far the locations are in step.
 //
-// A layer is what the map shows of the planet, one at a time: `sentence` says in plain words how it is, `figures` stand
-// beneath, `side` makes the list beside the map, and `legend` explains the marks. Another layer is another such object.
+// A layer is one view of the planet on the map. `sentence` summarises its state, `figures` appear beneath that, `side`
+// makes the list beside the map, and `legend` explains the marks.
 
 import { ms } from '../../app/text.js'
 import { verdict } from './blame.js'
@@ -11,7 +11,8 @@ import { meanings, perSecond } from './words.js'
 
 export const replication = {
   sentence: verdict,
-  // A figure that the sentence says already is for those who listen; `quiet` tells when. A `lead` label stands before its figure.
+  // A figure that the sentence already contains is only for screen readers; `quiet` decides that. A `lead` label precedes its
+  // figure.
   figures: [
     { name: 'up', label: 'Locations reached', lead: true, of: (t) => `${t.up} of ${t.members}`, bad: (t) => t.up < t.members, quiet: (t) => t.up === t.members },
     { name: 'writes', label: 'Writes', meaning: meanings.writes, of: (t) => perSecond(t.writes) },

@@ -1,12 +1,11 @@
-// What moves on the map, drawn once and then copied: strokes with soft edges, hundreds of them, cost more than all else in a
-// frame. Each picture is made when it is first wanted. A bitmap, and not a canvas: that one would be copied each time it
-// is drawn.
+// Caches the moving shapes of the map, because hundreds of strokes with soft edges cost more than the rest of a frame. Each
+// picture is drawn on first use. It is stored as a bitmap, because a canvas would be copied each time it is drawn.
 
 const fades = [0.62, 0.44, 0.28, 0.16, 0.07] // the thread behind a dot, piece by piece
 const sizes = [1.6, 2.2, 3.4] // radius by entries: few, some, many
 const grain = 6 // pixels; threads that end this close together are one picture
 const longest = 120 // pixels of a thread
-const mostPixels = 4_000_000 // of all pictures, on a plain screen; then they are made anew
+const maxPixels = 4_000_000 // limit for all pictures on a plain screen; beyond it the cache is cleared
 const steps = 24 // of a ring from its first to its last moment
 
 export class Sprites {
@@ -46,7 +45,7 @@ export class Sprites {
   }
 
   keep(kind, key, one) {
-    if (this.pixels > mostPixels * this.ratio ** 2) this.close()
+    if (this.pixels > maxPixels * this.ratio ** 2) this.close()
     this.pixels += one.image.width * one.image.height
     kind.set(key, one)
     return one

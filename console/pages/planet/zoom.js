@@ -4,7 +4,7 @@
 import { h } from '../../app/dom.js'
 import { icon } from '../../app/icons.js'
 
-const most = 16
+const maxZoom = 16
 const step = 1.6
 const filled = 0.95 // of its frame, by a part that is shown
 const slip = 4 // pixels that a click may move
@@ -77,13 +77,13 @@ export class Zoom {
   /** Enlarges by a factor; the given point of the room stays where it is. */
   by(factor, x = this.room.width / 2, y = this.room.height / 2) {
     const { lens } = this
-    const k = Math.min(most, Math.max(1, lens.k * factor))
+    const k = Math.min(maxZoom, Math.max(1, lens.k * factor))
     this.set({ k, x: x - (x - lens.x) * k / lens.k, y: y - (y - lens.y) * k / lens.k })
   }
 
   /** Whether the map cannot be enlarged further. */
   get closest() {
-    return this.lens.k === most
+    return this.lens.k === maxZoom
   }
 
   /**
@@ -93,7 +93,7 @@ export class Zoom {
   show(part, frame, least = 0) {
     const factor = Math.min(frame.width / Math.max(part.width, 12), frame.height / Math.max(part.height, 12)) * filled
     const { lens } = this
-    const k = Math.min(most, Math.max(1, lens.k * Math.max(least, factor)))
+    const k = Math.min(maxZoom, Math.max(1, lens.k * Math.max(least, factor)))
     const own = (at, moved) => (at - moved) / lens.k
     this.set({ k, x: frame.x + frame.width / 2 - own(part.x + part.width / 2, lens.x) * k, y: frame.y + frame.height / 2 - own(part.y + part.height / 2, lens.y) * k })
   }

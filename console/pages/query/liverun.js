@@ -1,4 +1,4 @@
-// A query that stays: its rows change as the data does. It is to the page what a Run is, so that all views can show it.
+// A live query, whose rows change with the data. It has the interface of a Run, so that all views can show it.
 
 import { liveQuery } from '../../app/livequery.js'
 import { clock } from '../../app/text.js'
@@ -13,7 +13,7 @@ export class LiveRun {
     this.changed = changed
     this.rows = []
     this.state = 'new' // running until the first result, then done; stopped or failed
-    Object.assign(this, { warnings: [], stats: null, count: null, more: false, capped: false, profileText: '' }) // what a Run has besides
+    Object.assign(this, { warnings: [], stats: null, count: null, more: false, capped: false, profileText: '' }) // the remaining fields of a Run
     this.live = true
     this.version = 0 // of the rows
     this.fresh = new Set() // rows that are different since they were drawn
@@ -68,7 +68,7 @@ export class LiveRun {
     })
   }
 
-  /** sentence says how it goes. */
+  /** sentence describes the state of the query. */
   sentence() {
     if (!this.at) return ''
     if (!this.following) return `Stopped at ${clock(this.at)}`
@@ -82,7 +82,7 @@ export class LiveRun {
     this.changed()
   }
 
-  /** stop keeps the rows that came. */
+  /** stop ends the query and keeps its rows. */
   async stop() {
     if (this.following) this.end(this.at ? 'done' : 'stopped')
   }

@@ -1,5 +1,4 @@
-// Questions over the data that is there, made from what the first documents of each collection look like. All of them only
-// read, and each gives rows.
+// Suggests queries from the shape of the first documents of each collection. All of them only read, and each returns rows.
 
 import { time } from './shape.js'
 import { written } from './c8ql.js'
@@ -110,7 +109,7 @@ function placeOf(fields) {
   return null
 }
 
-// isGroup tells whether values repeat, so that counting them says something.
+// isGroup reports whether values repeat, so that grouping by them is useful.
 function isGroup(values) {
   if (!values.every((v) => typeof v === 'string' || typeof v === 'boolean') || values.some((v) => time(v) !== null)) return false
   const different = new Set(values).size

@@ -1,4 +1,5 @@
-// Takes the changed rows of a live query into a table that stays: its place, its selection and the rows that are the same.
+// Applies the changed rows of a live query to an existing table, and keeps its scroll position, its selection and the
+// unchanged rows.
 
 import { light } from '../../app/light.js'
 

@@ -1,5 +1,6 @@
 // Values of rows as the page shows them: short texts for cells, numbers for charts, texts for files.
 
+import { escapeFormula, textField } from '/console/app/formula.js'
 import { Exact, stringify } from '/console/app/json.js'
 import { visible, short } from '/console/app/text.js'
 
@@ -45,14 +46,11 @@ export function kind(v) {
 // line writes a row as one line of JSON.
 export const line = (row) => stringify(row)
 
-// Texts that a table program would calculate; plain numbers and telephone numbers are none.
-const formula = /^(?:[=@\t\r]|[+-](?![\d\s.,()/-]*$))/
-
 // field writes a value as a field of CSV: texts as they are, others as JSON. What a table program would take for a formula
 // gets an apostrophe in front, so that opening a file runs nothing.
 export function field(v) {
   if (v === undefined || v === null) return ''
-  let s = typeof v === 'string' ? v : stringify(v)
-  if (typeof v === 'string' && formula.test(s)) s = "'" + s
-  return /[",\n\r]/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s
+  if (typeof v === 'string') return textField(escapeFormula(v))
+  const s = stringify(v)
+  return /[",;\t\n\r]/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s
 }

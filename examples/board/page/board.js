@@ -1,4 +1,4 @@
-// One board for each location. What is done at one is shown by both, and while the link is cut both go on.
+// The page shows one board per location. A change at one appears on both, and both keep working while the link is cut.
 
 import { connect } from './client.js'
 
@@ -33,7 +33,7 @@ function board(name, port) {
       if (list.children[i] !== row) list.insertBefore(row, list.children[i] ?? null)
     })
     shown[name] = JSON.stringify(now)
-    tell()
+    showState()
   }, report)
 }
 
@@ -61,7 +61,7 @@ function newRow(tasks, { _key }) {
   return row
 }
 
-function tell() {
+function showState() {
   const same = shown.Frankfurt === shown.Sydney
   element('state').textContent = `${same ? 'Both locations show the same.' : 'The locations differ.'}${cut ? ' The link is cut.' : ''}`
 }
@@ -70,7 +70,7 @@ function setLink(state) {
   cut = state === 'cut'
   document.body.classList.toggle('cut', cut)
   element('link').textContent = cut ? 'Heal the link' : 'Cut the link'
-  tell()
+  showState()
 }
 
 const report = (error) => { element('state').textContent = error.message }

@@ -147,7 +147,7 @@ func (c *Checker) Check(x Exchange) error {
 	c.mu.Lock()
 	c.seen[o.ID] = true
 	c.mu.Unlock()
-	if schema == nil || x.Method == http.MethodHead {
+	if schema == nil || x.Method == http.MethodHead || o.ID == "exportCollection" && !slices.Contains([]string{"", "json"}, at.Query().Get("format")) { // a file
 		return nil
 	}
 	if err := validate(schema, x.Answer); err != nil {

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// zoneFiles is lib/time/zoneinfo.zip of the Go distribution, the IANA database in the version below. It is embedded because
-// the database of the machine may be another one at each location, or missing.
+// zoneFiles is lib/time/zoneinfo.zip of the Go distribution, the IANA database in the
+// version below. It is embedded because the machine's database may be missing or differ
+// between locations.
 //
 //go:embed zoneinfo.zip
 var zoneFiles string
@@ -21,7 +22,8 @@ const ZoneVersion = "2025c"
 // Zone is a time zone of the IANA database. Nil is UTC.
 type Zone struct{ location *time.Location }
 
-// ZoneNamed reads a time zone by a name such as Europe/Berlin. It takes long enough that callers keep the zone.
+// ZoneNamed loads a time zone such as Europe/Berlin. It is slow enough that callers should
+// cache the result.
 func ZoneNamed(name string) (*Zone, bool) {
 	if name == "UTC" || name == "" {
 		return nil, name != ""
@@ -30,7 +32,12 @@ func ZoneNamed(name string) (*Zone, bool) {
 	if err != nil {
 		return nil, false
 	}
-	file, err := files.Open(name)
+	// files.Open would first sort all names, which takes longer than the rest of this function.
+	at := slices.IndexFunc(files.File, func(f *zip.File) bool { return f.Name == name })
+	if at < 0 {
+		return nil, false
+	}
+	file, err := files.File[at].Open()
 	if err != nil {
 		return nil, false
 	}
@@ -43,7 +50,7 @@ func ZoneNamed(name string) (*Zone, bool) {
 	return &Zone{location}, err == nil
 }
 
-// ZoneNames lists the names of all time zones in the order of texts.
+// ZoneNames returns the names of all time zones, sorted.
 func ZoneNames() []string {
 	files, err := zip.NewReader(strings.NewReader(zoneFiles), int64(len(zoneFiles)))
 	if err != nil {
@@ -59,7 +66,7 @@ func ZoneNames() []string {
 	return names
 }
 
-// Local gives what the clocks of the zone show at an instant, as the instant at which those of UTC show it.
+// Local returns the zone's wall time at an instant, encoded as if it were UTC.
 func (z *Zone) Local(ms int64) int64 {
 	if z == nil {
 		return ms
@@ -68,8 +75,8 @@ func (z *Zone) Local(ms int64) int64 {
 	return ms + int64(offset)*SecondMs
 }
 
-// Instant is when the clocks of the zone show a time: the first time, when they show it twice. A time that they leave out
-// is counted on from before the gap.
+// Instant is the inverse of Local. An ambiguous time gives its first occurrence, and a time
+// in a gap uses the offset from before the gap.
 func (z *Zone) Instant(local int64) int64 {
 	if z == nil {
 		return local
@@ -81,15 +88,15 @@ func (z *Zone) Instant(local int64) int64 {
 	return local - before
 }
 
-// Rule is what holds in a zone for some time.
+// Rule is the offset of a zone during one period.
 type Rule struct {
-	Name       string // CET, or +03 where there is none
+	Name       string // an abbreviation such as CET, or +03 if the zone has none
 	OffsetMs   int64
 	Summer     bool
-	Begin, End int64 // Latest+1 for none
+	Begin, End int64 // Latest+1 if the period has no such bound
 }
 
-// RuleAt finds the rule that holds at an instant.
+// RuleAt returns the rule that applies at an instant.
 func (z *Zone) RuleAt(ms int64) Rule {
 	at := time.UnixMilli(ms).UTC()
 	if z != nil {

@@ -158,10 +158,8 @@ func (d *Data) Graph(g rows.Graph) {
 
 // Put inserts documents, given as JSON values.
 func (d *Data) Put(collection string, documents ...value.Value) error {
-	t, err := d.Begin(context.Background())
-	if err != nil {
-		return err
-	}
+	t := d.begin()
+	t.loading = true
 	c, ok := t.Collection(collection)
 	if !ok {
 		return refuse(NumberCollection, "collection '%s' is not known", collection)
@@ -189,10 +187,12 @@ func (d *Data) Snapshot(context.Context) (rows.Snapshot, error) {
 }
 
 // Begin begins a transaction. Of two that run at the same time the first to commit wins.
-func (d *Data) Begin(context.Context) (rows.Transaction, error) {
+func (d *Data) Begin(context.Context) (rows.Transaction, error) { return d.begin(), nil }
+
+func (d *Data) begin() *transaction {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &transaction{snapshot: snapshot{state: d.state.clone()}, data: d, version: d.version}, nil
+	return &transaction{snapshot: snapshot{state: d.state.clone()}, data: d, version: d.version}
 }
 
 type snapshot struct{ state *state }

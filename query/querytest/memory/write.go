@@ -17,6 +17,7 @@ type transaction struct {
 	data    *Data
 	version int
 	wrote   bool
+	loading bool // it belongs to Put, so nothing reads between its writes and an error discards it
 }
 
 // Commit puts the transaction's state in place of the data's, unless another one has committed a write since it began.
@@ -82,7 +83,10 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 
 // put changes the rows of a collection and sees to unique indexes.
 func (t *transaction) put(in *stored, w rows.Write, key string, at int, found bool, old, content value.Value) (rows.Written, error) {
-	to := &stored{about: in.about, rows: slices.Clone(in.rows), points: in.points}
+	to := &stored{about: in.about, rows: in.rows, points: in.points}
+	if !t.loading || !t.wrote { // a copy for each document would make Put quadratic
+		to.rows = slices.Clone(in.rows)
+	}
 	written := rows.Written{Key: key, Old: old}
 	if w.Op == rows.Remove {
 		to.rows = slices.Delete(to.rows, at, at+1)

@@ -14,20 +14,20 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// vault is what a store with encrypted files has besides: the data keys and a pass in the background that rewrites files
-// which are not as the present keys want them. All of it is nil or zero for a store in plain text.
-type vault struct {
-	ring  *encrypted.Ring
-	saved bool // the ring is on disk as it is
-	files *encrypted.FS
-	mine  func(name string) bool
-	left  atomic.Int64 // bytes that are still to be rewritten
-	stop  context.CancelFunc
-	done  chan struct{}
+// encryption is the state of an encrypted store: its data keys, and the background task that rewrites files whose
+// encryption does not match the current keys. It is zero for a plain store.
+type encryption struct {
+	ring         *encrypted.Ring
+	saved        bool // the ring on disk is up to date
+	files        *encrypted.FS
+	covers       func(name string) bool
+	pendingBytes atomic.Int64 // bytes that are still to be rewritten
+	stop         context.CancelFunc
+	done         chan struct{}
 }
 
-// unlock finds the data keys of a directory's store. A store without encrypted files needs none before it gets a key.
-func unlock(o Options, dir string, version int) (ring *encrypted.Ring, saved bool, err error) {
+// loadRing returns the key ring, which holds the data keys of the store in dir. The ring is nil for a plain store that is opened without a key.
+func loadRing(o Options, dir string, version int) (ring *encrypted.Ring, saved bool, err error) {
 	if version != encryptedVersion {
 		if o.Keys == nil || o.Keys.Plain() {
 			return nil, false, nil
@@ -47,19 +47,19 @@ func unlock(o Options, dir string, version int) (ring *encrypted.Ring, saved boo
 	return ring, saved, nil
 }
 
-// CheckKeys tells whether the keys in options open a directory's store, which is only read.
+// CheckKeys checks that the keys in o open the store in dir. It writes nothing.
 func CheckKeys(dir string, o Options) error {
 	o = o.withDefaults()
 	version, err := readFormat(o.FS, dir)
 	if err == nil {
-		_, _, err = unlock(o, dir, version)
+		_, _, err = loadRing(o, dir, version)
 	}
 	return mark(err)
 }
 
-// settle writes the keys and the version of a store that is about to be written. The keys are on disk before the version
-// says that files need them.
-func (v *vault) settle(f disk.FS, dir string, version int) error {
+// saveKeysAndFormat prepares a store for writing. It saves the keys first, so that they are on disk before the format
+// version requires them.
+func (v *encryption) saveKeysAndFormat(f disk.FS, dir string, version int) error {
 	want := FormatVersion
 	if v.ring != nil {
 		want = encryptedVersion
@@ -78,8 +78,8 @@ func (v *vault) settle(f disk.FS, dir string, version int) error {
 	return writeFormat(f, dir, want)
 }
 
-// handOver gives a copy of the store the keys that its files need, and tells its version.
-func (v *vault) handOver(dir string) (version int, err error) {
+// copyKeysTo saves the keys that a copy of the store needs into dir, and returns the copy's format version.
+func (v *encryption) copyKeysTo(dir string) (version int, err error) {
 	if v.ring == nil {
 		return FormatVersion, nil
 	}
@@ -91,38 +91,38 @@ func (v *vault) handOver(dir string) (version int, err error) {
 	return encryptedVersion, v.ring.SaveTo(dir)
 }
 
-// IsFile tells whether a file of a store's directory holds what the store was given.
+// IsFile reports whether a file in a store's directory is one of the engine's data files.
 func IsFile(name string) bool {
 	return isTable(name) || strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") || strings.HasPrefix(name, "OPTIONS-")
 }
 
-// rewriteAgain is how long the background pass waits after a failure, such as a full disk.
-const rewriteAgain = time.Minute
+// rewriteRetryDelay is how long the background pass waits after a failure, such as a full disk.
+const rewriteRetryDelay = time.Minute
 
-// keep rewrites files in the background until all are as they should be, at most half of the time.
-func (d *DB) keep() {
-	if d.vault.ring == nil {
-		close(d.vault.done)
+// startRewriter rewrites stale files in the background until none is left. It is busy at most half of the time.
+func (d *DB) startRewriter() {
+	if d.encryption.ring == nil {
+		close(d.encryption.done)
 		return
 	}
 	var ctx context.Context
-	ctx, d.vault.stop = context.WithCancel(context.Background())
+	ctx, d.encryption.stop = context.WithCancel(context.Background())
 	go func() {
-		defer close(d.vault.done)
+		defer close(d.encryption.done)
 		for ctx.Err() == nil && d.guard.fatal() == nil {
 			err := d.rewrite(ctx)
 			if err == nil || ctx.Err() != nil || d.guard.fatal() != nil {
 				return
 			}
 			d.warn(err)
-			_ = env.Sleep(ctx, d.guard.clock, rewriteAgain)
+			_ = env.Sleep(ctx, d.guard.clock, rewriteRetryDelay)
 		}
 	}()
 }
 
 func (d *DB) rewrite(ctx context.Context) error {
-	v := &d.vault
-	stale, err := v.files.Stale(v.mine)
+	v := &d.encryption
+	stale, err := v.files.Stale(v.covers)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (d *DB) rewrite(ctx context.Context) error {
 	for _, s := range stale {
 		left += s.Size
 	}
-	v.left.Store(left)
+	v.pendingBytes.Store(left)
 	for _, s := range stale {
 		if ctx.Err() != nil || d.guard.fatal() != nil {
 			return ctx.Err()
@@ -139,7 +139,7 @@ func (d *DB) rewrite(ctx context.Context) error {
 		if err := v.files.Rewrite(ctx, s.Name); err != nil {
 			return err
 		}
-		v.left.Add(-s.Size)
+		v.pendingBytes.Add(-s.Size)
 		if err := env.Sleep(ctx, d.guard.clock, d.guard.clock.Monotonic()-began); err != nil {
 			return err
 		}
@@ -147,15 +147,15 @@ func (d *DB) rewrite(ctx context.Context) error {
 	if err := v.files.DropOld(); err != nil {
 		return err
 	}
-	return d.plain()
+	return d.finishDecryption()
 }
 
-// plain ends the encryption of a store whose last encrypted file is gone, when that is wanted.
-func (d *DB) plain() error {
-	if !d.vault.files.Plaintext() {
+// finishDecryption removes the ring of a store that is being decrypted, once no encrypted file is left.
+func (d *DB) finishDecryption() error {
+	if !d.encryption.files.Plaintext() {
 		return nil
 	}
-	plain, err := d.vault.files.Plain(d.dir)
+	plain, err := d.encryption.files.Plain(d.dir)
 	if err != nil || !plain {
 		return err
 	}
@@ -165,25 +165,24 @@ func (d *DB) plain() error {
 	return d.disk.Remove(d.disk.PathJoin(d.dir, encrypted.RingFile))
 }
 
-// Encryption says whether the files of the store are encrypted, and how many bytes are still to be rewritten: to be
-// encrypted, to get a newer key, or to be in plain text again.
+// Encryption reports whether new files are encrypted, and how many bytes remain to be encrypted, rekeyed or decrypted.
 func (d *DB) Encryption() (on bool, left int64) {
-	return d.vault.ring != nil && !d.vault.files.Plaintext(), d.vault.left.Load()
+	return d.encryption.ring != nil && !d.encryption.files.Plaintext(), d.encryption.pendingBytes.Load()
 }
 
-// Rewritten is closed when all files of the store are as the present keys want them, or when the store was closed before.
-func (d *DB) Rewritten() <-chan struct{} { return d.vault.done }
+// Rewritten returns a channel that is closed when no stale file is left, or when the store is closed.
+func (d *DB) Rewritten() <-chan struct{} { return d.encryption.done }
 
-// Files is the file system for what belongs beside the store: encrypted if the store is.
+// Files returns the file system for files that are kept next to the store. It encrypts if the store does.
 func (d *DB) Files() disk.FS {
-	if d.vault.ring == nil {
+	if d.encryption.ring == nil {
 		return d.disk
 	}
-	return d.vault.files
+	return d.encryption.files
 }
 
-// stopKeeping ends the background pass.
-func (v *vault) stopKeeping() {
+// stopRewriter ends the background pass.
+func (v *encryption) stopRewriter() {
 	if v.stop != nil {
 		v.stop()
 		<-v.done

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -23,9 +24,11 @@ var bulk = bytes.Repeat([]byte("0123456789abcdef"), 4<<10)
 func key(i int) []byte { return fmt.Appendf(nil, "k%06d", i) }
 
 // put applies batch i and waits.
-func put(db kv.DB, i int) error {
+func put(db kv.DB, i int) error { return putValue(db, i, bulk) }
+
+func putValue(db kv.DB, i int, value []byte) error {
 	b := db.NewBatch()
-	b.Set(key(i), append(bytes.Clone(bulk), byte(i)))
+	b.Set(key(i), append(bytes.Clone(value), byte(i)))
 	p, err := db.Apply(b)
 	if err != nil {
 		return err
@@ -58,11 +61,11 @@ func prefix(t testing.TB, db kv.DB, acknowledged, tried int) int {
 
 // load writes 16 batches, which is a few flushes, and stops at the first
 // error that says that the store is dead.
-func load(t *testing.T, db kv.DB) (acknowledged, tried int, dead error) {
+func load(t *testing.T, db kv.DB, value []byte) (acknowledged, tried int, dead error) {
 	t.Helper()
 	for i := range 16 {
 		tried++
-		err := put(db, i)
+		err := putValue(db, i, value)
 		switch {
 		case err == nil:
 			acknowledged++
@@ -121,7 +124,10 @@ func faultRun(t *testing.T, k int64, cause error, every bool, options func(disk.
 	faults := disk.NewFault(below)
 	var told atomic.Int32
 	heard := make(chan struct{})
+	// Pebble searches a torn record of the log for a flipped bit, in quadratic time. Smaller records in a smaller memtable give as many flushes.
+	divisor := testsize.Of(8, 1)
 	o := options(faults)
+	o.MemtableBytes /= int64(divisor)
 	o.OnFatal = func(error) {
 		if told.Add(1) == 1 {
 			close(heard)
@@ -135,7 +141,7 @@ func faultRun(t *testing.T, k int64, cause error, every bool, options func(disk.
 	acknowledged, tried := 0, 0
 	db, err := pebble.Open("store", o)
 	if err == nil {
-		acknowledged, tried, err = load(t, db)
+		acknowledged, tried, err = load(t, db, bulk[:len(bulk)/divisor])
 		dead = err != nil
 		if dead {
 			<-heard

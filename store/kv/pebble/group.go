@@ -10,20 +10,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Groups tells which group a key belongs to, and the first key after those of the group that lie together with it; nil when they
-// go to the end. Keys of no group have the empty one.
+// Groups returns the group of a key, and the exclusive end of the contiguous range of that group's keys, or nil if the range is
+// unbounded. The group is empty for keys that belong to none.
 //
-// An encrypted store keeps the tables of each group apart, with a data key of their own, so that Forget can destroy it. What is
-// not in tables yet, in the log, is encrypted with the key that all groups share.
+// An encrypted store keeps each group in separate tables with their own data key, so that Forget can destroy it. The
+// write-ahead log is encrypted with a key that all groups share.
 type Groups func(key []byte) (group string, end []byte)
 
-// spans ends tables where groups end.
+// spans makes Pebble end a table at each boundary between groups.
 func (g Groups) spans(start []byte) (policy pebble.SpanPolicy, end []byte, err error) {
 	_, end = g(start)
 	return policy, end, nil
 }
 
-// ofTable finds the group of a table that was just written, and fails while it is not whole. One with several groups, from before they were kept apart, has none.
+// ofTable returns the group of a newly written table, and fails while the table is incomplete. A table that spans several groups, because it was
+// written before they were separated, has none.
 func (g Groups) ofTable(content io.ReaderAt, size int64) (group string, err error) {
 	readable, err := sstable.NewSimpleReadable(table{content, size})
 	if err != nil {
@@ -34,7 +35,7 @@ func (g Groups) ofTable(content io.ReaderAt, size int64) (group string, err erro
 		return "", err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	keys, err := ends(r)
+	keys, err := boundaryKeys(r)
 	if err != nil || len(keys) == 0 {
 		return "", err
 	}
@@ -47,8 +48,8 @@ func (g Groups) ofTable(content io.ReaderAt, size int64) (group string, err erro
 	return group, nil
 }
 
-// ends gives the first and the last key of a table, and where its first and last deleted range begin.
-func ends(r *sstable.Reader) (keys [][]byte, err error) {
+// boundaryKeys returns the first and the last key of a table, and where its first and last deleted range begin.
+func boundaryKeys(r *sstable.Reader) (keys [][]byte, err error) {
 	it, err := r.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func ends(r *sstable.Reader) (keys [][]byte, err error) {
 	return append(keys, append([]byte(nil), last.Start...)), nil
 }
 
-// table shows the library the content of a file that is still being written.
+// table presents a file that is still being written to Pebble's table reader.
 type table struct {
 	io.ReaderAt
 	size int64
@@ -93,10 +94,10 @@ type tableInfo struct {
 
 func (i tableInfo) Size() int64 { return i.size }
 
-// Forget removes all keys in [lower, upper), which are those of one group and which nobody reads or writes any more, from the
-// store's tables at once, snapshots included, and destroys the data key of the group. A store in plain text only deletes the keys.
+// Forget immediately removes all keys in [lower, upper) from the store's tables and snapshots, and destroys their data key. The
+// range must be one group that is no longer read or written. Forget does nothing in a plain store.
 func (d *DB) Forget(lower, upper []byte) error {
-	if d.vault.ring == nil || d.groups == nil {
+	if d.encryption.ring == nil || d.groups == nil {
 		return nil
 	}
 	if err := d.enter(); err != nil {
@@ -106,7 +107,7 @@ func (d *DB) Forget(lower, upper []byte) error {
 	if d.readOnly != nil {
 		return d.readOnly
 	}
-	err := d.db.Flush() // or the library puts the removal off
+	err := d.db.Flush() // without a flush, Pebble defers the removal
 	if err == nil {
 		err = d.db.Excise(context.Background(), pebble.KeyRange{Start: lower, End: upper})
 	}
@@ -114,12 +115,12 @@ func (d *DB) Forget(lower, upper []byte) error {
 		return mark(err)
 	}
 	group, _ := d.groups(lower)
-	return d.vault.ring.Forget(group)
+	return d.encryption.ring.Forget(group)
 }
 
-// Keyed lists the groups that have a data key. What is still in memory and the log goes to tables before, and gets its keys.
-func (d *DB) Keyed() ([]string, error) {
-	if d.vault.ring == nil {
+// KeyedGroups lists the groups that have a data key. It flushes the memtables first, so that their groups get keys too.
+func (d *DB) KeyedGroups() ([]string, error) {
+	if d.encryption.ring == nil {
 		return nil, nil
 	}
 	if err := d.enter(); err != nil {
@@ -132,5 +133,5 @@ func (d *DB) Keyed() ([]string, error) {
 	if err := d.db.Flush(); err != nil {
 		return nil, mark(err)
 	}
-	return d.vault.ring.Groups(), nil
+	return d.encryption.ring.Groups(), nil
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// missingError is the damage of a file that does not exist.
+// missingError is the error in the Damage of a file that does not exist.
 type missingError struct{}
 
 func (missingError) Error() string { return "the file is missing" }
 func (missingError) Unwrap() error { return fs.ErrNotExist }
 
-// damageOf finds the file that an error of the library is about.
+// damageOf finds the file that a Pebble error refers to.
 func damageOf(err error) (Damage, bool) {
 	if errors.Is(err, pebble.ErrDBNotPristine) { // without this marker the library expects a new store
 		return Damage{"marker.format-version", missingError{}}, true

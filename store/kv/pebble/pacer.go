@@ -8,15 +8,15 @@ import (
 
 // pacer lets a flush or a compaction yield the processor without starving.
 //
-// Both run for long. Where there are few processors and they never yield, a commit waits for preemption at each of the goroutines that it
-// goes through. But in a busy process one yield takes a whole pass of the run queue. A flush that yields at every block then falls behind, the
-// memtables fill up, and all commits stall. So each yield earns a time without one.
+// Both run for a long time. If they never yield on a machine with few processors, a commit waits for preemption at each goroutine that it
+// passes through. But in a busy process one yield takes a whole pass of the run queue, so a flush that yields at every block falls behind, the
+// memtables fill up, and all commits stall. Each yield is therefore followed by a period without yields.
 type pacer struct{ next time.Duration }
 
-// waitPerRun is how many times as long as it runs a writer waits in its yields, at most.
+// waitPerRun is the maximum ratio of a writer's time in yields to its running time.
 const waitPerRun = 4
 
-// pace yields, unless the last yield was too recent for how long it took.
+// pace yields, unless the period that follows the last yield has not ended.
 func (p *pacer) pace(clock env.Clock, yield func()) {
 	began := clock.Monotonic()
 	if began < p.next {

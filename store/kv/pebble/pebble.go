@@ -64,13 +64,13 @@ import (
 
 // DB is an open store.
 type DB struct {
-	db    *pebble.DB
-	lock  *pebble.Lock
-	guard *guard
-	dir   string
-	disk  disk.FS // without the guard and without encryption
-	vault vault
-	keys  *encrypted.Keys // of the location, nil without any
+	db         *pebble.DB
+	lock       *pebble.Lock
+	guard      *guard
+	dir        string
+	disk       disk.FS // without the guard and without encryption
+	encryption encryption
+	keys       *encrypted.Keys // of the location, nil without any
 	// groups keep the tables of an encrypted store apart, nil when there are none.
 	groups Groups
 	// onWarning is told of failures in the background.
@@ -243,8 +243,8 @@ func (d *DB) Checkpoint(dir string) (err error) {
 	if d.readOnly != nil {
 		return fmt.Errorf("checkpoint of %s: %w", d.dir, d.readOnly) // it ends with a write to the log
 	}
-	if d.vault.ring != nil {
-		release := d.vault.ring.Hold()
+	if d.encryption.ring != nil {
+		release := d.encryption.ring.Hold()
 		defer func() { err = errors.Join(err, release()) }()
 	}
 	version := FormatVersion
@@ -253,7 +253,7 @@ func (d *DB) Checkpoint(dir string) (err error) {
 		err = d.markCheckpoint(dir, log, logBytes)
 	}
 	if err == nil {
-		version, err = d.vault.handOver(dir)
+		version, err = d.encryption.copyKeysTo(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint of %s into %s: %w", d.dir, dir, mark(err))
@@ -321,7 +321,7 @@ func (d *DB) Close() error {
 	if d.closed.Swap(true) {
 		return kv.ErrClosed
 	}
-	d.vault.stopKeeping()
+	d.encryption.stopRewriter()
 	if d.poisoned.Load() {
 		return errors.Join(d.guard.fatal(), d.lock.Close())
 	}

@@ -15,7 +15,8 @@ import (
 //
 //	checksum u32 | length u16 | type u8 | log number u32, from type 5 | synced offset u64, from type 9 | payload
 //
-// Each four types are: a whole record, its first, a middle and its last chunk. Zeros fill the end of a block that holds no header.
+// The types come in groups of four: a whole record, and its first, middle and last chunk. Zeros pad the end of a block that is too
+// short for a header.
 const (
 	blockBytes       = 32 << 10
 	manifestHeader   = 7
@@ -27,14 +28,15 @@ const (
 	checksumConstant = 0xa282ead8
 )
 
-// recordScan is what a log or a manifest holds.
+// recordScan is the result of scanning a log or a manifest.
 type recordScan struct {
 	intact int64 // bytes that the library reads: whole records, their padding and the mark of a closed log
-	used   int64 // bytes up to the last trace of this file; a reused log has those of an earlier one behind them
-	later  int   // valid records that begin behind the first invalid chunk
-	synced bool  // one of them says that the invalid chunk had been synced
+	used   int64 // bytes up to the last data of this log; in a reused file, data of an earlier log follows
+	later  int   // valid records after the first invalid chunk
+	synced bool  // a later record shows that the invalid chunk had been synced
 	size   int64
-	// unflushed is the number of the oldest log whose writes are in no table, by the intact records of a manifest.
+	// unflushed is the number of the oldest log that is not flushed to tables, according to the intact records of a
+	// manifest.
 	unflushed uint64
 }
 
@@ -51,7 +53,7 @@ type recordScanner struct {
 	table   *crc32.Table
 	invalid int64 // offset of the first invalid chunk, -1 before it
 	closed  bool
-	pending uint64 // unflushed, once the record at hand is whole
+	pending uint64 // becomes unflushed when the current record is complete
 }
 
 // scanRecords reads a log with the given number, or a manifest with the number 0.
@@ -68,7 +70,7 @@ func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 			return recordScan{}, err
 		}
-		s.search(block[:n], s.follow(block[:n]))
+		s.searchChunks(block[:n], s.readChunks(block[:n]))
 		if s.size += int64(n); n < blockBytes {
 			break
 		}
@@ -79,8 +81,8 @@ func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error
 	return s.recordScan, nil
 }
 
-// follow reads the valid chunks of a block, and returns where they end.
-func (s *recordScanner) follow(block []byte) (at int) {
+// readChunks reads the valid chunks of a block, and returns where they end.
+func (s *recordScanner) readChunks(block []byte) (at int) {
 	for s.invalid < 0 && at < len(block) {
 		rest := block[at:]
 		c, valid := s.chunk(rest)
@@ -119,7 +121,8 @@ func unflushedLog(edit []byte) uint64 {
 	return number
 }
 
-// markInvalid notes the first invalid chunk. It counts as used unless it may be what an earlier log left in the file.
+// markInvalid records the first invalid chunk. It counts as used unless it may be left over from an earlier log in the
+// same file.
 func (s *recordScanner) markInvalid(rest []byte, offset int64) {
 	s.invalid = offset
 	if isZero(rest) {
@@ -137,8 +140,8 @@ func (s *recordScanner) markInvalid(rest []byte, offset int64) {
 	s.used = offset + int64(size)
 }
 
-// search looks for valid chunks at every offset behind the first invalid one.
-func (s *recordScanner) search(block []byte, at int) {
+// searchChunks tries every offset after the first invalid chunk for a valid one.
+func (s *recordScanner) searchChunks(block []byte, at int) {
 	for ; at < len(block) && !s.closed; at++ {
 		if s.isEndMark(block[at:]) {
 			s.used, s.closed = s.size+int64(at+recycledHeader), true

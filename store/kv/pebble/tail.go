@@ -18,8 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// CleanFile exists while a store is closed after a clean stop, and in checkpoints. It says how long the newest log and the manifest are, so
-// that an invalid record in them is known to be damage, and not a write that a crash interrupted.
+// CleanFile exists in a store after a clean stop, and in checkpoints. It records the lengths of the newest log and the manifest, so that an
+// invalid record in them is known to be damage and not a write that a crash interrupted.
 const CleanFile = "SELVEDGE-CLEAN"
 
 // cleanState is the content of CleanFile. Lengths are those of the plain text.
@@ -28,7 +28,8 @@ type cleanState struct {
 	LogBytes      int64  `json:"logBytes"`
 	Manifest      string `json:"manifest"`
 	ManifestBytes int64  `json:"manifestBytes"`
-	// EarlierLogs has the sizes on disk of the other logs of a checkpoint. It has some when it was made during a flush.
+	// EarlierLogs has the sizes on disk of a checkpoint's other logs. They exist if the checkpoint was made during a
+	// flush.
 	EarlierLogs map[string]int64 `json:"earlierLogs,omitempty"`
 }
 
@@ -49,10 +50,10 @@ func (t Tail) String() string {
 	return text
 }
 
-// ErrLogDamaged marks damage, besides kv.ErrCorrupt, that DiscardDamagedLog removes.
+// ErrLogDamaged marks the damage that DiscardDamagedLog removes. Such errors also match kv.ErrCorrupt.
 var ErrLogDamaged = errors.New("the write-ahead log is damaged")
 
-// Damage is a file of a store that is not as it was written.
+// Damage describes a corrupt or missing file of a store.
 type Damage struct {
 	File string
 	Err  error
@@ -73,16 +74,16 @@ type storeFolder struct {
 }
 
 func (d *DB) folder(dir string) storeFolder {
-	return storeFolder{d.disk, d.Files(), dir, d.vault.ring == nil || d.vault.files.Plaintext() || !d.vault.saved}
+	return storeFolder{d.disk, d.Files(), dir, d.encryption.ring == nil || d.encryption.files.Plaintext() || !d.encryption.saved}
 }
 
-// tailCheck is the state of the two files of a store that grow at their ends.
+// tailCheck is the result of checking the two files that a store appends to: the newest log and the manifest.
 type tailCheck struct {
 	storeFolder
 	names         []string   // in dir
 	log, manifest string     // empty when there is none
 	clean         cleanState // zero after a crash
-	checkpoint    bool       // see checkpointSign
+	checkpoint    bool       // the folder is a backup; see checkpointSign
 	tails         []Tail
 	damage        []Damage
 }
@@ -95,7 +96,7 @@ func logNumber(name string) (uint32, bool) {
 
 func newerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
 
-// findTails finds the newest log and the manifest, and what CleanFile says of them.
+// findTails finds the newest log and the manifest, and reads CleanFile.
 func (f storeFolder) findTails() (*tailCheck, error) {
 	c := &tailCheck{storeFolder: f}
 	names, err := f.disk.List(f.dir)
@@ -134,12 +135,12 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 		c.damage, c.clean = append(c.damage, Damage{CleanFile, fmt.Errorf("%w, or the record of its length is", ErrLogDamaged)}), cleanState{}
 	}
 	if newerLog(c.log, c.clean.Log) {
-		c.clean, c.checkpoint = cleanState{}, false // a version that does not know the file has opened the store since
+		c.clean, c.checkpoint = cleanState{}, false // a version that does not know CleanFile has opened the store since
 	}
 	return c, nil
 }
 
-// checkTails reads the newest log and the manifest before the library does, which would drop their invalid ends without a word.
+// checkTails reads the newest log and the manifest before Pebble does, because Pebble silently drops their invalid ends.
 func (f storeFolder) checkTails() (*tailCheck, error) {
 	c, err := f.findTails()
 	if err != nil {
@@ -207,7 +208,7 @@ func (c *tailCheck) earlierLogs() (map[string]int64, error) {
 	return sizes, nil
 }
 
-// checkEarlierLogs finds those that are missing or short. The library notices only an invalid record in them.
+// checkEarlierLogs finds earlier logs that are missing or truncated. Pebble detects only invalid records in them.
 func (c *tailCheck) checkEarlierLogs() error {
 	for _, name := range slices.Sorted(maps.Keys(c.clean.EarlierLogs)) {
 		switch info, err := c.disk.Stat(c.disk.PathJoin(c.dir, name)); {
@@ -232,10 +233,10 @@ func (c *tailCheck) checkManifest() error {
 		c.damage = append(c.damage, Damage{c.manifest, missingError{}})
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil // the library refuses this, unless the store was never finished: see restart
+		return nil // Pebble refuses this, unless the store's creation was interrupted: see removeOrphanedMarkers
 	case !read:
 	case s.intact < c.clean.ManifestBytes || s.later > 0 || s.size > s.intact && c.lacksLog(s.unflushed):
-		// Each record is synced before the next one is written, and before a log is deleted whose writes it puts into a table.
+		// A crash cannot explain this: each record is synced before the next is written and before the logs that it covers are deleted.
 		c.damage = append(c.damage, Damage{c.manifest, fmt.Errorf("the manifest is damaged: the record at offset %d cannot be read", s.intact)})
 	default:
 		c.discard(c.manifest, s, s.size)
@@ -246,7 +247,7 @@ func (c *tailCheck) checkManifest() error {
 // firstLog is the number of a new store's log.
 const firstLog = 2
 
-// lacksLog tells whether the log with a number has been deleted or reused.
+// lacksLog reports whether the log with a number has been deleted or reused.
 func (c *tailCheck) lacksLog(number uint64) bool {
 	name := fmt.Sprintf("%06d.log", max(number, firstLog))
 	return newerLog(c.log, name) && !slices.Contains(c.names, name)
@@ -258,10 +259,10 @@ func (c *tailCheck) discard(name string, s recordScan, end int64) {
 	}
 }
 
-// Discarded lists what opening the store has dropped from the ends of its log and its manifest.
+// Discarded lists the ends of the log and the manifest that were dropped when the store was opened.
 func (d *DB) Discarded() []Tail { return d.discarded }
 
-// markClean writes CleanFile for a store that was closed in order. The length of the log is what was written to it, not what the disk returns.
+// markClean writes CleanFile after a clean stop. It records how many bytes were written to the log, not the size that the disk reports.
 func (d *DB) markClean() error {
 	log, logBytes := d.guard.logLength()
 	described, err := pebble.Peek(d.dir, d.disk)
@@ -323,7 +324,7 @@ func removeClean(f disk.FS, dir string) error {
 	return nil
 }
 
-// trimLog cuts the newest log off behind its last readable record.
+// trimLog truncates the newest log after its last readable record.
 func (c *tailCheck) trimLog() (recordScan, error) {
 	if c.log == "" {
 		return recordScan{}, nil
@@ -354,8 +355,8 @@ func (c *tailCheck) trimLog() (recordScan, error) {
 	return s, disk.SyncDir(c.files, c.dir)
 }
 
-// DiscardDamagedLog gives up the writes from the first damaged record of the newest log on, so that the closed store in a directory opens with
-// what came before them. It returns what it has discarded: Bytes is 0 when that is nothing.
+// DiscardDamagedLog truncates the newest log of the closed store in dir at its first damaged record, so that the store opens with the earlier
+// writes. It returns the discarded tail, whose Bytes is 0 if nothing was discarded.
 func DiscardDamagedLog(dir string, o Options) (Tail, error) {
 	d, err := inspect(dir, o.withDefaults())
 	if err != nil {
@@ -368,7 +369,7 @@ func DiscardDamagedLog(dir string, o Options) (Tail, error) {
 func (d *DB) discardDamagedLog() (Tail, error) {
 	version, err := readFormat(d.disk, d.dir)
 	if err == nil {
-		err = d.vault.settle(d.disk, d.dir, version) // the trimmed log is a new file, whose key must be on disk
+		err = d.encryption.saveKeysAndFormat(d.disk, d.dir, version) // the trimmed log is a new file, whose key must be on disk
 	}
 	if err != nil {
 		return Tail{}, err
@@ -389,5 +390,5 @@ func (d *DB) discardDamagedLog() (Tail, error) {
 	}
 	tail := Tail{c.clean.Log, s.intact, max(s.used, c.clean.LogBytes) - s.intact, s.later}
 	c.clean.LogBytes = s.intact
-	return tail, writeClean(d.disk, d.dir, c.clean) // it still protects the manifest
+	return tail, writeClean(d.disk, d.dir, c.clean) // CleanFile still protects the manifest
 }

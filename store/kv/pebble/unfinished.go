@@ -6,10 +6,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// restart makes a folder ready for a store whose making was cut short: the library names the first manifest in a marker file before
-// both are certain to be on disk, so a crash may leave the marker alone. Nothing was ever written to such a store. A folder with
-// tables or logs is left as it is: there the missing manifest is damage.
-func restart(f disk.FS, dir string) error {
+// removeOrphanedMarkers cleans up after a crash during the creation of a store. Pebble names the first manifest in a marker file
+// before both are durable, so a crash may leave only the marker. Such a store holds no data. A folder with tables or logs is not
+// changed, because there a missing manifest is damage.
+func removeOrphanedMarkers(f disk.FS, dir string) error {
 	names, err := f.List(dir)
 	if err != nil {
 		return err

@@ -2,11 +2,11 @@ package pebble
 
 import "github.com/selvedge-db/selvedge/internal/env/disk"
 
-// upgradeFile is in the directory of a store that had format 1, until its user has called FinishUpgrade. The format file cannot
-// say that, as it is raised before anything else is written.
+// upgradeFile exists in the directory of a store that had format 1, until FinishUpgrade is called. The format file cannot
+// record this, because its version is raised before anything else is written.
 const upgradeFile = "SELVEDGE-UPGRADE"
 
-// beginUpgrade must be durable before the format of a store is raised from a version.
+// beginUpgrade durably writes upgradeFile. It must be called before the store's format version is raised.
 func beginUpgrade(f disk.FS, dir string, version int) error {
 	if version != 1 {
 		return nil
@@ -20,7 +20,7 @@ func (d *DB) Upgrading() (bool, error) {
 	return exists, mark(err)
 }
 
-// FinishUpgrade records that the user of the store has converted what format 1 held.
+// FinishUpgrade records that the caller has converted the data of format 1.
 func (d *DB) FinishUpgrade() error {
 	if err := d.disk.Remove(d.disk.PathJoin(d.dir, upgradeFile)); err != nil {
 		return mark(err)

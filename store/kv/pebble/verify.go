@@ -19,13 +19,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Report is what Verify found.
+// Report is the result of Verify.
 type Report struct {
-	Tables int   // that were read
+	Tables int   // number of tables read
 	Bytes  int64 // of those tables
-	Clean  bool  // the store was closed in order, or is a checkpoint
+	Clean  bool  // the store was closed cleanly, or is a checkpoint
 	Damage []Damage
-	Tails  []Tail // that opening the store would discard
+	Tails  []Tail // the file ends that opening the store would discard
 }
 
 // Err is nil for a store without damage, and marked kv.ErrCorrupt otherwise.
@@ -90,7 +90,7 @@ func inspect(dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, mark(err)
 	}
-	ring, saved, err := unlock(o, dir, version)
+	ring, saved, err := loadRing(o, dir, version)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func inspect(dir string, o Options) (*DB, error) {
 	return newDB(dir, lock, o, ring, saved), nil
 }
 
-// optionalLock adds no lock file to a checkpoint, and does without a lock on a disk that cannot be written.
+// optionalLock adds no lock file to a checkpoint, and skips locking on a disk that cannot be written.
 type optionalLock struct{ disk.FS }
 
 // Lock implements vfs.FS.
@@ -144,7 +144,7 @@ func tablesOf(db *pebble.DB) ([]tableFile, error) {
 	return tables, err
 }
 
-// isDamage tells an error that the content of a file causes from one of the machine, such as too many open files.
+// isDamage distinguishes errors caused by a file's content from those of the machine, such as too many open files.
 func isDamage(err error) bool {
 	var number syscall.Errno
 	if errors.As(err, &number) {
@@ -153,7 +153,7 @@ func isDamage(err error) bool {
 	return err != nil && !errors.Is(err, fs.ErrNotExist)
 }
 
-// checkTable reads every block of a table from the disk, past the cache.
+// checkTable reads every block of a table from the disk, bypassing the cache.
 func (f storeFolder) checkTable(name string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -202,7 +202,7 @@ func checkValueBlocks(r *sstable.Reader) (err error) {
 	return it.Error()
 }
 
-// scrubPause is how many times longer Scrub rests after a table than it took to read it.
+// scrubPause is the ratio of Scrub's pause after a table to the time that reading it took.
 const scrubPause = 9
 
 // Scrub reads all tables of an open store once, at a tenth of the possible speed, and reports those that are damaged: see Damaged.

@@ -1,8 +1,10 @@
-// Command jetstream takes the figures of NATS JetStream that docs/benchmarks.md compares with: an embedded server with one file stream and
-// a client over TCP in the same process, as the workloads of `selvedge bench` have it. It is a module of its own, so that the product
-// does not depend on it.
+// Command jetstream measures NATS JetStream for the comparison in
+// docs/benchmarks.md. It runs an embedded server with one file stream and a TCP
+// client in the same process, as the workloads of `selvedge bench` do. It is a
+// separate module, so that the product does not depend on it.
 //
-// usage: jetstream [-sync always] [-duration 10s] [-warmup 2s] [-messages 1000000] [-data FOLDER] publish|replay
+// usage: jetstream [-sync always] [-duration 10s] [-warmup 2s] [-messages
+// 1000000] [-data FOLDER] publish|replay
 package main
 
 import (
@@ -24,7 +26,7 @@ import (
 )
 
 const (
-	batchOf      = 100
+	batchSize    = 100
 	messageBytes = 128
 )
 
@@ -51,7 +53,7 @@ func main() {
 		log.Fatal("usage: jetstream [flags] publish|replay")
 	}
 	figures := map[string]float64{}
-	if err := with(&o, func(ctx context.Context, js jetstream.JetStream) error { return run(ctx, &o, js, figures) }); err != nil {
+	if err := withServer(&o, func(ctx context.Context, js jetstream.JetStream) error { return run(ctx, &o, js, figures) }); err != nil {
 		log.Fatal(err)
 	}
 	name := "jetstream-" + flag.Arg(0)
@@ -68,8 +70,8 @@ func main() {
 	fmt.Println(string(text))
 }
 
-// with runs a function beside a server.
-func with(o *options, do func(context.Context, jetstream.JetStream) error) (err error) {
+// withServer starts a server and calls do with a client of it.
+func withServer(o *options, do func(context.Context, jetstream.JetStream) error) (err error) {
 	dir, err := os.MkdirTemp(o.data, "jetstream-")
 	if err != nil {
 		return err
@@ -89,7 +91,7 @@ func with(o *options, do func(context.Context, jetstream.JetStream) error) (err 
 		return err
 	}
 	defer c.Close()
-	js, err := jetstream.New(c, jetstream.WithPublishAsyncMaxPending(batchOf*o.writers))
+	js, err := jetstream.New(c, jetstream.WithPublishAsyncMaxPending(batchSize*o.writers))
 	if err != nil {
 		return err
 	}
@@ -108,7 +110,7 @@ func cpu() float64 {
 
 // batch publishes 100 messages and waits until all are acknowledged.
 func batch(js jetstream.JetStream, payload []byte) error {
-	var acks [batchOf]jetstream.PubAckFuture
+	var acks [batchSize]jetstream.PubAckFuture
 	for i := range acks {
 		var err error
 		if acks[i], err = js.PublishAsync("events", payload, jetstream.WithStallWait(time.Minute)); err != nil {
@@ -127,28 +129,28 @@ func batch(js jetstream.JetStream, payload []byte) error {
 
 func publish(ctx context.Context, o *options, js jetstream.JetStream, figures map[string]float64) error {
 	var done atomic.Int64
-	var over atomic.Bool
+	var stop atomic.Bool
 	var group sync.WaitGroup
 	failed := make(chan error, o.writers)
 	for range o.writers {
 		group.Go(func() {
 			payload := make([]byte, messageBytes)
-			for !over.Load() {
+			for !stop.Load() {
 				if err := batch(js, payload); err != nil {
 					failed <- err
 					return
 				}
-				done.Add(batchOf)
+				done.Add(batchSize)
 			}
 		})
 	}
 	time.Sleep(o.warmup)
-	began, used, before := time.Now(), cpu(), done.Load()
+	began, cpuBefore, before := time.Now(), cpu(), done.Load()
 	time.Sleep(o.duration)
 	n := float64(done.Load() - before)
 	figures["messages_per_second"] = n / time.Since(began).Seconds()
-	figures["cpu_us_per_message"] = (cpu() - used) * 1e6 / n
-	over.Store(true)
+	figures["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / n
+	stop.Store(true)
 	group.Wait()
 	select {
 	case err := <-failed:
@@ -165,12 +167,12 @@ func publish(ctx context.Context, o *options, js jetstream.JetStream, figures ma
 
 func replay(ctx context.Context, o *options, js jetstream.JetStream, figures map[string]float64) error {
 	payload := make([]byte, messageBytes)
-	for range o.messages / batchOf {
+	for range o.messages / batchSize {
 		if err := batch(js, payload); err != nil {
 			return err
 		}
 	}
-	read, began, used := 0, time.Now(), cpu()
+	read, began, cpuBefore := 0, time.Now(), cpu()
 	for time.Since(began) < o.duration {
 		c, err := js.OrderedConsumer(ctx, "events", jetstream.OrderedConsumerConfig{})
 		if err != nil {
@@ -189,6 +191,6 @@ func replay(ctx context.Context, o *options, js jetstream.JetStream, figures map
 		read += o.messages
 	}
 	figures["messages_per_second"] = float64(read) / time.Since(began).Seconds()
-	figures["cpu_us_per_message"] = (cpu() - used) * 1e6 / float64(read)
+	figures["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / float64(read)
 	return nil
 }

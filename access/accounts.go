@@ -1,0 +1,65 @@
+package access
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Account identifies a person at an OpenID Connect provider. The client is part of it, because some providers give each client
+// other subjects.
+type Account struct{ Issuer, ClientID, Subject string }
+
+// subjectsMember is the member of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. Addresses and names
+// pass from one person to another, and subjects do not.
+const subjectsMember = "subjects"
+
+func (a Account) key() string { return a.Issuer + " " + a.ClientID }
+
+func (a Account) member() value.Member {
+	return field(subjectsMember, value.Object(field(a.key(), value.String(a.Subject))))
+}
+
+// link refuses a guest whose user belongs to another subject, and links the user at its first sign-in.
+func (g *Guest) link(ctx context.Context, a *Access) error {
+	a.naming.Lock()
+	defer a.naming.Unlock()
+	doc, _, err := a.read(usersCollection, g.Tenant+":"+g.Name)
+	if err != nil {
+		return err
+	}
+	subjects, _ := doc.Get(subjectsMember)
+	linked := false
+	for _, m := range subjects.Members() {
+		// A subject that is used as the user name means another person at another issuer.
+		foreign := g.bySubject && !strings.HasPrefix(m.Name, g.Account.Issuer+" ")
+		if foreign || m.Name == g.Account.key() && m.Value.Str() != g.Account.Subject {
+			return fmt.Errorf("%w: the user %s belongs to another account; to pass it on, root sends {\"unlink\": true} with PATCH /user/NAME", ErrUnauthorized, g.Name)
+		}
+		linked = linked || m.Name == g.Account.key()
+	}
+	if linked {
+		return nil
+	}
+	return a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, g.Account.member())
+}
+
+// derivedPrefixBytes is how much of the original a derived name shows.
+const derivedPrefixBytes = 48
+
+var derivedNameForm = regexp.MustCompile(`^_.*-[0-9a-f]{32}$`)
+
+// derivedName returns a user name for a text that cannot be one. The hash keeps texts apart that have the same readable part.
+func derivedName(issuer, text string) string {
+	readable, hash := nameOf(text), sha256.Sum256([]byte(issuer+" "+text))
+	readable = strings.TrimPrefix(readable[:min(len(readable), derivedPrefixBytes)], "_")
+	return fmt.Sprintf("_%s-%x", readable, hash[:16])
+}
+
+// isDerivedName reports whether a name could be the result of derivedName. A person who chooses such a name at the provider must
+// not get the user that it was derived for.
+func isDerivedName(name string) bool { return derivedNameForm.MatchString(name) }

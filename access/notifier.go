@@ -1,0 +1,66 @@
+package access
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// minNotifyInterval limits notifications, because each one makes every open feed check its
+// caller's rights again.
+const minNotifyInterval = time.Second
+
+// changeNotifier wakes long-lived requests when users, keys or roles change at this location.
+type changeNotifier struct {
+	changed chan struct{} // buffered, so that changes coalesce
+	mu      sync.Mutex
+	next    context.Context // cancelled by the next notification
+	notify  context.CancelFunc
+}
+
+func newChangeNotifier() *changeNotifier {
+	a := &changeNotifier{changed: make(chan struct{}, 1)}
+	a.next, a.notify = context.WithCancel(context.Background())
+	return a
+}
+
+// set requests a notification.
+func (a *changeNotifier) set() {
+	select {
+	case a.changed <- struct{}{}:
+	default: // one is pending already
+	}
+}
+
+// run sends notifications until the context ends.
+func (a *changeNotifier) run(ctx context.Context, clock env.Clock) {
+	for {
+		select {
+		case <-a.changed:
+		case <-ctx.Done():
+			return
+		}
+		a.mu.Lock()
+		a.notify()
+		a.next, a.notify = context.WithCancel(context.Background())
+		a.mu.Unlock()
+		pause := clock.Timer(minNotifyInterval)
+		select {
+		case <-pause.C():
+		case <-ctx.Done():
+			pause.Stop()
+			return
+		}
+	}
+}
+
+// UntilChange returns a context that is cancelled within a second after users, keys or roles
+// change at this location. Get the context before checking a caller's rights, so that no
+// change is missed.
+func UntilChange(a *Access) context.Context {
+	a.alarm.mu.Lock()
+	defer a.alarm.mu.Unlock()
+	return a.alarm.next
+}

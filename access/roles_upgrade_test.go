@@ -1,0 +1,15 @@
+package access
+
+import "testing"
+
+// A planet that was founded before there were roles has no collection for them.
+func TestFirstRoleCreatesItsCollection(t *testing.T) {
+	t.Parallel()
+	a := open(t, system(t), nil)
+	if err := a.SetRole(t.Context(), "t", "shop", Role{"clerk", object(t, `{"collections":{"orders":["read"]}}`)}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.Role("t", "shop", "clerk"); err != nil {
+		t.Error(err)
+	}
+}

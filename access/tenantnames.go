@@ -1,0 +1,28 @@
+package access
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// claimTenantName makes this location the home of a tenant name, and returns the writes that repeat the claim in a later commit.
+// It claims nothing while a member is too old for strong documents, whose system collections would damage that member's store.
+func claimTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
+	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for members that have not been heard
+	switch {
+	case feature.Lacks(system.FeatureLevel(), feature.Promises):
+		return nil, nil
+	case fabric.CodeOf(err) == fabric.UpgradeNeeded:
+		return nil, &fabric.Error{Code: fabric.PromisePending, Index: -1,
+			Message: "the first tenant needs the versions of all locations, and one has not answered since this location started: try again when all are up"}
+	case err != nil:
+		return nil, err
+	}
+	claim := []fabric.Write{fabric.NewWrite(fabric.Upsert, namesCollection, name, value.Object(field("at", value.Int(nowMs))))}
+	_, err = system.Commit(ctx, fabric.Transaction{Writes: claim})
+	return claim, err
+}

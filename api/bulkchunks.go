@@ -1,0 +1,229 @@
+package api
+
+import (
+	"context"
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// bulkWrite is a bulk call whose items succeed or fail independently. It
+// processes them in chunks. The items of a chunk share commits while that is
+// cheaper than single commits, and the rest are committed one by one.
+type bulkWrite struct {
+	service    *Service
+	call       *Call
+	op         Op
+	collection string
+	options    *WriteOptions
+	items      []Item
+	pending    fabric.Chunk      // the items of the current chunk that have no outcome yet
+	undecided  map[string]*Error // by key, the errors of items that a retry of the call may still write
+}
+
+// maxTriesPerDecidedItem is how many items a shared commit may attempt for each
+// item that gets an outcome. Beyond that, single commits are cheaper.
+const maxTriesPerDecidedItem = 16
+
+func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
+	size := min(len(elements), fabric.ChunkItems)
+	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)}
+	for first := 0; first < len(elements); first += size {
+		b.call.work.GiveWay(ctx)
+		// A commit that ran into the deadline may still use the slices of its chunk.
+		b.pending.Writes, b.pending.Positions = make([]fabric.Write, 0, size), make([]int, 0, size)
+		for i := first; i < min(first+size, len(elements)); i++ {
+			if err := b.add(i, elements[i]); err != nil {
+				b.items[i].Err = AsError(err)
+			}
+		}
+		lanes := b.commitTogether(ctx)
+		b.writeSingly(ctx, lanes)
+	}
+}
+
+// add converts an element of the request to a pending write.
+func (b *bulkWrite) add(position int, element value.Value) error {
+	key, err := itemOf(b.op, b.collection, element)
+	if err != nil {
+		return err
+	}
+	if e := b.undecided[key]; e != nil {
+		return e // this write must not overtake an earlier, undecided write of its key
+	}
+	if element.Kind() != value.KindObject {
+		element = value.Null()
+	}
+	w, err := prepare(b.op.fabric(), b.collection, key, element, b.options)
+	if err == nil && w.Key == "" {
+		w.Fresh, err = b.call.Fabric.NewKey(b.collection)
+	}
+	if err == nil {
+		b.pending.Writes, b.pending.Positions = append(b.pending.Writes, w), append(b.pending.Positions, position)
+	}
+	return err
+}
+
+// commitTogether commits pending items together. It returns the number of lanes
+// (concurrent queues) in which the remaining items may be committed.
+func (b *bulkWrite) commitTogether(ctx context.Context) (lanes int) {
+	c, lanes := b.call, b.service.limits.Parallel
+	if len(b.pending.Writes) == 0 || c.may(b.collection, policy.Write) != nil {
+		return lanes
+	}
+	for together := len(b.items) > 1 && !c.isRestricted(b.collection); together; {
+		before := len(b.pending.Writes)
+		receipt, err := b.submit(ctx, c.Fabric.CommitChunk)
+		if code := fabric.CodeOf(err); code == fabric.Timeout || code == fabric.Failed {
+			b.failPending(err) // the items may have been committed
+			return lanes
+		} else if err != nil {
+			break // each item gets its own error
+		}
+		if remaining := len(b.pending.Writes); remaining == 0 || remaining == before || (before-remaining)*maxTriesPerDecidedItem < receipt.Tried {
+			if coll, ok := c.Fabric.Collection(b.collection); ok && !receipt.Remote && refersToItself(coll) {
+				return 1 // an item may refer to an earlier one
+			}
+			return lanes
+		}
+		c.work.GiveWay(ctx)
+	}
+	if c.Idempotency != "" { // an earlier attempt may have shared commits
+		if _, err := b.submit(ctx, c.Fabric.ReplayChunk); err != nil {
+			b.failPending(err)
+		}
+	}
+	return lanes
+}
+
+func refersToItself(coll *fabric.Collection) bool {
+	return slices.ContainsFunc(coll.References, func(f *schema.ForeignKey) bool { return f.To.Number == coll.Number })
+}
+
+// submit passes the pending items to the fabric once, and keeps those that it defers.
+func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric.Chunk) (fabric.ChunkReceipt, error)) (fabric.ChunkReceipt, error) {
+	c, chunk := b.call, b.pending
+	if err := ctx.Err(); err != nil {
+		b.failPending(err)
+		return fabric.ChunkReceipt{}, nil
+	}
+	began := c.work.Now()
+	receipt, err := do(ctx, &chunk)
+	c.work.Exclude(c.work.Now() - began - time.Duration(len(chunk.Writes))*writeWork)
+	if err != nil {
+		return receipt, err
+	}
+	c.saw(receipt.Vector)
+	b.pending.Writes, b.pending.Positions = chunk.Writes[:0], chunk.Positions[:0]
+	for i := range receipt.Outcomes {
+		if receipt.Outcomes[i].Decided {
+			b.answer(ctx, &chunk.Writes[i], &receipt.Outcomes[i], &b.items[chunk.Positions[i]])
+		} else {
+			b.pending.Writes, b.pending.Positions = append(b.pending.Writes, chunk.Writes[i]), append(b.pending.Positions, chunk.Positions[i])
+		}
+	}
+	return receipt, nil
+}
+
+// answer fills in an item from the outcome of its write.
+func (b *bulkWrite) answer(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
+	c, result, err := b.call, &outcome.Result, b.call.redactError(outcome.Err)
+	if !outcome.Replayed.IsZero() {
+		c.committed(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
+		if c.isRestricted(b.collection) {
+			redactRevisions(ctx, c, b.collection, result)
+		}
+	}
+	if item.Reply, err = b.service.answerWrite(ctx, c, w, b.options, replyOf(b.collection, result), err); err != nil {
+		item.Err = AsError(err)
+	}
+}
+
+func (b *bulkWrite) failPending(err error) {
+	e := AsError(b.call.redactError(err))
+	for _, position := range b.pending.Positions {
+		b.items[position].Err = e
+	}
+	b.noteUndecided()
+	b.pending.Writes, b.pending.Positions = nil, nil
+}
+
+// noteUndecided keeps later chunks from overtaking pending items whose outcome
+// is unknown.
+func (b *bulkWrite) noteUndecided() {
+	for i, position := range b.pending.Positions {
+		if e, key := b.items[position].Err, b.pending.Writes[i].Key; e != nil && e.Undecided() && key != "" {
+			if b.undecided == nil {
+				b.undecided = map[string]*Error{}
+			}
+			b.undecided[key] = e
+		}
+	}
+}
+
+// writeSingly commits each pending item in its own transaction. Items with the
+// same key go to the same lane, which keeps their order.
+func (b *bulkWrite) writeSingly(ctx context.Context, lanes int) {
+	c, writes := b.call, b.pending.Writes
+	if lanes = min(lanes, len(writes)); lanes == 0 {
+		return
+	}
+	defer b.noteUndecided()
+	queues := make([][]int, lanes)
+	seed := maphash.MakeSeed()
+	for i := range writes {
+		lane := i % lanes
+		if key := writes[i].Key; key != "" {
+			lane = int(maphash.String(seed, key) % uint64(lanes))
+		}
+		queues[lane] = append(queues[lane], i)
+	}
+	if lanes == 1 {
+		b.writeLane(ctx, c, queues[0])
+		c.Idempotency = b.pending.Idempotency
+		return
+	}
+	calls := make([]Call, lanes)
+	var wait sync.WaitGroup
+	for lane, queue := range queues {
+		calls[lane] = Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric}
+		wait.Go(func() {
+			defer c.work.BeginPart(ctx, &calls[lane].work)()
+			b.writeLane(ctx, &calls[lane], queue)
+		})
+	}
+	c.work.Wait(ctx, wait.Wait)
+	for i := range calls {
+		c.mergePart(&calls[i])
+	}
+}
+
+func (b *bulkWrite) writeLane(ctx context.Context, c *Call, queue []int) {
+	undecided := map[string]*Error{}
+	for _, i := range queue {
+		w, position := &b.pending.Writes[i], b.pending.Positions[i]
+		item := &b.items[position]
+		if item.Err = undecided[w.Key]; item.Err != nil {
+			continue
+		}
+		err := ctx.Err()
+		if err == nil {
+			c.Idempotency = fabric.ItemKey(b.pending.Idempotency, position)
+			item.Reply, err = b.service.commit(ctx, c, *w, b.options)
+			item.Reply, err = b.service.answerWrite(ctx, c, w, b.options, item.Reply, err)
+			c.work.GiveWay(ctx)
+		}
+		if err == nil {
+			continue
+		}
+		if item.Err = AsError(err); item.Err.Undecided() && w.Key != "" {
+			undecided[w.Key] = item.Err
+		}
+	}
+}

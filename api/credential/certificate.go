@@ -1,0 +1,154 @@
+package credential
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Mapping says what the certificates of an authority stand for.
+type Mapping struct {
+	Tenant     string            `json:"tenant"` // empty for the planet's own
+	Fabric     string            `json:"fabric"` // empty for _system
+	Roles      []string          `json:"roles"`
+	Attributes map[string]string `json:"attributes"`       // the same for all certificates
+	Fields     map[string]string `json:"from-certificate"` // the field of the certificate, by attribute
+}
+
+// userAttribute names the caller in roles. Without a mapping it is the common name.
+const userAttribute = "user"
+
+// certificateFields returns the fields that a Mapping can name. Most can occur several times.
+func certificateFields(c *x509.Certificate) map[string][]string {
+	var uris []string
+	for _, u := range c.URIs {
+		uris = append(uris, u.String())
+	}
+	return map[string][]string{"cn": {c.Subject.CommonName}, "o": c.Subject.Organization, "ou": c.Subject.OrganizationalUnit,
+		"serial-number": {c.Subject.SerialNumber}, "dns": c.DNSNames, "email": c.EmailAddresses, "uri": uris}
+}
+
+// Validate returns the first thing that is wrong with the mapping.
+func (m *Mapping) Validate() error {
+	if len(m.Roles) == 0 {
+		return errors.New("roles: missing: the roles that the devices have")
+	}
+	for _, role := range m.Roles {
+		if err := access.CheckRole(role); err != nil {
+			return fmt.Errorf("roles: %w", err)
+		}
+	}
+	if err := access.CheckTenant(m.Tenant); m.Tenant != "" && err != nil {
+		return fmt.Errorf("tenant: %w", err)
+	}
+	known := slices.Sorted(maps.Keys(certificateFields(&x509.Certificate{})))
+	for _, attribute := range slices.Sorted(maps.Keys(m.Fields)) {
+		if !slices.Contains(known, m.Fields[attribute]) {
+			return fmt.Errorf("from-certificate.%s: %q: want one of %s", attribute, m.Fields[attribute], strings.Join(known, ", "))
+		}
+		if _, twice := m.Attributes[attribute]; twice {
+			return fmt.Errorf("from-certificate.%s: it is under attributes too: remove one of them", attribute)
+		}
+	}
+	if _, fixed := m.Attributes[userAttribute]; fixed {
+		return errors.New("attributes.user: it tells devices apart: set it under from-certificate, or leave it out")
+	}
+	return nil
+}
+
+// attributesOf returns the attributes that come from a certificate. A missing field is an error, because an attribute of the same name
+// that the user root has would take its place.
+func (m *Mapping) attributesOf(c *x509.Certificate) (value.Value, error) {
+	wanted := map[string]string{userAttribute: "cn"}
+	maps.Copy(wanted, m.Fields)
+	out, fields := value.Object(), certificateFields(c)
+	for _, attribute := range slices.Sorted(maps.Keys(wanted)) {
+		var texts []value.Value
+		for _, text := range fields[wanted[attribute]] {
+			if text != "" {
+				texts = append(texts, value.String(text))
+			}
+		}
+		switch len(texts) {
+		case 0:
+			return out, fmt.Errorf("the client certificate has no field %s, which is the attribute %s", wanted[attribute], attribute)
+		case 1:
+			out = out.With(attribute, texts[0])
+		default:
+			out = out.With(attribute, value.Array(texts...))
+		}
+	}
+	return out, nil
+}
+
+// Certificate returns the credential for the chain that a client has presented, its own certificate first. Exactly one of the authorities
+// must have signed it. The TLS handshake has shown that the client has the key.
+func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.Time) *Device {
+	c := &certificate{chain: chain, signedIn: now}
+	var expires time.Time
+	reason := "no authority of this location has signed the client certificate"
+	for _, a := range authorities {
+		t := a.trust.Load()
+		chains, err := t.verify(chain, now)
+		switch {
+		case errors.As(err, new(x509.UnknownAuthorityError)):
+		case err != nil:
+			reason = "the client certificate is not valid: " + err.Error()
+		case c.authority != nil:
+			return refusal("the client certificate belongs to two authorities, %s and %s: remove it from one", c.authority.name, a.name)
+		default:
+			c.authority, expires = a, slices.MinFunc(chains[0], func(x, y *x509.Certificate) int { return x.NotAfter.Compare(y.NotAfter) }).NotAfter
+			if !t.revokes(chains) {
+				c.checked.Store(t)
+			}
+		}
+	}
+	if c.authority == nil {
+		return refusal("%s", reason)
+	}
+	if !now.Before(expires) { // Verify accepts the instant at which the gateway ends the connection
+		return refusal("the client certificate has expired")
+	}
+	m := &c.authority.mapping
+	attributes, err := m.attributesOf(chain[0])
+	if err != nil {
+		return refusal("%v", err)
+	}
+	c.holder = access.CertificateHolder{Tenant: m.Tenant, Subject: c.authority.name + "/" + attributes.String()}
+	for name, text := range m.Attributes {
+		attributes = attributes.With(name, value.String(text))
+	}
+	c.holder.Scope = access.Scope{Fabric: m.Fabric, Roles: m.Roles, Attributes: attributes}.String()
+	return &Device{Fabric: m.Fabric, Expires: expires, identify: c.identify, authority: c.authority}
+}
+
+// certificate is the client certificate of a connection.
+type certificate struct {
+	chain     []*x509.Certificate
+	signedIn  time.Time
+	authority *Authority
+	holder    access.CertificateHolder
+	checked   atomic.Pointer[trust] // the files that have accepted it, so that a message costs no signature check
+}
+
+func (c *certificate) identify(a *access.Access) (access.Identity, error) {
+	if t := c.authority.trust.Load(); t != c.checked.Load() {
+		chains, err := t.verify(c.chain, c.signedIn)
+		if err != nil {
+			return access.Identity{}, unauthorized("the client certificate is not valid: %v", err)
+		}
+		if t.revokes(chains) {
+			return access.Identity{}, unauthorized("the client certificate is revoked")
+		}
+		c.checked.Store(t)
+	}
+	return c.holder.Identify(a)
+}

@@ -1,0 +1,58 @@
+// Package credential has the credentials with which devices sign in to MQTT besides passwords and API keys: tickets and client certificates.
+//
+// Both stand for roles and attributes in one fabric, and both expire. A Device checks the expiry when it is made, and the gateway ends the
+// connection at that time. Identify checks everything else on each call. So the will of a connection is published after its credential
+// has expired, but not after it was revoked.
+//
+// Errors wrap access.ErrUnauthorized.
+package credential
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+)
+
+// Device is the credential of one connection. It is safe for concurrent use.
+type Device struct {
+	Fabric  string
+	Expires time.Time
+
+	identify  func(*access.Access) (access.Identity, error)
+	authority *Authority // nil for a ticket
+}
+
+// Ticket returns the credential for a password that has the form of a ticket, and nil for any other.
+func Ticket(password string, now time.Time) *Device {
+	t := access.ParseDeviceTicket(password)
+	switch {
+	case t == nil:
+		return nil
+	case !now.Before(t.Expires):
+		return refusal("the ticket has expired: request a new one")
+	}
+	return &Device{Fabric: t.Fabric, Expires: t.Expires, identify: t.Identify}
+}
+
+// refusal returns a credential that always fails, so that the request path reports and audits it like any other.
+func refusal(format string, args ...any) *Device {
+	err := unauthorized(format, args...)
+	return &Device{identify: func(*access.Access) (access.Identity, error) { return access.Identity{}, err }}
+}
+
+func unauthorized(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", access.ErrUnauthorized, fmt.Sprintf(format, args...))
+}
+
+// Identify returns the identity of the device, unless its credential is invalid or revoked.
+func (d *Device) Identify(a *access.Access) (access.Identity, error) { return d.identify(a) }
+
+// UntilChange returns a context that ends when the files of the device's authority change. For a ticket, or a nil Device, it never ends.
+func (d *Device) UntilChange() context.Context {
+	if d == nil || d.authority == nil {
+		return context.Background()
+	}
+	return d.authority.trust.Load().current
+}

@@ -1,0 +1,160 @@
+// Package feedfilter applies the roles of a reader to a change feed.
+package feedfilter
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Filter restricts a change feed to what the caller may see. It reports the removal of a document only if the caller could see the document
+// before the change.
+type Filter struct {
+	rights *policy.Rights
+	// replay is set for feeds whose reader knows only what they deliver: feeds from the start. If the previous state of a
+	// document is no longer known, such a feed decides by what it has shown.
+	replay bool
+	shown  map[uint64]struct{} // for a replay: hashes of the collection and the key
+	lost   bool                // the filter could not decide on a change
+}
+
+// maxShownDocuments limits the documents that a feed remembers having shown.
+const maxShownDocuments = 1_000_000
+
+// New returns a filter for a reader with rights, where nil is all. replay says that the reader knows only what the feed delivers.
+func New(rights *policy.Rights, replay bool) *Filter { return &Filter{rights: rights, replay: replay} }
+
+// Err returns the error that ends a feed that can no longer tell which documents have left the caller's view.
+func (f *Filter) Err() error {
+	switch {
+	case f.lost:
+		return historyGone()
+	case len(f.shown) > maxShownDocuments:
+		return errcode.Fail(errcode.ResourceLimit, "the feed has reached its limit of %d documents from collections with row restrictions: read the collections again, then follow from now", maxShownDocuments)
+	}
+	return nil
+}
+
+func historyGone() error {
+	return errcode.Fail(errcode.HistoryGone, "a role restricts the rows that the caller sees, and this location no longer knows which rows have become hidden since the token: read the collections again, then follow from now")
+}
+
+// CheckResume refuses a token after which the previous states of documents are no longer known.
+func (f *Filter) CheckResume(feed *fabric.Feed) error {
+	if f.rights == nil || f.replay {
+		return nil
+	}
+	known, err := feed.Recalls(func(collection string) bool {
+		rights := f.rights.Collection(collection)
+		return rights.Right().Has(policy.Read) && !rights.SeesRows()
+	})
+	if err != nil {
+		return errcode.From(err)
+	}
+	if !known {
+		return historyGone()
+	}
+	return nil
+}
+
+// Apply removes the hidden fields of a change, and reports whether the caller sees the change at all.
+func (f *Filter) Apply(ch *fabric.FeedChange) bool {
+	if f.rights == nil {
+		return true
+	}
+	rights := f.rights.Collection(ch.Collection)
+	switch {
+	case !rights.Right().Has(policy.Read):
+		return false
+	case rights.SeesAll():
+		return true
+	case ch.Points.Count > 0: // the points may belong to several series
+		return false
+	case ch.Key == "": // the change affects the whole collection
+		return true
+	}
+	if ch.Type == "write" && ch.Document == nil { // a later change has the document
+		if ch.After == nil || rights.SeesRows() || showsStored(rights, ch, ch.After) {
+			f.lost = f.lost || ch.After == nil && !f.replay && !rights.SeesRows()
+			return false
+		}
+		ch.Type = "remove" // the later change cannot report it, because the document is hidden before that one
+	}
+	ch.Operations = nil // they may name hidden fields
+	seen := ch.Document != nil && filterDocument(rights, ch)
+	before := !seen && f.wasVisible(rights, ch)
+	if f.replay {
+		f.remember(ch, seen)
+	}
+	if seen {
+		return true
+	}
+	if ch.Document != nil { // the document has left the caller's view
+		ch.Type, ch.Document = "remove", nil
+	}
+	if stamp, _, ok := fabric.ParseRev(ch.Rev); ok { // the hash in the revision covers hidden data
+		ch.Rev = fabric.FormatRev(stamp, 0)
+	}
+	return before
+}
+
+// wasVisible reports whether the caller could see a document before a change.
+func (f *Filter) wasVisible(rights *policy.Collection, ch *fabric.FeedChange) bool {
+	switch {
+	case rights.SeesRows():
+		return true
+	case ch.Before != nil:
+		return showsStored(rights, ch, ch.Before)
+	case f.replay:
+		_, shown := f.shown[documentHash(ch)]
+		return shown
+	}
+	f.lost = true
+	return false
+}
+
+// showsStored reports whether the caller sees a stored state of the changed document. An empty text stands for no document.
+func showsStored(rights *policy.Collection, ch *fabric.FeedChange, text []byte) bool {
+	if len(text) == 0 {
+		return false
+	}
+	_, seen := rights.ShowStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: text})
+	return seen
+}
+
+// remember records whether the caller sees a document after a change.
+func (f *Filter) remember(ch *fabric.FeedChange, seen bool) {
+	switch {
+	case !seen:
+		delete(f.shown, documentHash(ch))
+	case f.shown == nil:
+		f.shown = map[uint64]struct{}{}
+		fallthrough
+	default:
+		f.shown[documentHash(ch)] = struct{}{}
+	}
+}
+
+func documentHash(ch *fabric.FeedChange) uint64 {
+	return xxhash.Sum64String(ch.Collection + "/" + ch.Key)
+}
+
+// filterDocument removes the hidden fields of the document in a change. It returns false if the whole document is hidden.
+func filterDocument(rights *policy.Collection, ch *fabric.FeedChange) bool {
+	doc := value.Lazy(ch.Document)
+	for _, name := range [...]string{"_id", "_key", "_rev"} {
+		doc = doc.Without(name)
+	}
+	stamp, hash, _ := fabric.ParseRev(ch.Rev)
+	row, seen := rights.ShowStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: value.AppendJSON(nil, doc), Stamp: stamp, Hash: hash})
+	if !seen {
+		return false
+	}
+	out := fabric.Document{Collection: ch.Collection, Key: ch.Key, Stamp: row.Stamp, Hash: row.Hash, Text: row.Text}
+	ch.Document, ch.Rev = out.AppendServed(nil), out.Rev()
+	return true
+}

@@ -1,0 +1,55 @@
+package api
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The first documents of a collection, up to these bounds, stand for all.
+const (
+	sampledDocuments = 20
+	sampledBytes     = 1 << 20
+)
+
+// KnownFields gives the top-level names in the collection's schema, its indexes and its first documents, so that the import can point out
+// near misses. It waits for nothing, and gives none to a caller who may not know all of them.
+func (r *ImportRequest) KnownFields(c *Call) []string {
+	collection := r.Collection
+	if c.open(collection) != nil || !c.namesFields(collection) {
+		return nil
+	}
+	v := c.Fabric.View()
+	defer shut(v)
+	coll, ok := v.Collection(collection)
+	if !ok || coll.Stream != nil {
+		return nil
+	}
+	names, info := map[string]bool{}, c.describeCollection(coll)
+	rule, _ := info.Schema.Get("rule")
+	properties, _ := rule.Get("properties")
+	for _, m := range properties.Members() {
+		names[m.Name] = true
+	}
+	for _, index := range info.Indexes {
+		for _, path := range index.Fields {
+			names[path[:strings.IndexAny(path+".", ".[")]] = true
+		}
+	}
+	documents, bytes := 0, 0
+	_ = v.Each(collection, "", false, func(d Document) bool { // the names are only for advice
+		if c.filterDocument(&d) {
+			content, _ := d.Value()
+			for _, m := range content.Members() {
+				names[m.Name] = true
+			}
+		}
+		documents, bytes = documents+1, bytes+len(d.Text)
+		return documents < sampledDocuments && bytes < sampledBytes
+	})
+	if strings.EqualFold(r.PrimaryKey, "key") { // it becomes the _key, so it is no near miss of that
+		names[r.PrimaryKey] = true
+	}
+	delete(names, "_key") // of the primary index
+	return slices.Sorted(maps.Keys(names))
+}

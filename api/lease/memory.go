@@ -1,0 +1,50 @@
+package lease
+
+import "sync"
+
+// Memory counts the bytes that the leased items of one kind hold, by tenant. It is safe for concurrent use.
+type Memory struct {
+	mu    sync.Mutex
+	Limit int64 // bytes of one tenant; set before the first use
+	bytes map[string]int64
+}
+
+// Take counts bytes. It returns false if they exceed the limit, unless they must be kept or belong to the tenant's first item.
+func (m *Memory) Take(tenant string, bytes int64, must bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if have := m.bytes[tenant]; have > 0 && have+bytes > m.Limit && !must {
+		return false
+	}
+	if m.bytes == nil {
+		m.bytes = map[string]int64{}
+	}
+	m.bytes[tenant] += bytes
+	return true
+}
+
+// Release undoes Take.
+func (m *Memory) Release(tenant string, bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.bytes[tenant] -= bytes; m.bytes[tenant] <= 0 {
+		delete(m.bytes, tenant)
+	}
+}
+
+// Of returns the bytes of a tenant.
+func (m *Memory) Of(tenant string) int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.bytes[tenant]
+}
+
+// Total returns the bytes of all tenants.
+func (m *Memory) Total() (n int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, bytes := range m.bytes {
+		n += bytes
+	}
+	return n
+}

@@ -1,0 +1,267 @@
+package mqttstore
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+const (
+	// A member returns its messages when it leaves, and leases end with the process, so the lease only has to outlast a slow client.
+	groupLease = 12 * time.Hour
+	pullWait   = time.Minute
+	// pullRetry is how often a member asks for an exclusive subscription that another consumer has.
+	pullRetry = time.Second
+	// declareTimeout bounds the wait for other locations when a global group spreads to another stream.
+	declareTimeout = 5 * time.Second
+)
+
+// ErrNotDeclared means that a global group could not be declared in a further stream. The error also wraps the cause.
+var ErrNotDeclared = errors.New("the global group could not be declared")
+
+// GroupRequest asks for the membership in a shared group in one stream.
+type GroupRequest struct {
+	Stream        Stream
+	Group, Filter string
+	Window        int
+	Create        bool   // the subscription of the group is created if it does not exist
+	Since         int64  // where it then begins, in Unix milliseconds; 0 for the end of the stream
+	Like          string // it is then global if the subscription of the same group in the stream with this name is
+}
+
+// groupName names the subscription of a group. The name is that of the group, so that consumers over HTTP can join. If the filter covers only a
+// part of the stream, the name includes the filter.
+func groupName(streamName, group, filter string) string {
+	name := group
+	if !coversStream(filter, streamName) {
+		name += ":" + strings.ReplaceAll(filter, "/", ":")
+	}
+	if len(name) > 64 {
+		h := fnv.New64a()
+		_, _ = h.Write([]byte(name))
+		name = name[:40] + ":" + strconv.FormatUint(h.Sum64(), 16)
+	}
+	return name
+}
+
+// coversStream reports whether a filter matches every message of a stream. The topics of api.TopicsStream do not begin with its name.
+func coversStream(filter, streamName string) bool {
+	if streamName == api.TopicsStream {
+		return filter == "#"
+	}
+	return filter == streamName+"/#"
+}
+
+// Group is one client's membership in a group. Only one goroutine may call Next.
+type Group struct {
+	store  *Store
+	call   *api.Call
+	stream Stream
+	name   string
+	window int
+	local  *api.StreamConsumer    // nil if the subscription is global
+	pulled []stream.LeasedMessage // of a global subscription, not yet returned by Next
+	freed  chan struct{}          // signalled when held has decreased
+
+	mu     sync.Mutex
+	leases map[stream.Holder]int // the number of messages of each pull that are not finished
+	held   int                   // their sum
+}
+
+// Join makes a client a member of a group. It returns nil if the group does not exist and is not to be created. The Group keeps the call.
+func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, error) {
+	consumers, limits := api.ConsumersOf(s.service), s.service.Limits().Streams
+	name, spec, err := s.findGroup(c, r.Stream.Name, &r)
+	if err != nil || spec == nil && !r.Create {
+		return nil, err
+	}
+	g := &Group{store: s, call: c, stream: r.Stream, name: name, window: min(r.Window, limits.Window, limits.Messages), freed: make(chan struct{}, 1),
+		leases: map[stream.Holder]int{}}
+	request := api.ConsumerRequest{Stream: r.Stream.Name, Subscription: name, Window: g.window}
+	if spec == nil {
+		request.Make, request.Change = true, func(p *api.SubscriptionSpec) {
+			if p.Type = "shared"; !coversStream(r.Filter, r.Stream.Name) {
+				p.Filter = r.Filter
+			}
+		}
+		if r.Since != 0 {
+			request.From = time.UnixMilli(r.Since).UTC().Format(time.RFC3339Nano)
+		}
+	}
+	global := spec != nil && spec.Scope == api.ScopeGlobal
+	if spec == nil {
+		if global, err = s.spreadGlobal(ctx, c, &r, &request); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrNotDeclared, err)
+		}
+	}
+	if global {
+		return g, nil
+	}
+	if g.local, err = consumers.Consume(ctx, c, request); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// findGroup returns the name of a group's subscription in a stream, and its declaration if it exists. Different groups and filters can have the
+// same groupName, and a member acknowledges the messages that it does not want. So the one that comes second gets a name of its own.
+func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (string, *api.SubscriptionSpec, error) {
+	consumers, name := api.ConsumersOf(s.service), groupName(streamName, r.Group, r.Filter)
+	spec, err := consumers.MayConsume(c, streamName, name)
+	if err != nil || coversStream(r.Filter, streamName) || spec != nil && spec.Filter == r.Filter {
+		return name, spec, err
+	}
+	sum := sha256.Sum256([]byte(r.Group + "/" + r.Filter))
+	distinct := name[:min(len(name), 31)] + "#" + hex.EncodeToString(sum[:16]) // no groupName has text after a #
+	if second, err := consumers.MayConsume(c, streamName, distinct); err != nil || second != nil {
+		return distinct, second, err
+	}
+	// Earlier versions and declarations over HTTP store no filter.
+	ambiguous := strings.Contains(r.Group+r.Filter, ":") && !c.Rights.MaySubscribe(streamName, "#")
+	if spec == nil || spec.Filter == "" && !ambiguous {
+		return name, spec, nil
+	}
+	return distinct, nil, nil
+}
+
+// spreadGlobal declares a new subscription as global if GroupRequest.Like asks for that, and reports whether it does. A local subscription is
+// no substitute after a failure: it would stay, and the group would get each message at every location.
+func (s *Store) spreadGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) (bool, error) {
+	if r.Like == r.Stream.Name || r.Stream.local {
+		return false, nil
+	}
+	_, like, err := s.findGroup(c, r.Like, r)
+	if err != nil && api.AsError(err).Status >= http.StatusInternalServerError {
+		return false, err
+	}
+	if err != nil || like == nil || like.Scope != api.ScopeGlobal {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
+	defer cancel()
+	_, err = api.StreamsOf(s.service).Declare(ctx, c, request.Stream, request.Subscription, request.From, func(p *api.SubscriptionSpec) {
+		request.Change(p)
+		p.Scope = api.ScopeGlobal
+	})
+	return true, err
+}
+
+// GroupMessage is a message that a member holds until it calls Done, passes it to Session.Take, or leaves.
+type GroupMessage struct {
+	Message
+	group   *Group
+	receipt stream.Receipt
+}
+
+// Next waits for a message. It fails with ErrGone if the stream was dropped.
+func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
+	m, err := g.next(ctx)
+	if err == nil {
+		return &GroupMessage{Message: g.stream.message(&m.Message), group: g, receipt: m.Receipt}, nil
+	}
+	if _, exists := g.store.StreamOf(g.stream.ID); !exists {
+		return nil, ErrGone
+	}
+	return nil, translate(err)
+}
+
+func (g *Group) next(ctx context.Context) (m stream.LeasedMessage, err error) {
+	if g.local != nil {
+		m.Delivery, err = g.local.Consumer.Next(ctx)
+		m.Receipt = stream.Receipt{Holder: g.local.Holder, ID: m.ID}
+		return m, err
+	}
+	for len(g.pulled) == 0 {
+		if err := g.pull(ctx); err != nil {
+			return m, err
+		}
+	}
+	m, g.pulled = g.pulled[0], g.pulled[1:]
+	return m, nil
+}
+
+// pull leases as many messages as the window has room for, or waits for room.
+func (g *Group) pull(ctx context.Context) error {
+	g.mu.Lock()
+	room := g.window - g.held
+	g.mu.Unlock()
+	if room == 0 {
+		return g.wait(ctx, groupLease)
+	}
+	got, err := api.ConsumersOf(g.store.service).Pull(ctx, g.call, api.PullRequest{Stream: g.stream.Name, Subscription: g.name, Max: room, Lease: groupLease, Wait: pullWait})
+	if err != nil && api.AsError(err).Code == api.SubscriptionInUse {
+		return g.wait(ctx, pullRetry)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for i := range got.Leased {
+		g.leases[got.Leased[i].Receipt.Holder]++
+	}
+	if g.pulled, g.held = got.Leased, g.held+len(got.Leased); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+func (g *Group) wait(ctx context.Context, limit time.Duration) error {
+	timer := g.store.clock.Timer(limit)
+	defer timer.Stop()
+	select {
+	case <-g.freed:
+	case <-timer.C():
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// Leave returns the unacknowledged messages to the group. Next must have returned.
+func (g *Group) Leave() {
+	if g.local != nil {
+		g.local.Leave(false)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for holder := range g.leases {
+		stream.Receipt{Holder: holder}.EndLease()
+	}
+}
+
+// Done acknowledges the message. That becomes durable in the background.
+func (m *GroupMessage) Done() {
+	if k := m.receipt.Consumer(); k != nil {
+		_ = k.Done(m.receipt.ID) // it fails if the message has gone to another consumer
+	}
+	m.finish(nil)
+}
+
+// finish frees the message's place in the window. After a failure the message goes back to the group.
+func (m *GroupMessage) finish(failure error) {
+	if failure != nil {
+		m.receipt.Release()
+	}
+	g := m.group
+	if g.local != nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.held--
+	if g.leases[m.receipt.Holder]--; g.leases[m.receipt.Holder] == 0 {
+		delete(g.leases, m.receipt.Holder)
+	}
+	select {
+	case g.freed <- struct{}{}:
+	default:
+	}
+}

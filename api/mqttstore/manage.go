@@ -1,0 +1,287 @@
+package mqttstore
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// This file shows a session as a subscription of each stream in which it holds messages or has a shared subscription.
+
+// maxCountedSessions bounds the time of Count.
+const maxCountedSessions = 1_000_000
+
+// memberKey returns the key of the record that lists a session in a stream in which it has only shared subscriptions, and so no hold.
+func memberKey(streamName, session string) string {
+	return memberPrefix + streamName + idSeparator + session
+}
+
+// covers reports whether a filter can have topics in a stream.
+func (s *Subscription) covers(streamName string) bool {
+	filter := s.Filter
+	if s.shared() {
+		_, filter, _ = strings.Cut(strings.TrimPrefix(filter, sharePrefix), "/")
+	}
+	first, _, _ := strings.Cut(filter, "/")
+	return streamName == api.TopicsStream || first == streamName || first == "#" || first == "+"
+}
+
+const sharePrefix = "$share/"
+
+func (s *Subscription) shared() bool { return strings.HasPrefix(s.Filter, sharePrefix) }
+
+// reads reports whether a filter that is not shared covers a stream.
+func (h *head) reads(streamName string) bool {
+	return slices.ContainsFunc(h.Subscriptions, func(s Subscription) bool { return !s.shared() && s.covers(streamName) })
+}
+
+// memberships returns the streams in which the session needs a memberKey.
+func (h *head) memberships() (streams []string) {
+	for i := range h.Subscriptions {
+		if s := &h.Subscriptions[i]; s.shared() && !slices.Contains(streams, s.Stream) && !h.reads(s.Stream) {
+			streams = append(streams, s.Stream)
+		}
+	}
+	return streams
+}
+
+// eachSession visits the names of the sessions of a stream until visit returns false. Those that hold the oldest messages come first.
+func (s *Store) eachSession(in *Stream, visit func(name string) bool) error {
+	v := s.fabric.View()
+	defer closeView(v)
+	first, members := holdScope{stream: in.ID}.key(0, ""), memberKey(in.Name, "")
+	const holdNumbers = 12 // the bytes of the numbering and the number in a fabric.HoldKey
+	more := true
+	for _, space := range []struct {
+		prefix string
+		nameAt int
+	}{{first[:len(first)-holdNumbers], len(first)}, {members, len(members)}} {
+		end := strings.TrimSuffix(space.prefix, "\x00") + "\x01"
+		err := s.fabric.Streams().EachRecordKey(v, space.prefix, end, func(key string) bool {
+			more = visit(key[space.nameAt:])
+			return more
+		})
+		if err != nil || !more {
+			return translate(err)
+		}
+	}
+	return nil
+}
+
+// Count returns the number of sessions of a stream, up to maxCountedSessions.
+func (s *Store) Count(streamName string) (count int, err error) {
+	if in, ok := s.Stream(streamName); ok {
+		err = s.eachSession(&in, func(string) bool { count++; return count < maxCountedSessions })
+	}
+	return count, err
+}
+
+// List describes the session of a stream that is named only, or up to limit sessions when only is empty.
+func (s *Store) List(ctx context.Context, streamName, only string, limit int) (out []api.SubscriptionInfo, err error) {
+	in, ok := s.Stream(streamName)
+	if !ok {
+		return nil, nil
+	}
+	names := []string{only}
+	if only == "" {
+		names = nil
+		if err := s.eachSession(&in, func(name string) bool { names = append(names, name); return len(names) < limit }); err != nil {
+			return nil, err
+		}
+		slices.Sort(names)
+	}
+	positions := map[int]subscription.ID{}
+	for _, name := range slices.Compact(names) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		n, err := s.load(name)
+		if err != nil {
+			return nil, err
+		}
+		if !n.isIn(&in) {
+			continue
+		}
+		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.unfinished(&in)}
+		info.Normalize()
+		if after, found := n.Progress.positionIn(&in); found {
+			positions[len(out)] = after
+		}
+		out = append(out, info)
+	}
+	if err := addBacklogs(ctx, &in, out, positions); err != nil {
+		return nil, stream.Translate(err)
+	}
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	for i := range out {
+		if s.connected[out[i].Name] {
+			out[i].Consumers = 1
+		}
+	}
+	return out, nil
+}
+
+// isIn reports whether the session holds messages of a stream, or has a filter that was made for it.
+func (n *Session) isIn(in *Stream) bool {
+	for scope := range n.holds {
+		if scope.stream == in.ID {
+			return true
+		}
+	}
+	return slices.ContainsFunc(n.head.Subscriptions, func(s Subscription) bool { return s.Stream == in.Name })
+}
+
+// addBacklogs adds the messages after each position to the description with that index. It counts from the newest position backward, so that
+// it reads a batch once for all sessions.
+func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, positions map[int]subscription.ID) error {
+	v, coll, err := in.log.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	total, end := int64(0), uint64(math.MaxUint64) // total counts the messages of the batches from end on
+	for _, i := range slices.SortedFunc(maps.Keys(positions), func(a, b int) int { return cmp.Compare(positions[b].Number, positions[a].Number) }) {
+		after, passed, left := positions[i], int64(0), stream.MaxCountedBatches
+		err := v.Batches(coll, after.Number, func(b fabric.Batch) bool {
+			size := int64(b.End()) - int64(b.First)
+			if b.Number == after.Number {
+				passed = min(max(int64(after.Index)+1-int64(b.First), 0), size)
+			}
+			if b.Number < end {
+				total += size
+			}
+			left--
+			return b.Number < end && left > 0
+		})
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		out[i].Backlog, end = out[i].Backlog+total-passed, after.Number
+	}
+	return nil
+}
+
+// positionIn returns the last message of a stream that the session has passed. It is the beginning after a snapshot has renumbered the batches.
+func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
+	i := slices.IndexFunc(p.Cursors, func(c Cursor) bool { return c.Stream == in.ID })
+	if i >= 0 && p.Cursors[i].numbering == in.numbering {
+		after = p.Cursors[i].after
+	}
+	return after, i >= 0
+}
+
+// unfinished counts the messages of a stream that the session has passed and its client has not received.
+func (p *Progress) unfinished(in *Stream) (count int64) {
+	for i := range p.Flights {
+		if f := &p.Flights[i]; f.Stream == in.ID && !f.Released && !f.Shared {
+			count++
+		}
+	}
+	for i := range p.Deferred {
+		if p.Deferred[i].Stream == in.ID {
+			count++
+		}
+	}
+	return count
+}
+
+// whileAbsent changes a session of a stream, and fails if its client is connected. A client that connects during the change waits.
+func (s *Store) whileAbsent(ctx context.Context, streamName, name string, change func(*Session, *Stream) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	if s.connected[name] {
+		return stream.Translate(delivery.ErrBusy)
+	}
+	n, err := s.load(name)
+	if err != nil {
+		return err
+	}
+	in, ok := s.Stream(streamName)
+	if !ok || !n.isIn(&in) {
+		return stream.NoSubscription(streamName, name)
+	}
+	return change(n, &in)
+}
+
+// Remove ends the filters that a session has for a stream, and the session with its last filter. The caller's right is to this stream only, so
+// a filter that belongs to another stream stays. It holds no messages of this one until its client returns.
+func (s *Store) Remove(ctx context.Context, streamName, name string) error {
+	return s.whileAbsent(ctx, streamName, name, func(n *Session, in *Stream) error {
+		next, p := n.head, &n.Progress
+		next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool {
+			covered := s.Covered(sub.Filter) // for a plain first level, the last one has the filter's topics
+			first, _, _ := strings.Cut(sub.Filter, "/")
+			moved := !sub.shared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == in.ID
+			return sub.Stream == streamName || moved
+		})
+		var w write
+		if len(next.Subscriptions) == 0 {
+			n.remove(&w)
+			return s.commit(&w)
+		}
+		for _, c := range slices.Clone(p.Cursors) {
+			if other, _, _ := strings.Cut(c.Stream, idSeparator); !next.reads(other) {
+				p.forget(c.Stream)
+				p.Cursors = slices.DeleteFunc(p.Cursors, func(kept Cursor) bool { return kept.Stream == c.Stream })
+			}
+		}
+		p.Scans = slices.DeleteFunc(p.Scans, func(scan Scan) bool {
+			return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
+		})
+		p.forget(in.ID)
+		for i := range p.Cursors {
+			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID
+		}
+		return n.save(&w, &next, p, true)
+	})
+}
+
+// forget drops the unfinished deliveries of a stream. One with QoS 2 is released instead, because the client may hold its packet id.
+func (p *Progress) forget(streamID string) {
+	p.Deferred = slices.DeleteFunc(p.Deferred, func(d Deferral) bool { return d.Stream == streamID })
+	p.Flights = slices.DeleteFunc(p.Flights, func(f Flight) bool { return f.Stream == streamID && (f.QoS < 2 || !f.Sent) })
+	for i := range p.Flights {
+		if f := &p.Flights[i]; f.Stream == streamID {
+			f.Released = true
+		}
+	}
+}
+
+// Move sets the position of a session in a stream. to is a position as for api.Streams.Read.
+func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
+	return s.whileAbsent(ctx, streamName, name, func(n *Session, in *Stream) error {
+		v, coll, err := in.log.Open()
+		if err != nil {
+			return stream.Translate(err)
+		}
+		defer closeView(v)
+		target := in.log.Cursor(name)
+		if err = in.log.Fabric.Settle(ctx, v.Number()); err == nil {
+			err = target.Seek(v, coll, to)
+		}
+		if err != nil {
+			return stream.Translate(err)
+		}
+		p := &n.Progress
+		p.forget(in.ID)
+		for i := range p.Cursors {
+			if c := &p.Cursors[i]; c.Stream == in.ID {
+				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: in.numbering, seen: target.Done}, nil
+			}
+		}
+		return n.save(&write{}, nil, p, true)
+	})
+}

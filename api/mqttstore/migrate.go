@@ -1,0 +1,143 @@
+package mqttstore
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Earlier versions stored a session as a subscription of each stream that it read, with a legacyFilter as JSON in its declaration.
+type legacyFilter struct {
+	Filters map[string]byte `json:"filters"`
+	Shared  map[string]byte `json:"shared"`
+	Expires uint32          `json:"expires"` // 0 for never
+	Left    int64           `json:"left"`
+}
+
+// legacyIDs is the number of packet ids, from 1, that those versions used for QoS 2. They did not store which ones the client held.
+const legacyIDs = 64
+
+// legacySession collects the subscriptions of one session.
+type legacySession struct {
+	head      head
+	progress  Progress
+	positions []fabric.PositionWrite // remove the subscriptions
+}
+
+// migrationPositions is about how many subscriptions one transaction removes.
+const migrationPositions = 256
+
+// migrate converts the sessions of earlier versions. Each one is converted in one transaction.
+func (s *Store) migrate() error {
+	sessions, err := s.legacySessions()
+	if err == nil {
+		err = s.addMissingCursors(sessions)
+	}
+	if err != nil {
+		return translate(err)
+	}
+	var w write
+	for _, name := range slices.Sorted(maps.Keys(sessions)) {
+		old := sessions[name]
+		if slices.ContainsFunc(old.head.Subscriptions, func(s Subscription) bool { return s.QoS == 2 }) {
+			for id := range uint16(legacyIDs) {
+				old.progress.Flights = append(old.progress.Flights, Flight{PacketID: id + 1, QoS: 2, Sent: true, Released: true})
+			}
+		}
+		if stale, err := s.load(name); err == nil && stale.Present { // the location has run an earlier version in between
+			stale.remove(&w)
+		}
+		(&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true)
+		w.count(old.head.Owner, 1)
+		if w.positions = append(w.positions, old.positions...); len(w.positions) >= migrationPositions {
+			if err := s.commit(&w); err != nil {
+				return err
+			}
+			w = write{}
+		}
+	}
+	return s.commit(&w)
+}
+
+func (s *Store) legacySessions() (map[string]*legacySession, error) {
+	v := s.fabric.View()
+	defer closeView(v)
+	sessions := map[string]*legacySession{}
+	for _, in := range v.Ground().Schema.Streams(0, math.MaxInt) {
+		if visible, _ := v.Collection(in.Name); visible != in {
+			continue
+		}
+		var failed error
+		err := v.Positions(in, func(p fabric.Position) bool {
+			if api.IsSessionSubscription(p.Name) {
+				failed = s.addLegacy(sessions, v, in, &p)
+			}
+			return failed == nil
+		})
+		if err = cmp.Or(err, failed); err != nil {
+			return nil, err
+		}
+	}
+	return sessions, nil
+}
+
+func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in *fabric.Collection, p *fabric.Position) error {
+	var filter legacyFilter
+	record, err := stream.DecodeRecord(p.Data)
+	if err != nil {
+		s.config.Log.Warn("an MQTT session of an earlier version is unreadable, and was not converted", "stream", in.Name, "session", p.Name, "error", err)
+		return nil
+	}
+	if json.Unmarshal([]byte(record.Spec.Filter), &filter) != nil {
+		return nil // without such a filter it is a subscription that only has the name of a session
+	}
+	old := sessions[p.Name]
+	if old == nil {
+		old = &legacySession{head: head{Expiry: cmp.Or(filter.Expires, Forever), Left: filter.Left}}
+		sessions[p.Name] = old
+	}
+	old.head.Owner = cmp.Or(old.head.Owner, record.Spec.Creator)
+	old.positions = append(old.positions, fabric.PositionWrite{Stream: in.Name, Name: p.Name})
+	old.addFilters(in.Name, filter.Filters, 0)
+	old.addFilters(in.Name, filter.Shared, s.clock.WallMs())
+	if len(filter.Filters) == 0 {
+		return nil
+	}
+	h := s.handle(in)
+	cursor := Cursor{Stream: h.ID, Position: Position{after: record.Position.Upto, numbering: h.numbering, seen: record.Done}}
+	if p.Passed == 0 { // a snapshot has renumbered the batches
+		cursor.numbering, record.Position.Left = h.numbering+1, nil
+	}
+	old.progress.Cursors = append(old.progress.Cursors, cursor)
+	return old.addUnacknowledged(v, in, &h, record.Position.Left)
+}
+
+func (old *legacySession) addFilters(streamName string, filters map[string]byte, since int64) {
+	for _, filter := range slices.Sorted(maps.Keys(filters)) {
+		if !slices.ContainsFunc(old.head.Subscriptions, func(s Subscription) bool { return s.Filter == filter }) {
+			old.head.Subscriptions = append(old.head.Subscriptions, Subscription{Filter: filter, QoS: filters[filter], Stream: streamName, Since: since})
+		}
+	}
+}
+
+func (old *legacySession) addUnacknowledged(v *fabric.View, in *fabric.Collection, h *Stream, list []subscription.Left) error {
+	for _, left := range list {
+		err := v.Batches(in, left.ID.Number, func(b fabric.Batch) bool {
+			if b.Number == left.ID.Number {
+				old.progress.Deferred = append(old.progress.Deferred, Deferral{Ref: Ref{Stream: h.ID, stamp: b.Stamp, id: left.ID, numbering: h.numbering}})
+			}
+			return false
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,319 @@
+package mqttstore
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// Progress is the part of a session that changes with each delivery. It refers to messages, and has no copy of one.
+type Progress struct {
+	LastID   uint16 // the packet id that was assigned last
+	Cursors  []Cursor
+	Flights  []Flight // in the order of their delivery
+	Deferred []Deferral
+	Scans    []Scan
+}
+
+// Cursor is the position of a session in a stream that its filters cover.
+type Cursor struct {
+	Stream string // Stream.ID
+	Position
+	Starts  map[string]uint64 // the first batch that a filter may match, for filters that were added ahead of the position
+	Dormant bool              // the client may not read the stream, so the session holds none of its messages
+}
+
+// Flight is a delivery with QoS 1 or 2 that the client has not completed.
+type Flight struct {
+	Ref
+	PacketID    uint16
+	QoS         byte
+	Retain      bool
+	Sent        bool // the client may have got the PUBLISH
+	Released    bool // the client has sent PUBREC, so only PUBREL is repeated
+	Shared      bool // the message also belongs to a group until the client acknowledges it
+	Identifiers []int
+}
+
+// Deferral is a message before the cursor that is still to be delivered.
+type Deferral struct {
+	Ref
+	Due int64 // Unix milliseconds
+}
+
+// Scan is the rest of the retained messages that a new subscription gets from a stream.
+type Scan struct{ Filter, Stream, After string }
+
+// holds has the first batch that a session needs of each stream.
+type holds map[holdScope]uint64
+
+type holdScope struct {
+	stream    string
+	numbering uint32
+}
+
+func holdsOf(p *Progress) holds {
+	out := holds{}
+	add := func(scope holdScope, number uint64) {
+		if held, ok := out[scope]; !ok || number < held {
+			out[scope] = number
+		}
+	}
+	for i := range p.Cursors {
+		if c := &p.Cursors[i]; !c.Dormant {
+			add(holdScope{c.Stream, c.numbering}, c.Next())
+		}
+	}
+	for i := range p.Flights {
+		if f := &p.Flights[i]; !f.Released && !f.retained {
+			add(holdScope{f.Stream, f.numbering}, f.id.Number)
+		}
+	}
+	for i := range p.Deferred {
+		d := &p.Deferred[i]
+		add(holdScope{d.Stream, d.numbering}, d.id.Number)
+	}
+	return out
+}
+
+// cover reports whether the holds keep at least what others would.
+func (h holds) cover(others holds) bool {
+	for scope, number := range others {
+		if held, ok := h[scope]; !ok || held > number {
+			return false
+		}
+	}
+	return true
+}
+
+// replace adds the records that turn the holds of a session into others.
+func (h holds) replace(w *write, others holds, session string) {
+	for scope, number := range h {
+		if other, ok := others[scope]; !ok || other != number {
+			w.remove(scope.key(number, session))
+		}
+	}
+	for scope, number := range others {
+		if held, ok := h[scope]; !ok || held != number {
+			w.mark(scope.key(number, session))
+		}
+	}
+}
+
+func (s holdScope) key(number uint64, session string) string {
+	_, identity, _ := strings.Cut(s.stream, idSeparator)
+	return fabric.HoldKey(identity, s.numbering, number, session)
+}
+
+// The record of a Progress has a count before each list. Numbers are uvarints, and texts have their length in front.
+//
+//	progress = version | last id | holds | cursors | flights | deferrals | scans
+//	hold     = stream | numbering | number
+//	cursor   = stream | numbering | number | index | replay | vector | dormant | (filter | number)...
+//	flight   = flags | packet id | ref | identifiers
+//	deferral = due | ref
+//	scan     = filter | stream | after
+//	ref      = 0 | index                                   in the same batch as the ref before it
+//	         | 1 | stream | stamp | numbering | number | index
+//	         | 2 | stream | stamp | key                    a retained message
+//	stream   = 0 | ID, or its place from 1 among the IDs that came before
+const progressVersion = 1
+
+const (
+	refSameBatch = iota
+	refBatch
+	refRetained
+)
+
+const (
+	flightQoS      = 0b11
+	flightRetain   = 1 << 2
+	flightSent     = 1 << 3
+	flightReleased = 1 << 4
+	flightShared   = 1 << 5
+)
+
+type progressEncoder struct {
+	data    []byte
+	streams map[string]int
+	last    Ref
+}
+
+func encodeProgress(p *Progress, h holds) []byte {
+	e := progressEncoder{data: append(make([]byte, 0, 256+8*len(p.Flights)), progressVersion), streams: map[string]int{}}
+	e.numbers(uint64(p.LastID), uint64(len(h)))
+	for _, scope := range slices.SortedFunc(maps.Keys(h), func(a, b holdScope) int {
+		return cmp.Or(cmp.Compare(a.stream, b.stream), cmp.Compare(a.numbering, b.numbering))
+	}) {
+		e.stream(scope.stream)
+		e.numbers(uint64(scope.numbering), h[scope])
+	}
+	e.numbers(uint64(len(p.Cursors)))
+	for i := range p.Cursors {
+		e.cursor(&p.Cursors[i])
+	}
+	e.numbers(uint64(len(p.Flights)))
+	for i := range p.Flights {
+		e.flight(&p.Flights[i])
+	}
+	e.numbers(uint64(len(p.Deferred)))
+	for i := range p.Deferred {
+		e.numbers(uint64(p.Deferred[i].Due))
+		e.ref(&p.Deferred[i].Ref)
+	}
+	e.numbers(uint64(len(p.Scans)))
+	for _, s := range p.Scans {
+		e.text(s.Filter)
+		e.stream(s.Stream)
+		e.text(s.After)
+	}
+	return e.data
+}
+
+func (e *progressEncoder) numbers(list ...uint64) {
+	for _, n := range list {
+		e.data = codec.AppendUvarint(e.data, n)
+	}
+}
+
+func (e *progressEncoder) text(s string) { e.data = codec.AppendBytes(e.data, s) }
+
+func (e *progressEncoder) stream(id string) {
+	place := e.streams[id]
+	if e.numbers(uint64(place)); place == 0 {
+		e.text(id)
+		e.streams[id] = len(e.streams) + 1
+	}
+}
+
+func flag(set bool, bit uint64) uint64 {
+	if set {
+		return bit
+	}
+	return 0
+}
+
+func (e *progressEncoder) cursor(c *Cursor) {
+	e.stream(c.Stream)
+	e.numbers(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replay)
+	e.data = codec.AppendVector(e.data, c.seen)
+	e.numbers(flag(c.Dormant, 1), uint64(len(c.Starts)))
+	for _, filter := range slices.Sorted(maps.Keys(c.Starts)) {
+		e.text(filter)
+		e.numbers(c.Starts[filter])
+	}
+}
+
+func (e *progressEncoder) flight(f *Flight) {
+	e.numbers(uint64(f.QoS)|flag(f.Retain, flightRetain)|flag(f.Sent, flightSent)|flag(f.Released, flightReleased)|flag(f.Shared, flightShared), uint64(f.PacketID))
+	e.ref(&f.Ref)
+	e.numbers(uint64(len(f.Identifiers)))
+	for _, id := range f.Identifiers {
+		e.numbers(uint64(id))
+	}
+}
+
+func (e *progressEncoder) ref(r *Ref) {
+	switch e.last.id.Index = r.id.Index; {
+	case r.retained:
+		e.numbers(refRetained)
+		e.stream(r.Stream)
+		e.data = codec.AppendStamp(e.data, r.stamp)
+		e.text(r.key)
+	case e.last == *r:
+		e.numbers(refSameBatch, uint64(r.id.Index))
+	default:
+		e.numbers(refBatch)
+		e.stream(r.Stream)
+		e.data = codec.AppendStamp(e.data, r.stamp)
+		e.numbers(uint64(r.numbering), r.id.Number, uint64(r.id.Index))
+	}
+	e.last = *r
+}
+
+type progressDecoder struct {
+	codec.Reader
+	streams []string
+	last    Ref
+}
+
+func decodeProgress(data []byte) (p Progress, h holds, err error) {
+	d := progressDecoder{Reader: codec.NewReader("progress of an MQTT session", data)}
+	if d.Byte() != progressVersion {
+		d.FailNewer("unknown version of an MQTT session")
+	}
+	p.LastID, h = uint16(d.Uvarint()), holds{}
+	for range d.Count(3) {
+		scope := holdScope{d.stream(), d.Uvarint32()}
+		h[scope] = d.Uvarint()
+	}
+	for range d.Count(8) {
+		p.Cursors = append(p.Cursors, d.cursor())
+	}
+	for range d.Count(5) {
+		p.Flights = append(p.Flights, d.flight())
+	}
+	for range d.Count(3) {
+		p.Deferred = append(p.Deferred, Deferral{Due: int64(d.Uvarint()), Ref: d.ref()})
+	}
+	for range d.Count(3) {
+		p.Scans = append(p.Scans, Scan{Filter: d.String(), Stream: d.stream(), After: d.String()})
+	}
+	return p, h, d.Done()
+}
+
+func (d *progressDecoder) stream() string {
+	place := d.Uvarint()
+	switch {
+	case place == 0:
+		d.streams = append(d.streams, d.String())
+		return d.streams[len(d.streams)-1]
+	case place > uint64(len(d.streams)):
+		d.Fail("unknown stream")
+		return ""
+	}
+	return d.streams[place-1]
+}
+
+func (d *progressDecoder) cursor() Cursor {
+	c := Cursor{Stream: d.stream()}
+	c.numbering, c.after.Number, c.after.Index, c.replay = d.Uvarint32(), d.Uvarint(), d.Uvarint32(), d.Uvarint()
+	c.seen, c.Dormant = d.Vector(), d.Uvarint() == 1
+	for range d.Count(2) {
+		if c.Starts == nil {
+			c.Starts = map[string]uint64{}
+		}
+		filter := d.String()
+		c.Starts[filter] = d.Uvarint()
+	}
+	return c
+}
+
+func (d *progressDecoder) flight() Flight {
+	flags := d.Uvarint()
+	f := Flight{QoS: byte(flags & flightQoS), Retain: flags&flightRetain != 0, Sent: flags&flightSent != 0, Released: flags&flightReleased != 0,
+		Shared: flags&flightShared != 0, PacketID: uint16(d.Uvarint()), Ref: d.ref()}
+	for range d.Count(1) {
+		f.Identifiers = append(f.Identifiers, int(d.Uvarint32()))
+	}
+	return f
+}
+
+func (d *progressDecoder) ref() Ref {
+	switch d.Uvarint() {
+	case refSameBatch:
+		d.last.id.Index = d.Uvarint32()
+	case refBatch:
+		d.last = Ref{Stream: d.stream(), stamp: d.Stamp(), numbering: d.Uvarint32()}
+		d.last.id.Number, d.last.id.Index = d.Uvarint(), d.Uvarint32()
+	case refRetained:
+		d.last = Ref{Stream: d.stream(), stamp: d.Stamp(), retained: true, key: d.String()}
+	default:
+		d.Fail("unknown kind of message")
+	}
+	return d.last
+}

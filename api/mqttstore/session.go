@@ -1,0 +1,329 @@
+package mqttstore
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"math"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Forever is the expiry of a session that never expires.
+const Forever = math.MaxUint32
+
+// Subscription is a topic filter of a session, with its options.
+type Subscription struct {
+	Filter            string `json:"filter"` // with $share, if it is shared
+	QoS               byte   `json:"qos,omitempty"`
+	NoLocal           bool   `json:"noLocal,omitempty"`
+	RetainAsPublished bool   `json:"retainAsPublished,omitempty"`
+	Identifier        int    `json:"identifier,omitempty"`
+	Stream            string `json:"stream"` // the stream of the filter's first level when the client subscribed
+
+	// These fields are set for shared subscriptions only.
+	Since  int64    `json:"since,omitempty"`  // when the client subscribed, in Unix milliseconds
+	Joined []string `json:"joined,omitempty"` // the IDs of the streams in which the client has joined the group
+}
+
+// head is the part of a session that rarely changes.
+type head struct {
+	Owner         string         `json:"owner"`              // a hash of the credential; empty in some migrated sessions
+	Expiry        uint32         `json:"expiry"`             // seconds
+	Left          int64          `json:"left,omitempty"`     // when the client disconnected; 0 while it is connected, and after a crash
+	Run           int64          `json:"run,omitempty"`      // Store.started of the last connection
+	Deadline      int64          `json:"deadline,omitempty"` // the time of its expiry record; 0 for none
+	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+}
+
+// Session is the session of a connected client. UnreleasedRecord and SaveUnreleased may run beside its other methods.
+type Session struct {
+	Present    bool // the session existed before this connection
+	Persistent bool // the session is stored; otherwise only Close may be called
+
+	// Open fills in these fields, and the caller may take them over.
+	Progress   Progress
+	Unreleased map[uint16]uint64 // a digest of each message, by packet id
+
+	store    *Store
+	name     string
+	head     head
+	holds    holds  // as stored
+	progress []byte // as stored
+}
+
+// ownerOf identifies a credential as the creator of a subscription does, so that migrated sessions have the same owner.
+func ownerOf(c *api.Call) string {
+	sum := sha256.Sum256([]byte(c.Identity.Bearer()))
+	return hex.EncodeToString(sum[:16])
+}
+
+// Open continues or begins the session of a client, which must have no other open Session. clean discards an existing one. The caller must call
+// Close unless Open fails.
+func (s *Store) Open(c *api.Call, client string, clean bool, expiry uint32) (*Session, error) {
+	name := api.SessionSubscription(c, client)
+	if err := s.connect(name, !clean || expiry > 0); err != nil {
+		return nil, err
+	}
+	n, err := s.open(c, name, clean, expiry)
+	if err != nil {
+		s.disconnect(name)
+	}
+	return n, err
+}
+
+// connect keeps the sweep away from a session. The store has no goroutine, so connections also do its upkeep. A failure of that
+// refuses only a client that needs a stored session, which may be one that is not converted yet.
+func (s *Store) connect(name string, stored bool) error {
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	if s.fabric.WritesRefused() == nil { // clean sessions can still subscribe
+		if err := s.migrateOnce(); err != nil {
+			if s.config.Log.Warn("the MQTT sessions of an earlier version were not converted", "error", err); stored {
+				return err
+			}
+		}
+		if err := s.sweep(); err != nil {
+			s.config.Log.Warn("expired MQTT sessions were not removed", "error", err)
+			s.nextSweep = s.clock.WallMs() + sweepIntervalMs
+		}
+	}
+	s.connected[name] = true
+	return nil
+}
+
+func (s *Store) disconnect(name string) {
+	s.lock <- struct{}{}
+	delete(s.connected, name)
+	<-s.lock
+}
+
+func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Session, error) {
+	owner := ownerOf(c)
+	n, err := s.load(name)
+	if err != nil {
+		return nil, err
+	}
+	if n.Present && n.head.Owner != "" && n.head.Owner != owner {
+		return nil, api.Fail(api.Forbidden, "the name of the session collides with that of another credential: use another client id")
+	}
+	var w write
+	if n.Present && (clean || s.expired(&n.head)) {
+		n.remove(&w)
+		n = &Session{store: s, name: name}
+	}
+	if n.Persistent = n.Present || expiry > 0; !n.Persistent {
+		return n, s.commit(&w)
+	}
+	if n.Present && n.head.Owner != owner {
+		w.count(n.head.Owner, -1)
+		w.count(owner, 1)
+	} else if !n.Present {
+		if err := s.admit(&w, owner, s.limitOf(c)); err != nil {
+			return nil, err
+		}
+	}
+	next := n.head
+	next.Owner, next.Expiry, next.Left, next.Run = owner, expiry, 0, s.started
+	return n, n.save(&w, &next, nil, false)
+}
+
+// maxDeviceSessions limits the sessions of a ticket or certificate, which is in the hands of a device.
+const maxDeviceSessions = 100
+
+func (s *Store) limitOf(c *api.Call) int {
+	limit := s.service.Limits().Streams.Sessions
+	if c.Identity.Subject != "" || c.Identity.Scope != "" {
+		return min(limit, maxDeviceSessions)
+	}
+	return limit
+}
+
+// admit counts a new session, and refuses it beyond the limit. The limit is per credential, so that one caller cannot lock out the others.
+func (s *Store) admit(w *write, owner string, limit int) error {
+	count, err := s.countOf(owner)
+	if err == nil && count+w.counts[owner] >= limit {
+		return api.Fail(api.TooManyOpen, "the credential has %d persistent MQTT sessions, which is the limit: end some, or let them expire", count)
+	}
+	w.count(owner, 1)
+	return err
+}
+
+// load reads a session. The result is not Present if there is none.
+func (s *Store) load(name string) (*Session, error) {
+	n := &Session{store: s, name: name}
+	data, err := s.read(headPrefix + name)
+	if err != nil || data == nil {
+		return n, err
+	}
+	n.Present = true
+	if err = json.Unmarshal(data, &n.head); err == nil {
+		n.progress, err = s.read(progressPrefix + name)
+	}
+	if err == nil && n.progress != nil {
+		n.Progress, n.holds, err = decodeProgress(n.progress)
+	}
+	if err == nil {
+		data, err = s.read(unreleasedPrefix + name)
+	}
+	if err == nil {
+		n.Unreleased, err = decodeUnreleased(data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the session %s: %w", name, err)
+	}
+	return n, nil
+}
+
+// Subscriptions returns the stored subscriptions.
+func (n *Session) Subscriptions() []Subscription { return n.head.Subscriptions }
+
+func (n *Session) remove(w *write) {
+	for _, prefix := range []string{headPrefix, progressPrefix, unreleasedPrefix} {
+		w.remove(prefix + n.name)
+	}
+	if n.head.Deadline != 0 {
+		w.remove(expiryKey(n.head.Deadline) + n.name)
+	}
+	for _, streamName := range n.head.memberships() {
+		w.remove(memberKey(streamName, n.name))
+	}
+	n.holds.replace(w, nil, n.name)
+	w.count(n.head.Owner, -1)
+}
+
+// save commits a write together with the parts of the session that are not nil.
+func (n *Session) save(w *write, h *head, p *Progress, tighten bool) error {
+	committed := n.stage(w, h, p, tighten)
+	err := n.store.commit(w)
+	if err == nil {
+		committed()
+	}
+	return err
+}
+
+// stage adds the parts of the session that are not nil to a write. A hold moves forward only with tighten, because that takes two more records.
+func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed func()) {
+	nextHolds, progress := n.holds, n.progress
+	if p != nil {
+		if needed := holdsOf(p); tighten || !n.holds.cover(needed) {
+			n.holds.replace(w, needed, n.name)
+			nextHolds = needed
+		}
+		if progress = encodeProgress(p, nextHolds); !bytes.Equal(progress, n.progress) {
+			w.put(progressPrefix+n.name, progress)
+		}
+	}
+	if h != nil {
+		n.stageHead(w, h)
+	}
+	return func() {
+		if n.holds, n.progress = nextHolds, progress; h != nil {
+			n.head = *h
+		}
+	}
+}
+
+func (n *Session) stageHead(w *write, h *head) {
+	if h.Deadline != 0 {
+		w.remove(expiryKey(h.Deadline) + n.name)
+	}
+	if h.Deadline = 0; h.Expiry != Forever {
+		h.Deadline = n.store.expiresAt(h)
+		w.mark(expiryKey(h.Deadline) + n.name)
+	}
+	for _, streamName := range n.head.memberships() {
+		w.remove(memberKey(streamName, n.name))
+	}
+	for _, streamName := range h.memberships() {
+		w.mark(memberKey(streamName, n.name))
+	}
+	data, _ := json.Marshal(h) // texts and numbers cannot fail
+	w.put(headPrefix+n.name, data)
+}
+
+// Save stores the progress.
+func (n *Session) Save(p *Progress) error { return n.save(&write{}, nil, p, false) }
+
+// Checkpoint stores the progress, and lets retention delete the messages that the session has passed.
+func (n *Session) Checkpoint(p *Progress) error { return n.save(&write{}, nil, p, true) }
+
+// SaveSubscriptions stores the subscriptions and the progress.
+func (n *Session) SaveSubscriptions(subscriptions []Subscription, p *Progress) error {
+	next := n.head
+	next.Subscriptions = subscriptions
+	return n.save(&write{}, &next, p, true)
+}
+
+// Take stores the progress and acknowledges messages of groups in one transaction, so that each message is either the session's or the
+// group's. If it fails, the messages go back to their groups.
+func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
+	defer func() {
+		for _, m := range messages {
+			m.finish(err)
+		}
+	}()
+	var acks stream.Acks
+	for _, m := range messages {
+		if err := acks.Add(m.receipt, len(messages)); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := n.store.deadline()
+	defer cancel()
+	var w write
+	committed := n.stage(&w, nil, p, false)
+	err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error {
+		_, err := n.store.fabric.Commit(ctx, fabric.Transaction{Records: w.records, Positions: positions})
+		return err
+	})
+	if err == nil {
+		committed()
+	}
+	return translate(err)
+}
+
+// Close stores the end of the connection. An expiry of 0 removes the session.
+func (n *Session) Close(expiry uint32, p *Progress) error {
+	defer n.store.disconnect(n.name)
+	var w write
+	switch {
+	case !n.Persistent:
+		return nil
+	case expiry == 0:
+		n.remove(&w)
+		return n.store.commit(&w)
+	}
+	next := n.head
+	next.Expiry, next.Left = expiry, n.store.clock.WallMs()
+	return n.save(&w, &next, p, true)
+}
+
+// UnreleasedRecord returns the record of the packet ids that the client has not released: id u16 and digest u64 for each.
+func (n *Session) UnreleasedRecord(ids map[uint16]uint64) Record {
+	r := Record{Key: unreleasedPrefix + n.name}
+	for id, digest := range ids {
+		r.Data = codec.AppendUint64(binary.BigEndian.AppendUint16(r.Data, id), digest)
+	}
+	return r
+}
+
+// SaveUnreleased stores UnreleasedRecord without any message.
+func (n *Session) SaveUnreleased(ids map[uint16]uint64) error {
+	return n.store.commit(&write{records: []Record{n.UnreleasedRecord(ids)}})
+}
+
+func decodeUnreleased(data []byte) (map[uint16]uint64, error) {
+	ids, r := map[uint16]uint64{}, codec.NewReader("unreleased packet ids", data)
+	for r.Len() > 0 && r.Err() == nil {
+		id := uint16(r.Byte())<<8 | uint16(r.Byte())
+		ids[id] = r.Uint64()
+	}
+	return ids, r.Err()
+}

@@ -1,0 +1,179 @@
+// Package mqttstore is the storage behind the MQTT gateway: persistent sessions, the messages and retained messages of streams, and the
+// subscriptions behind shared groups. It starts no goroutine. The gateway checks rights with api.Streams.MayRead before it reads a Stream.
+//
+// # Guarantees
+//
+//   - A method that stores returns when its write is durable. Concurrent writes of sessions share transactions.
+//   - An absent session takes no memory, and only the verbs of subscriptions visit it before it expires.
+//   - A session holds the messages that it has not received, as the position of a subscription does.
+//   - Sessions stay at one location, and no method of a Session waits for another one.
+//
+// # Records
+//
+// A session is stored in records of its fabric (fabric.RecordWrite), under the name that api.SessionSubscription gives it:
+//
+//	mqtt/h NAME           head: owner, expiry and subscriptions, as JSON
+//	mqtt/p NAME           progress: positions and unacknowledged deliveries (progress.go)
+//	mqtt/u NAME           the packet ids of QoS 2 messages that the client has not released
+//	mqtt/e TIME NAME      the earliest time at which the session can expire
+//	mqtt/c OWNER          the number of sessions of a credential
+//	mqtt/m STREAM NAME    one for each stream in which the session has only shared subscriptions
+//	fabric.HoldKey(...)   one for each stream of which the session needs messages
+package mqttstore
+
+import (
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"weak"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/combine"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+const (
+	headPrefix       = "mqtt/h"
+	progressPrefix   = "mqtt/p"
+	unreleasedPrefix = "mqtt/u"
+	expiryPrefix     = "mqtt/e"
+	countPrefix      = "mqtt/c"
+	memberPrefix     = "mqtt/m"
+)
+
+// Record is a write of a session that api.Streams.PublishAll commits with messages.
+type Record = fabric.RecordWrite
+
+// Store has the sessions of one fabric. A fabric must not have two stores in use at once. It is safe for concurrent use.
+type Store struct {
+	service *api.Service
+	fabric  *fabric.Fabric
+	clock   env.Clock
+	started int64 // when the process began to serve MQTT, in Unix milliseconds
+	config  *Config
+	writes  combine.Queue[*write]
+
+	lock      chan struct{} // guards the fields below; it is a channel because it is held during commits
+	connected map[string]bool
+	nextSweep int64 // Unix milliseconds
+	sweptTo   int64 // the sweep has handled the expiry records before this time
+}
+
+// Config has what the stores of one process share.
+type Config struct {
+	Service *api.Service
+	Clock   env.Clock
+	Log     *slog.Logger
+	Started int64 // when the process began to serve MQTT, in Unix milliseconds
+
+	migrated sync.Map // has a weak pointer to each fabric whose sessions are converted
+}
+
+// New returns the store of a caller's fabric.
+func New(cfg *Config, c *api.Call) *Store {
+	return &Store{service: cfg.Service, fabric: c.Fabric, clock: cfg.Clock, started: cfg.Started, config: cfg, lock: make(chan struct{}, 1), connected: map[string]bool{}}
+}
+
+// migrateOnce converts the sessions of earlier versions, unless a store of this process has done that for the fabric.
+func (s *Store) migrateOnce() error {
+	key := weak.Make(s.fabric)
+	if _, done := s.config.migrated.Load(key); done {
+		return nil
+	}
+	err := s.migrate()
+	if err == nil {
+		s.config.migrated.Store(key, true)
+	}
+	return err
+}
+
+// write is a set of changes that are committed together.
+type write struct {
+	records   []Record
+	positions []fabric.PositionWrite
+	counts    map[string]int // changes of the number of sessions, by owner
+}
+
+func (w *write) put(key string, data []byte) {
+	w.records = append(w.records, Record{Key: key, Data: data})
+}
+
+// mark stores a record whose key says everything.
+func (w *write) mark(key string)   { w.put(key, []byte{}) }
+func (w *write) remove(key string) { w.put(key, nil) }
+
+func (w *write) count(owner string, change int) {
+	if w.counts == nil {
+		w.counts = map[string]int{}
+	}
+	w.counts[owner] += change
+}
+
+// maxCommitBytes limits the writes that share a transaction.
+const maxCommitBytes = 4 << 20
+
+func (s *Store) commit(w *write) error {
+	if len(w.records) == 0 {
+		return nil
+	}
+	size := 0
+	for _, r := range w.records {
+		size += len(r.Key) + len(r.Data)
+	}
+	_, err := s.writes.Do(w, size, maxCommitBytes, s.commitAll)
+	return err
+}
+
+// commitAll never runs twice at once, so it can read and write the counts.
+func (s *Store) commitAll(writes []*write) error {
+	var all write
+	for _, w := range writes {
+		all.records, all.positions = append(all.records, w.records...), append(all.positions, w.positions...)
+		for owner, change := range w.counts {
+			all.count(owner, change)
+		}
+	}
+	for _, owner := range slices.Sorted(maps.Keys(all.counts)) {
+		count, err := s.countOf(owner)
+		if err != nil {
+			return err
+		}
+		all.records = append(all.records, countRecord(owner, count+all.counts[owner]))
+	}
+	ctx, cancel := s.deadline()
+	defer cancel()
+	_, err := s.fabric.Commit(ctx, fabric.Transaction{Records: all.records, Positions: all.positions})
+	return translate(err)
+}
+
+func (s *Store) deadline() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), s.service.Limits().Deadline)
+}
+
+// read returns a record, or nil if there is none.
+func (s *Store) read(key string) ([]byte, error) {
+	v := s.fabric.View()
+	defer closeView(v)
+	data, _, err := s.fabric.Streams().Record(v, key)
+	return data, translate(err)
+}
+
+func countRecord(owner string, count int) Record {
+	r := Record{Key: countPrefix + owner}
+	if count > 0 {
+		r.Data = binary.AppendUvarint(nil, uint64(count))
+	}
+	return r
+}
+
+func (s *Store) countOf(owner string) (int, error) {
+	data, err := s.read(countPrefix + owner)
+	count, _ := binary.Uvarint(data)
+	return int(count), err
+}
+
+func closeView(v *fabric.View) { _ = v.Close() }

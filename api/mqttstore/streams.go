@@ -1,0 +1,355 @@
+package mqttstore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/retained"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// ErrGone means that a stream was dropped.
+var ErrGone = delivery.ErrGone
+
+// translate returns an error of package api, or ErrGone.
+func translate(err error) error {
+	if errors.Is(err, ErrGone) {
+		return ErrGone
+	}
+	return stream.Translate(err)
+}
+
+// Stream is a handle of a stream. Its methods fail after a snapshot has renumbered the batches.
+type Stream struct {
+	Name      string
+	ID        string // differs from that of every other stream, also one that had the name before
+	log       stream.Log
+	local     bool
+	numbering uint32
+}
+
+// idSeparator is between the name and the identity in Stream.ID.
+const idSeparator = "\x00"
+
+func (s *Store) handle(in *fabric.Collection) Stream {
+	l := stream.NewLog(s.fabric, in.Name, in.ID())
+	return Stream{Name: in.Name, ID: in.Name + idSeparator + in.Identity().Text(), log: l, local: in.Local, numbering: l.Core.Streams().Numbering(in)}
+}
+
+// Stream finds a stream by its name.
+func (s *Store) Stream(name string) (Stream, bool) {
+	in, ok := s.fabric.Collection(name)
+	if !ok || in.Stream == nil || reserved.Hidden(name) {
+		return Stream{}, false
+	}
+	return s.handle(in), true
+}
+
+// StreamOf finds a stream by its ID.
+func (s *Store) StreamOf(id string) (Stream, bool) {
+	name, _, _ := strings.Cut(id, idSeparator)
+	found, ok := s.Stream(name)
+	return found, ok && found.ID == id
+}
+
+// Covered lists the streams that can have topics of a filter, with api.TopicsStream first. A leading wildcard leaves out the streams that the
+// database fills with copies of other data.
+func (s *Store) Covered(filter string) (out []Stream) {
+	if topics, ok := s.Stream(api.TopicsStream); ok {
+		out = append(out, topics)
+	}
+	first, _, _ := strings.Cut(filter, "/")
+	if first != "#" && first != "+" {
+		own, ok := s.Stream(first)
+		if name, _ := stream.SplitTopic(filter, func(string) bool { return ok }); name != api.TopicsStream {
+			out = append(out, own)
+		}
+		return out
+	}
+	for _, in := range s.fabric.Schema().Streams(0, math.MaxInt) {
+		if in.Name == api.TopicsStream || in.Publisher.Name != "" || len(stream.Sources(in)) > 0 {
+			continue
+		}
+		if found, ok := s.Stream(in.Name); ok && found.ID == s.handle(in).ID { // a local stream can hide another one
+			out = append(out, found)
+		}
+	}
+	return out
+}
+
+// Version returns a value that differs from earlier ones after a stream was created or dropped.
+func (s *Store) Version() any { return s.fabric.Schema() }
+
+// WatchVersion signals a buffered channel after Version has changed, until stop is called.
+func (s *Store) WatchVersion(changed chan<- struct{}) (stop func()) {
+	return s.fabric.Observers().Watch(reserved.Schema, changed)
+}
+
+// Position is a place between two messages of a stream.
+type Position struct {
+	after     subscription.ID
+	numbering uint32
+	seen      clock.Vector // covers the batches that are wholly before the position; it finds the place again after a snapshot
+	replay    uint64       // the batches before this number came with a snapshot, and are skipped if seen covers them
+}
+
+// Before reports whether a position comes before another.
+func (p *Position) Before(other *Position) bool { return p.after.Less(other.after) }
+
+// Next returns the number of the first batch that can have a message after the position.
+func (p *Position) Next() uint64 {
+	if p.after.Index == math.MaxUint32 {
+		return p.after.Number + 1
+	}
+	return p.after.Number
+}
+
+// Ref identifies a message across restarts and snapshots. It is comparable.
+type Ref struct {
+	Stream    string // Stream.ID
+	stamp     clock.Stamp
+	id        subscription.ID
+	numbering uint32
+	retained  bool
+	key       string // of a retained message
+}
+
+// Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
+func (r *Ref) Batch() uint64 { return r.id.Number }
+
+// Message is a message of a stream. Key and Payload can share the memory of a whole batch.
+type Message struct {
+	Ref
+	Key, Payload []byte
+	Tag          api.MessageTag
+	Due          int64 // Unix milliseconds
+	properties   []byte
+	seen         clock.Vector
+	replay       uint64
+}
+
+// Properties returns an object of strings, or null.
+func (m *Message) Properties() value.Value {
+	if m.properties == nil {
+		return value.Null()
+	}
+	properties, _ := value.Parse(m.properties, value.DefaultLimits) // publishing has validated them
+	return properties
+}
+
+// Size estimates the memory of the message in bytes.
+func (m *Message) Size() int { return messageOverhead + len(m.Payload) + len(m.properties) }
+
+// Clone returns the message with its own copy of the payload, and without its key and properties.
+func (m *Message) Clone() Message {
+	out := *m
+	out.Key, out.Payload, out.properties = nil, bytes.Clone(m.Payload), nil
+	return out
+}
+
+// Position returns the place after a message that Read has visited.
+func (m *Message) Position() Position {
+	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replay: m.replay}
+}
+
+func (s *Stream) message(m *delivery.Message) Message {
+	return Message{Ref: Ref{Stream: s.ID, stamp: m.Stamp, id: m.ID, numbering: s.numbering}, Key: m.Key, Payload: m.Payload, Tag: m.Tag, Due: m.Due,
+		properties: m.Properties}
+}
+
+// Beginning returns the place before all messages.
+func (s *Stream) Beginning() Position { return Position{numbering: s.numbering} }
+
+// End returns the place after the last message, once that message is durable.
+func (s *Stream) End(ctx context.Context) (Position, error) {
+	v, in, err := s.log.Open()
+	if err != nil {
+		return Position{}, translate(err)
+	}
+	defer closeView(v)
+	_, next, err := v.Bounds(in)
+	if err == nil {
+		err = s.log.Fabric.Settle(ctx, v.Number())
+	}
+	end := Position{after: subscription.Before(next), numbering: s.numbering}
+	if !s.local {
+		end.seen = v.Vector()
+	}
+	return end, translate(err)
+}
+
+// Renumber adapts a stored cursor if a snapshot has renumbered the batches. end is the result of End. Only a batch that the cursor was in the
+// middle of is read again.
+func (s *Stream) Renumber(c *Cursor, end *Position) {
+	if c.numbering != s.numbering {
+		c.Position, c.Starts = Position{numbering: s.numbering, seen: c.seen, replay: end.Next()}, nil
+	}
+}
+
+// Replaced reports whether a snapshot was installed since the handle was made.
+func (s *Stream) Replaced() bool { return s.log.Replaced() }
+
+// Changed returns a channel that is closed when Read may find more, or may fail.
+func (s *Stream) Changed() <-chan struct{} { return s.log.Changed() }
+
+// maxReadBytes bounds the time of one Read. A message counts with messageOverhead.
+const (
+	maxReadBytes    = 2 << 20
+	messageOverhead = 256
+)
+
+// Read visits durable messages after a position, until visit returns false. visit must not keep its argument. Read returns the place after the
+// last visited message, and whether it has stopped before the end of the stream.
+func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, more bool, err error) {
+	if err := s.log.Fabric.WritesRefused(); fabric.CodeOf(err) == fabric.Closed {
+		return from, false, translate(err)
+	}
+	end, size := from, 0
+	var m Message
+	err = s.log.Read(from.Next(), func(number uint64, batch []delivery.Message) bool {
+		if len(batch) == 0 {
+			return true
+		}
+		stamp := batch[0].Stamp
+		passed := number < end.replay && end.seen.Covers(stamp)
+		for i := range batch {
+			if size += messageOverhead + len(batch[i].Payload); passed || !from.after.Less(batch[i].ID) {
+				continue
+			}
+			m = s.message(&batch[i])
+			m.seen, m.replay = end.seen, end.replay
+			if more = !visit(&m); more && i < len(batch)-1 {
+				end.after = m.id
+				return false
+			}
+		}
+		if end.after = subscription.Before(number + 1); !s.local && !end.seen.Covers(stamp) {
+			end.seen = end.seen.With(stamp.Origin, stamp.Time)
+		}
+		more = more || size >= maxReadBytes
+		return !more
+	})
+	return end, more, translate(err)
+}
+
+// Loader loads messages by their Ref. It keeps the last batch, because the next message is usually in the same one.
+type Loader struct {
+	Store *Store
+	first Ref // any message of the batch
+	batch []delivery.Message
+}
+
+// Load returns a message with the name of its stream. It returns nil if the message is deleted, or was retained and is replaced.
+func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
+	s, ok := l.Store.StreamOf(r.Stream)
+	if !ok {
+		return nil, "", nil
+	}
+	if r.retained {
+		m, err = s.loadRetained(r)
+	} else {
+		m, err = l.load(&s, r)
+	}
+	if errors.Is(err, ErrGone) {
+		return nil, "", nil
+	}
+	return m, s.Name, translate(err)
+}
+
+func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
+	if l.first.Stream != r.Stream || l.first.stamp != r.stamp {
+		v, in, err := s.log.Open()
+		if err != nil {
+			return nil, err
+		}
+		defer closeView(v)
+		l.first, l.batch = *r, nil
+		number, found, err := v.BatchOf(in, r.stamp)
+		if err == nil && found {
+			err = stream.EachBatch(v, in, number, number+1, func(_ uint64, batch []delivery.Message) bool { l.batch = batch; return false })
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for i := min(int(r.id.Index), len(l.batch)-1); i >= 0; i-- { // compaction leaves gaps
+		if l.batch[i].ID.Index == r.id.Index {
+			m := s.message(&l.batch[i])
+			return &m, nil
+		}
+	}
+	return nil, nil
+}
+
+func (s *Stream) loadRetained(r *Ref) (*Message, error) {
+	v, _, err := s.log.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(v)
+	stored, found, err := retained.Get(v, s.Name, r.key)
+	if err != nil || !found || stored.Stamp != r.stamp {
+		return nil, err
+	}
+	m := s.retainedMessage(&stored)
+	return &m, nil
+}
+
+// retainedMessage converts a retained message. One without a tag was stored by an earlier version, and keeps the QoS of the subscription.
+// In api.TopicsStream it counts as shadowed, because its publisher may have had no right to the topic's own stream.
+func (s *Stream) retainedMessage(stored *retained.Message) Message {
+	m := Message{Ref: Ref{Stream: s.ID, stamp: stored.Stamp, retained: true, key: stored.Key}, Key: []byte(stored.Key), Payload: stored.Payload, Tag: stored.Tag}
+	if !m.Tag.MQTT {
+		m.Tag = api.MessageTag{MQTT: true, QoS: 2, Retain: true, Shadowed: s.Name == api.TopicsStream}
+	}
+	if stored.Properties.Kind() == value.KindObject {
+		m.properties = value.AppendJSON(nil, stored.Properties)
+	}
+	return m
+}
+
+// Retained returns a page of the retained messages whose keys begin with a prefix. next is the after of the following page, and empty after the
+// last. A topic can have a retained message in its own stream and in api.TopicsStream; only the newer one is returned.
+func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Message, next string, err error) {
+	v, in, err := s.log.Open()
+	if err != nil {
+		return nil, "", translate(err)
+	}
+	defer closeView(v)
+	page, next, err := retained.Page(v, s.Name, prefix, after)
+	for i := 0; err == nil && i < len(page); i++ {
+		var replaced bool
+		if replaced, err = s.replacedElsewhere(v, &page[i]); err == nil && !replaced {
+			m := s.retainedMessage(&page[i])
+			m.id.Number, _, err = v.BatchOf(in, m.stamp)
+			out = append(out, m)
+		}
+	}
+	if err == nil {
+		err = s.log.Fabric.Settle(ctx, v.Number())
+	}
+	return out, next, translate(err)
+}
+
+func (s *Stream) replacedElsewhere(v *fabric.View, m *retained.Message) (bool, error) {
+	other, key := api.TopicsStream, stream.TopicOf(s.Name, m.Key)
+	if s.Name == api.TopicsStream {
+		other, key = stream.SplitTopic(m.Key, func(name string) bool { in, ok := v.Collection(name); return ok && in.Stream != nil })
+	}
+	if other == s.Name {
+		return false, nil
+	}
+	twin, found, err := retained.Get(v, other, key)
+	trusted := other != api.TopicsStream || twin.Tag.MQTT && !twin.Tag.Shadowed // its publisher may have had no right to the topic's own stream
+	return found && trusted && m.Stamp.Less(twin.Stamp), err
+}

@@ -1,0 +1,80 @@
+package mqttstore
+
+import "encoding/binary"
+
+const (
+	sweepIntervalMs = 1000
+	sweepSessions   = 256    // in one round; each connection can add one session, so the sweep keeps up
+	sweepOverlapMs  = 60_000 // an expiry record can be committed some time after it was computed
+)
+
+func expiryKey(at int64) string {
+	return expiryPrefix + string(binary.BigEndian.AppendUint64(nil, uint64(at)))
+}
+
+// leftAt returns the time from which a session's expiry counts. A crash ends connections at an unknown time before the next start.
+func (s *Store) leftAt(h *head) int64 {
+	switch {
+	case h.Left != 0:
+		return h.Left
+	case h.Run != s.started:
+		return s.started
+	}
+	return s.clock.WallMs()
+}
+
+func (s *Store) expiresAt(h *head) int64 { return s.leftAt(h) + int64(h.Expiry)*1000 }
+
+func (s *Store) expired(h *head) bool {
+	return h.Expiry != Forever && s.expiresAt(h) <= s.clock.WallMs()
+}
+
+// sweep removes some of the sessions that have expired. The caller holds the lock.
+func (s *Store) sweep() error {
+	now := s.clock.WallMs()
+	if now < s.nextSweep {
+		return nil
+	}
+	due, reached, err := s.due(now)
+	if err != nil {
+		return err
+	}
+	var w write
+	for _, name := range due {
+		n, err := s.load(name)
+		if err != nil || !n.Present {
+			continue // an unreadable session fails its own client, not the one that happens to sweep
+		}
+		if s.expired(&n.head) {
+			n.remove(&w)
+			continue
+		}
+		n.head.Left = s.leftAt(&n.head) // the end of its last connection was not stored
+		n.stageHead(&w, &n.head)
+	}
+	if err := s.commit(&w); err != nil {
+		return err
+	}
+	if s.sweptTo = min(reached, now-sweepOverlapMs); len(due) < sweepSessions {
+		s.nextSweep = now + sweepIntervalMs
+	}
+	return nil
+}
+
+// due lists the absent sessions whose expiry records are due, and the time up to which it has read the records.
+func (s *Store) due(now int64) (names []string, reached int64, err error) {
+	v := s.fabric.View()
+	defer closeView(v)
+	reached = now
+	err = s.fabric.Streams().EachRecordKey(v, expiryKey(s.sweptTo), expiryKey(now+1), func(key string) bool {
+		key = key[len(expiryPrefix):]
+		if name := key[8:]; !s.connected[name] {
+			names = append(names, name)
+		}
+		if len(names) == sweepSessions {
+			reached = int64(binary.BigEndian.Uint64([]byte(key[:8])))
+		}
+		return len(names) < sweepSessions
+	})
+	return names, reached, translate(err)
+}

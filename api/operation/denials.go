@@ -1,0 +1,72 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+)
+
+// variants maps an operation to those that do the same through another route
+// or protocol, or in bulk.
+var variants = map[string]string{
+	"exportCollection":   "exportQuery",
+	"runQuery":           "exportQuery followQuery",
+	"nextBatch":          "nextBatchByPost repeatBatch",
+	"followQuery":        "followLongQuery followQueryBySocket",
+	"followLongQuery":    "followQuery",
+	"followChanges":      "followChangesBySocket",
+	"getDocument":        "headDocument readDocuments getVertex getEdge getValue",
+	"getValue":           "headValue getValues",
+	"insertDocument":     "insertDocuments insertVertex insertEdge",
+	"insertDocuments":    "insertDocument",
+	"replaceDocument":    "replaceDocuments replaceVertex replaceEdge",
+	"updateDocument":     "updateDocuments updateVertex updateEdge",
+	"removeDocument":     "removeDocuments removeVertex removeEdge removeValue",
+	"removeValue":        "removeValues",
+	"countDocuments":     "countKeyValues",
+	"importLines":        "importRows",
+	"importRows":         "importLines",
+	"createCollection":   "createKeyValueCollection",
+	"dropCollection":     "dropKeyValueCollection",
+	"truncateCollection": "truncateKeyValues",
+	"createIndex":        "createIndexOfType",
+	"createIndexOfType":  "createIndex",
+	"publishMessage":     "publishMessages",
+	"publishMessages":    "publishBySocket",
+	"readMessages":       "readBySocket",
+	"pullMessages":       "consumeBySocket",
+	"clearBacklog":       "clearBacklogs",
+	"removeSubscription": "removeSubscriptions",
+	"saveWorker":         "importWorkers",
+	"deployPipeline":     "createStreamApp updateStreamApp",
+	"dropPipeline":       "dropStreamApp",
+	"getPipeline":        "getStreamApp",
+	"listPipelines":      "listStreamApps",
+	"listFabrics":        "listFabricsInFull",
+	"updateUser":         "replaceUser",
+	"createKey":          "createAccessToken",
+	"setUserLevel":       "setUserCollectionLevel",
+	"setKeyLevel":        "setKeyCollectionLevel",
+	"clearUserLevel":     "clearUserCollectionLevel",
+	"clearKeyLevel":      "clearKeyCollectionLevel",
+}
+
+// Denials maps each operation to what a role denies by naming it: the operation and its variants. The list is empty for a
+// public operation.
+func Denials() map[string][]string {
+	out := map[string][]string{}
+	for _, o := range All() {
+		var list []string
+		if o.Right != Public {
+			list = []string{o.ID}
+		}
+		for i := 0; i < len(list); i++ {
+			for other := range strings.FieldsSeq(variants[list[i]]) {
+				if !slices.Contains(list, other) {
+					list = append(list, other)
+				}
+			}
+		}
+		out[o.ID] = list
+	}
+	return out
+}

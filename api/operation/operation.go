@@ -1,0 +1,150 @@
+// Package operation lists the operations of the public interface, with what the request path needs to know about each: the right
+// that it requires, how it is metered, and whether it is audited.
+//
+// The table is the same for every protocol. Package gateway/openapi adds the HTTP paths and the JSON shapes.
+package operation
+
+import "github.com/selvedge-db/selvedge/api/metering"
+
+// Spec describes one operation.
+type Spec struct {
+	ID    string // as roles, the audit log and the OpenAPI document name it
+	Right Right
+	Scope Scope
+	Class Class
+
+	Fabric bool // it runs in the fabric that the request names
+	Data   bool // it needs the contents of that fabric, so it cannot run at a location that is still copying them
+
+	Partial      bool // it honours rights that cover only some documents or fields of a collection
+	Publishes    bool // it only adds messages, so the caller needs no right to read them
+	Removes      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
+	Unmetered    bool // it is not counted for the tenant; the requests inside a batch or a job are
+	WritesSystem bool // it writes to the planet's system fabric, whichever fabric the request names
+
+	Transaction Transaction
+	FeedTicket  FeedTicket
+	Audit       Audit
+}
+
+// Right is what a caller needs for an operation.
+type Right string
+
+// The rights. Read, Write, Run and Admin come from roles and apply to what the Scope names.
+const (
+	Public        Right = "public"        // no credential
+	Authenticated Right = "authenticated" // any valid credential
+	Read          Right = "read"
+	Write         Right = "write"  // to change documents
+	Run           Right = "run"    // to run a query worker
+	Admin         Right = "admin"  // to change definitions
+	Root          Right = "root"   // the caller is the user root of the tenant
+	Planet        Right = "planet" // the caller is the user root of the tenant that runs the planet
+)
+
+// Scope is the kind of resource that a right applies to.
+type Scope string
+
+// The scopes. For OfFabric, OfCollection and OfWorker the request names the resource.
+const (
+	OfPlanet     Scope = "planet"
+	OfTenant     Scope = "tenant" // all fabrics of the tenant, so the caller's rights must not be limited to some
+	OfFabric     Scope = "fabric"
+	OfCollection Scope = "collection"
+	OfWorker     Scope = "worker"
+	// OfContent is every resource that the request touches. The verb checks each item and hides what the caller may not
+	// see.
+	OfContent Scope = "content"
+	// OfOwn is what belongs to a user, such as keys and cursors. The owner needs no right, and other callers do. The verb checks that.
+	OfOwn Scope = "own"
+	// OfNothing skips authorisation, including the denials of roles. It is for requests whose parts are authorised one by one.
+	OfNothing Scope = "nothing"
+)
+
+// Class selects the tenant limit that a request counts against.
+type Class = metering.Class
+
+// The classes.
+const (
+	Calls   = metering.Calls // the default
+	Reads   = metering.Reads
+	Writes  = metering.Writes
+	Queries = metering.Queries // these have a longer default deadline
+	Streams = metering.Streams // these stay open until the client ends them
+)
+
+// Transaction is how an operation treats a transaction that the request names.
+type Transaction uint8
+
+// The ways to treat a transaction.
+const (
+	TxRefused Transaction = iota // it cannot be part of one: a write is refused, and a read runs outside it
+	TxJoined                     // it reads and writes in the transaction
+	TxIgnored                    // it touches no data, or finds the transaction itself
+)
+
+// FeedTicket specifies which feed tickets open a stream. Such a ticket has all rights of its creator, so the operation must
+// limit it.
+type FeedTicket uint8
+
+// The feed tickets that an operation accepts.
+const (
+	TicketRefused      FeedTicket = iota
+	TicketOfFabric                // a ticket for all feeds of the fabric
+	TicketOfCollection            // also a ticket for the one collection that the operation is limited to
+)
+
+// Audit specifies when an operation leaves an entry in the audit log.
+type Audit uint8
+
+// The audit modes.
+const (
+	AuditRefusals Audit = iota // when the status is 401 or 403
+	AuditAlways
+	AuditNever // a function chooses the status, so 401 and 403 are not refusals by Selvedge
+)
+
+// Grows reports whether the operation may add to what the tenant stores.
+func (s *Spec) Grows() bool { return s.Class == Writes && !s.Removes }
+
+// ReadOnly reports whether the operation is known to write nothing.
+func (s *Spec) ReadOnly() bool { return s.Right == Read && (s.Class == Reads || s.Class == Queries) }
+
+// group is a set of operations with the same target.
+type group struct {
+	target     target
+	operations []Spec
+}
+
+type target uint8
+
+const (
+	noFabric target = iota
+	fabricSettings
+	fabricData
+)
+
+// All lists every operation.
+func All() []Spec {
+	var out []Spec
+	for _, g := range groups {
+		for _, s := range g.operations {
+			s.Fabric, s.Data = g.target != noFabric && s.Scope != OfPlanet, g.target == fabricData
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+var byID = index(All())
+
+func index(all []Spec) map[string]*Spec {
+	out := make(map[string]*Spec, len(all))
+	for i := range all {
+		out[all[i].ID] = &all[i]
+	}
+	return out
+}
+
+// Find returns the operation with an id, or nil. The caller must not change it.
+func Find(id string) *Spec { return byID[id] }

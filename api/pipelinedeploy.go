@@ -1,0 +1,266 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// Limits of pipelines.
+const (
+	maxPipelines         = 100 // in a fabric
+	maxPipelineNameBytes = 48
+)
+
+// subscriptionTypeFor maps a pipeline's placement (how its work is divided among locations) to the type of subscription that has the partitions which it needs.
+var subscriptionTypeFor = map[pipeline.Placement]string{pipeline.ByOrigin: "shared", pipeline.ByKey: "key-shared", pipeline.SingleLocation: "failover"}
+
+// PipelineRequest is a pipeline to deploy.
+type PipelineRequest struct {
+	Name, Text string
+	Active     bool     // it runs; otherwise messages wait for it
+	Locations  []string // the locations that may run it: empty for all, nil to keep the current ones
+	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
+}
+
+// ProgramName checks a program, and returns its @App:name.
+func ProgramName(text string) (string, error) {
+	plan, err := pipelinerunner.Compile(text)
+	switch {
+	case err != nil:
+		return "", Fail(PipelineInvalid, "%v", err)
+	case plan.Program.Name == "":
+		return "", Fail(PipelineInvalid, "it has no name; write @App:name('...') above it")
+	}
+	return plan.Program.Name, nil
+}
+
+// Deploy creates a pipeline, or replaces its program. The caller has to administer the fabric, because the pipeline may read and write all streams
+// and collections in it.
+func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (PipelineInfo, error) {
+	plan, err := checkPipeline(c, &r)
+	if err == nil && r.Active {
+		err = p.checkSinkQueries(ctx, c, r.Text)
+	}
+	if err != nil {
+		return PipelineInfo{}, err
+	}
+	previous, err := replacedPipeline(c, r.Name)
+	if err != nil {
+		return PipelineInfo{}, err
+	}
+	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
+	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
+		return PipelineInfo{}, err
+	}
+	if previous != nil && r.Locations == nil {
+		d.Locations = previous.Locations
+	}
+	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
+	if err != nil {
+		return PipelineInfo{}, err
+	}
+	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandoned != "")
+	if err != nil {
+		return PipelineInfo{}, err
+	}
+	created, misspelt := missingTargets(c.Fabric, r.Name, plan.Program), nameWarnings(c, plan.Program)
+	if err := p.provision(ctx, c, &d, plan); err != nil {
+		return PipelineInfo{}, err
+	}
+	if err := setStarts(ctx, c, &d, previous, plan); err != nil {
+		return PipelineInfo{}, err
+	}
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}})
+	if err != nil {
+		return PipelineInfo{}, AsError(err)
+	}
+	c.committed(&receipt)
+	if err := p.unsubscribe(ctx, c, r.Name, abandoned); err != nil {
+		return PipelineInfo{}, err
+	}
+	info, err := p.Get(ctx, c, r.Name)
+	info.Created, info.Warnings = created, slices.Concat(warnings, misspelt, localInputWarnings(c.Fabric, &d))
+	return info, err
+}
+
+// checkPipeline compiles a program, and checks what does not depend on the stored pipelines.
+func checkPipeline(c *Call, r *PipelineRequest) (*flow.Plan, error) {
+	if err := administers(c); err != nil {
+		return nil, err
+	}
+	if err := checkName("pipeline", r.Name, false); err != nil {
+		return nil, err
+	}
+	if len(r.Name) > maxPipelineNameBytes {
+		return nil, Fail(BadName, "a pipeline has a name of at most %d bytes", maxPipelineNameBytes)
+	}
+	plan, err := pipelinerunner.Compile(r.Text)
+	if err == nil && r.Active {
+		err = pipelinerunner.CheckSinks(plan.Program)
+	}
+	if err != nil {
+		return nil, Fail(PipelineInvalid, "%v", err)
+	}
+	if declared := plan.Program.Name; declared != "" && declared != r.Name {
+		return nil, Fail(BadParameter, "the program is called %s by @App:name: deploy it under that name", quote(declared))
+	}
+	if faults := r.Name + pipelinerunner.FaultsSuffix; pipelinerunner.Reads(plan, faults) {
+		return nil, Fail(BadParameter, "%s holds the faults of this pipeline, so reading it would be a loop: read it with another pipeline", quote(faults))
+	}
+	return plan, nil
+}
+
+// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks the limit.
+func replacedPipeline(c *Call, name string) (*pipelinerunner.Definition, error) {
+	all, err := pipelinerunner.List(c.Fabric)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	if i := slices.IndexFunc(all, func(d pipelinerunner.Definition) bool { return d.Name == name }); i >= 0 {
+		return &all[i], nil
+	}
+	if len(all) >= maxPipelines {
+		return nil, Fail(ResourceLimit, "a fabric has at most %d pipelines: drop one first", maxPipelines)
+	}
+	return nil, nil
+}
+
+// checkStateLoss refuses a program that drops windows or aggregates if the caller
+// has forbidden that, and returns a warning otherwise.
+func (p Pipelines) checkStateLoss(c *Call, r *PipelineRequest, previous *pipelinerunner.Definition, next *flow.Plan, abandoned bool) ([]string, error) {
+	if previous == nil {
+		return nil, nil
+	}
+	old, err := pipelinerunner.Compile(previous.Text)
+	if err != nil {
+		return nil, nil // a later version wrote it
+	}
+	if abandoned { // removing the subscription drops all state
+		next = nil
+	}
+	lost := old.Lost(next)
+	if len(lost) == 0 {
+		return nil, nil
+	}
+	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the program has others than before", strings.Join(lost, ", "))
+	if r.Restart != nil && !*r.Restart {
+		return nil, Fail(PipelineRestarts, "%s", warning)
+	}
+	p.service.functions.log.Warn("a program drops windows and totals of the one before", "pipeline", r.Name, "fabric", c.FabricName, "of", lost)
+	return []string{warning}, nil
+}
+
+// missingTargets names the streams and collections that a deployment will create, except for the pipeline's own.
+func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (missing []string) {
+	ownStreams := []string{name + pipelinerunner.FaultsSuffix, name + pipelinerunner.LogSuffix, name + pipelinerunner.OutboxSuffix, stream.TopicsStream}
+	for _, s := range pipelinerunner.Targets(name, program) {
+		target := cmp.Or(s.ChangesOf, s.Target)
+		if _, exists := f.Collection(target); !exists && !slices.Contains(missing, target) && !slices.Contains(ownStreams, target) {
+			missing = append(missing, target)
+		}
+	}
+	return missing
+}
+
+// nameWarnings warns of new streams and collections whose names look like misspellings of existing ones.
+func nameWarnings(c *Call, program *pipeline.Program) []string {
+	v := c.Fabric.View()
+	defer shut(v)
+	return program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden))
+}
+
+// setStarts records where a pipeline starts in its inputs, and waits until those positions are durable.
+func setStarts(ctx context.Context, c *Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	v := c.Fabric.View()
+	defer shut(v)
+	if err := d.SetStarts(v, previous, plan); err != nil {
+		return stream.Translate(err)
+	}
+	return c.settle(ctx, v)
+}
+
+// provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
+func (p Pipelines) provision(ctx context.Context, c *Call, d *pipelinerunner.Definition, plan *flow.Plan) error {
+	if err := pipelinerunner.RequireSchedules(ctx, c.Fabric, plan.Program); err != nil {
+		return AsError(err)
+	}
+	if err := pipelinerunner.RequireTopics(ctx, c.Fabric, plan.Program); err != nil {
+		return AsError(err)
+	}
+	if err := pipelinerunner.RequireWebhooks(ctx, c.Fabric, plan.Program); err != nil {
+		return AsError(err)
+	}
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
+		return AsError(err)
+	}
+	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
+		if err := p.ensureTarget(ctx, c, target); err != nil {
+			return err
+		}
+	}
+	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil {
+		return AsError(err)
+	}
+	subscribed := d.SubscribedStream(plan)
+	if subscribed == "" {
+		return orNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
+	}
+	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, pipelinerunner.SubscriptionPrefix+d.Name, pipelinerunner.StartFrom(plan),
+		SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name})
+	return err
+}
+
+// ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
+func (p Pipelines) ensureTarget(ctx context.Context, c *Call, s *pipeline.Stream) error {
+	if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
+		return Fail(BadParameter, "%s is of the system", quote(name))
+	}
+	if s.ChangesOf != "" {
+		return p.ensureEvents(ctx, c, s.ChangesOf)
+	}
+	coll, exists := c.Fabric.Collection(s.Target)
+	var err error
+	switch {
+	case exists && (coll.Stream == nil) != s.Table:
+		err = Fail(BadParameter, "%s is a %s, and the program uses it as a %s", quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
+	case exists && coll.Derived:
+		err = Fail(BadParameter, "%s is a materialized query, whose rows follow from it alone", quote(s.Target))
+	case exists:
+	case s.Table:
+		_, err = p.service.CreateCollection(ctx, c, CollectionRequest{Name: s.Target, Local: s.Local})
+	default:
+		_, err = StreamsOf(p.service).Create(ctx, c, StreamInfo{Name: s.Target, Local: s.Local})
+	}
+	if err != nil && AsError(err).Code != CollectionExists {
+		return err
+	}
+	return nil
+}
+
+func targetKind(table bool) string {
+	if table {
+		return "table"
+	}
+	return "stream"
+}
+
+// ensureEvents makes a collection publish its changes, and creates it if it does not exist.
+func (p Pipelines) ensureEvents(ctx context.Context, c *Call, collection string) (err error) {
+	if coll, exists := c.Fabric.Collection(collection); !exists {
+		_, err = p.service.CreateCollection(ctx, c, CollectionRequest{Name: collection, Events: true})
+	} else if !coll.Events {
+		_, err = p.service.SetProperties(ctx, c, collection, PropertiesChange{Events: new(true)})
+	}
+	return err
+}

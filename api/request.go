@@ -1,0 +1,318 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/api/operation"
+)
+
+// Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
+type Request struct {
+	Operation *operation.Spec
+	Envelope  *Envelope
+	Call      *Call // empty at first; the request path fills it in for the verb
+	Codec     Codec // nil if the gateway has decoded the whole request and writes the reply after Do
+
+	Resource    string // the fabric, collection or query worker that the right applies to
+	Transaction string // the id of the transaction that the client names
+	Peer        string // the client's address, for the audit log
+	BodyBytes   int    // received before admission, which charges them to the tenant
+
+	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
+	// caller. The audit log then records a refusal too.
+	NotFoundIsRefusal bool
+
+	service    *Service
+	ctx        context.Context // the context passed to Do; it has no deadline if there is a Codec
+	started    time.Duration
+	ticketed   bool   // the credential is a feed ticket
+	ticketFor  string // the feeds that the ticket covers
+	forwarded  bool   // another location has answered, and has written the audit entry
+	tentative  bool   // the gateway repeats the parts of a refused request, and those are audited
+	auditedErr error  // of a nested operation, whose entry stands for the whole request
+}
+
+// Verb is the work of a request. It runs once the caller is authorised and admitted.
+type Verb func(ctx context.Context, r *Request) error
+
+// Codec lets Do read a request and write its reply in stages, so that no body is read for a caller who is refused. With a Codec the
+// verb writes the reply itself, after it has called Request.Confirm.
+type Codec interface {
+	// ReadHeader fills in the Request and its Envelope, and starts the deadline. It is not called for public operations.
+	ReadHeader() error
+	// ReadBody is called after authorisation in a fabric and before admission, so that a slow upload holds no share of the processor.
+	ReadBody() error
+	// Context returns the context with the current deadline. Reading the body and the verb may renew it.
+	Context() context.Context
+	// Encode returns the whole request for another location, and renews the deadline.
+	Encode() (*forwarding.Request, error)
+	// WriteForwarded writes the reply of that location.
+	WriteForwarded(*forwarding.Reply)
+	// WriteError writes the reply of a failed request.
+	WriteError(error)
+	// Status returns the HTTP status of the reply.
+	Status() int
+	// Describe adds to an audit entry what only the gateway knows.
+	Describe(*AuditEntry)
+}
+
+// Do is the request path of every gateway. It authenticates the caller, finds the fabric, authorises the operation, admits it under
+// the tenant's limits, runs the verb, waits for the durability that the caller asked for, and writes the audit log. If the fabric
+// is still being copied to this location, it forwards the request instead.
+func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
+	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
+	defer func() { r.Close(err) }()
+	if err = r.run(verb); err != nil && r.Call.remote != nil && r.Codec != nil {
+		if err = r.forward(); err == nil && !r.forwarded { // the copy has arrived
+			err = r.run(verb)
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	if err = r.confirmFailure(err); r.Codec != nil {
+		r.Codec.WriteError(err)
+	}
+	return err
+}
+
+// Open is the part of Do before the verb, for a request that lasts as long as a connection. The caller must call Request.Close
+// even if Open fails.
+func (s *Service) Open(ctx context.Context, r *Request) error {
+	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
+	return r.enter()
+}
+
+// Close releases what the request holds and writes its audit entry. The error says why the request ended.
+func (r *Request) Close(err error) {
+	if r.service == nil {
+		return
+	}
+	c := r.Call
+	r.service.tenants.End(&c.work)
+	if c.joined != nil {
+		c.joined.held.Return()
+		c.joined = nil
+	}
+	r.audit(err)
+}
+
+// DoNested authorises, runs and audits an operation that is part of a request. It uses the request's caller and admission.
+func (r *Request) DoNested(op *operation.Spec, resource string, verb func() error) error {
+	err := r.authorize(op, resource)
+	if err == nil {
+		err = verb()
+	}
+	if status := r.statusOf(err); r.isAudited(op, status) {
+		e := r.auditEntry(op, resource, status)
+		e.Coalesce = err != nil // an implicit operation that fails is tried again for every message
+		r.service.audit.Record(e)
+		r.auditedErr = err
+	}
+	return err
+}
+
+// DoWrite runs a write that arrives over an open request, such as a message on a WebSocket, as a request of its own. The credential,
+// the rights and the limits are therefore the current ones. The verb must authorise what it writes. DoWrite may be called from any
+// goroutine; the id and the resource are for the audit log.
+func (r *Request) DoWrite(ctx context.Context, id, resource string, verb Verb) error {
+	return r.doWrite(ctx, id, resource, false, verb)
+}
+
+// TryWrites is DoWrite for several writes in one transaction. It does not audit an error with a status below 500, because the caller must
+// then pass each of the writes to DoWrite.
+func (r *Request) TryWrites(ctx context.Context, id string, verb Verb) error {
+	return r.doWrite(ctx, id, "", true, verb)
+}
+
+func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bool, verb Verb) error {
+	w := &struct { // one allocation for all four
+		request  Request
+		spec     operation.Spec
+		envelope Envelope
+		call     Call
+	}{envelope: *r.Envelope}
+	w.spec = operation.Spec{ID: id, Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Writes, Fabric: true, Data: true}
+	w.envelope.Session, w.envelope.Consistency, w.envelope.Idempotency = "", "", ""
+	w.envelope.Address = "" // the password was accepted, so wrong ones from the same address must not block it
+	w.request = Request{Operation: &w.spec, Envelope: &w.envelope, Call: &w.call, Resource: resource, Peer: r.Peer, NotFoundIsRefusal: r.NotFoundIsRefusal, tentative: tentative}
+	return r.service.Do(ctx, &w.request, verb)
+}
+
+func (r *Request) context() context.Context {
+	if r.Codec != nil {
+		return r.Codec.Context()
+	}
+	return r.ctx
+}
+
+func (r *Request) run(verb Verb) error {
+	if err := r.enter(); err != nil {
+		return err
+	}
+	if err := verb(r.context(), r); err != nil || r.Codec != nil {
+		return err
+	}
+	return r.Confirm(r.ctx, !r.Operation.ReadOnly())
+}
+
+// enter does the checks before the verb. Their order decides which error a client gets, so it is part of the public interface.
+func (r *Request) enter() error {
+	op := r.Operation
+	if op.Right == operation.Public {
+		return nil
+	}
+	if err := r.authenticate(); err != nil {
+		return err
+	}
+	if op.Scope != operation.OfNothing {
+		if err := r.Recheck(); err != nil {
+			return err
+		}
+		if err := r.authorize(op, r.Resource); err != nil {
+			return err
+		}
+	}
+	if op.Fabric && r.Codec != nil {
+		if err := r.Codec.ReadBody(); err != nil {
+			return err
+		}
+	}
+	if err := r.checkTicket(); err != nil {
+		return err
+	}
+	if err := r.parseSystemDurability(); err != nil {
+		return err
+	}
+	if err := r.admit(r.context()); err != nil {
+		return err
+	}
+	if r.Transaction != "" && op.Transaction == operation.TxJoined {
+		return r.service.joinTransaction(r.context(), r.Call, r.Transaction)
+	}
+	return nil
+}
+
+// authenticate identifies the caller. For an operation in a fabric it also finds the fabric and waits for the caller's session.
+func (r *Request) authenticate() error {
+	if r.Codec != nil {
+		if err := r.Codec.ReadHeader(); err != nil {
+			return err
+		}
+	}
+	r.Envelope.Data = r.Operation.Data
+	if r.Operation.Fabric {
+		return r.service.Begin(r.context(), r.Call, r.Envelope)
+	}
+	return r.service.identify(r.context(), r.Call, r.Envelope)
+}
+
+// RedeemTicket returns the Authorization that a feed ticket stands for, and limits the request to the feeds of the ticket.
+func (r *Request) RedeemTicket(ticket string) (authorization string, err error) {
+	authorization, r.ticketFor, err = r.service.access.Redeem(ticket)
+	r.ticketed = true
+	return authorization, orNil(err)
+}
+
+// checkTicket refuses a feed ticket that does not cover the operation.
+func (r *Request) checkTicket() error {
+	if !r.ticketed {
+		return nil
+	}
+	switch r.Operation.FeedTicket {
+	case operation.TicketOfCollection:
+		return r.Call.withinTicket(r.ticketFor, r.Resource)
+	case operation.TicketOfFabric:
+		return r.Call.withinTicket(r.ticketFor, "")
+	default:
+		return refuseFeedTicket(r.ticketFor)
+	}
+}
+
+// parseSystemDurability applies Selvedge-Durability to the planet's system
+// fabric, if the operation writes there.
+func (r *Request) parseSystemDurability() error {
+	if !r.Operation.WritesSystem || r.Envelope.Durability == "" {
+		return nil
+	}
+	home, c := r.service.access.Home(), r.Call
+	system, err := r.service.planet.Fabric(home, SystemFabric)
+	if err != nil {
+		return AsError(err)
+	}
+	c.system, c.copies = &Call{Tenant: home, FabricName: SystemFabric, Fabric: system}, 0
+	return c.system.parseCopies(r.Envelope.Durability)
+}
+
+// admit counts the request for its tenant and refuses it beyond the tenant's limits. When the processor is busy, it waits for the
+// tenant's turn.
+func (r *Request) admit(ctx context.Context) error {
+	op, c := r.Operation, r.Call
+	if op.Unmetered {
+		return nil
+	}
+	err := r.service.tenants.Begin(ctx, &c.work, c.Tenant, op.Class)
+	if err == nil && op.Grows() {
+		err = c.work.CheckStorage()
+	}
+	if r.BodyBytes > 0 {
+		c.Received(r.BodyBytes)
+	}
+	if err == nil || op.Class == operation.Calls && c.Identity.Admin() && errors.As(err, new(*metering.LimitError)) {
+		return nil // no limit keeps the planet's administrator from managing it
+	}
+	return limitError(c, err)
+}
+
+// Confirm waits until the reply may be sent. If the caller asked for it, other
+// locations must first have the data that the request read or wrote.
+func (r *Request) Confirm(ctx context.Context, wrote bool) error {
+	c := r.Call
+	if !wrote {
+		if err := c.checkStrongRead(); err != nil {
+			return err
+		}
+	}
+	if c.needsOthers() {
+		if err := r.service.awaitDurability(ctx, c, wrote); err != nil {
+			return err
+		}
+	}
+	if wrote {
+		return nil // the write is committed, so the reply must not be a refusal
+	}
+	return r.Recheck()
+}
+
+// confirmFailure is Confirm for an error reply: what a stable read does not find must be absent at every location.
+func (r *Request) confirmFailure(err error) error {
+	if !r.Call.needsOthers() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
+		return err
+	}
+	if waitErr := r.service.awaitDurability(r.context(), r.Call, false); waitErr != nil {
+		return waitErr
+	}
+	return err
+}
+
+const (
+	recheckAfter   = time.Second
+	recheckTimeout = 3 * time.Minute
+)
+
+// Recheck authenticates the caller again if the request has waited, for example for another location or for its own body. It refuses
+// a credential that was revoked or has expired in that time, and rights that have changed.
+func (r *Request) Recheck() error {
+	op := r.Operation
+	if op == nil || op.Right == operation.Public || !op.Fabric || r.Call.Fabric == nil || r.service.Monotonic()-r.started < recheckAfter {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, recheckTimeout)
+	defer cancel()
+	return Reauthenticate(ctx, r.service, r.Call, *r.Envelope)
+}

@@ -1,0 +1,249 @@
+// Package session encodes the token that carries what a client has seen to its next request, at this location or another.
+//
+// The text of a token is opaque to clients:
+//
+//	base64url of
+//	+---------+----------+-- per fabric --------------------------------+
+//	| version | fabrics  | hash of the fabric | rows | origin time ...   |
+//	| 1 byte  | uvarint  | 8 bytes            | uvarint each             |
+//	+---------+----------+----------------------------------------------+
+//
+// Rows at or below the fabric's stable vector are left out, as every
+// location has those. Eight fabrics have a section each; older ones share
+// the overflow.
+package session
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"math/bits"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+const (
+	plainVersion  = 1
+	packedVersion = 2 // the version in which a row takes about 3 bytes in place of 11
+	maxFabrics    = 8
+	maxPlainRows  = 256  // of a section of version 1
+	maxPackedRows = 1024 // of a packed one
+	maxTokenBytes = 16 << 10
+	// shortRows is how many rows a token has before it drops those that other rows imply, and before it is packed: about 400 characters.
+	shortRows = 24
+)
+
+// section is what a session has seen of one fabric.
+type section struct {
+	fabric uint64
+	rows   clock.Vector
+}
+
+// fabricHash names a fabric in tokens (FNV-1a of tenant, slash and name).
+func fabricHash(tenant, name string) uint64 {
+	const offset, prime = 14695981039346656037, 1099511628211
+	h := uint64(offset)
+	for i := range len(tenant) {
+		h = (h ^ uint64(tenant[i])) * prime
+	}
+	h = (h ^ '/') * prime
+	for i := range len(name) {
+		h = (h ^ uint64(name[i])) * prime
+	}
+	return h
+}
+
+// Others is what a session has seen of the fabrics that a request does not use. The token of the reply carries it on. The zero value is empty.
+type Others struct{ sections []section }
+
+// Parse reads the tokens of a request to one fabric, which commas separate. own is what the session has seen of that fabric.
+func Parse(text, tenant, name string) (own clock.Vector, others Others, err error) {
+	all, err := parse(text)
+	if err != nil {
+		return nil, others, err
+	}
+	own, others.sections = split(all, fabricHash(tenant, name))
+	return own, others, nil
+}
+
+// Floor returns the time up to which the session may have seen writes of any fabric that the token has no room to name, or 0.
+func (o Others) Floor() clock.Time {
+	if last := len(o.sections) - 1; last >= 0 && o.sections[last].fabric == overflowFabric {
+		return o.sections[last].rows.At(floorOrigin)
+	}
+	return 0
+}
+
+// Reply is the state of a session at the end of a request.
+type Reply struct {
+	Tenant, Name string // of the fabric
+	Core         *fabric.Core
+	Seen         clock.Vector // of that fabric
+	Others       Others
+	Lost         bool // writes that the session had seen are gone, so even an empty token has to replace the client's
+}
+
+// Append appends the token of a reply, or nothing if the client can keep the one that it has. readsPacked reports whether every location
+// reads packed tokens, and is called only for a long one.
+func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
+	var rowsBuf [shortRows + 1]clock.Row
+	var sectionsBuf [maxFabrics + 1]section
+	rows := appendUnstable(rowsBuf[:0], r.Core.Stable(), r.Seen)
+	if len(rows) > shortRows {
+		frontier := r.Core.Frontier(r.Seen)
+		rows = appendUnstable(rows[:0], r.Core.Stable(), frontier)
+	}
+	all := append(sectionsBuf[:0], r.Others.sections...)
+	if len(rows) > 0 {
+		all = append(all, section{fabricHash(r.Tenant, r.Name), rows})
+	}
+	if len(all) == 0 && !r.Lost {
+		return dst
+	}
+	if isLong(all) && readsPacked() {
+		return appendToken(dst, packedVersion, all)
+	}
+	return appendToken(dst, plainVersion, all)
+}
+
+// Token returns the token of a session that has seen some entries of one fabric, on a planet whose locations all run this version.
+func Token(tenant, name string, rows clock.Vector) string {
+	all := []section{{fabricHash(tenant, name), rows}}
+	if isLong(all) {
+		return string(appendToken(nil, packedVersion, all))
+	}
+	return string(appendToken(nil, plainVersion, all))
+}
+
+// appendUnstable appends the rows of what was seen that some location may lack.
+func appendUnstable(dst, stable, seen clock.Vector) clock.Vector {
+	for _, r := range seen {
+		if r.Time > stable.At(r.Origin) {
+			dst = append(dst, r)
+		}
+	}
+	return dst
+}
+
+func isLong(all []section) bool {
+	rows := 0
+	for i := range all {
+		rows += len(all[i].rows)
+	}
+	return rows > shortRows
+}
+
+// appendToken appends the text of a token: its version, the number of sections, and of each the fabric and the rows.
+func appendToken(dst []byte, version byte, all []section) []byte {
+	var buf [320]byte
+	if version == packedVersion {
+		all = limitRows(all, maxPackedRows)
+	} else {
+		all = limitRows(all, maxPlainRows)
+	}
+	raw := binary.AppendUvarint(append(buf[:0], version), uint64(len(all)))
+	for _, t := range all {
+		raw = binary.BigEndian.AppendUint64(raw, t.fabric)
+		if version == packedVersion {
+			raw = codec.AppendVector(raw, t.rows)
+			continue
+		}
+		raw = binary.AppendUvarint(raw, uint64(len(t.rows)))
+		for _, r := range t.rows {
+			raw = binary.AppendUvarint(binary.AppendUvarint(raw, uint64(r.Origin)), uint64(r.Time))
+		}
+	}
+	return base64.RawURLEncoding.AppendEncode(dst, raw)
+}
+
+// parse reads a token; what it accepts is bounded, as anybody can make
+// one up.
+func parse(text string) ([]section, error) {
+	tokens := strings.Split(text, ",")
+	if len(tokens) > maxTokens {
+		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are counted", len(tokens), maxTokens)
+	}
+	var out []section
+	for _, token := range tokens {
+		sections, err := parseToken(strings.TrimSpace(token))
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range sections {
+			out = mergeSection(out, item)
+		}
+	}
+	return out, nil
+}
+
+// mergeSection adds what was seen of a fabric to the sections of others.
+func mergeSection(all []section, item section) []section {
+	for i := range all {
+		if all[i].fabric == item.fabric {
+			all[i].rows = all[i].rows.Max(item.rows)
+			return all
+		}
+	}
+	return append(all, item)
+}
+
+// maxTokens is how many tokens one request may carry: a client that ran calls at once holds several, none of
+// which covers the others.
+const maxTokens = 16
+
+func parseToken(text string) ([]section, error) {
+	bad := func(reason string) ([]section, error) {
+		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %s; send a token as it was answered", reason)
+	}
+	if len(text) > maxTokenBytes {
+		return bad("too long")
+	}
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return bad("not base64url")
+	}
+	if len(raw) < 2 || raw[0] != plainVersion && raw[0] != packedVersion {
+		return bad("unknown version")
+	}
+	r := codec.NewReader("session token", raw[1:])
+	count := r.Uvarint()
+	if count > maxFabrics+1 {
+		return bad("too many fabrics")
+	}
+	out := make([]section, count)
+	for i := range out {
+		out[i].fabric = bits.ReverseBytes64(r.Uint64()) // written high byte first
+		if raw[0] == packedVersion {
+			out[i].rows = r.Vector()
+		} else {
+			out[i].rows = plainRows(&r)
+		}
+		if len(out[i].rows) > maxPackedRows {
+			return bad("too many rows")
+		}
+	}
+	if r.Done() != nil {
+		return bad("malformed or cut short")
+	}
+	return out, nil
+}
+
+// plainRows reads the rows of a section of version 1.
+func plainRows(r *codec.Reader) (rows clock.Vector) {
+	n := r.Count(2)
+	if n > maxPlainRows {
+		r.Fail("too many rows")
+		return nil
+	}
+	for range n {
+		origin, at := r.Uvarint32(), r.Uvarint()
+		if origin == 0 {
+			r.Fail("bad origin")
+		}
+		rows.Raise(clock.Origin(origin), clock.Time(at))
+	}
+	return rows
+}

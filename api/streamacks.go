@@ -1,0 +1,95 @@
+package api
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Acknowledgement reports the outcome of one delivery.
+type Acknowledgement = stream.Acknowledgement
+
+// PulledAcks names pulled messages that a transaction acknowledges when it commits.
+type PulledAcks struct {
+	Stream, Subscription, Lease string
+	IDs                         []string
+}
+
+// Acknowledge applies acknowledgements of pulled messages and makes them durable. It tries all, and returns the first error.
+func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, lease string, list []Acknowledgement) error {
+	if len(list) > s.service.limits.Streams.Messages {
+		return Fail(BadParameter, "%d acknowledgements: at most %d", len(list), s.service.limits.Streams.Messages)
+	}
+	if c.joined != nil {
+		return s.acknowledgeOnCommit(c, &PulledAcks{Stream: streamName, Subscription: name, Lease: lease}, list)
+	}
+	ref, err := StreamsOf(s.service).resolve(c, streamName, name, mayConsume)
+	switch {
+	case err != nil:
+		return err
+	case ref.global != nil:
+		return ref.coordinator.AcknowledgeLease(ctx, ref.global, lease, list)
+	}
+	return ref.AcknowledgeLease(ctx, ref.coordinator.Subscriptions(), lease, list)
+}
+
+// acknowledgeOnCommit adds acknowledgements to the transaction that the call takes part in.
+func (s Consumers) acknowledgeOnCommit(c *Call, h *PulledAcks, list []Acknowledgement) error {
+	for i := range list {
+		if list[i].Failed || list[i].Released {
+			return atIndex(i, Fail(TransactionOperation, "failed and released messages are named outside of the transaction"))
+		}
+		h.IDs = append(h.IDs, list[i].ID)
+	}
+	return s.addAcks(c, &c.joined.acks, h)
+}
+
+// addAcks adds pulled messages to the acknowledgements of a transaction. Its commit checks whether the lease still holds them.
+func (s Consumers) addAcks(c *Call, acks *stream.Acks, h *PulledAcks) error {
+	ref, err := StreamsOf(s.service).resolve(c, h.Stream, h.Subscription, mayConsume)
+	if err != nil {
+		return err
+	}
+	validLease := h.Lease != ""
+	if ref.global == nil {
+		if err := ref.LoadExisting(); err != nil {
+			return stream.Translate(err)
+		}
+		_, err := strconv.ParseUint(h.Lease, 10, 64)
+		validLease = err == nil
+	}
+	if !validLease || len(h.IDs) == 0 {
+		return Fail(BadParameter, "an acknowledgement needs the lease of a pull and the ids of its messages")
+	}
+	for _, id := range h.IDs {
+		receipt, err := ref.receipt(h.Lease, id)
+		if err == nil {
+			err = acks.Add(receipt, s.service.limits.Streams.Window)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// receipt returns the receipt for a message of a lease.
+func (ref *subscriptionRef) receipt(lease, messageID string) (stream.Receipt, error) {
+	if ref.global != nil {
+		return ref.coordinator.Receipt(ref.global, lease, messageID)
+	}
+	id, err := ref.Locate(messageID)
+	return stream.Receipt{Holder: ref.Holder(ref.coordinator.Subscriptions(), lease), ID: id}, err
+}
+
+// publish adds messages to the transaction.
+func (j *joined) publish(streamName string, batch []byte) error {
+	if j.doomed != "" {
+		return Fail(TransactionAborted, "%s", j.doomed)
+	}
+	if err := j.allows(streamName, true); err != nil {
+		return err
+	}
+	return orNil(j.state.Tx().Publish(streamName, batch))
+}

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+)
+
+// MQTTSessions shows persistent MQTT sessions as subscriptions of the streams that they read. Package api checks the rights before it calls a method.
+type MQTTSessions interface {
+	// List describes the session named only, or up to limit sessions when only is empty.
+	List(ctx context.Context, c *Call, streamName, only string, limit int) ([]SubscriptionInfo, error)
+	Count(c *Call, streamName string) (int, error)
+	Remove(ctx context.Context, c *Call, streamName, name string) error
+	Move(ctx context.Context, c *Call, streamName, name, to string) error
+	Disconnect(ctx context.Context, c *Call, name string)
+}
+
+// SessionDirectory gives the verbs of subscriptions the sessions of the MQTT gateway. It is empty until the gateway has registered.
+type SessionDirectory struct {
+	gateway atomic.Pointer[MQTTSessions]
+	listed  int // how many sessions a list has at most
+}
+
+// listedSessions allows as many sessions as a stream can have subscriptions, with the reserves of admitSubscription.
+func listedSessions(subscriptions int) int { return subscriptions + 2*((subscriptions+9)/10) }
+
+// Register adds the sessions of the gateway.
+func (d *SessionDirectory) Register(sessions MQTTSessions) { d.gateway.Store(&sessions) }
+
+// Unlisted counts the sessions of a stream that Streams.Subscriptions leaves out.
+func (d *SessionDirectory) Unlisted(c *Call, streamName string) (int, error) {
+	v, _, err := streamFor(c, streamName, policy.Read)
+	if err != nil {
+		return 0, err
+	}
+	shut(v)
+	sessions := d.gateway.Load()
+	if sessions == nil {
+		return 0, nil
+	}
+	count, err := (*sessions).Count(c, streamName)
+	return max(count-d.listed, 0), err
+}
+
+// manage runs a change if a reference names an MQTT session that the caller may manage. It reports whether there is such a session.
+func (d *SessionDirectory) manage(ctx context.Context, c *Call, ref *subscriptionRef, change func(MQTTSessions) error) (found bool, err error) {
+	sessions := d.gateway.Load()
+	if sessions == nil || !IsSessionSubscription(ref.Subscription) {
+		return false, nil
+	}
+	list, err := (*sessions).List(ctx, c, ref.Name, ref.Subscription, 1)
+	if err != nil || len(list) == 0 {
+		return false, err
+	}
+	if err := mayManage(c, ref.Cursor, &list[0].SubscriptionSpec); err != nil {
+		return true, err
+	}
+	return true, change(*sessions)
+}

@@ -1,0 +1,145 @@
+// Package throttle slows down the guessing of passwords.
+package throttle
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+// These values set how failed logins delay further ones, for each address and user.
+const (
+	freeFailures = 10 // consecutive failures before the first delay
+	minDelay     = time.Second
+	maxDelay     = time.Minute
+	failureLife  = 15 * time.Minute // after the last failure
+	maxKeys      = 10_000
+)
+
+// Logins refuses passwords for a while after many wrong ones. It counts by the caller's network and the user, so an attacker cannot lock out
+// a user who signs in from elsewhere. The zero value is ready, and safe for concurrent use.
+type Logins struct {
+	mu       sync.Mutex // held by the callers of refuse, record and evict
+	failures map[Key]failures
+}
+
+// Key identifies a network and a user. It is a hash because callers choose the length of the names.
+type Key [sha256.Size]byte
+
+// KeyOf returns the same key for every spelling of a user. Without a user name it uses the e-mail address and ignores the tenant,
+// as access.Login does. home is the planet's own tenant, the default.
+func KeyOf(address, home, tenant, user, email string) Key {
+	if user == "" {
+		tenant, user = "", strings.ToLower(strings.ToUpper(email)) // as strings.EqualFold compares
+	}
+	return sha256.Sum256([]byte(Network(address) + " " + cmp.Or(tenant, home) + "/" + user))
+}
+
+// Network returns the /64 prefix of an IPv6 address, because one machine can use all of its addresses. Other addresses are unchanged.
+func Network(address string) string {
+	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {
+		if net, err := addr.Prefix(64); err == nil {
+			return net.String()
+		}
+	}
+	return address
+}
+
+type failures struct {
+	count int
+	last  time.Duration // monotonic
+}
+
+func (f failures) wait(now time.Duration) time.Duration {
+	if f.count < freeFailures {
+		return 0
+	}
+	wait := minDelay << min(f.count-freeFailures, 10)
+	return f.last + min(wait, maxDelay) - now
+}
+
+// Check runs a login with a password, unless the caller has to wait. Concurrent attempts reveal no more than sequential ones: those that
+// finish after the last free failure are refused, right or wrong.
+func (l *Logins) Check(key Key, now time.Duration, signIn func() error) error {
+	l.mu.Lock()
+	refused := l.refuse(key, now)
+	l.mu.Unlock()
+	if refused != nil {
+		return refused
+	}
+	err := signIn()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if refused := l.refuse(key, now); refused != nil {
+		return refused
+	}
+	if err == nil || errors.Is(err, access.ErrUnauthorized) {
+		l.record(key, now, err == nil)
+	}
+	return err
+}
+
+func (l *Logins) refuse(key Key, now time.Duration) error {
+	wait := l.failures[key].wait(now)
+	if wait <= 0 {
+		return nil
+	}
+	err := errcode.Fail(errcode.PasswordLimit, "%d or more wrong passwords in a row from this address", freeFailures)
+	err.RetryAfter = int((wait + time.Second - 1) / time.Second)
+	return err
+}
+
+func (l *Logins) record(key Key, now time.Duration, succeeded bool) {
+	if succeeded {
+		delete(l.failures, key)
+		return
+	}
+	old := l.failures[key]
+	if now-old.last > failureLife {
+		old.count = 0
+	}
+	if len(l.failures) >= maxKeys && old.count == 0 {
+		l.evict(now)
+	}
+	if l.failures == nil {
+		l.failures = map[Key]failures{}
+	}
+	l.failures[key] = failures{old.count + 1, now}
+}
+
+// evict makes room. It drops the expired entries, and then others until a tenth of the map is free.
+func (l *Logins) evict(now time.Duration) {
+	for key, entry := range l.failures {
+		if now-entry.last > failureLife {
+			delete(l.failures, key)
+		}
+	}
+	for key := range l.failures {
+		if len(l.failures) < maxKeys*9/10 {
+			return
+		}
+		delete(l.failures, key)
+	}
+}
+
+// KeyOfBasic returns the key for Basic credentials, in which a user is [TENANT/]USER or an e-mail address.
+func KeyOfBasic(address, home, authorization string) Key {
+	_, encoded, _ := strings.Cut(authorization, " ")
+	raw, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(encoded)) // authentication refuses what does not decode
+	name, _, _ := strings.Cut(string(raw), ":")
+	if tenant, user, ok := strings.Cut(name, "/"); ok {
+		return KeyOf(address, home, tenant, user, "")
+	}
+	if strings.Contains(name, "@") {
+		return KeyOf(address, home, "", "", name)
+	}
+	return KeyOf(address, home, "", name, "")
+}

@@ -1,0 +1,106 @@
+package throttle
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+func TestWrongPasswordsWait(t *testing.T) {
+	t.Parallel()
+	var g Logins
+	now := time.Hour
+	try := func(who string, err error) (retryAfter int) {
+		asked := false
+		got := g.Check(KeyOf(who, "", "", "ann", ""), now, func() error { asked = true; return err })
+		var refused *errcode.Error
+		if errors.As(got, &refused) == asked {
+			t.Fatalf("after %v: %v, asked: %v", now, got, asked)
+		}
+		if refused != nil {
+			return refused.RetryAfter
+		}
+		return 0
+	}
+	for range freeFailures {
+		if wait := try("here ann", access.ErrUnauthorized); wait != 0 {
+			t.Fatalf("refused for %d s", wait)
+		}
+	}
+	for _, want := range []int{1, 2, 4, 8, 16, 32, 60, 60} {
+		if wait := try("here ann", nil); wait != want {
+			t.Fatalf("refused for %d s, not %d", wait, want)
+		}
+		now += time.Duration(want) * time.Second
+		if wait := try("here ann", access.ErrUnauthorized); wait != 0 {
+			t.Fatalf("refused for another %d s", wait)
+		}
+	}
+	if try("here bob", nil) != 0 || try("there ann", nil) != 0 {
+		t.Error("another user, or address, has to wait")
+	}
+	now += time.Minute
+	if try("here ann", nil) != 0 || try("here ann", access.ErrUnauthorized) != 0 || try("here ann", nil) != 0 {
+		t.Error("the right password did not end it")
+	}
+	for i := range 2 * maxKeys {
+		try(fmt.Sprint(i), access.ErrUnauthorized)
+	}
+	if len(g.failures) > maxKeys {
+		t.Errorf("%d are remembered", len(g.failures))
+	}
+}
+
+// What callers write differently for the same user, or from the same network, gives them no further guesses.
+func TestGuessersHaveOneName(t *testing.T) {
+	t.Parallel()
+	basic := func(user string) Key {
+		return KeyOfBasic("192.0.2.1", "demo", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":x")))
+	}
+	root, kim := KeyOf("192.0.2.1", "demo", "demo", "root", ""), KeyOf("192.0.2.1", "demo", "", "", "kim@some.example")
+	for what, same := range map[string]bool{
+		"an address that is not looked at": KeyOf("192.0.2.1", "demo", "", "root", "any@some.example") == root,
+		"the planet's tenant":              basic("root") == root && basic("demo/root") == root,
+		"case":                             KeyOf("192.0.2.1", "demo", "", "", "Kim@\u017fome.example") == kim && basic("KIM@some.example") == kim,
+		"a tenant that is not looked at":   KeyOf("192.0.2.1", "demo", "other", "", "kim@some.example") == kim,
+		"IPv6":                             KeyOf("2001:db8::1", "", "", "a", "") == KeyOf("2001:db8::2:3:4:5", "", "", "a", ""),
+		"others":                           root != kim && KeyOf("192.0.2.2", "demo", "demo", "root", "") != root && basic("acme/root") != root,
+	} {
+		if !same {
+			t.Error(what)
+		}
+	}
+}
+
+// Many guesses at the same time tell no more than a few one after another.
+func TestGuessesAtOnceAreLimited(t *testing.T) {
+	t.Parallel()
+	var g Logins
+	var all sync.WaitGroup
+	var told atomic.Int32
+	begun := make(chan struct{})
+	const guessers = 3 * freeFailures
+	var ready sync.WaitGroup
+	ready.Add(guessers)
+	for range guessers {
+		all.Go(func() {
+			err := g.Check(Key{}, time.Hour, func() error { ready.Done(); <-begun; return access.ErrUnauthorized })
+			if errors.Is(err, access.ErrUnauthorized) {
+				told.Add(1)
+			}
+		})
+	}
+	ready.Wait()
+	close(begun)
+	all.Wait()
+	if n := told.Load(); n != freeFailures {
+		t.Errorf("%d guesses were answered", n)
+	}
+}

@@ -1,0 +1,30 @@
+# Starts a PostgreSQL cluster of its own on loopback; sourced after lib.sh, not run.
+bin=${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}
+as=()
+[ "$(id -u)" -eq 0 ] && as=(runuser -u postgres --)
+
+start_postgres() {
+	"${as[@]}" "$bin/postgres" -D "$pg" >"$work/postgres.log" 2>&1 &
+	eventually "$bin/pg_isready" -q -h 127.0.0.1 -p "$pg_port"
+	# With runuser between, the server is the child.
+	postgres_pid=$(head -1 "$pg/postmaster.pid")
+	stopped+=("$postgres_pid")
+}
+
+psql() { "$bin/psql" -X -q -A -t -h 127.0.0.1 -p "$pg_port" -U bench postgres "$@"; }
+
+pg=$work/postgres
+pg_port=$(free_port 15432)
+mkdir "$pg"
+[ "${#as[@]}" -gt 0 ] && chown postgres "$pg"
+"${as[@]}" "$bin/initdb" -D "$pg" -U bench --auth=trust --encoding=UTF8 --no-locale >/dev/null
+cat >>"$pg/postgresql.conf" <<CONF
+listen_addresses = '127.0.0.1'
+port = $pg_port
+unix_socket_directories = ''
+max_connections = 200
+shared_buffers = 512MB
+max_wal_size = 4GB
+CONF
+start_postgres
+settings=$(psql -c "SELECT string_agg(name || '=' || setting, ' ' ORDER BY name) FROM pg_settings WHERE name IN ('fsync','synchronous_commit','full_page_writes','wal_sync_method','shared_buffers','max_wal_size')")

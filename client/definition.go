@@ -1,0 +1,129 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Definition is everything that a collection declares, without its documents.
+type Definition struct {
+	Name string `json:"name"`
+	// Properties are members of the request that creates a collection. Those that have their default value are left out.
+	Properties map[string]json.RawMessage `json:"properties"`
+	KeyValue   *KeyValueOptions           `json:"keyValue,omitempty"` // nil unless it is a key-value collection
+	Metadata   json.RawMessage            `json:"metadata,omitempty"`
+	// Indexes lists the indexes that users created. The others follow from the properties.
+	Indexes []Index `json:"indexes,omitempty"`
+}
+
+// KeyValueOptions are the options of a key-value collection.
+type KeyValueOptions struct {
+	Expiration bool `json:"expiration"`
+}
+
+// DefinitionProperties lists the names that Definition.Properties can have.
+func DefinitionProperties() []string {
+	return []string{"type", "isLocal", "isSystem", "waitForSync", "allowAsync", "hasStream", "events", "keyOptions", "crdt", "timeseries",
+		"schema", "consistency", "strong", "invariants", "materialized"}
+}
+
+// Definition reads the definition of a collection. The location refuses a caller who may see only a part of the collection.
+func (c *Client) Definition(ctx context.Context, name string) (Definition, error) {
+	var properties map[string]json.RawMessage
+	if err := c.do(ctx, &call{method: http.MethodGet, path: schemaPath(name) + "/properties", repeat: repeatSafe}, &properties); err != nil {
+		return Definition{}, err
+	}
+	if string(properties["isStream"]) == "true" {
+		return Definition{}, fmt.Errorf("%s is a stream, and only collections have a definition", name)
+	}
+	d := Definition{Name: name, Properties: declaredProperties(properties)}
+	indexes, err := c.Indexes(ctx, name)
+	if err != nil {
+		return Definition{}, err
+	}
+	for _, x := range indexes {
+		if !implied(x, properties["invariants"]) {
+			x.ID, x.Building, x.Progress = "", false, 0
+			d.Indexes = append(d.Indexes, x)
+		}
+	}
+	var metadata struct{ Result json.RawMessage }
+	if err := c.do(ctx, &call{method: http.MethodGet, path: schemaPath(name) + "/metadata", repeat: repeatSafe}, &metadata); err != nil {
+		return Definition{}, err
+	}
+	if string(metadata.Result) != "{}" {
+		d.Metadata = metadata.Result
+	}
+	if string(properties["collectionModel"]) == `"KV"` {
+		all, err := c.KVCollections(ctx)
+		if err != nil {
+			return Definition{}, err
+		}
+		d.KeyValue = &KeyValueOptions{Expiration: slices.Contains(all, KVCollection{Name: name, Expiration: true})}
+	}
+	return d, nil
+}
+
+// implied reports whether an index is built in or belongs to a unique key or a reference.
+func implied(x Index, invariants json.RawMessage) bool {
+	var parsed Invariants
+	_ = json.Unmarshal(invariants, &parsed) // an older location shows none
+	for field := range parsed.Reference {
+		if x.Name == "reference_"+strings.NewReplacer("`", "", ".", "_").Replace(field) {
+			return true
+		}
+	}
+	return x.Type == "primary" || x.Type == "edge" || strings.HasPrefix(x.Name, "unique:")
+}
+
+// declaredProperties omits properties that describe state or have their default value.
+func declaredProperties(properties map[string]json.RawMessage) map[string]json.RawMessage {
+	var keys map[string]json.RawMessage
+	if json.Unmarshal(properties["keyOptions"], &keys) == nil {
+		delete(keys, "lastValue")
+		properties["keyOptions"], _ = json.Marshal(keys) // the members were JSON before
+	}
+	var crdt map[string]map[string]json.RawMessage
+	if json.Unmarshal(properties["crdt"], &crdt) == nil {
+		for _, declaration := range crdt {
+			delete(declaration, "disputed")
+		}
+		properties["crdt"], _ = json.Marshal(crdt) // the members were JSON before
+	}
+	defaults := []string{"", "null", "false", "{}", `"session"`, `{"allowUserKeys":true,"type":"traditional"}`}
+	declared := map[string]json.RawMessage{}
+	for _, name := range DefinitionProperties() {
+		if !slices.Contains(defaults, string(properties[name])) {
+			declared[name] = properties[name]
+		}
+	}
+	if string(declared["consistency"]) == `"strong"` { // it follows from the property strong
+		delete(declared, "consistency")
+	}
+	return declared
+}
+
+// CreateFromDefinition creates a collection with the name and the properties of d, without indexes and metadata. For a
+// key-value collection, the only property that it sets is isLocal; SetProperties sets the others.
+func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
+	if d.KeyValue != nil {
+		return c.do(ctx, &call{method: http.MethodPost, path: kvPath(d.Name), body: map[string]bool{"isLocal": string(d.Properties["isLocal"]) == "true"},
+			query: url.Values{"expiration": {strconv.FormatBool(d.KeyValue.Expiration)}}}, nil)
+	}
+	body := map[string]any{"name": d.Name}
+	for name, v := range d.Properties {
+		body[name] = v
+	}
+	return c.do(ctx, &call{method: http.MethodPost, path: "/collection", body: body}, nil)
+}
+
+// SetMetadata replaces the object that an application keeps with a collection.
+func (c *Client) SetMetadata(ctx context.Context, collection string, metadata json.RawMessage) error {
+	return c.do(ctx, &call{method: http.MethodPut, path: schemaPath(collection) + "/metadata", body: metadata, repeat: repeatSafe}, nil)
+}

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// decodeAnswer reads the JSON text of an answer into out.
+func decodeAnswer(text []byte, out any) error {
+	if items, ok := out.(*[]Item); ok {
+		if plain, ok := plainItems(string(text)); ok {
+			*items = plain
+			return nil
+		}
+	}
+	return json.Unmarshal(text, out)
+}
+
+// plainItems reads the answer of a bulk call in the compact form that the server writes. Items that have only _id, _key and _rev skip
+// package encoding/json, which would take longer for them than the server takes to write the documents.
+func plainItems(text string) (items []Item, ok bool) {
+	text, ok = strings.CutPrefix(text, "[")
+	items = make([]Item, 0, strings.Count(text, `"_rev"`))
+	for more := ok; more; text, more = strings.CutPrefix(text, ",") {
+		var item Item
+		if rest, plain := cutPlainItem(text, &item.Meta); plain {
+			items, text = append(items, item), rest
+			continue
+		}
+		var other Item
+		decoder := json.NewDecoder(strings.NewReader(text))
+		if decoder.Decode(&other) != nil {
+			return nil, false
+		}
+		items, text = append(items, other), text[decoder.InputOffset():]
+	}
+	return items, ok && strings.TrimSpace(text) == "]"
+}
+
+func cutPlainItem(text string, meta *Meta) (rest string, ok bool) {
+	var values [3]string
+	for i, prefix := range [...]string{`{"_id":"`, `,"_key":"`, `,"_rev":"`} {
+		if text, ok = strings.CutPrefix(text, prefix); !ok {
+			return "", false
+		}
+		if values[i], text, ok = strings.Cut(text, `"`); !ok || strings.IndexByte(values[i], '\\') >= 0 {
+			return "", false
+		}
+	}
+	meta.ID, meta.Key, meta.Rev = values[0], values[1], values[2]
+	return strings.CutPrefix(text, "}")
+}

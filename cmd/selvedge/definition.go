@@ -1,0 +1,176 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/textinput"
+	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+const (
+	definitionVersion = 1
+	// definitionSuffix is appended to the name of an export to name its
+	// definition file.
+	definitionSuffix = ".definition.json"
+	maxDefinition    = 16 << 20
+)
+
+// definitionFile is what an export writes beside the documents.
+type definitionFile struct {
+	Version    int               `json:"version"`
+	Collection client.Definition `json:"collection"`
+	Documents  int64             `json:"documents"` // how many the export wrote
+	CSV        *rowfile.Layout   `json:"csv,omitempty"`
+}
+
+func (d *definitionFile) write(w io.Writer) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(d)
+}
+
+// readDefinitionFile refuses unknown members, because a misspelt one would silently omit a declaration.
+func readDefinitionFile(name string) (*definitionFile, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(textinput.NewReader(file), maxDefinition))
+	if err != nil {
+		return nil, err
+	}
+	if !json.Valid(text) {
+		return nil, rowfile.Problem(text)
+	}
+	var head struct{ Version int }
+	if json.Unmarshal(text, &head) != nil || head.Version < 1 {
+		return nil, errors.New(`it has no "version": want a file that selvedge export --with-definition wrote`)
+	}
+	if head.Version > definitionVersion {
+		return nil, fmt.Errorf("it has version %d, and this program reads version %d: use a newer selvedge", head.Version, definitionVersion)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	d := &definitionFile{}
+	if err := decoder.Decode(d); err != nil {
+		return nil, err
+	}
+	return d, d.check()
+}
+
+func (d *definitionFile) check() error {
+	if d.Collection.Properties == nil {
+		return errors.New(`it has no "collection" with "properties"`)
+	}
+	for name := range d.Collection.Properties {
+		if known := client.DefinitionProperties(); !slices.Contains(known, name) {
+			return fmt.Errorf("collections have no property %q%s", name, didYouMean(name, known))
+		}
+	}
+	if _, err := invariantsOf(&d.Collection); err != nil {
+		return err
+	}
+	if d.CSV != nil {
+		return d.CSV.Check()
+	}
+	return nil
+}
+
+func invariantsOf(d *client.Definition) (invariants client.Invariants, err error) {
+	if text := d.Properties["invariants"]; text != nil {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(&invariants); err != nil {
+			return invariants, fmt.Errorf("invariants: %w", err)
+		}
+	}
+	return invariants, nil
+}
+
+// declarationsOf maps each declaration of a definition, by a name for messages, to its details as canonical JSON.
+func declarationsOf(d *client.Definition) map[string]string {
+	all := map[string]string{}
+	for name, v := range d.Properties {
+		if name != "crdt" && name != "invariants" {
+			all[name] = canonicalJSON(v)
+		}
+	}
+	var crdt map[string]json.RawMessage
+	if json.Unmarshal(d.Properties["crdt"], &crdt) == nil {
+		for path, v := range crdt {
+			all["crdt("+path+")"] = canonicalJSON(v)
+		}
+	}
+	invariants, _ := invariantsOf(d) // they come from a location or have passed check
+	for _, fields := range invariants.Unique {
+		all["unique("+strings.Join(fields, ",")+")"] = ""
+	}
+	for _, text := range invariants.Check {
+		all["check("+text+")"] = ""
+	}
+	for _, field := range invariants.Increasing {
+		all["increasing("+field+")"] = ""
+	}
+	for field, reference := range invariants.Reference {
+		all["reference("+field+")"] = canonicalJSON(reference)
+	}
+	for _, x := range d.Indexes {
+		x.Name = ""
+		all[indexLabel(x)] = canonicalJSON(x)
+	}
+	if d.KeyValue != nil {
+		all["keyValue"] = canonicalJSON(d.KeyValue)
+	}
+	if d.Metadata != nil {
+		all["metadata"] = canonicalJSON(d.Metadata)
+	}
+	return all
+}
+
+func indexLabel(x client.Index) string {
+	label := x.Type + " index(" + strings.Join(x.Fields, ",") + ")"
+	if x.Sparse && x.Type != "ttl" && x.Type != "geo" && x.Type != "fulltext" {
+		label = "sparse " + label
+	}
+	if x.Unique {
+		label = "unique " + label
+	}
+	return label
+}
+
+// canonicalJSON has sorted members and no white space. Its argument is valid JSON or a struct that always marshals.
+func canonicalJSON(v any) string {
+	text, _ := json.Marshal(v)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	var generic any
+	_ = decoder.Decode(&generic)
+	text, _ = json.Marshal(generic)
+	return string(text)
+}
+
+// listDeclarations names what a definition declares beyond a plain collection of documents; it is empty if that is nothing.
+func listDeclarations(d *client.Definition) string {
+	all := declarationsOf(d)
+	if isEdgeCollection(d) {
+		all["edges"] = ""
+	}
+	delete(all, "type")
+	return strings.Join(plain(slices.Sorted(maps.Keys(all))), ", ")
+}
+
+// hasKeys reports whether the exported rows have a _key.
+func (d *definitionFile) hasKeys() bool {
+	return d.Documents > 0 && (d.CSV == nil || slices.ContainsFunc(d.CSV.Columns, func(c rowfile.LayoutColumn) bool { return c.Name == "_key" }))
+}

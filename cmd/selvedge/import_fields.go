@@ -1,0 +1,36 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// fieldNamesTimeout bounds the wait for names, because reads of a strong collection wait for its home.
+const fieldNamesTimeout = 3 * time.Second
+
+// fieldNames gives the top-level names in a collection's schema, its indexes and its first documents. They only serve warnings, so
+// what the caller may not read is left out.
+func fieldNames(ctx context.Context, c *client.Client, coll *client.Collection) []string {
+	ctx, cancel := context.WithTimeout(ctx, fieldNamesTimeout)
+	defer cancel()
+	var schema struct {
+		Rule struct{ Properties map[string]json.RawMessage }
+	}
+	_ = json.Unmarshal(coll.Schema, &schema)
+	names := slices.Sorted(maps.Keys(schema.Rule.Properties))
+	indexes, _ := c.Indexes(ctx, coll.Name)
+	for _, index := range indexes {
+		for _, path := range index.Fields {
+			names = append(names, path[:strings.IndexAny(path+".", ".[")])
+		}
+	}
+	var sampled [][]string
+	_ = c.QueryAll(ctx, client.Query{Text: "FOR d IN @@c LIMIT 20 RETURN ATTRIBUTES(d, true)", Bind: map[string]any{"@c": coll.Name}}, &sampled)
+	return slices.DeleteFunc(append(names, slices.Concat(sampled...)...), func(name string) bool { return name == "_key" })
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// maxWitnesses is how many requests may be in flight, and so may have been committed last.
+const maxWitnesses = 2
+
+// witness is the last document that a request wrote. A restore from a backup loses the latest rows first, so these show whether any were lost.
+type witness struct {
+	Key  string `json:"key"`
+	Rev  string `json:"rev"`
+	Line int    `json:"line"`
+}
+
+// addWitness records the witness of an answered batch, if it has one.
+func (s *importState) addWitness(rows []indexedRow) {
+	for i := range slices.Backward(rows) {
+		if w := rows[i].lastWritten; w != nil {
+			s.Witnesses = append(s.Witnesses[max(0, len(s.Witnesses)+1-maxWitnesses):], *w)
+			return
+		}
+	}
+}
+
+// checkImported refuses to resume if the collection has lost rows that the state counts as imported. coll is nil if it is missing.
+func (s *importState) checkImported(ctx context.Context, c *client.Client, coll *client.Collection, o *importFlags, warnings io.Writer) (err error) {
+	if !s.resumed && coll != nil && coll.Timeseries != nil {
+		s.Before, _ = c.Count(ctx, o.to) // without it, a later check only finds less
+	}
+	if !s.resumed || s.Imported == 0 || coll != nil && coll.Stream { // messages expire, and have no keys
+		return nil
+	}
+	loss := "does not exist"
+	if coll != nil {
+		loss, err = s.findLoss(ctx, c, o.overwrite)
+	}
+	switch {
+	case client.StatusOf(err) == http.StatusForbidden:
+		fmt.Fprintf(warnings, "warning: without the right to read %s, it is not checked that the %d imported rows are still there\n", o.to, s.Imported)
+	case err != nil:
+		return fmt.Errorf("check the rows that were imported: %w", err)
+	case loss != "" && !o.force:
+		return advise(fmt.Errorf("cannot resume, because the collection %s %s: this location has not received the rows yet, "+
+			"or it was restored from an older backup, or documents were removed", o.to, loss),
+			"if another location has the rows, run `selvedge status --wait` and resume again; "+
+				"if they are gone, remove %s and what is left of the imported rows to start again, or go on without them by --resume --force", s.file)
+	}
+	return nil
+}
+
+// findLoss describes what the collection lacks, and is empty if nothing is missing. Points of a time series have no keys, and states of
+// earlier versions no witnesses, so those are counted.
+func (s *importState) findLoss(ctx context.Context, c *client.Client, overwrite bool) (string, error) {
+	if len(s.Witnesses) == 0 && !overwrite {
+		count, err := c.Count(ctx, s.Target.Collection)
+		if err != nil || count >= s.Before+s.Imported {
+			return "", err
+		}
+		return fmt.Sprintf("has %d documents instead of %d", count, s.Before+s.Imported), nil
+	}
+	for _, w := range s.Witnesses {
+		meta, err := c.Get(ctx, s.Target.Collection, w.Key, nil)
+		if err != nil && !client.IsNotFound(err) {
+			return "", err
+		}
+		if err != nil || isOlderRev(meta.Rev, w.Rev) {
+			return fmt.Sprintf("lacks the row of line %d", w.Line), nil
+		}
+	}
+	return "", nil
+}
+
+// isOlderRev compares the times with which two revisions of a document begin.
+func isOlderRev(rev, other string) bool {
+	const timeBytes = 8
+	a, _ := base64.RawURLEncoding.DecodeString(rev)
+	b, _ := base64.RawURLEncoding.DecodeString(other)
+	return len(a) > timeBytes && len(b) > timeBytes && bytes.Compare(a[:timeBytes], b[:timeBytes]) < 0
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+// maxLinesPerKind is how many bad rows with one kind of reason get their own line. The rest
+// share one line per batch.
+const maxLinesPerKind = 5
+
+// maxKinds bounds the memory for reasons, which may all differ because they quote values.
+const maxKinds = 1000
+
+// rowReport prints the progress, the warnings and the bad rows of one input.
+type rowReport struct {
+	file     string
+	out      io.Writer
+	progress *progress.Progress
+	counts   map[string]int // bad rows by kind of reason, and advice that was given
+	warned   int            // warnings that were printed
+}
+
+// warn prints the reader's new warnings.
+func (r *rowReport) warn(source *rowfile.Reader) {
+	warnings := source.Warnings()
+	for _, warning := range warnings[r.warned:] {
+		fmt.Fprintf(r.out, "%s: %s\n", r.file, warning)
+	}
+	r.warned = len(warnings)
+}
+
+func (r *rowReport) end(source *rowfile.Reader) {
+	r.progress.Close()
+	r.warn(source)
+}
+
+// badRows prints rows that are in the order of their lines. Advice, which may be nil, says what to do about a row.
+func (r *rowReport) badRows(bad []indexedRow, advice func(*indexedRow) string) {
+	var kinds []string
+	unlisted := map[string][]int{}
+	for _, row := range bad {
+		kind := kindOf(row.Err)
+		if r.counts[kind] >= maxLinesPerKind {
+			if unlisted[kind] == nil {
+				kinds = append(kinds, kind)
+			}
+			unlisted[kind] = append(unlisted[kind], row.Line)
+			continue
+		}
+		if r.counts[kind] > 0 || len(r.counts) < maxKinds {
+			r.counts[kind]++
+		}
+		r.progress.Message(fmt.Sprintf("%s:%d: %v", r.file, row.Line, row.Err))
+		if advice == nil {
+			continue
+		}
+		if hint := advice(&row); hint != "" && r.counts[hint] == 0 {
+			r.counts[hint]++
+			r.progress.Message(hint)
+		}
+	}
+	for _, kind := range kinds {
+		lines := unlisted[kind]
+		r.progress.Message(fmt.Sprintf("%s: and %d more, %s: %s", r.file, len(lines), ranges(lines), kind))
+	}
+}
+
+// kindOf groups the reasons of bad rows. For a refusal it keeps the number and the text
+// before the colon, which excludes the row's own values.
+func kindOf(err error) string {
+	var refusal *client.Error
+	if !errors.As(err, &refusal) || refusal.ErrorNum == 0 {
+		return err.Error()
+	}
+	kind := *refusal
+	kind.Message, _, _ = strings.Cut(refusal.Message, ": ")
+	return kind.Error()
+}
+
+// afterRefusal returns advice for a row with a duplicate _key or unique value, or "".
+func (r *importRun) afterRefusal(row *indexedRow) string {
+	var refusal *client.Error
+	if !errors.As(row.Err, &refusal) || refusal.ErrorNum != client.NumUniqueViolated {
+		return ""
+	}
+	if refusal.Code == codeDuplicateKey {
+		if r.o.overwrite {
+			return ""
+		}
+		return "where a document with that _key is there already, --overwrite replaces it"
+	}
+	_, rest, _ := strings.Cut(refusal.Message, "unique index unique:") // the index of a unique key is named after its fields
+	fields, _, _ := strings.Cut(rest, ":")
+	for field := range strings.SplitSeq(fields, ",") {
+		empty := append(rowfile.AppendString(nil, field), `:""`...)
+		if r.state.Reading.Format == rowfile.CSV && field != "" && bytes.Contains(row.Document, empty) {
+			return "the field " + field + " is empty, and empty texts are equal; --null '' makes empty fields null, which a unique key allows more than once"
+		}
+	}
+	return ""
+}
+
+// ranges formats ascending line numbers as ranges.
+func ranges(lines []int) string {
+	var b strings.Builder
+	b.WriteString("line")
+	if len(lines) > 1 {
+		b.WriteByte('s')
+	}
+	for i := 0; i < len(lines); {
+		last := i
+		for last+1 < len(lines) && lines[last+1] == lines[last]+1 {
+			last++
+		}
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		fmt.Fprintf(&b, " %d", lines[i])
+		if last > i {
+			fmt.Fprintf(&b, " to %d", lines[last])
+		}
+		i = last + 1
+	}
+	return b.String()
+}

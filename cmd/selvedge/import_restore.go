@@ -1,0 +1,265 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// collectionRestore makes the target of an import match a definition.
+// Declarations come before the rows, so that they check each row, except those
+// that would refuse rows of a valid export. Every step can be repeated after an
+// interruption.
+type collectionRestore struct {
+	client *client.Client
+	file   string            // the name of the definition file
+	early  client.Definition // what is declared before the rows
+	late   client.Definition // what is declared after them
+	create bool              // the collection is missing
+	extend bool              // the collection lacks some of early
+}
+
+// planRestore decides what to declare, and refuses before anything is written. The result is nil if the import declares nothing.
+func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags, missing, resumed bool) (*collectionRestore, error) {
+	d := &o.definition
+	if d.file == nil || d.rowsOnly {
+		return nil, nil
+	}
+	r := &collectionRestore{client: c, file: d.name, create: missing, extend: missing}
+	want := a.adaptDefinition(d.file, o.to)
+	r.early, r.late = splitDefinition(want)
+	if !missing {
+		if err := r.compare(ctx, &want, resumed); err != nil {
+			return nil, err
+		}
+	}
+	if r.extend {
+		if err := r.checkReferences(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
+func (a *app) adaptDefinition(file *definitionFile, target string) client.Definition {
+	d := file.Collection
+	d.Name, d.Properties = target, maps.Clone(d.Properties)
+	if !strings.HasPrefix(target, "_") {
+		delete(d.Properties, "isSystem")
+	}
+	invariants, _ := invariantsOf(&d) // readDefinitionFile has checked them
+	for field, reference := range invariants.Reference {
+		if reference.Collection == file.Collection.Name {
+			reference.Collection = target
+			invariants.Reference[field] = reference
+		}
+	}
+	setInvariants(&d, invariants)
+	if len(invariants.Increasing) > 0 {
+		fmt.Fprintf(a.err, "warning: an export has no seals: seal again those values of %s that were sealed\n", plain([]string{strings.Join(invariants.Increasing, ", ")})[0])
+	}
+	var keys map[string]json.RawMessage
+	if json.Unmarshal(d.Properties["keyOptions"], &keys) == nil && string(keys["allowUserKeys"]) == "false" && file.hasKeys() {
+		fmt.Fprintln(a.err, "warning: keyOptions.allowUserKeys false is not restored, because such a collection refuses the keys of the exported documents")
+		keys["allowUserKeys"] = json.RawMessage("true")
+		d.Properties["keyOptions"] = json.RawMessage(canonicalJSON(keys))
+		if len(keys) == 2 && string(keys["type"]) == `"traditional"` { // these are the defaults
+			delete(d.Properties, "keyOptions")
+		}
+	}
+	return d
+}
+
+func setInvariants(d *client.Definition, invariants client.Invariants) {
+	if d.Properties["invariants"] = json.RawMessage(canonicalJSON(invariants)); string(d.Properties["invariants"]) == "{}" {
+		delete(d.Properties, "invariants")
+	}
+}
+
+// splitDefinition defers references within the collection, whose targets may come later in the file, and a schema whose level
+// tolerates older documents.
+func splitDefinition(d client.Definition) (early, late client.Definition) {
+	early, late = d, client.Definition{Name: d.Name, Properties: map[string]json.RawMessage{}}
+	early.Properties = maps.Clone(d.Properties)
+	invariants, _ := invariantsOf(&d) // readDefinitionFile has checked them
+	selfReferences := maps.Clone(invariants.Reference)
+	maps.DeleteFunc(selfReferences, func(_ string, r client.Reference) bool { return r.Collection != d.Name })
+	maps.DeleteFunc(invariants.Reference, func(_ string, r client.Reference) bool { return r.Collection == d.Name })
+	setInvariants(&early, invariants)
+	setInvariants(&late, client.Invariants{Reference: selfReferences})
+	var schema struct{ Level string }
+	if json.Unmarshal(d.Properties["schema"], &schema) == nil && (schema.Level == "new" || schema.Level == "moderate") {
+		late.Properties["schema"] = d.Properties["schema"]
+		delete(early.Properties, "schema")
+	}
+	return early, late
+}
+
+// fixedAtCreation are the declarations that an existing collection cannot get.
+var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue"}
+
+// compare accepts a collection that already matches the definition, or an empty one that can be extended to match. It
+// never changes a collection with documents, because a declaration could remove them or make existing programs fail.
+func (r *collectionRestore) compare(ctx context.Context, want *client.Definition, resumed bool) error {
+	name := want.Name
+	existing, err := r.client.Definition(ctx, name)
+	if err != nil {
+		return advise(fmt.Errorf("compare collection %s with %s: %w", name, r.file, err), "--rows-only imports without the comparison")
+	}
+	count, err := r.client.Count(ctx, name)
+	if err != nil {
+		return fmt.Errorf("collection %s: %w", name, err)
+	}
+	actual, wanted, late := declarationsOf(&existing), declarationsOf(want), declarationsOf(&r.late)
+	var differences []string
+	lacksLate := false
+	for _, label := range slices.Sorted(maps.Keys(wanted)) {
+		details, found := actual[label]
+		_, isLate := late[label]
+		switch {
+		case found && details == wanted[label]:
+		case found:
+			differences = append(differences, fmt.Sprintf("%s is %s, not %s", label, short(details, 200), short(wanted[label], 200)))
+		case isLate && (resumed || count == 0):
+			lacksLate = true
+		case count == 0 && !slices.Contains(fixedAtCreation, label):
+			r.extend = true
+		default:
+			differences = append(differences, "it lacks "+label)
+		}
+	}
+	if len(differences) > 0 {
+		return advise(fmt.Errorf("collection %s differs from %s, so nothing was imported: %s", name, r.file, strings.Join(plain(differences), "; ")),
+			"import into a new collection, change this one to match, or take the rows alone with --rows-only")
+	}
+	if !lacksLate {
+		r.late.Properties = nil
+	}
+	return nil
+}
+
+func (r *collectionRestore) checkReferences(ctx context.Context) error {
+	invariants, _ := invariantsOf(&r.early) // readDefinitionFile has checked them
+	for _, field := range slices.Sorted(maps.Keys(invariants.Reference)) {
+		target := invariants.Reference[field].Collection
+		_, err := r.client.Collection(ctx, target)
+		if client.NumOf(err) == client.NumCollectionNotFound {
+			return advise(fmt.Errorf("%s: %q refers to collection %q, which does not exist, so nothing was imported", r.file, field, target),
+				"import that collection first; if the two refer to each other, remove one reference from its definition and add it last with selvedge collection promise add")
+		}
+		if err != nil {
+			return fmt.Errorf("%s: collection %q, to which %q refers: %w", r.file, target, field, err)
+		}
+	}
+	return nil
+}
+
+// keyless reports whether the restored collection refuses keys from the import.
+func (r *collectionRestore) keyless() bool {
+	keys := client.KeyOptions{UserKeys: true}
+	_ = json.Unmarshal(r.early.Properties["keyOptions"], &keys) // the defaults stay if there are none
+	return r.early.Properties["timeseries"] != nil || !keys.UserKeys
+}
+
+// beforeRows creates or extends the collection. It does nothing when it is called again.
+func (r *collectionRestore) beforeRows(ctx context.Context) error {
+	rest := r.early
+	if r.create {
+		if err := r.client.CreateFromDefinition(ctx, r.early); err != nil {
+			return r.refusal(err)
+		}
+		if r.create = false; rest.KeyValue == nil {
+			rest.Properties = nil
+		}
+	}
+	if r.extend {
+		if err := r.declare(ctx, &rest); err != nil {
+			return r.refusal(err)
+		}
+		r.extend = false
+	}
+	return nil
+}
+
+func (r *collectionRestore) refusal(err error) error {
+	err = fmt.Errorf("restore collection %s from %s: %w", r.early.Name, r.file, err)
+	if client.NumOf(err) == client.NumForbidden {
+		return advise(err, "no row was written; an administrator of the collection can restore it, and --rows-only imports into an existing one as it is")
+	}
+	return advise(err, "no row was written; remove the cause and repeat the command")
+}
+
+// declare adds a definition to the collection and keeps what else the collection has.
+func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) error {
+	change := map[string]any{}
+	for name, v := range d.Properties {
+		if !slices.Contains(fixedAtCreation, name) {
+			change[name] = v
+		}
+	}
+	if change["invariants"] != nil {
+		existing, err := r.client.Properties(ctx, d.Name)
+		if err != nil {
+			return err
+		}
+		added, _ := invariantsOf(d) // readDefinitionFile has checked them
+		maps.Copy(change, withPromises(&existing, &client.CollectionSpec{Invariants: &added}))
+	}
+	if len(change) > 0 {
+		if _, err := r.client.SetProperties(ctx, d.Name, change); err != nil {
+			return err
+		}
+	}
+	for _, index := range d.Indexes {
+		if _, err := r.client.CreateIndex(ctx, d.Name, index); err != nil {
+			return fmt.Errorf("%s: %w", indexLabel(index), err)
+		}
+	}
+	if d.Metadata != nil {
+		return r.client.SetMetadata(ctx, d.Name, d.Metadata)
+	}
+	return nil
+}
+
+// finishRestore declares the rest after an import that ended with importErr, or warns that the rest is missing.
+func (a *app) finishRestore(ctx context.Context, r *collectionRestore, importErr error) error {
+	if r == nil || r.extend { // nothing was declared or written
+		return importErr
+	}
+	name, late := r.early.Name, listDeclarations(&r.late)
+	if importErr != nil {
+		if late != "" {
+			fmt.Fprintf(a.err, "warning: %s lacks %s until the import is complete\n", name, late)
+		}
+		return importErr
+	}
+	if err := r.declare(ctx, &r.late); err != nil {
+		return advise(fmt.Errorf("the rows are imported, but %s lacks %s: %w", name, late, err), "remove the cause, then declare that as %s has it", r.file)
+	}
+	restored, err := r.client.Properties(ctx, name)
+	if err != nil {
+		return fmt.Errorf("the rows are imported, but the state of the promises of %s is unknown: %w", name, err)
+	}
+	for _, p := range restored.Promises {
+		if p.State != "active" {
+			fmt.Fprintf(a.err, "warning: %s is %s; selvedge collection promise list %s shows when it is active\n", plain([]string{p.Name})[0], promiseState(&p), name)
+		}
+	}
+	return nil
+}
+
+// restoreMaterialized creates a materialized query in place of an import, because only the query can write its rows.
+func (a *app) restoreMaterialized(ctx context.Context, r *collectionRestore) error {
+	if err := r.beforeRows(ctx); err != nil {
+		return err
+	}
+	note := r.early.Name + " is a materialized query and computes its rows itself; --rows-only imports those of the file into an ordinary collection"
+	return a.print(importSummary{Warnings: []string{note}}, func(w io.Writer) { fmt.Fprintln(w, note) })
+}

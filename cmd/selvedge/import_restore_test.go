@@ -1,0 +1,225 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// awkwardDocuments have text that looks like other types, and members that are null, empty, absent, nested or mixed.
+const awkwardDocuments = `[{"_key":"-1","zip":"50667","n":null,"mixed":"7","=f":"=1+1","a,b":"\\N","o":{"$oid":"507f1f77bcf86cd799439011"},"big":9007199254740993},
+{"_key":"2","zip":"","n":1.50,"mixed":7,"=f":"'@x","b":true,"o":[{"$date":"2024-01-05T00:00:00Z"}]},{"_key":"3"},{"_key":"4","zip":"2024-01-05","mixed":"a\r\n\"b"}]`
+
+// randomDocuments are the same in every run.
+func randomDocuments() string {
+	text := rapid.OneOf(rapid.SampledFrom([]string{"", "50667", "12E4", "true", "null", "NA", `\N`, "1,5", "05.01.2024", "=1", "'-", "[]"}), rapid.StringN(0, 6, -1))
+	values := rapid.OneOf(text.AsAny(), rapid.Float64().AsAny(), rapid.Int64().AsAny(), rapid.Bool().AsAny(), rapid.Just[any](nil), rapid.SliceOfN(text, 0, 2).AsAny())
+	names := rapid.SampledFrom([]string{"a", "A", "a.b", " a", "a\nb", "+a", `"`, "7", "ü"})
+	return canonicalJSON(rapid.SliceOfN(rapid.MapOf(names, values), 100, 100).Example(1))
+}
+
+// exportFixtures has the requests that make each kind of collection with its documents. $c stands for the name.
+func exportFixtures() map[string][]string {
+	return map[string][]string{
+		"awkward": {`POST /collection {"name":"$c"}`, "POST /document/$c " + awkwardDocuments},
+		"random":  {`POST /collection {"name":"$c"}`, "POST /document/$c " + randomDocuments()},
+		"declared": {`POST /collection {"name":"$c_owners"}`, `POST /document/$c_owners {"_key":"o"}`,
+			`POST /collection {"name":"$c","events":true,"hasStream":true,"consistency":"stable","keyOptions":{"type":"padded"},
+			"crdt":{"stock":{"type":"counter","min":0},"sum":{"type":"counter","scale":2},"tags":{"type":"set"},"best":{"type":"max","by":"n"},"low":{"type":"min"},"state":{"type":"multi"}},
+			"schema":{"rule":{"required":["email"]},"message":"no email"},
+			"invariants":{"unique":[["email"],["a","b"]],"check":["b > a"],"reference":{"owner":"$c_owners"},"increasing":["bid"]}}`,
+			`POST /index?collection=$c {"type":"persistent","fields":["a"],"sparse":true,"name":"by_a","deduplicate":false}`,
+			`POST /index?collection=$c {"type":"geo","fields":["at"],"geoJson":true}`, `POST /index?collection=$c {"type":"fulltext","fields":["email"],"minLength":3}`,
+			`PUT /collection/$c/metadata {"team":"shop"}`,
+			`POST /document/$c {"_key":"k","email":"a@x","owner":"o","a":1,"b":2,"bid":3,"stock":5,"sum":1.25,"tags":["y","x",1],"best":{"n":1},"low":4,"state":"new"}`,
+			`PATCH /document/$c/k {"stock":2,"sum":-0.5,"tags":["z","x"],"best":{"n":7},"state":{"a":1}}`},
+		"strong": {`POST /collection {"name":"$c","strong":{"home":"collection"}}`, `POST /document/$c {"_key":"k"}`},
+		"edges":  {`POST /collection {"name":"$c","type":3,"allowAsync":true}`, `POST /document/$c {"_from":"$c/1","_to":"$c/2","km":1e3}`},
+		"series": {`POST /collection {"name":"$c","timeseries":{"series":["m"],"time":"at","values":["v","w"],"rollups":["1h"],"retention":"36500d","timeFormat":"iso"}}`,
+			`POST /document/$c [{"m":"7","at":"2024-01-05T00:00:00.001Z","v":0.1},{"m":7,"at":1704412800002,"v":-2,"w":1e300}]`},
+		"local": {`POST /collection {"name":"$c","isLocal":true,"waitForSync":true,"keyOptions":{"type":"autoincrement","offset":10,"increment":5}}`,
+			`POST /index?collection=$c {"type":"persistent","fields":["a"],"unique":true}`,
+			`POST /index?collection=$c {"type":"ttl","fields":["until"],"expireAfter":0}`, `POST /document/$c [{"a":1},{"a":2}]`},
+		"pairs": {`POST /kv/$c?expiration=true {"schema":{"rule":{"required":["value"]}}}`, `PUT /kv/$c/value [{"_key":"k","value":"1","expireAt":99999999999}]`},
+		"lenient": {`POST /collection {"name":"$c"}`, `POST /document/$c {"_key":"old"}`,
+			`PUT /collection/$c/properties {"schema":{"rule":{"required":["a"]},"level":"moderate"}}`},
+		"tree":  {`POST /collection {"name":"$c","invariants":{"reference":{"boss":"$c"}}}`, `POST /document/$c {"_key":"z"}`, `POST /document/$c {"_key":"a","boss":"z"}`},
+		"empty": {`POST /collection {"name":"$c","invariants":{"unique":[["email"]]}}`},
+	}
+}
+
+func (l exportLocation) fixture(t *testing.T, kind, name string) {
+	t.Helper()
+	for _, request := range exportFixtures()[kind] {
+		l.send(t, strings.ReplaceAll(request, "$c", name))
+	}
+}
+
+func TestExportAndImportRestoreTheCollection(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	for kind := range exportFixtures() {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			l.fixture(t, kind, kind)
+			want, dir := l.state(t, kind), t.TempDir()
+			forms := [][]string{{"c.csv"}, {"c.jsonl"}}
+			if kind == "awkward" || kind == "random" || kind == "series" || kind == "empty" {
+				forms = append(forms, []string{"c.json"}, []string{"c.parquet"}, []string{"c.tsv.gz", "--escape-formulas", "--null", "NA"})
+			}
+			for _, form := range forms {
+				file := filepath.Join(dir, form[0])
+				l.command(t, append([]string{"export", kind, "--with-definition", "--out", file}, form[1:]...)...).want(t, exitDone, file+definitionSuffix)
+				l.send(t, "DELETE /collection/"+kind)
+				l.command(t, "import", file, "--to", kind).want(t, exitDone)
+				if got := l.state(t, kind); got != want {
+					t.Fatalf("%s: got\n%s\nwant\n%s", form[0], got, want)
+				}
+				if kind == "pairs" && !strings.Contains(string(l.send(t, "GET /kv")), `"expiration":true`) {
+					t.Error("the entries do not expire")
+				}
+			}
+		})
+	}
+}
+
+// exported makes a collection and exports it with its definition.
+func (l exportLocation) exported(t *testing.T, kind, name string) (file string) {
+	t.Helper()
+	if kind != "" {
+		l.fixture(t, kind, name)
+	}
+	file = filepath.Join(t.TempDir(), name+".csv")
+	l.command(t, "export", name, "--with-definition", "--out", file).want(t, exitDone)
+	return file
+}
+
+func editFile(t *testing.T, file, old, replacement string) {
+	t.Helper()
+	text := readText(t, file)
+	if !strings.Contains(text, old) {
+		t.Fatalf("%s lacks %q:\n%s", file, old, text)
+	}
+	if err := os.WriteFile(file, []byte(strings.Replace(text, old, replacement, 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRestoreIgnoresNothingInSilence(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	for name, test := range map[string]func(*testing.T, exportLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,
+		"resume": restoreResumed, "keys": restoreKeys, "materialized query": restoreMaterializedQuery, "rights": restoreWithoutRights,
+		"version 1": restoreFirstVersion} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, l)
+		})
+	}
+}
+
+func restoreIntoExisting(t *testing.T, l exportLocation) {
+	file := l.exported(t, "declared", "shop")
+	l.command(t, "export", "shop").want(t, exitDone, "the export lacks what shop declares", "unique(email)")
+	l.command(t, "import", file, "--dry-run").want(t, exitDone, "an import restores", "unique(email)", `"sum":-0.5`)
+	l.command(t, "import", file, "--to", "shop", "--overwrite").want(t, exitDone, "imported 1")
+	l.command(t, "import", file, "--to", "shop", "--edges").want(t, exitUsage, "--edges contradicts")
+
+	l.send(t, `POST /collection {"name":"filled","crdt":{"stock":{"type":"set"}}}`, `POST /document/filled {"_key":"x"}`)
+	l.command(t, "import", file, "--to", "filled").want(t, exitFailed, "nothing was imported", "it lacks unique(email)", `crdt(stock) is {"type":"set"}`)
+	l.command(t, "export", "filled").wantOut(t, `{"_key":"x"}`+"\n")
+
+	l.send(t, `POST /collection {"name":"bare","keyOptions":{"type":"padded"},"invariants":{"unique":[["own"]]}}`)
+	l.command(t, "import", file, "--to", "bare").want(t, exitDone, "imported 1")
+	l.command(t, "collection", "show", "bare").want(t, exitDone, "unique(email)", "unique(own)", "by_a", "stock")
+
+	l.command(t, "import", file, "--to", "plain", "--rows-only").want(t, exitDone, "not restored", "unique(email)")
+	l.command(t, "export", "plain").wantOut(t, l.command(t, "export", "shop").out)
+
+	editFile(t, file+definitionSuffix, `"shop_owners"`, `"absent"`)
+	l.command(t, "import", file, "--to", "orphans").want(t, exitFailed, `refers to collection "absent"`, "import that collection first")
+	l.command(t, "collection", "show", "orphans").want(t, exitFailed, "1203")
+
+	l.command(t, "export", "filled", "--out", file).want(t, exitDone, "is written again")
+	l.command(t, "import", file, "--to", "again").want(t, exitDone, "declares crdt(stock)\n")
+}
+
+func restoreBrokenDefinition(t *testing.T, l exportLocation) {
+	file := l.exported(t, "empty", "broken")
+	for want, edit := range map[string][2]string{"use a newer selvedge": {`"version": 1`, `"version": 2`}, `no property "invariant"`: {`"invariants"`, `"invariant"`},
+		`unknown field "uniqe"`: {`"unique"`, `"uniqe"`}, "not valid JSON": {`"version": 1`, `"version" 1`}, `"_key" comes twice or is not in`: {`"_key"`, `"other"`}} {
+		editFile(t, file+definitionSuffix, edit[0], edit[1])
+		l.command(t, "import", file, "--to", "never").want(t, exitFailed, want)
+		editFile(t, file+definitionSuffix, edit[1], edit[0])
+	}
+	l.command(t, "import", file, "--to", "never", "--definition", file+".absent").want(t, exitFailed, "no such file")
+	l.command(t, "import", file, "--to", "never", "--types", "_key=number").want(t, exitFailed, "--types contradicts the definition")
+	l.command(t, "collection", "show", "never").want(t, exitFailed, "1203")
+	editFile(t, file, "_key\n", "_key\nextra\n")
+	l.command(t, "import", file, "--to", "longer").want(t, exitDone, "the input has 1 rows")
+}
+
+func restoreResumed(t *testing.T, l exportLocation) {
+	file := l.exported(t, "tree", "staff")
+	editFile(t, file, "\nz,\n", "\nz,,\n")
+	l.command(t, "import", file, "--to", "crew").want(t, exitFailed, "crew lacks reference(boss) until the import is complete")
+	editFile(t, file, "\nz,,\n", "\nz,\n")
+	l.command(t, "import", file, "--to", "crew", "--resume").want(t, exitDone, "imported 2")
+	if got := string(l.send(t, "GET /collection/crew/properties")); !strings.Contains(got, `"reference":{"boss":"crew"}`) {
+		t.Errorf("got %s", got)
+	}
+}
+
+func restoreKeys(t *testing.T, l exportLocation) {
+	l.send(t, `POST /collection {"name":"generated","keyOptions":{"allowUserKeys":false}}`, `POST /document/generated {"a":1}`)
+	file := l.exported(t, "", "generated")
+	l.command(t, "import", file, "--to", "kept").want(t, exitDone, "allowUserKeys false is not restored")
+	l.command(t, "import", file, "--to", "kept", "--overwrite").want(t, exitDone, "imported 1")
+	l.command(t, "export", "kept").wantOut(t, l.command(t, "export", "generated").out)
+
+	l.command(t, "import", l.exported(t, "local", "numbered"), "--to", "renumbered").want(t, exitDone)
+	l.command(t, "put", "renumbered", `{"a":3}`).want(t, exitDone, "renumbered/20 ")
+}
+
+func restoreMaterializedQuery(t *testing.T, l exportLocation) {
+	l.send(t, `POST /collection {"name":"sales"}`, `POST /collection {"name":"totals","materialized":"FOR s IN sales COLLECT k = s.k WITH COUNT INTO n RETURN {k, n}"}`)
+	l.command(t, "import", l.exported(t, "", "totals"), "--to", "sums").want(t, exitDone, "computes its rows itself")
+	if got, want := l.state(t, "sums"), l.state(t, "totals"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func restoreWithoutRights(t *testing.T, l exportLocation) {
+	file := l.exported(t, "strong", "accounts")
+	l.send(t, `PUT /role/support {"fields":{"accounts":{"hide":["pin"]}}}`)
+	var key struct{ Key string }
+	if err := json.Unmarshal(l.send(t, `POST /key {"keyid":"support"}`), &key); err != nil {
+		t.Fatal(err)
+	}
+	l.send(t, `PUT /apikey/support/roles ["support"]`)
+	support := exportLocation{l.url, key.Key}
+	support.command(t, "import", file, "--to", "denied").want(t, exitFailed, "no row was written", "administrator")
+	support.command(t, "export", "accounts").want(t, exitDone, "exported 1")
+	support.command(t, "export", "accounts", "--out", file, "--with-definition").want(t, exitFailed, "definition: forbidden")
+}
+
+// restoreFirstVersion reads files as the first release of the format wrote them.
+func restoreFirstVersion(t *testing.T, l exportLocation) {
+	file := write(t, "customers.csv", "_key,'=note,zip,visits,more\nana,\\N,\"50667\",3,\"[1]\"\nben,'=1+1,01067,-5,x\ncem,,,,\n")
+	definition := write(t, "customers.json", `{"version": 1, "documents": 3,
+		"collection": {"name": "customers", "metadata": {"team": "shop"},
+			"properties": {"type": 2, "crdt": {"visits": {"type": "counter"}}, "invariants": {"unique": [["zip"]]}},
+			"indexes": [{"name": "by_visits", "type": "persistent", "fields": ["visits"], "deduplicate": true}]},
+		"csv": {"delimiter": ",", "escapeFormulas": true, "columns": [{"name": "_key", "type": "text"}, {"name": "=note", "type": "text", "null": "\\N"},
+			{"name": "zip", "type": "text"}, {"name": "visits", "type": "number"}, {"name": "more", "type": "json"}]}}`)
+	l.command(t, "import", file, "--to", "first", "--definition", definition).want(t, exitDone, "imported 3")
+	l.command(t, "collection", "show", "first").want(t, exitDone, "unique(zip)", "by_visits", "counter")
+	l.command(t, "export", "first").wantOut(t, `{"_key":"ana","=note":null,"more":[1],"visits":3,"zip":"50667"}
+{"_key":"ben","=note":"=1+1","more":"x","visits":-5,"zip":"01067"}
+{"_key":"cem"}
+`)
+}

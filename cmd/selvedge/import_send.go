@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// send imports rows and returns those that the server refused. If a row's content makes the
+// whole call fail, it bisects the call to isolate that row.
+func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow) ([]indexedRow, error) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	items, err := r.client.InsertMany(ctx, r.o.to, jsonArray(rows), client.WriteOptions{
+		Overwrite: r.o.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.callPrefix(), first, rows[0].Line, len(rows), r.o.overwrite)})
+	if refusal := refusalOfContent(err); refusal != nil {
+		if len(rows) == 1 {
+			rows[0].Err = refusal
+			return rows, nil
+		}
+		half := len(rows) / 2
+		left, err := r.send(ctx, first, rows[:half])
+		if err != nil {
+			return nil, err
+		}
+		right, err := r.send(ctx, first, rows[half:])
+		return append(left, right...), err
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.answered.Store(true)
+	if len(items) != len(rows) {
+		return nil, fmt.Errorf("the server answered for %d rows of %d", len(items), len(rows))
+	}
+	for i := range slices.Backward(items) {
+		if item := &items[i]; item.Err == nil && item.Key != "" {
+			rows[i].lastWritten = &witness{item.Key, item.Rev, rows[i].Line}
+			break
+		}
+	}
+	return r.refused(ctx, rows, items)
+}
+
+// refused returns the rows that the server refused. A row that is still undecided after
+// retries ends the run instead, and a later run resends it.
+func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []client.Item) ([]indexedRow, error) {
+	for i, item := range items {
+		if item.Err != nil && item.Err.Undecided() {
+			return nil, fmt.Errorf("the location did not decide on line %d: %w", rows[i].Line, item.Err)
+		}
+	}
+	var refused []indexedRow
+	for i, item := range items {
+		if item.Err == nil {
+			continue
+		}
+		imported, err := r.alreadyImported(ctx, &rows[i], item.Err)
+		if err != nil {
+			return nil, err
+		}
+		if !imported {
+			rows[i].Err = item.Err
+			refused = append(refused, rows[i])
+		}
+	}
+	return refused, nil
+}
+
+// isUnreachable reports whether a row was refused only because the location that decides on it did not answer. The row is not bad,
+// so it is never skipped.
+func isUnreachable(row indexedRow) bool {
+	var refusal *client.Error
+	return errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
+}
+
+// codeDuplicateKey is the server's refusal of a row whose _key is taken.
+const codeDuplicateKey = "duplicate-key"
+
+// alreadyImported reports whether a row that was refused for its _key was imported earlier.
+// A run may have ended between the server's commit and the update of the state file, and the
+// server forgets Idempotency-Keys after ten minutes. A generated key identifies the row. For
+// a key from the input, the content is compared.
+func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusal *client.Error) (bool, error) {
+	switch {
+	case refusal.Code != codeDuplicateKey:
+		return false, nil
+	case row.generatedKey:
+		return true, nil
+	case row.index >= r.sent || slices.Contains(r.ahead.Refused, row.index):
+		return false, nil
+	}
+	var sent, stored map[string]any
+	if err := json.Unmarshal(row.Document, &sent); err != nil {
+		return false, err
+	}
+	key, _ := sent["_key"].(string)
+	if _, err := r.client.Get(ctx, r.o.to, key, &stored); err != nil {
+		if client.IsNotFound(err) {
+			err = nil // removed since
+		}
+		return false, err
+	}
+	for _, name := range []string{"_id", "_key", "_rev"} {
+		delete(sent, name)
+		delete(stored, name)
+	}
+	return reflect.DeepEqual(sent, stored), nil
+}
+
+// refusalOfContent returns the refusal if the call's content caused it, rather than the
+// caller's rights or the location's state.
+func refusalOfContent(err error) *client.Error {
+	var refusal *client.Error
+	if !errors.As(err, &refusal) {
+		return nil
+	}
+	switch refusal.Status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		return refusal
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package compute
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Database has the operations on one fabric that involve rights, limits or metering. Package api implements it, and its errors are those of
+// package errcode. Runners read the fabric directly.
+type Database interface {
+	consumer.Database
+	// Transact runs do in a transaction, which the tenant pays for. It runs do again after a write conflict.
+	Transact(ctx context.Context, options TxOptions, do func(context.Context, Tx) error) error
+	// Publish publishes messages in a transaction of their own.
+	Publish(ctx context.Context, stream string, messages []consumer.Message) error
+	// PublishWith is Publish with writes in the same transaction. It does not repeat the commit after a conflict.
+	PublishWith(ctx context.Context, writes []fabric.Write, stream string, messages []consumer.Message) error
+	// Unsubscribe removes a subscription. It succeeds if the subscription or its stream does not exist.
+	Unsubscribe(ctx context.Context, stream, subscription string) error
+	// Backlog counts the unacknowledged messages of a subscription.
+	Backlog(ctx context.Context, stream, subscription string) (int64, error)
+	// Turn waits for the tenant's share of the processor, for work outside of Transact. When it is done, the caller passes to
+	// end the time that it has already charged through the turn.
+	Turn(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+}
+
+// TxOptions configure a transaction.
+type TxOptions struct {
+	As   *function.Function     // the function whose roles apply; nil for all rights in the fabric
+	Acks []stream.LeasedMessage // messages that the commit acknowledges
+}
+
+// Tx is a transaction of a Database. It belongs to one goroutine.
+type Tx interface {
+	// Storage returns the transaction of the fabric, which checks no rights.
+	Storage() *fabric.Tx
+	// Publish publishes messages with the commit.
+	Publish(ctx context.Context, stream string, messages []consumer.Message) error
+	// RunSinkQuery runs a saved query. It refuses one that a caller with limited rights has changed.
+	RunSinkQuery(ctx context.Context, name string, bind value.Value) error
+	// CallFunction calls the function TxOptions.As, and records the call in its log.
+	CallFunction(ctx context.Context, call Invocation) error
+}
+
+// Invocation is one call of a function for a message.
+type Invocation struct {
+	Event   []byte      // JSON
+	Trigger value.Value // the value that the function sees as its trigger property
+	Depth   int         // of the messages that the function publishes; see consumer.Depth
+}
+
+// Env is what the runners of one fabric work with.
+type Env struct {
+	Fabric     *fabric.Fabric
+	Tenant     string
+	Name       string // of the fabric
+	Location   string
+	DB         Database
+	Streams    *partition.Coordinator
+	HTTP       *requests.Sender
+	Deliveries *requests.History // of this fabric
+	Clock      env.Clock
+	Rand       env.Rand
+	Log        *slog.Logger
+}
+
+// Consumer returns a consumer of a stream of the fabric. The parameters are its fields.
+func (e Env) Consumer(stream, subscription, deadLetters string, since int64) consumer.Consumer {
+	return consumer.Consumer{Fabric: e.Fabric, Streams: e.Streams, DB: e.DB, Clock: e.Clock, Stream: stream, Subscription: subscription, DeadLetters: deadLetters, Since: since}
+}

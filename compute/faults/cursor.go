@@ -1,0 +1,95 @@
+package faults
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// cursors holds a document {retried: "ID ID"} for each owner, beside the strong documents of schedules and timers. The keys cannot collide,
+// because no function has an empty name.
+const cursors = reserved.Schedules
+
+func cursorKey(o *Owner) string { return ":faults:" + string(o.Kind) + ":" + o.Name }
+
+// cursor has the last retried fault of each origin. It means the same at all locations, because they store the messages of one origin in the
+// same order.
+type cursor map[clock.Origin]position
+
+// position identifies a message among those of its origin.
+type position struct {
+	stamp clock.Stamp
+	index uint32
+}
+
+func (p position) less(q position) bool {
+	return p.stamp.Less(q.stamp) || p.stamp == q.stamp && p.index < q.index
+}
+
+func (c cursor) add(m *delivery.Message) { c[m.Stamp.Origin] = position{m.Stamp, m.ID.Index} }
+
+func (c cursor) covers(m *delivery.Message) bool {
+	last, found := c[m.Stamp.Origin]
+	return found && !last.less(position{m.Stamp, m.ID.Index})
+}
+
+// merge advances c to other, and reports whether that has changed it.
+func (c cursor) merge(other cursor) (changed bool) {
+	for origin, p := range other {
+		if c[origin].less(p) {
+			c[origin], changed = p, true
+		}
+	}
+	return changed
+}
+
+func (c cursor) write(o *Owner) fabric.Write {
+	var ids []string
+	for _, p := range c {
+		ids = append(ids, fmt.Sprint(p.stamp.String(), "-", p.index))
+	}
+	slices.Sort(ids)
+	return fabric.NewWrite(fabric.Upsert, cursors, cursorKey(o), value.Object(value.Member{Name: "retried", Value: value.String(strings.Join(ids, " "))}))
+}
+
+// readCursor also returns the revision of the document, which is empty if there is none.
+func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
+	c = cursor{}
+	if _, exists := v.Collection(cursors); !exists {
+		return c, "", nil
+	}
+	d, found, err := v.Get(cursors, cursorKey(o))
+	if err != nil || !found {
+		return c, "", err
+	}
+	doc, err := d.Value()
+	if err != nil {
+		return nil, "", err
+	}
+	ids, _ := doc.Get("retried")
+	for id := range strings.FieldsSeq(ids.Str()) {
+		stamp, index, err := stream.ParseMessageID(id)
+		if err != nil {
+			return nil, "", err
+		}
+		c[stamp.Origin] = position{stamp, index}
+	}
+	return c, d.Rev(), nil
+}
+
+// ensureCursors creates the collection of the cursors. It fails while a location runs an older version.
+func ensureCursors(ctx context.Context, f *fabric.Fabric) error {
+	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) { // such a location would send a retried request under a new idempotency key
+		return f.Require(ctx, feature.Webhooks)
+	}
+	return reserved.Ensure(ctx, f, cursors)
+}

@@ -1,0 +1,223 @@
+// Package faults retries the faults of a function or pipeline: it calls the function with the event again, or puts the request back into the
+// outbox. Other readers of the event's stream see nothing twice.
+//
+// # Guarantees
+//
+//   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor in a strong document, which only
+//     one location at a time, its home, may write.
+//   - Only faults with delivery.Tag.Fault are retried. A retry has the owner's rights and secrets, and any writer can publish to the stream.
+//   - A retry that fails leaves a new fault, which a later run retries.
+//   - Faults stay in their stream.
+//
+// A retry fails with HomeUnreachable while the home of the cursor is away. All errors are those of package errcode.
+package faults
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/outbox"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Kind is the kind of an owner, and the member of a fault that has the owner's name.
+type Kind string
+
+// The kinds.
+const (
+	Function Kind = "function"
+	Pipeline Kind = "pipeline"
+)
+
+// Owner is a function or a pipeline.
+type Owner struct {
+	Kind   Kind
+	Name   string
+	Faults string // the stream of its faults
+	Outbox string // the stream of its requests; empty if nothing sends them
+	Since  int64  // Unix milliseconds; earlier faults are those of a dropped owner with the same name
+
+	// Only a function has these.
+	Function *function.Function
+	Consumes func(stream string) bool
+	Call     func(ctx context.Context, tx compute.Tx, stream string, m *stream.LeasedMessage) error
+}
+
+// Result counts the faults that one call of Retry has passed.
+type Result struct {
+	Retried int // the function has handled the event, or the request is queued again
+	Failed  int // the function has failed again, and there is a new fault
+	Skipped int // the fault is before Range.Since, has no event that the owner can handle, or is unmarked
+	// Unmarked counts the faults that are skipped only for lack of the tag: a client or an earlier version wrote them.
+	Unmarked int
+	// Until is set if more faults remain. Passing it to the next call leaves out the faults that arrive during the run, so that the run ends.
+	Until string
+}
+
+// Range selects the faults of a call of Retry.
+type Range struct {
+	Since int64  // Unix milliseconds; earlier faults are skipped, and no later call retries them
+	Until string // empty, or Result.Until of the previous call
+}
+
+// A call of Retry ends at either limit, so that its caller can report progress.
+const (
+	maxPerCall  = 1000
+	timePerCall = 2 * time.Second
+)
+
+// Retry retries the oldest faults that no location has retried.
+func Retry(ctx context.Context, env compute.Env, owner Owner, bounds Range) (Result, error) {
+	r := &run{env: env, owner: owner, since: bounds.Since, passed: cursor{}}
+	if _, exists := env.Fabric.Collection(owner.Faults); !exists {
+		return Result{}, nil
+	}
+	defer deadline.Suspend(ctx)() // each transaction has the time limit of a triggered call
+	page, err := r.read(bounds.Until)
+	if err == nil && len(page.faults) > 0 {
+		err = r.retryPage(ctx, &page)
+	}
+	if err != nil {
+		return Result{}, errcode.From(stream.Translate(err))
+	}
+	if page.more {
+		r.result.Until = page.until
+	}
+	return r.result, nil
+}
+
+// run is one call of Retry.
+type run struct {
+	env    compute.Env
+	owner  Owner
+	since  int64
+	passed cursor // includes skipped faults, which are stored with the next transaction
+	result Result
+}
+
+func (r *run) retryPage(ctx context.Context, p *page) error {
+	if err := ensureCursors(ctx, r.env.Fabric); err != nil {
+		return err
+	}
+	start := r.env.Clock.Monotonic()
+	for i := range p.faults {
+		if i > 0 && r.env.Clock.Monotonic()-start > timePerCall {
+			p.more = true
+			break
+		}
+		r.passed.add(&p.faults[i])
+		if err := r.retry(ctx, &p.faults[i]); err != nil {
+			return err
+		}
+	}
+	return r.env.DB.Transact(ctx, compute.TxOptions{}, func(_ context.Context, tx compute.Tx) error {
+		_, err := r.advance(tx, nil)
+		return err
+	})
+}
+
+// retry retries one fault and counts the outcome.
+func (r *run) retry(ctx context.Context, fault *delivery.Message) error {
+	content := consumer.Content(fault.Payload, fault.JSON).Value
+	if name, _ := content.Get(string(r.owner.Kind)); name.Str() != r.owner.Name || fault.Stamp.Time.Millis() < r.owner.Since {
+		return nil // a function and a pipeline with the same name share the stream
+	}
+	event, _ := content.Get("event")
+	source, m, found, err := messageOf(r.env.Fabric, event)
+	_, hasOutbox := r.env.Fabric.Collection(r.owner.Outbox)
+	isRequest := hasOutbox && source == r.owner.Outbox
+	isEvent := r.owner.Function != nil && r.owner.Consumes(source)
+	switch {
+	case err != nil:
+		return err
+	case !found || !isRequest && !isEvent || fault.Stamp.Time.Millis() < r.since:
+	case !fault.Tag.Fault:
+		r.result.Unmarked++
+	case isRequest:
+		err = r.commit(ctx, fault, nil, func(ctx context.Context, tx compute.Tx) error {
+			return tx.Publish(ctx, source, []consumer.Message{outbox.Copy(&m.Message, 0)})
+		})
+		if !consumer.IsTooLarge(err) {
+			return err
+		}
+	default:
+		err = r.commit(ctx, fault, r.owner.Function, func(ctx context.Context, tx compute.Tx) error {
+			return r.owner.Call(ctx, tx, source, &m)
+		})
+		if err == nil || ctx.Err() != nil || errors.Is(consumer.MarkUnavailable(err), consumer.ErrUnavailable) {
+			return err
+		}
+		next := content.With("event", event.With("attempt", value.Int(int64(m.Failed)+1))).With("version", value.String(r.owner.Function.Version))
+		if err = r.publishFault(ctx, fault, next.With("error", value.String(errcode.From(err).Message))); consumer.IsTooLarge(err) {
+			err = r.publishFault(ctx, fault, content)
+		}
+		return err
+	}
+	r.result.Skipped++
+	return nil
+}
+
+// publishFault replaces a fault whose retry has failed, unless another caller has retried it. A compute.Tx would drop the tag, so the write of
+// the cursor has its revision as a condition instead.
+func (r *run) publishFault(ctx context.Context, fault *delivery.Message, content value.Value) error {
+	next := []consumer.Message{{Key: string(fault.Key), Value: content, Depth: consumer.Depth(fault), Fault: true}}
+	var failed error
+	for tried := ""; ; {
+		v := r.env.Fabric.View()
+		stored, rev, err := readCursor(v, &r.owner)
+		_ = v.Close() // closing only releases memory
+		switch {
+		case err != nil || stored.covers(fault):
+			return err
+		case failed != nil && rev == tried: // the cause is not another caller
+			return failed
+		}
+		stored.merge(r.passed)
+		w := stored.write(&r.owner)
+		if w.Op, w.IfRev, tried = fabric.Replace, rev, rev; rev == "" {
+			w.Op = fabric.Insert
+		}
+		if failed = r.env.DB.PublishWith(ctx, []fabric.Write{w}, r.owner.Faults, next); failed == nil {
+			r.result.Failed++
+			return nil
+		}
+	}
+}
+
+// commit runs effect in the transaction that moves the cursor past a fault, and counts the retry. It does neither if another caller has
+// retried the fault.
+func (r *run) commit(ctx context.Context, fault *delivery.Message, as *function.Function, effect func(context.Context, compute.Tx) error) error {
+	var open bool
+	err := r.env.DB.Transact(ctx, compute.TxOptions{As: as}, func(ctx context.Context, tx compute.Tx) (err error) {
+		if open, err = r.advance(tx, fault); err != nil || !open {
+			return err
+		}
+		return effect(ctx, tx)
+	})
+	if err == nil && open {
+		r.result.Retried++
+	}
+	return err
+}
+
+// advance adds the passed faults to the stored cursor. It reports whether that cursor was still before a fault, which may be nil.
+func (r *run) advance(tx compute.Tx, fault *delivery.Message) (open bool, err error) {
+	stored, _, err := readCursor(tx.Storage().View(), &r.owner)
+	if err != nil {
+		return false, err
+	}
+	open = fault != nil && !stored.covers(fault)
+	if stored.merge(r.passed) {
+		_, err = tx.Storage().Write(stored.write(&r.owner))
+	}
+	return open, err
+}

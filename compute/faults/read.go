@@ -1,0 +1,117 @@
+package faults
+
+import (
+	"encoding/base64"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// maxPageBytes bounds the memory of a page.
+const maxPageBytes = 8 << 20
+
+// page is the oldest faults that the cursor does not cover.
+type page struct {
+	faults []delivery.Message
+	until  string // the id of the last fault of the run
+	more   bool
+}
+
+// read reads a page of the faults up to the one with the id until, or up to the newest.
+func (r *run) read(until string) (page, error) {
+	log, err := stream.OpenLog(r.env.Fabric, r.owner.Faults)
+	if err != nil {
+		return page{}, err
+	}
+	v, in, err := log.Open()
+	if err != nil {
+		return page{}, err
+	}
+	defer func() { _ = v.Close() }()
+	if until == "" {
+		if _, until, err = stream.NewReader(log, v, in, stream.FromLatest); err != nil {
+			return page{}, err
+		}
+	}
+	end, err := stream.Seek(v, in, until)
+	if err != nil {
+		return page{}, err
+	}
+	retried, _, err := readCursor(v, &r.owner)
+	if err != nil {
+		return page{}, err
+	}
+	first := uint64(math.MaxUint64) // the first batch that can have an open fault; the stamps are faster to read than the messages
+	err = v.EachStamp(in, func(stamp clock.Stamp, number uint64) bool {
+		if !stamp.Less(retried[stamp.Origin].stamp) {
+			first = min(first, number)
+		}
+		return true
+	})
+	if err != nil || first > end.Number {
+		return page{}, err
+	}
+	got, err := delivery.Scan{After: subscription.Before(first), MaxMessages: maxPerCall, MaxBytes: maxPageBytes, Exact: true,
+		Wanted: func(m *delivery.Message) bool { return !end.Less(m.ID) && !retried.covers(m) }}.Run(log.Read, nil)
+	return page{faults: got.Messages, until: until, more: got.More}, err
+}
+
+// messageOf is the inverse of consumer.Event. found is false if the value is no such event, or if the fault was too large for the content and the
+// source has deleted the message.
+func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.LeasedMessage, found bool, err error) {
+	member := func(name string) value.Value {
+		v, _ := event.Get(name)
+		return v
+	}
+	source = member("stream").Str()
+	stamp, index, malformed := stream.ParseMessageID(member("id").Str())
+	if source == "" || malformed != nil {
+		return "", m, false, nil
+	}
+	attempts, _ := member("attempt").Int64()
+	m.Stamp, m.ID.Index, m.Key, m.Failed = stamp, index, []byte(member("key").Str()), uint16(min(max(attempts, 0), math.MaxUint16-1))
+	m.EventTime, _ = member("eventTime").Int64()
+	if properties := member("properties"); properties.Kind() == value.KindObject {
+		m.Properties = value.AppendJSON(nil, properties)
+	}
+	content, isJSON := event.Get("value")
+	switch text, payload := member("text"), member("payload"); {
+	case isJSON:
+		m.Payload, m.JSON = value.AppendJSON(nil, content), true
+	case text.Kind() == value.KindString:
+		m.Payload = []byte(text.Str())
+	case payload.Kind() == value.KindString:
+		m.Payload, malformed = base64.StdEncoding.DecodeString(payload.Str())
+	default:
+		m.Message, found, err = storedMessage(f, source, stamp, index)
+		return source, m, found, err
+	}
+	return source, m, malformed == nil, nil
+}
+
+// storedMessage reads one message of a stream.
+func storedMessage(f *fabric.Fabric, name string, stamp clock.Stamp, index uint32) (m delivery.Message, found bool, err error) {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	in, ok := v.Collection(name)
+	if !ok || in.Stream == nil {
+		return m, false, nil
+	}
+	number, ok, err := v.BatchOf(in, stamp)
+	if err != nil || !ok {
+		return m, false, err
+	}
+	err = stream.EachBatch(v, in, number, number+1, func(_ uint64, batch []delivery.Message) bool {
+		if i := slices.IndexFunc(batch, func(m delivery.Message) bool { return m.ID.Index == index }); i >= 0 {
+			m, found = batch[i], true
+		}
+		return false
+	})
+	return m, found, err
+}

@@ -1,0 +1,57 @@
+package function
+
+import (
+	"context"
+	"errors"
+	"regexp"
+
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// NeedsFeature reports whether a fabric has timers, or a function with secrets or in WebAssembly. These need
+// feature.Functions. Earlier versions of a function count too, because a rollback does not check the level.
+func NeedsFeature(fab *fabric.Fabric) (found bool, err error) {
+	if _, ok := fab.Collection(Timers); ok {
+		return true, nil
+	}
+	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
+		f := decode(key, doc)
+		found = len(f.Secrets) > 0 || f.Language == WebAssembly
+		return !found
+	})
+	return found, err
+}
+
+// HasExtendedSchedule reports whether any version of a function of the fabric has a schedule that needs feature.TimeZones.
+func HasExtendedSchedule(fab *fabric.Fabric) (found bool, err error) {
+	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
+		found = schedule.IsExtended(decode(key, doc).Schedule)
+		return !found
+	})
+	return found, err
+}
+
+// HasSignedRequests reports whether an active function of the fabric seems to need feature.Webhooks. A deployment does not declare that it
+// signs, so this searches the code of those with hosts and secrets for the option.
+func HasSignedRequests(in *fabric.Fabric) (bool, error) {
+	all, err := All(in)
+	if err != nil {
+		return false, err
+	}
+	option := regexp.MustCompile(`\bsign["']?\s*:`)
+	for i := range all {
+		if len(all[i].Hosts) == 0 || len(all[i].Secrets) == 0 {
+			continue
+		}
+		code, err := all[i].Code(context.Background(), in)
+		if err != nil && !errors.Is(err, ErrVersion) { // the function may have been dropped since
+			return false, err
+		}
+		if option.MatchString(code.Source) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,202 @@
+package function
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// MinSecretBytes is the minimum length at which a secret can be recognized in logs and requests.
+const MinSecretBytes = 4
+
+// SecretError translates an error about a secret into an error of package errcode.
+func SecretError(err error, name string) error {
+	switch {
+	case errors.Is(err, ErrNoSecret):
+		return errcode.Fail(errcode.SecretNotFound, "%s", errcode.Quote(name))
+	case errors.Is(err, ErrSecretsFull):
+		return errcode.Fail(errcode.BadParameter, "%v", err)
+	}
+	return errcode.From(err)
+}
+
+// Redactor hides the secrets of a function in text that others can read. A nil Redactor hides nothing.
+type Redactor struct {
+	mask       *strings.Replacer // replaces secrets by ***
+	references *strings.Replacer // replaces secrets by references, which ResolveSecrets reads
+}
+
+// referenceMark is a Unicode noncharacter that starts a reference to a secret in a stored request. The number of an encoding, the name and a
+// semicolon follow. Two marks stand for the character itself.
+const referenceMark = "\uFDD0"
+
+// base64Encoding replaces the encoding number when a base64 word contains secrets. The word's content follows, with its secrets replaced by references,
+// and encoded in base64 again. The whole word is replaced, because the base64 form of a secret depends on the bytes before it.
+const base64Encoding = "b"
+
+// encodings are the ways in which a secret is written: as it is, in a JSON string, and in a URL.
+var encodings = []func(string) string{
+	func(text string) string { return text },
+	func(text string) string {
+		quoted := value.AppendJSON(nil, value.String(text))
+		return string(quoted[1 : len(quoted)-1])
+	},
+	func(text string) string { return componentEscapes.Replace(url.QueryEscape(text)) },
+}
+
+// componentEscapes turns the result of url.QueryEscape into that of JavaScript's encodeURIComponent.
+var componentEscapes = strings.NewReplacer("+", "%20", "%21", "!", "%27", "'", "%28", "(", "%29", ")", "%2A", "*")
+
+// Redactor returns the redactor for the current values of the function's secrets, or nil if it has none.
+func (f *Function) Redactor(ctx context.Context, fab *fabric.Fabric) (*Redactor, error) {
+	if len(f.Secrets) == 0 {
+		return nil, nil
+	}
+	type occurrence struct{ text, reference string }
+	var all []occurrence
+	for _, name := range f.Secrets {
+		text, err := ReadSecret(ctx, fab, name)
+		if errors.Is(err, ErrNoSecret) {
+			continue
+		}
+		if err != nil {
+			return nil, errcode.From(err)
+		}
+		for i, encode := range encodings {
+			all = append(all, occurrence{encode(text), referenceMark + string(rune('0'+i)) + name + ";"})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b occurrence) int { return cmp.Compare(len(b.text), len(a.text)) }) // longest first, because one secret may contain another
+	masks, references := []string(nil), []string{referenceMark, referenceMark + referenceMark}
+	for _, o := range all {
+		masks, references = append(masks, o.text, "***"), append(references, o.text, o.reference)
+	}
+	return &Redactor{strings.NewReplacer(masks...), strings.NewReplacer(references...)}, nil
+}
+
+// Text masks the secrets in a text.
+func (r *Redactor) Text(text string) string {
+	if r == nil {
+		return text
+	}
+	return r.replace(text, r.mask, func(string) string { return "***" })
+}
+
+// Request replaces the secrets in a request by references, so that it can be stored.
+func (r *Redactor) Request(request value.Value) value.Value {
+	return mapStrings(request, func(text string) string {
+		if r == nil {
+			return strings.ReplaceAll(text, referenceMark, referenceMark+referenceMark)
+		}
+		return r.replace(text, r.references, func(content string) string {
+			return referenceMark + base64Encoding + base64.StdEncoding.EncodeToString([]byte(r.references.Replace(content))) + ";"
+		})
+	})
+}
+
+// replace applies the replacer plain to a text. A base64 word that contains a secret is instead replaced by the result of
+// encoded for its decoded content.
+func (r *Redactor) replace(text string, plain *strings.Replacer, encoded func(content string) string) string {
+	var b strings.Builder
+	done := 0
+	for start := 0; start < len(text); start++ {
+		end := start
+		for end < len(text) && isBase64(text[end]) {
+			end++
+		}
+		for (end-start)%4 != 0 && end < len(text) && text[end] == '=' {
+			end++
+		}
+		if word := text[start:end]; len(word) > MinSecretBytes && len(word)%4 == 0 {
+			if data, err := base64.StdEncoding.Strict().DecodeString(word); err == nil && r.mask.Replace(string(data)) != string(data) {
+				b.WriteString(plain.Replace(text[done:start]) + encoded(string(data)))
+				done = end
+			}
+		}
+		start = max(start, end-1)
+	}
+	return b.String() + plain.Replace(text[done:])
+}
+
+func isBase64(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '+' || c == '/'
+}
+
+// ResolveSecrets replaces the references in a stored request by the current values of the secrets.
+func (f *Function) ResolveSecrets(ctx context.Context, fab *fabric.Fabric, request value.Value) (value.Value, error) {
+	var firstErr error
+	out := mapStrings(request, func(text string) string {
+		text, err := f.resolveText(ctx, fab, text)
+		firstErr = cmp.Or(firstErr, err)
+		return text
+	})
+	return out, firstErr
+}
+
+func (f *Function) resolveText(ctx context.Context, fab *fabric.Fabric, text string) (string, error) {
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, referenceMark)
+		b.WriteString(before)
+		if !found {
+			return b.String(), nil
+		}
+		if after, doubled := strings.CutPrefix(rest, referenceMark); doubled {
+			b.WriteString(referenceMark)
+			text = after
+			continue
+		}
+		reference, after, _ := strings.Cut(rest, ";")
+		secret, err := f.resolveReference(ctx, fab, reference)
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(secret)
+		text = after
+	}
+}
+
+// resolveReference returns the secret of a reference, in the encoding that the reference names.
+func (f *Function) resolveReference(ctx context.Context, fab *fabric.Fabric, reference string) (string, error) {
+	if word, ok := strings.CutPrefix(reference, base64Encoding); ok {
+		if data, err := base64.StdEncoding.DecodeString(word); err == nil {
+			content, err := f.resolveText(ctx, fab, string(data))
+			return base64.StdEncoding.EncodeToString([]byte(content)), err
+		}
+	}
+	if reference == "" || int(reference[0]-'0') >= len(encodings) {
+		return "", errcode.Fail(errcode.BadParameter, "the request has a reference to no secret")
+	}
+	name := reference[1:]
+	if !slices.Contains(f.Secrets, name) {
+		return "", errcode.Fail(errcode.Forbidden, "the function may not read the secret %s any more", errcode.Quote(name))
+	}
+	secret, err := ReadSecret(ctx, fab, name)
+	if err != nil {
+		return "", SecretError(err, name)
+	}
+	return encodings[reference[0]-'0'](secret), nil
+}
+
+// mapStrings applies change to a string, or to the strings in nested objects.
+func mapStrings(v value.Value, change func(string) string) value.Value {
+	switch v.Kind() {
+	case value.KindString:
+		return value.String(change(v.Str()))
+	case value.KindObject:
+		members := slices.Clone(v.Members())
+		for i := range members {
+			members[i].Value = mapStrings(members[i].Value, change)
+		}
+		return value.Object(members...)
+	}
+	return v
+}

@@ -1,0 +1,21 @@
+// Package livequery runs queries whose results follow the data.
+//
+// A Query delivers its whole result once, and then the changes of it. Equal
+// queries of callers with equal rights share one execution. An execution has
+// no goroutine: one of the callers that wait in Next leads it.
+//
+// An execution runs again when its Watch signals a change. Each fabric with
+// watches has one dispatcher, which reads the change feed and matches each
+// commit against the conditions of all watches (package live). A commit
+// therefore costs time only for the queries that it can affect. Materialized
+// queries use watches too.
+//
+// # Guarantees
+//
+//   - Each result is that of one snapshot. Several commits may lead to one message.
+//   - The first result includes all that was durable before the first call of Next.
+//   - A Watch signals every durable change since Open that can affect what it reads. Before Narrow, that is every change.
+//   - A fabric without watches has no goroutine here.
+//
+// When the fabric is closed, its watches and queries fail with the error of the change feed.
+package livequery

@@ -1,0 +1,187 @@
+package livequery
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/live"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// After a run an execution cools down for cooldownFactor times as long as the run took, so that it uses at most a fifth of a core.
+const (
+	cooldownFactor = 4
+	minCooldown    = 50 * time.Millisecond
+)
+
+// execution runs a query for all the Query values that share it. One of them at a time is the leader, which waits for
+// changes and runs the query on its own goroutine.
+type execution struct {
+	key       executionKey
+	refs      int // guarded by Registry.mu
+	watch     *Watch
+	leader    chan struct{} // holds an element while there is a leader
+	requested chan struct{} // holds an element while a query waits for its first result
+
+	mu      sync.Mutex
+	runs    uint64 // the number of runs that have begun
+	result  result
+	changed chan struct{} // closed when result is replaced
+
+	// Only the leader uses these. The times are monotonic.
+	stale     bool          // the data may have changed since the last run
+	notBefore time.Duration // the end of the cooldown
+	refreshAt time.Duration // when Request.Every makes the result stale; 0 for never
+	reads     live.Reads
+}
+
+func newExecution(key executionKey, watch *Watch) *execution {
+	return &execution{key: key, watch: watch, leader: make(chan struct{}, 1), requested: make(chan struct{}, 1), changed: make(chan struct{})}
+}
+
+// result is the outcome of a run.
+type result struct {
+	number   uint64 // of the run
+	rows     []string
+	previous uint64        // the number of the result before it
+	changes  []live.Splice // since that result
+}
+
+// changesSince returns the changes since an earlier result. Clients that have the previous result share one computation.
+func (r *result) changesSince(number uint64, rows []string) []live.Splice {
+	if number != 0 && number == r.previous {
+		return r.changes
+	}
+	return live.Changes(rows, r.rows)
+}
+
+// requestRun makes the leader run the query without waiting for a change or the cooldown.
+func (e *execution) requestRun() {
+	select {
+	case e.requested <- struct{}{}:
+	default:
+	}
+}
+
+// latest returns the newest result, and a channel that is closed when it is replaced.
+func (e *execution) latest() (result, <-chan struct{}) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.result, e.changed
+}
+
+// lead waits until the query has to run, runs it as q and publishes the result. The caller is the leader.
+func (e *execution) lead(ctx context.Context, q *Query) error {
+	if newest, _ := e.latest(); newest.number > q.seen {
+		return nil
+	}
+	if err := e.waitUntilDue(ctx, q.clock); err != nil {
+		return err
+	}
+	select {
+	case <-e.watch.Changed(): // this run includes the change
+	default:
+	}
+	e.mu.Lock()
+	e.runs++
+	number := e.runs
+	e.mu.Unlock()
+	began := q.clock.Monotonic()
+	rows, read, err := q.run()
+	if err != nil { // the error may concern this client alone, so the next leader tries at once
+		e.stale = true
+		e.requestRun()
+		if !e.key.Strong && q.ctx.Err() == nil && fabric.CodeOf(err) == fabric.Timeout {
+			return nil // the run only timed out waiting for its snapshot to be durable
+		}
+		return err
+	}
+	ended := q.clock.Monotonic()
+	e.stale, e.notBefore = false, ended+max(minCooldown, cooldownFactor*(ended-began))
+	if e.key.every > 0 {
+		e.refreshAt = ended + e.key.every
+	}
+	e.narrow(q, read)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Changes(e.result.rows, rows)}
+	close(e.changed)
+	e.changed = make(chan struct{})
+	return nil
+}
+
+// waitUntilDue returns when the result is stale and the cooldown is over, or when a run is requested.
+func (e *execution) waitUntilDue(ctx context.Context, clock env.Clock) error {
+	for {
+		now := clock.Monotonic()
+		e.stale = e.stale || e.refreshAt != 0 && now >= e.refreshAt
+		until := e.refreshAt
+		if e.stale {
+			if until = e.notBefore; now >= until {
+				return nil
+			}
+		}
+		if requested, err := e.waitForSignal(ctx, clock, until-now); requested || err != nil {
+			return err
+		}
+	}
+}
+
+// waitForSignal waits for a change or a request, and at most for timeout if that is positive.
+func (e *execution) waitForSignal(ctx context.Context, clock env.Clock, timeout time.Duration) (requested bool, err error) {
+	var expired <-chan time.Time
+	if timeout > 0 {
+		timer := clock.Timer(timeout)
+		defer timer.Stop()
+		expired = timer.C()
+	}
+	select {
+	case <-e.requested:
+		return true, nil
+	case <-e.watch.Changed():
+		e.stale = true
+	case <-expired:
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	if err := e.watch.Err(); err != nil {
+		return false, errcode.From(err)
+	}
+	return false, nil
+}
+
+// narrow restricts the watch to what the last run read, unless it covers that already.
+func (e *execution) narrow(q *Query, read map[string]bool) {
+	if e.covers(read) {
+		return
+	}
+	e.stale = e.reads.Collections != nil // a collection that is read for the first time was not watched
+	e.reads = live.Reads{Collections: map[string][]live.Condition{}, Everything: q.registry.readsDynamically(e.key.text)}
+	var conditions map[string][]live.Condition
+	if !q.request.Options.FailOnWarning { // with that option any document can fail the query
+		conditions = live.ConditionsOf(q.request.Text, q.request.Bind)
+	}
+	for name := range read {
+		e.reads.Collections[name] = nil
+		if q.caller.SeesAll(name) { // a hidden field is null to the query, but not to the dispatcher
+			e.reads.Collections[name] = conditions[name]
+		}
+	}
+	e.watch.Narrow(e.reads)
+}
+
+// covers reports whether the watch was narrowed and includes all these collections.
+func (e *execution) covers(read map[string]bool) bool {
+	if e.reads.Everything {
+		return true
+	}
+	for name := range read {
+		if _, ok := e.reads.Collections[name]; !ok {
+			return false
+		}
+	}
+	return e.reads.Collections != nil
+}

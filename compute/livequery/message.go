@@ -1,0 +1,42 @@
+package livequery
+
+import (
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/compute/live"
+)
+
+// Message is the whole result, which comes first, or a change of it.
+type Message struct {
+	Whole   bool
+	Rows    []string
+	Changes []live.Splice
+}
+
+// AppendJSON appends the message as it goes to clients.
+func (m *Message) AppendJSON(dst []byte) []byte {
+	if m.Whole {
+		return append(appendRows(append(dst, `{"result":`...), m.Rows), '}')
+	}
+	dst = append(dst, `{"changes":[`...)
+	for i, c := range m.Changes {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = strconv.AppendInt(append(dst, `{"at":`...), int64(c.At), 10)
+		dst = strconv.AppendInt(append(dst, `,"remove":`...), int64(c.Remove), 10)
+		dst = append(appendRows(append(dst, `,"insert":`...), c.Insert), '}')
+	}
+	return append(dst, "]}"...)
+}
+
+func appendRows(dst []byte, rows []string) []byte {
+	dst = append(dst, '[')
+	for i, row := range rows {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, row...)
+	}
+	return append(dst, ']')
+}

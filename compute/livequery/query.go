@@ -1,0 +1,131 @@
+package livequery
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Limits of one run of a live query.
+const (
+	maxRows    = 10_000
+	maxBytes   = 8 << 20
+	runTimeout = 10 * time.Second
+)
+
+// Request describes a live query.
+type Request struct {
+	Text    string
+	Bind    value.Value
+	Options query.Options
+	Every   time.Duration // unless 0, the query also runs at this interval
+}
+
+// Caller runs one live query with the rights of the client that opened it.
+type Caller interface {
+	// Scope returns the present scope. It changes when the rights of the client do.
+	Scope() Scope
+	// SeesAll reports whether the client sees all documents and fields of a collection.
+	SeesAll(collection string) bool
+	// Run runs the query once. It calls reads, possibly from several goroutines, for each collection that the query reads,
+	// and row with the JSON text of each row. An error of row ends the run.
+	Run(ctx context.Context, reads func(collection string), row func(text []byte) error) error
+}
+
+// Scope holds everything besides the request that determines a result. Only queries with equal scopes share an execution.
+type Scope struct {
+	Fabric *fabric.Fabric
+	Tenant string
+	Rights string // a fingerprint
+	User   string // empty unless the query depends on the user
+	Strong bool   // the query reads with strong consistency
+}
+
+// Query is the live query of one client. It belongs to one goroutine.
+type Query struct {
+	registry *Registry
+	clock    env.Clock
+	caller   Caller
+	request  Request
+	ctx      context.Context // of the connection
+	key      executionKey    // includes the scope of the current execution
+
+	// These change under registry.mu.
+	execution *execution
+	closed    bool
+
+	seen    uint64   // results with numbers up to this one are not delivered
+	rows    []string // the result that the client has
+	base    uint64   // its number, or 0 if it is not a result of this execution
+	started bool     // the whole result was delivered
+}
+
+// Open begins a live query, which ends with ctx. The query first runs in Next.
+func (r *Registry) Open(ctx context.Context, clock env.Clock, caller Caller, request Request) *Query {
+	key := executionKey{text: request.Text, bind: string(value.AppendJSON(nil, request.Bind)), options: fmt.Sprint(request.Options), every: request.Every}
+	q := &Query{registry: r, clock: clock, caller: caller, request: request, ctx: ctx, key: key}
+	context.AfterFunc(ctx, func() { r.close(q) })
+	return q
+}
+
+// Next waits for the first result, or until the result has changed. A run that has begun continues when ctx ends.
+func (q *Query) Next(ctx context.Context) (Message, error) {
+	for {
+		if scope := q.caller.Scope(); q.execution == nil || scope != q.key.Scope {
+			if err := q.registry.attach(q, scope); err != nil {
+				return Message{}, err
+			}
+		}
+		result, changed := q.execution.latest()
+		if result.number > q.seen {
+			m := Message{Whole: true, Rows: result.rows}
+			if q.started {
+				m = Message{Changes: result.changesSince(q.base, q.rows)}
+			}
+			q.seen, q.base, q.rows, q.started = result.number, result.number, result.rows, true
+			if m.Whole || len(m.Changes) > 0 {
+				return m, nil
+			}
+			continue
+		}
+		select {
+		case <-changed:
+		case q.execution.leader <- struct{}{}:
+			err := q.execution.lead(ctx, q)
+			<-q.execution.leader
+			if err != nil {
+				return Message{}, err
+			}
+		case <-ctx.Done():
+			return Message{}, ctx.Err()
+		}
+	}
+}
+
+// run runs the query once, and returns its rows and the collections that it read.
+func (q *Query) run() (rows []string, read map[string]bool, err error) {
+	ctx, cancel := context.WithTimeout(q.ctx, runTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	read = map[string]bool{}
+	bytes := 0
+	err = q.caller.Run(ctx, func(collection string) {
+		mu.Lock()
+		defer mu.Unlock()
+		read[collection] = true
+	}, func(text []byte) error {
+		if bytes += len(text); len(rows) == maxRows || bytes > maxBytes {
+			return errcode.Fail(errcode.ResourceLimit, "the result of a live query has at most %d rows and %d MiB: add FILTER or LIMIT", maxRows, maxBytes>>20)
+		}
+		rows = append(rows, string(text))
+		return nil
+	})
+	return rows, read, err
+}

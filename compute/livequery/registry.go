@@ -1,0 +1,95 @@
+package livequery
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/query"
+)
+
+// Registry holds the executions of the live queries at a location. The zero value is ready for concurrent use.
+type Registry struct {
+	dispatchers Dispatchers
+
+	mu         sync.Mutex
+	executions map[executionKey]*execution
+
+	once           sync.Once
+	dynamicReaders []string // query functions that read the documents that their arguments name
+}
+
+// executionKey is equal for the queries that can share an execution.
+type executionKey struct {
+	Scope
+	text, bind, options string
+	every               time.Duration
+}
+
+// attach moves a query to the execution of a scope, which it creates if necessary.
+func (r *Registry) attach(q *Query, scope Scope) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q.closed {
+		return q.ctx.Err()
+	}
+	key := q.key
+	key.Scope = scope
+	e := r.executions[key]
+	if e == nil || e.watch.Err() != nil {
+		watch, err := r.dispatchers.Open(scope.Fabric)
+		if err != nil {
+			return errcode.From(err)
+		}
+		e = newExecution(key, watch)
+		if r.executions == nil {
+			r.executions = map[executionKey]*execution{}
+		}
+		r.executions[key] = e
+	}
+	e.refs++
+	r.release(q.execution)
+	q.execution, q.key, q.base = e, key, 0
+	e.mu.Lock()
+	q.seen = e.runs // an earlier run may lack what the client has written
+	e.mu.Unlock()
+	e.requestRun()
+	return nil
+}
+
+// close detaches a query whose connection has ended.
+func (r *Registry) close(q *Query) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	q.closed = true
+	r.release(q.execution)
+}
+
+// release drops a reference to an execution, which may be nil. The caller holds r.mu.
+func (r *Registry) release(e *execution) {
+	if e == nil {
+		return
+	}
+	if e.refs--; e.refs > 0 {
+		return
+	}
+	e.watch.Close()
+	if r.executions[e.key] == e {
+		delete(r.executions, e.key)
+	}
+}
+
+// readsDynamically reports whether a query may read collections whose names come from data, as with DOCUMENT.
+func (r *Registry) readsDynamically(text string) bool {
+	r.once.Do(func() {
+		for _, f := range query.Functions() {
+			if f.Reads {
+				r.dynamicReaders = append(r.dynamicReaders, f.Name)
+			}
+		}
+	})
+	text = strings.ToUpper(text)
+	return slices.ContainsFunc(r.dynamicReaders, func(name string) bool { return strings.Contains(text, name) })
+}

@@ -1,0 +1,49 @@
+package matview_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Who writes all the time keeps nobody waiting for rows.
+func TestReadersDoNotWaitForWriters(t *testing.T) {
+	t.Parallel()
+	p := first(t)
+	defer p.close()
+	p.collection("orders")
+	p.define("number", `FOR o IN orders COLLECT WITH COUNT INTO n RETURN n`)
+	views := p.views.Load()
+	views.Notify()
+	p.check(views.AwaitBuilt(t.Context(), "number"))
+
+	const most = 20_000 // a reader that waits for an end sees this many
+	var written atomic.Int64
+	var writers sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	for w := range 4 {
+		writers.Go(func() {
+			for n := 0; n < most/4 && ctx.Err() == nil; n++ {
+				write := fabric.NewWrite(fabric.Insert, "orders", fmt.Sprint(w, "-", n), value.Object())
+				if _, err := p.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
+					t.Error(err)
+					return
+				}
+				written.Add(1)
+			}
+		})
+	}
+	for range 20 {
+		p.check(views.Await(t.Context(), []string{"number"}))
+	}
+	if n := written.Load(); n == most {
+		t.Errorf("the reads came back when the writers had ended")
+	}
+	stop()
+	writers.Wait()
+}

@@ -1,0 +1,83 @@
+package matview
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// The rows of a view are in a local collection, which would hide a replicated collection of the same name. A location refuses
+// to create both, but two locations can each create one at the same time. Every location that then sees both renames the query.
+// Concurrent renames are harmless, because they write the same options.
+
+const (
+	collisionSuffix = "_query"
+	maxNameBytes    = 64 // of a collection
+)
+
+// hasCollision reports whether a replicated collection has the name of a running view. The caller holds v.mu.
+func (v *Views) hasCollision(all *schema.Schema) bool {
+	for name := range v.open {
+		if _, exists := all.Shared(name); exists {
+			return true
+		}
+	}
+	return false
+}
+
+// resolveCollisions renames the materialized queries that have the name of a replicated collection.
+func (v *Views) resolveCollisions() (failed error) {
+	f := v.cfg.Fabric
+	defined := Definitions(f)
+	for name := range defined {
+		if _, exists := f.Schema().Shared(name); !exists {
+			continue
+		}
+		newName := alternativeName(name, func(newName string) bool {
+			_, query := defined[newName]
+			_, collection := f.Collection(newName)
+			return !query && !collection
+		})
+		if err := rename(v.ctx, f, name, newName); err != nil {
+			failed = errors.Join(failed, err)
+			continue
+		}
+		v.cfg.Log.Warn("a materialized query has another name, as another location has made a collection with its name at the same moment",
+			"fabric", f.Name(), "was", name, "name", newName)
+	}
+	return failed
+}
+
+// alternativeName appends collisionSuffix, and a number if necessary, to name, and returns the first result that is free.
+func alternativeName(name string, free func(string) bool) string {
+	for n := 1; ; n++ {
+		suffix := collisionSuffix
+		if n > 1 {
+			suffix += strconv.Itoa(n)
+		}
+		if newName := name[:min(len(name), maxNameBytes-len(suffix))] + suffix; free(newName) {
+			return newName
+		}
+	}
+}
+
+// rename gives a materialized query another name, with its indexes.
+func rename(ctx context.Context, f *fabric.Fabric, from, newName string) error {
+	options := map[string]string{}
+	catalogue, _ := f.Collection(Catalogue)
+	for option, text := range catalogue.Extra {
+		index, indexed := strings.CutPrefix(option, indexOption+from+"/")
+		switch {
+		case text == "":
+		case option == queryOption+from:
+			options[option], options[queryOption+newName] = "", text
+		case indexed:
+			options[option], options[indexOption+newName+"/"+index] = "", text
+		}
+	}
+	return setOptions(ctx, f, options)
+}

@@ -1,0 +1,123 @@
+package matview
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// Catalogue is the collection whose options define the materialized queries of a fabric. It has no documents.
+	Catalogue = reserved.Materialized
+	// Prefix begins the names of the state collections.
+	Prefix = Catalogue + "_"
+
+	queryOption = "query/" // plus the name; the value is a Definition
+	indexOption = "index/" // plus the name, a slash and the name of the index; the value is an IndexSpec
+)
+
+// Definition is the replicated part of a materialized query.
+type Definition struct {
+	Query   string             `json:"query"`
+	User    string             `json:"user,omitempty"` // the user who defined it
+	Indexes []fabric.IndexSpec `json:"-"`
+}
+
+// tag returns a marker that is stored with the collections of a query, to tell them from those of an earlier definition.
+func (d *Definition) tag() string {
+	// The version is that of the state format. Raising it rebuilds all views.
+	return string(value.AppendJSON(nil, value.Object(value.Member{Name: "query", Value: value.String(d.Query)}, value.Member{Name: "version", Value: value.Int(1)})))
+}
+
+func (d *Definition) owns(coll *fabric.Collection) bool {
+	return coll.Extra[schema.ExtraMaterialized] == d.tag()
+}
+
+// QueryOf returns the query whose rows a collection holds.
+func QueryOf(coll *fabric.Collection) string {
+	tag, err := value.Parse([]byte(coll.Extra[schema.ExtraMaterialized]), value.DefaultLimits)
+	if err != nil {
+		return ""
+	}
+	text, _ := tag.Get("query")
+	return text.Str()
+}
+
+// viewName returns the materialized query that a collection of rows or state belongs to.
+func viewName(collection string) string { return strings.TrimPrefix(collection, Prefix) }
+
+// Definitions lists the materialized queries of a fabric by name. It skips options that it cannot read, which a later version
+// may have written.
+func Definitions(f *fabric.Fabric) map[string]Definition {
+	catalogue, ok := f.Collection(Catalogue)
+	if !ok {
+		return nil
+	}
+	out := map[string]Definition{}
+	for option, text := range catalogue.Extra {
+		name, ok := strings.CutPrefix(option, queryOption)
+		d := Definition{}
+		if ok && text != "" && json.Unmarshal([]byte(text), &d) == nil && d.Query != "" {
+			out[name] = d
+		}
+	}
+	for option, text := range catalogue.Extra {
+		rest, ok := strings.CutPrefix(option, indexOption)
+		name, _, _ := strings.Cut(rest, "/")
+		d, defined := out[name]
+		var x fabric.IndexSpec
+		if ok && defined && text != "" && json.Unmarshal([]byte(text), &x) == nil {
+			d.Indexes = append(d.Indexes, x)
+			out[name] = d
+		}
+	}
+	return out
+}
+
+// Define creates or changes a materialized query.
+func Define(ctx context.Context, f *fabric.Fabric, name string, d Definition) error {
+	if err := reserved.Ensure(ctx, f, reserved.Materialized); err != nil {
+		return err
+	}
+	text, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return setOptions(ctx, f, map[string]string{queryOption + name: string(text)})
+}
+
+// Drop drops a materialized query with its indexes.
+func Drop(ctx context.Context, f *fabric.Fabric, name string) error {
+	options := map[string]string{queryOption + name: ""}
+	if catalogue, ok := f.Collection(Catalogue); ok {
+		for option, text := range catalogue.Extra {
+			if text != "" && strings.HasPrefix(option, indexOption+name+"/") {
+				options[option] = ""
+			}
+		}
+	}
+	return setOptions(ctx, f, options)
+}
+
+// DefineIndex defines an index of a materialized query for all locations.
+func DefineIndex(ctx context.Context, f *fabric.Fabric, name string, x fabric.IndexSpec) error {
+	text, err := json.Marshal(x)
+	if err != nil {
+		return err
+	}
+	return setOptions(ctx, f, map[string]string{indexOption + name + "/" + x.Name: string(text)})
+}
+
+// DropIndex drops an index of a materialized query at all locations.
+func DropIndex(ctx context.Context, f *fabric.Fabric, name, index string) error {
+	return setOptions(ctx, f, map[string]string{indexOption + name + "/" + index: ""})
+}
+
+func setOptions(ctx context.Context, f *fabric.Fabric, options map[string]string) error {
+	return f.SchemaUpdate(ctx, fabric.SetProperties(Catalogue, fabric.Properties{Extra: options}))
+}

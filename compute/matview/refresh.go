@@ -1,0 +1,203 @@
+package matview
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/live"
+	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Limits of a full refresh.
+const (
+	maxResultRows  = 100_000
+	maxResultBytes = 64 << 20
+	// maxCommitRows is how many rows change in one commit.
+	maxCommitRows  = 50_000
+	refreshTimeout = time.Minute
+	// After a refresh a view cools down for cooldownFactor times as long as the refresh took, so that it uses at most a fifth of a
+	// core.
+	cooldownFactor = 4
+	minCooldown    = 50 * time.Millisecond
+	// failedCooldown replaces minCooldown after a failure. The next refresh then waits for a change or for failedInterval.
+	failedCooldown = time.Second
+	// timedInterval is how often a query is refreshed whose result depends on the time.
+	timedInterval = 10 * time.Second
+	// failedInterval is how often a failed refresh is repeated without a change, since memory or disk may have been short.
+	failedInterval = time.Minute
+)
+
+// runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when the mode has to
+// change.
+func (v *view) runRefreshes(ctx context.Context) error {
+	if err := v.ensureCollections(ctx); err != nil {
+		return err
+	}
+	watch, err := v.views.watches.Open(v.fabric)
+	if err != nil {
+		return err
+	}
+	defer watch.Close()
+	clock := v.views.cfg.Clock
+	var reads map[string]bool
+	for {
+		select {
+		case v.views.cfg.RefreshSlots <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		began, order := clock.Monotonic(), v.fabric.NewestOrder()
+		read, err := v.refresh(ctx)
+		<-v.views.cfg.RefreshSlots
+		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
+			v.fail(err)
+			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), failedInterval)
+			if err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if incremental, reason := v.mode(); incremental || reason != v.status.get().Because { // the source changed its kind
+			return nil
+		}
+		v.status.update(func(s *State) { s.Fault = "" })
+		v.status.markCaughtUp(order)
+		known := reads != nil
+		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !reads[name] }); grown || !known {
+			reads = read
+			watch.Narrow(v.reads(read))
+			if known {
+				continue // a collection that is read for the first time was not watched
+			}
+		}
+		if err := v.waitUntilDue(ctx, watch, max(minCooldown, cooldownFactor*(clock.Monotonic()-began)), timedInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// reads returns what to watch for a query that reads these collections.
+func (v *view) reads(names map[string]bool) live.Reads {
+	out := live.Reads{Everything: v.plan.Everything, Collections: map[string][]live.Condition{}}
+	conditions := live.ConditionsOf(v.definition.Query, value.Null())
+	for name := range names {
+		out.Collections[name] = conditions[name]
+	}
+	return out
+}
+
+// waitUntilDue waits for the cooldown, and then for a change. If the last refresh failed or the result depends on the time, it
+// waits for the change at most for interval.
+func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldown, interval time.Duration) error {
+	clock := v.views.cfg.Clock
+	timer := clock.Timer(cooldown)
+	defer timer.Stop()
+	select {
+	case <-timer.C():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	var expired <-chan time.Time
+	if v.plan.TimeDependent || interval == failedInterval {
+		timer.Reset(interval)
+		expired = timer.C()
+	}
+	select {
+	case <-watch.Changed():
+		return watch.Err()
+	case <-expired:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// refresh runs the query and writes the rows that differ from its result. It returns the collections that the query read.
+func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
+	result, read, err := v.result(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var writes []fabric.Write
+	snapshot := v.fabric.View()
+	err = snapshot.Each(v.name, "", false, func(d fabric.Document) bool {
+		row, exists := result[d.Key]
+		switch {
+		case !exists:
+			writes = append(writes, v.remove(v.name, d.Key))
+		case bytes.Equal(value.AppendJSON(nil, row), d.Text):
+			delete(result, d.Key)
+		}
+		return true
+	})
+	_ = snapshot.Close() // it was only read
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(result)) {
+		writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, result[key]))
+	}
+	for part := range slices.Chunk(writes, maxCommitRows) { // usually there is one part
+		if err := v.commit(ctx, part, nil); err != nil {
+			return nil, err
+		}
+	}
+	return read, nil
+}
+
+// result runs the query, and returns its rows by key and the collections that it read.
+func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	var mu sync.Mutex // a query reads on several goroutines
+	read := map[string]bool{}
+	c := &v.views.cfg
+	run, end, err := v.start(ctx, query.Request{Text: v.definition.Query, Fabric: c.Area, Store: v.views.visibleStore, Options: query.Options{Stream: true},
+		Access: func(collection string, write bool) error {
+			if write {
+				return fmt.Errorf("a materialized query only reads, this one writes to %s", collection)
+			}
+			if coll, exists := v.fabric.Collection(collection); c.Hidden(collection) || exists && coll.Derived {
+				return fmt.Errorf("a materialized query cannot read %s", collection)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			read[collection] = true
+			return nil
+		}})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer end()
+	out, bytes := map[string]value.Value{}, 0
+	var keys materialized.ResultKeys
+	for more := true; more; {
+		var list []value.Value
+		if list, more, err = run.Values(ctx, 1000); err != nil {
+			return nil, nil, err
+		}
+		for _, row := range list {
+			key := keys.Next(row)
+			row = materialized.Row(row)
+			if bytes += len(key) + row.Memory(); len(out) == maxResultRows || bytes > maxResultBytes {
+				return nil, nil, fmt.Errorf("the result has more than %d rows or %d MiB, which is the most for a query that runs again as a whole: add FILTER or LIMIT",
+					maxResultRows, maxResultBytes>>20)
+			}
+			out[key] = row
+		}
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	return out, read, nil
+}

@@ -1,0 +1,124 @@
+package matview
+
+import (
+	"context"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/compute/livequery"
+)
+
+// State is the state of a materialized query at one location.
+type State struct {
+	Incremental bool    // changed documents are applied one by one; otherwise each change causes a full refresh
+	Because     string  // why it needs full refreshes
+	Complete    bool    // false during a build or rebuild
+	Progress    float64 // of the build, in percent
+	Fault       string  // why it is not up to date
+	LeftOut     string  // the documents or rows that were skipped, and why
+}
+
+// status tracks the progress of a view. The goroutine of the view changes it, and readers wait on it.
+type status struct {
+	done chan struct{} // closed when the goroutine of the view has ended
+
+	mu         sync.Mutex
+	state      State
+	order      uint64           // the rows include all commit groups up to this one
+	rebuilding bool             // the source was dropped and complete rows are being rebuilt, which readers wait for
+	watch      *livequery.Watch // signals the changes that can affect an incremental view; nil at first
+	changed    chan struct{}    // closed when state or order changes
+}
+
+func newStatus() *status { return &status{done: make(chan struct{}), changed: make(chan struct{})} }
+
+func (s *status) get() State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// update changes the state and wakes the waiters.
+func (s *status) update(change func(*State)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+	s.wakeLocked()
+}
+
+func (s *status) wakeLocked() {
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+func (s *status) setWatch(watch *livequery.Watch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watch = watch
+}
+
+// markRebuilding makes readers wait for the coming build if the rows were complete before it.
+func (s *status) markRebuilding() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rebuilding = s.rebuilding || s.state.Complete
+}
+
+// markCaughtUp records that the rows are complete and include all commit groups up to order.
+func (s *status) markCaughtUp(order uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rebuilding = false; order <= s.order && s.state.Complete {
+		return
+	}
+	s.order, s.state.Complete, s.state.Progress = max(s.order, order), true, 100
+	s.wakeLocked()
+}
+
+// behind reports whether a reader that needs all commit groups up to order has to wait.
+func (s *status) behind(order uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.behindLocked(order)
+}
+
+func (s *status) behindLocked(order uint64) bool {
+	return s.order < order && (s.state.Complete || s.rebuilding) && s.state.Incremental && s.state.Fault == "" &&
+		(s.watch == nil || s.watch.Lacks(s.order, order))
+}
+
+// awaitOrder returns when behind is false for order.
+func (s *status) awaitOrder(ctx context.Context, order uint64) error {
+	s.mu.Lock()
+	watch, behind := s.watch, s.behindLocked(order)
+	s.mu.Unlock()
+	if behind && watch != nil {
+		if err := watch.Await(ctx, order); err != nil {
+			return err
+		}
+	}
+	return s.await(ctx, func() bool { return !s.behindLocked(order) })
+}
+
+// awaitBuilt returns when the rows are complete or the view has failed.
+func (s *status) awaitBuilt(ctx context.Context) error {
+	return s.await(ctx, func() bool { return s.state.Complete || s.state.Fault != "" })
+}
+
+// await returns when holds is true or the view has ended. It calls holds under s.mu.
+func (s *status) await(ctx context.Context, holds func() bool) error {
+	for {
+		s.mu.Lock()
+		ok, changed := holds(), s.changed
+		s.mu.Unlock()
+		if ok {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-s.done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package matview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// retryPolicy returns the delays after consecutive failures.
+func retryPolicy() backoff.Policy {
+	return backoff.Policy{Min: 250 * time.Millisecond, Max: 5 * time.Second}
+}
+
+// view is one materialized query at this location. Only its own goroutine writes its rows.
+type view struct {
+	views      *Views
+	name       string
+	definition Definition
+	plan       *materialized.Plan
+	fabric     *fabric.Fabric
+	ctx        context.Context
+	stop       context.CancelFunc
+	status     *status
+	advance    chan struct{} // holds an element when an idle view has to read the log
+
+	// Only the goroutine of the view uses these.
+	built   int               // documents scanned since the build began
+	skipped map[string]string // the reason for each skipped document or row
+	// The feed omits the text of a document that has changed again. The rows then match no snapshot until the later change is
+	// applied.
+	superseded     bool   // this step had such changes
+	supersededUpTo uint64 // the later changes are in commit groups up to this one
+
+	mu      sync.Mutex
+	indexes []fabric.IndexSpec // as they are defined
+}
+
+// startView starts the goroutine that maintains a materialized query.
+func (v *Views) startView(name string, d Definition) *view {
+	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(), advance: make(chan struct{}, 1), indexes: d.Indexes}
+	w.ctx, w.stop = context.WithCancel(v.ctx)
+	v.work.Go(func() {
+		defer close(w.status.done)
+		w.run()
+	})
+	return w
+}
+
+func (v *view) run() {
+	var err error
+	if v.plan, err = materialized.Analyse(v.definition.Query); err != nil {
+		v.status.update(func(s *State) { s.Fault = "the query cannot be materialized by this location: " + err.Error() })
+		return
+	}
+	maintain := func(ctx context.Context) (err error) {
+		// The view starts over when a snapshot has replaced the fabric, or the source has changed its kind.
+		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
+			incremental, reason := v.mode()
+			v.status.update(func(s *State) { s.Incremental, s.Because = incremental, reason })
+			if incremental {
+				err = v.runIncremental(ctx)
+			} else {
+				err = v.runRefreshes(ctx)
+			}
+		}
+		return err
+	}
+	compute.Retry(v.ctx, v.views.cfg.Clock, retryPolicy(), maintain, v.fail)
+}
+
+// fail records why the rows are not up to date.
+func (v *view) fail(err error) {
+	v.status.update(func(s *State) { s.Fault = err.Error() })
+	v.views.cfg.Log.Warn("a materialized query is not up to date", "fabric", v.fabric.Name(), "query", v.name, "error", err)
+}
+
+// mode reports whether the view can be maintained incrementally, and if not, why.
+func (v *view) mode() (incremental bool, reason string) {
+	if v.plan.Source == "" {
+		return false, v.plan.RefreshReason
+	}
+	if coll, ok := v.fabric.Collection(v.plan.Source); ok && !coll.HoldsDocuments() {
+		return false, v.plan.Source + " holds no documents"
+	}
+	return true, ""
+}
+
+// maxSkipped is how many skipped documents and rows a view records.
+const maxSkipped = 100
+
+// markSkipped records that a document or row was skipped.
+func (v *view) markSkipped(label string, err error) {
+	if v.skipped == nil {
+		v.skipped = map[string]string{}
+	}
+	if len(v.skipped) < maxSkipped {
+		v.skipped[label] = err.Error()
+	}
+	v.publishSkipped()
+}
+
+// clearSkipped undoes markSkipped.
+func (v *view) clearSkipped(label string) {
+	if _, exists := v.skipped[label]; exists {
+		delete(v.skipped, label)
+		v.publishSkipped()
+	}
+}
+
+// loadSkipped reads the skipped documents and rows from a stored checkpoint.
+func (v *view) loadSkipped(stored value.Value) {
+	v.skipped = map[string]string{}
+	skipped, _ := stored.Get("left")
+	for _, m := range skipped.Members() {
+		v.skipped[strings.Clone(m.Name)] = strings.Clone(m.Value.Str())
+	}
+	v.publishSkipped()
+}
+
+func (v *view) publishSkipped() {
+	text := ""
+	if skipped := slices.Sorted(maps.Keys(v.skipped)); len(skipped) > 0 {
+		text = skipped[0] + " is left out: " + v.skipped[skipped[0]]
+		if n := len(skipped) - 1; n > 0 {
+			text += fmt.Sprintf(" (and %d more)", n)
+		}
+	}
+	v.status.update(func(s *State) { s.LeftOut = text })
+}
+
+// stateCollection names the collection with the checkpoint, the contributions (what each source document adds to the result) and the aggregates.
+func (v *view) stateCollection() string { return Prefix + v.name }
+
+// ensureCollections creates the collections of the view. It first drops those of the other mode, whose rows have other keys.
+func (v *view) ensureCollections(ctx context.Context) error {
+	coll, exists := v.fabric.Collection(v.name)
+	if exists && !coll.Derived {
+		return fmt.Errorf("this location has another collection %s: drop it, or give the materialized query another name", v.name)
+	}
+	if exists {
+		_, hasCheckpoint, err := v.fabric.Get(ctx, v.stateCollection(), checkpointKey)
+		if err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
+			return err
+		}
+		if incremental, _ := v.mode(); hasCheckpoint != incremental {
+			for _, name := range []string{v.name, v.stateCollection()} {
+				if err := v.fabric.SchemaUpdate(ctx, fabric.DropCollection(name)); err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
+					return err
+				}
+			}
+		}
+	}
+	for _, name := range []string{v.stateCollection(), v.name} { // the rows come last, so that they never exist without their state
+		if _, exists := v.fabric.Collection(name); exists {
+			continue
+		}
+		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: true, System: name != v.name,
+			Extra: map[string]string{schema.ExtraMaterialized: v.definition.tag()}}
+		if _, err := v.fabric.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+			return err
+		}
+	}
+	if v.plan.NeedsRecomputation() {
+		if _, _, err := v.fabric.CreateIndex(ctx, v.stateCollection(), byGroup()); err != nil {
+			return err
+		}
+	}
+	return v.reconcileIndexes(ctx)
+}
+
+// setIndexes sets the defined indexes and applies them.
+func (v *view) setIndexes(list []fabric.IndexSpec) {
+	v.mu.Lock()
+	v.indexes = list
+	v.mu.Unlock()
+	if _, exists := v.fabric.Collection(v.name); exists {
+		if err := v.reconcileIndexes(v.ctx); err != nil && v.ctx.Err() == nil {
+			v.views.cfg.Log.Warn("the indexes of a materialized query are not those that are defined", "fabric", v.fabric.Name(), "query", v.name, "error", err)
+		}
+	}
+}
+
+// reconcileIndexes creates and drops indexes to match the definition.
+func (v *view) reconcileIndexes(ctx context.Context) error {
+	v.mu.Lock()
+	wanted := map[string]fabric.IndexSpec{}
+	for _, x := range v.indexes {
+		wanted[x.Name] = x
+	}
+	v.mu.Unlock()
+	coll, exists := v.fabric.Collection(v.name)
+	if !exists {
+		return nil
+	}
+	var failed error
+	for _, x := range coll.Indexes {
+		if _, ok := wanted[x.Name]; !ok {
+			_, err := v.fabric.DropIndex(ctx, v.name, x.Name)
+			failed = errors.Join(failed, err)
+		}
+	}
+	for name, x := range wanted {
+		if _, exists := coll.IndexNamed(name); !exists {
+			_, _, err := v.fabric.CreateIndex(ctx, v.name, x)
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
+}

@@ -1,0 +1,322 @@
+// Package matview maintains the materialized queries of a fabric at one location, following the plans of package materialized.
+//
+// The definitions replicate with the fabric, as options of the collection Catalogue. The rows do not: each location computes
+// them from its own documents, into a local collection with the name of the query. Locations with equal documents have equal
+// rows.
+//
+// # Guarantees
+//
+//   - The checkpoint, the contribution of each document and the rows change in one commit. A crash loses nothing and
+//     counts nothing twice.
+//   - Transactions are applied whole, in the order in which this location applied them, once the first build is complete.
+//   - A fabric without materialized queries has no goroutine here.
+//   - If one location makes a collection and another one a materialized query of the same name at the same moment, the collection keeps the name
+//     and the query gets another one (collision.go).
+//
+// # Shapes
+//
+// Each query has a second local collection for its state, named Prefix plus the name of the query. The document "p" is the
+// checkpoint, "d" plus a document key is the contribution of that document, and "g" plus a group key has the aggregates of that
+// group.
+package matview
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// MaxRefreshes is how many full refreshes may run at a location at the same time.
+const MaxRefreshes = 2
+
+// Config configures Views.
+type Config struct {
+	Fabric  *fabric.Fabric
+	Area    string                       // identifies the fabric in the query engine
+	Queries *query.Engine                // its limits apply to each maintenance step
+	Hidden  func(collection string) bool // names collections that no query reads; nil for none
+	// Turn waits for a share of the processor, which the tenant pays for. The function end gets the time that was already charged
+	// through the turn. Nil means no waiting.
+	Turn         func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
+	Clock        env.Clock
+	Log          *slog.Logger // nil for none
+}
+
+// Views maintains the materialized queries of one fabric. It is safe for concurrent use.
+type Views struct {
+	cfg          Config
+	store        rows.Store // created with the first definition
+	visibleStore rows.Store // like store, but without the hidden collections
+	watches      livequery.Dispatchers
+	schema       atomic.Pointer[schema.Schema]     // as of the last Notify
+	catalogue    atomic.Pointer[fabric.Collection] // in that schema
+	groups       atomic.Uint64                     // counts durable commit groups
+	dirty        chan struct{}                     // holds an element when the catalogue has changed
+	ctx          context.Context
+	stop         context.CancelFunc
+	work         sync.WaitGroup
+
+	mu      sync.Mutex
+	open    map[string]*view
+	changed chan struct{} // closed after each reconcile
+	started bool
+	closed  bool
+}
+
+// New returns the Views of a fabric. Maintenance begins with the first Notify.
+func New(cfg Config) *Views {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Hidden == nil {
+		cfg.Hidden = func(string) bool { return false }
+	}
+	if cfg.Turn == nil {
+		cfg.Turn = func(context.Context) (rows.Turn, func(time.Duration)) { return nil, func(time.Duration) {} }
+	}
+	if cfg.RefreshSlots == nil {
+		cfg.RefreshSlots = make(chan struct{}, MaxRefreshes)
+	}
+	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), open: map[string]*view{}, changed: make(chan struct{})}
+	v.watches.Ignore = func(name string) bool { // a query that watches everything must not be woken by derived rows
+		coll, exists := cfg.Fabric.Collection(name)
+		return exists && coll.Derived
+	}
+	v.ctx, v.stop = context.WithCancel(context.Background())
+	return v
+}
+
+// Notify starts a reconcile if the definitions have changed. Call it after each durable commit group; it is cheap otherwise.
+func (v *Views) Notify() {
+	if v.groups.Add(1)%advanceEveryGroups == 0 {
+		v.wakeIdle()
+	}
+	all := v.cfg.Fabric.Schema()
+	if v.schema.Swap(all) == all {
+		return
+	}
+	catalogue, _ := all.Collection(Catalogue)
+	same := v.catalogue.Swap(catalogue) == catalogue
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.closed || same && !v.hasCollision(all) {
+		return
+	}
+	if !v.started {
+		v.started, v.store, v.visibleStore = true, rowset.New(v.cfg.Fabric, rowset.Options{}), rowset.New(v.cfg.Fabric, rowset.Options{Hidden: v.cfg.Hidden})
+		v.work.Go(v.run)
+	}
+	select {
+	case v.dirty <- struct{}{}:
+	default:
+	}
+}
+
+// advanceEveryGroups is how often, in commit groups, idle incremental views read the log. Log truncation does not wait for them.
+const advanceEveryGroups = 100
+
+func (v *Views) wakeIdle() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, w := range v.open {
+		select {
+		case w.advance <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Close stops all maintenance and waits for it.
+func (v *Views) Close() {
+	v.mu.Lock()
+	v.closed = true
+	v.mu.Unlock()
+	v.stop()
+	v.work.Wait()
+}
+
+// run reconciles whenever the definitions change, and retries after a failure.
+func (v *Views) run() {
+	for {
+		select {
+		case <-v.dirty:
+		case <-v.ctx.Done():
+			return
+		}
+		for failures := 1; !v.reconcile(); failures++ {
+			if env.Sleep(v.ctx, v.cfg.Clock, retryPolicy().Delay(failures)) != nil {
+				return
+			}
+		}
+	}
+}
+
+// reconcile starts and stops views to match the definitions. It returns false if it has to be repeated.
+func (v *Views) reconcile() (done bool) {
+	err := v.resolveCollisions()
+	if err != nil {
+		v.cfg.Log.Warn("a materialized query hides the documents of a collection with the same name", "fabric", v.cfg.Fabric.Name(), "error", err)
+	}
+	defined, done := Definitions(v.cfg.Fabric), err == nil
+	v.mu.Lock()
+	var ended []*view
+	for name, w := range v.open {
+		if d, ok := defined[name]; !ok || d.Query != w.definition.Query {
+			w.stop()
+			ended = append(ended, w)
+			delete(v.open, name)
+		}
+	}
+	v.mu.Unlock()
+	for _, w := range ended {
+		<-w.status.done
+	}
+	if err := v.dropObsolete(defined); err != nil {
+		v.cfg.Log.Warn("a materialized query that was dropped is still there", "fabric", v.cfg.Fabric.Name(), "error", err)
+		done = false
+	}
+	for name, d := range defined {
+		w, _ := v.findAndWatch(name)
+		if w != nil {
+			w.setIndexes(d.Indexes)
+			continue
+		}
+		w = v.startView(name, d)
+		v.mu.Lock()
+		v.open[name] = w
+		v.mu.Unlock()
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	close(v.changed)
+	v.changed = make(chan struct{})
+	return done && !v.hasCollision(v.cfg.Fabric.Schema()) // Notify did not see the views that have just started
+}
+
+// dropObsolete drops the collections of materialized queries whose definitions were removed or changed.
+func (v *Views) dropObsolete(defined map[string]Definition) error {
+	snapshot := v.cfg.Fabric.View()
+	all := snapshot.Collections()
+	_ = snapshot.Close() // it was only read
+	var failed error
+	for i := range all {
+		coll := &all[i]
+		if !coll.Derived {
+			continue
+		}
+		if d, ok := defined[viewName(coll.Name)]; ok && d.owns(coll) {
+			continue
+		}
+		err := v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))
+		if fabric.CodeOf(err) != fabric.CollectionNotFound {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
+}
+
+// find returns the view of a name, or nil.
+func (v *Views) find(name string) *view {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.open[name]
+}
+
+// State returns the state of a materialized query at this location, or false if its maintenance has not begun.
+func (v *Views) State(name string) (State, bool) {
+	w := v.find(name)
+	if w == nil {
+		return State{}, false
+	}
+	return w.status.get(), true
+}
+
+// Behind reports whether Await would wait for a materialized query.
+func (v *Views) Behind(name string) bool {
+	w := v.find(name)
+	return w != nil && w.status.behind(v.cfg.Fabric.NewestOrder())
+}
+
+// AllBehind lists the materialized queries that Await would wait for.
+func (v *Views) AllBehind() (names []string) {
+	newest := v.cfg.Fabric.NewestOrder()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for name, w := range v.open {
+		if w.status.behind(newest) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
+// for a query that is in its first build, needs full refreshes, or has failed.
+func (v *Views) Await(ctx context.Context, names []string) error {
+	newest := v.cfg.Fabric.NewestOrder()
+	for _, name := range names {
+		if w := v.find(name); w != nil {
+			if err := w.status.awaitOrder(ctx, newest); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// AwaitBuilt returns when the rows of a materialized query are complete, or when its build has failed.
+func (v *Views) AwaitBuilt(ctx context.Context, name string) error {
+	for {
+		w, changed := v.findAndWatch(name)
+		d, defined := Definitions(v.cfg.Fabric)[name]
+		if !defined {
+			return nil
+		}
+		if w != nil && w.definition.Query == d.Query {
+			return w.status.awaitBuilt(ctx)
+		}
+		select {
+		case <-changed:
+		case <-v.ctx.Done():
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// AwaitDropped returns when the rows of a dropped materialized query are gone.
+func (v *Views) AwaitDropped(ctx context.Context, name string) error {
+	for {
+		_, changed := v.findAndWatch(name)
+		if coll, exists := v.cfg.Fabric.Collection(name); !exists || !coll.Derived {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-v.ctx.Done():
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// findAndWatch is find, and also returns a channel that is closed after the next reconcile.
+func (v *Views) findAndWatch(name string) (*view, <-chan struct{}) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.open[name], v.changed
+}

@@ -1,0 +1,221 @@
+// Package outbox sends the HTTP requests of functions and pipelines, and runs the saved queries that are sinks of pipelines.
+//
+// # Guarantees
+//
+//   - A request is a message in a stream, published by the transaction that asked for it. Nothing is sent for a transaction that was rolled back.
+//   - A request is sent until the receiver answers, at least once. Each repeat has the same idempotency key.
+//   - The wait that a receiver asks for with Retry-After is stored, and delays only that request.
+//   - A saved query runs exactly once: its transaction acknowledges the message.
+//   - The current grant decides where a request may go, not the grant at the time of publishing.
+//   - What cannot be sent goes to the dead-letter stream.
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// maxAttempts limits the retries while the receiver does not answer. They take about an hour and a half.
+const maxAttempts = 100
+
+// Grant holds the permissions of the function or pipeline that owns an outbox.
+type Grant struct {
+	Hosts   []string
+	Secrets []string // secrets that may sign requests
+	Queries []string // saved queries that a pipeline may run
+	// Function is the owner, or nil for a pipeline. Only the requests of a function can refer to secrets and ask for the answer.
+	Function *function.Function
+}
+
+// Sender empties the outbox of one function or pipeline. Several calls of Run may share it.
+type Sender struct {
+	Env      compute.Env
+	Name     string // of the owner; idempotency keys start with it
+	Consumer consumer.Consumer
+	Grant    func(context.Context) (Grant, error) // called for each message
+	Unsent   func(*function.Function, error)      // unless nil, called for each request of a function that was not accepted
+}
+
+// Run sends one request at a time, until the context ends or an error occurs that no request has caused.
+func (s *Sender) Run(ctx context.Context) error { return s.Consumer.Consume(ctx, s, 1) }
+
+// Handle implements consumer.Handler for batches of one message.
+func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+	m := &messages[0]
+	grant, err := s.Grant(ctx)
+	if err != nil {
+		return errors.Join(consumer.ErrUnavailable, err)
+	}
+	content, err := value.Parse(m.Payload, value.DefaultLimits)
+	if err != nil {
+		return errcode.Fail(errcode.BadParameter, "the message is not a request: %v", err)
+	}
+	var effect func(context.Context, compute.Tx) error
+	if _, isQuery := content.Get("worker"); isQuery && grant.Function == nil {
+		effect, err = queryEffect(&grant, m, content)
+	} else {
+		effect, err = s.send(ctx, &grant, m, content)
+	}
+	if err != nil {
+		return err
+	}
+	return consumer.MarkUnavailable(s.Env.DB.Transact(ctx, compute.TxOptions{As: grant.Function, Acks: messages}, effect))
+}
+
+// queryEffect returns the work of the transaction that runs a saved query.
+func queryEffect(grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
+	name, _ := content.Get("worker")
+	if !slices.Contains(grant.Queries, name.Str()) {
+		return nil, errcode.Fail(errcode.Forbidden, "no sink of the pipeline runs the query %s", errcode.Quote(name.Str()))
+	}
+	parameters, _ := content.Get("parameters")
+	return func(ctx context.Context, tx compute.Tx) error {
+		tx.Storage().CausedBy(consumer.Depth(&m.Message)) // that depth already includes the pipeline
+		return tx.RunSinkQuery(ctx, name.Str(), parameters)
+	}, nil
+}
+
+// send sends a request. It returns the work of the transaction that acknowledges it, which publishes the answer if a function asks for that.
+func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
+	r, redactor, err := s.request(ctx, grant, content)
+	if err != nil {
+		return nil, err
+	}
+	id, attempt := RequestID(&m.Message), attemptOf(m)
+	key, own := r.Header(requests.KeyHeader)
+	if !own {
+		key = s.Name + "/" + id
+	}
+	if err := s.sign(ctx, grant, &r, key); err != nil {
+		return nil, err
+	}
+	at, start := s.Env.Clock.WallMs(), s.Env.Clock.Monotonic()
+	answer, err := s.Env.HTTP.Send(ctx, &r, key)
+	r.URL, answer.Location = redactor.Text(r.URL), redactor.Text(answer.Location) // logs, faults and answers show them
+	delivery := requests.Delivery{At: at, Took: s.Env.Clock.Monotonic() - start, ID: id, Attempt: attempt, Method: r.Method, Server: requests.Server(r.URL), Status: answer.Status}
+	if err != nil {
+		delivery.Error = redactor.Text(err.Error())
+	}
+	s.Env.Deliveries.Add(s.Consumer.Subscription, delivery)
+	if grant.Function == nil {
+		err = sinkError(&r, &answer, err)
+	} else if err = s.functionError(redactor, &r, &answer, err); err != nil && s.Unsent != nil {
+		s.Unsent(grant.Function, err)
+	}
+	if errors.Is(err, requests.ErrRetryable) && answer.RetryAfter > 0 {
+		err = &retryAfterError{error: err, delay: answer.RetryAfter}
+	}
+	return func(ctx context.Context, tx compute.Tx) error {
+		if grant.Function == nil || r.Reply == "" {
+			return nil
+		}
+		return tx.Publish(ctx, r.Reply, []consumer.Message{{Key: id, Value: answerValue(&r, &answer), Depth: consumer.Depth(&m.Message)}})
+	}, err
+}
+
+// sign adds a signature to a request that asks for one. Each attempt is signed, because receivers refuse old timestamps.
+func (s *Sender) sign(ctx context.Context, grant *Grant, r *requests.Request, key string) error {
+	if r.Sign == "" {
+		return nil
+	}
+	if !slices.Contains(grant.Secrets, r.Sign) {
+		return errcode.Fail(errcode.Forbidden, "%s may not sign with the secret %s: deploy it with that secret, and retry its faults", s.Name, errcode.Quote(r.Sign))
+	}
+	secret, err := function.ReadSecret(ctx, s.Env.Fabric, r.Sign)
+	if err != nil {
+		return function.SecretError(err, r.Sign)
+	}
+	r.AddSignature(secret, key, s.Env.Clock.WallMs())
+	return nil
+}
+
+// request decodes a request, fills in its secrets, and checks its host. The redactor hides those secrets.
+func (s *Sender) request(ctx context.Context, grant *Grant, content value.Value) (r requests.Request, redactor *function.Redactor, err error) {
+	if fn := grant.Function; fn != nil {
+		if redactor, err = fn.Redactor(ctx, s.Env.Fabric); err != nil {
+			return r, nil, err
+		}
+		if content, err = fn.ResolveSecrets(ctx, s.Env.Fabric, content); err != nil {
+			return r, nil, err
+		}
+	}
+	switch r, err = requests.Stored(content); {
+	case err != nil:
+		return r, nil, errcode.Fail(errcode.BadParameter, "the message is not a request: %s", redactor.Text(err.Error()))
+	case r.Granted(grant.Hosts):
+		return r, redactor, nil
+	case grant.Function == nil:
+		return r, nil, errcode.Fail(errcode.Forbidden, "no sink of the pipeline sends requests to this host")
+	}
+	return r, nil, errcode.Fail(errcode.Forbidden, "the function may send no requests to %s any more", errcode.Quote(redactor.Text(r.Host())))
+}
+
+// functionError returns the error for the outcome of a function's request. If the function asked for the response, any status counts as success.
+func (s *Sender) functionError(redactor *function.Redactor, r *requests.Request, answer *requests.Answer, err error) error {
+	switch {
+	case err != nil:
+		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s: %s", s.Name, r.Method, r.URL, redactor.Text(err.Error())).WithCause(err)
+	case r.Reply == "" && !answer.Accepted():
+		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s was answered with %d, which is not tried again%s",
+			s.Name, r.Method, r.URL, answer.Status, answer.Redirect()).WithCause(requests.ErrPermanent)
+	}
+	return nil
+}
+
+// sinkError returns the error for the outcome of a pipeline's request.
+func sinkError(r *requests.Request, answer *requests.Answer, err error) error {
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", r.Method, r.URL, err)
+	}
+	if answer.Accepted() {
+		return nil
+	}
+	text := fmt.Sprintf("the request of the sink was answered with %d, which is not tried again%s", answer.Status, answer.Redirect())
+	if len(answer.Body) > 0 {
+		text += fmt.Sprintf("; the body of the answer is %.200q", answer.Body)
+	}
+	return errors.New(text)
+}
+
+func answerValue(r *requests.Request, a *requests.Answer) value.Value {
+	out := []value.Member{{Name: "url", Value: value.String(r.URL)}, {Name: "status", Value: value.Int(int64(a.Status))}}
+	if a.Location != "" {
+		out = append(out, value.Member{Name: "location", Value: value.String(a.Location)})
+	}
+	if len(a.Body) > 0 {
+		out = append(out, consumer.Content(a.Body, true))
+	}
+	return value.Object(out...)
+}
+
+// Failed implements consumer.Handler.
+func (s *Sender) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
+	grant, err := s.Grant(ctx)
+	if err != nil {
+		return errors.Join(consumer.ErrUnavailable, err)
+	}
+	fn, attempt := grant.Function, attemptOf(&m)
+	if errors.Is(cause, requests.ErrRetryable) && attempt < maxAttempts || fn != nil && attempt < fn.Attempts && !errors.Is(cause, requests.ErrPermanent) {
+		return s.retry(ctx, &m, cause)
+	}
+	m.Failed = uint16(attempt - 1) // the fault counts the attempts of earlier copies too
+	if fn != nil {
+		s.Env.Log.Warn("a request of a function cannot be sent", "function", s.Name, "message", stream.MessageID(&m.Message), "error", cause)
+		return s.Consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
+	}
+	reason := cause.Error()
+	if e := (*errcode.Error)(nil); errors.As(cause, &e) {
+		reason = e.Message
+	}
+	return s.Consumer.DeadLetter(ctx, &m, reason, value.Member{Name: "pipeline", Value: value.String(s.Name)})
+}

@@ -1,0 +1,81 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A subscription keeps the delay of a failed message in memory only. To make Retry-After survive a restart or a takeover, the sender replaces
+// the message by a copy with a due time. These properties of the copy carry over what the first message stood for.
+const (
+	idProperty       = "selvedge-request"  // the id of the first message
+	attemptsProperty = "selvedge-attempts" // the failed attempts of the earlier messages
+)
+
+// retryAfterError is the error of an attempt whose receiver has asked for a delay.
+type retryAfterError struct {
+	error
+	delay time.Duration
+}
+
+func (e *retryAfterError) Unwrap() error { return e.error }
+
+func property(m *delivery.Message, name string) string {
+	if m.Properties == nil {
+		return ""
+	}
+	text, _ := value.Lazy(m.Properties).Get(name)
+	return strings.Clone(text.Str())
+}
+
+// RequestID returns the id of the message that first held a request. It is the same for all attempts.
+func RequestID(m *delivery.Message) string {
+	if _, _, err := stream.ParseMessageID(property(m, idProperty)); err != nil {
+		return stream.MessageID(m)
+	}
+	return property(m, idProperty)
+}
+
+// attemptOf returns the number of the attempt that a delivery is, counted from 1.
+func attemptOf(m *stream.LeasedMessage) int {
+	earlier, _ := strconv.Atoi(property(&m.Message, attemptsProperty)) // most messages have none
+	return min(max(earlier, 0), maxAttempts) + int(m.Failed) + 1
+}
+
+// Copy returns a message that repeats one of an outbox under the same idempotency key, after some failed attempts.
+func Copy(m *delivery.Message, attempts int) consumer.Message {
+	properties := value.Object(value.Member{Name: idProperty, Value: value.String(RequestID(m))},
+		value.Member{Name: attemptsProperty, Value: value.String(strconv.Itoa(attempts))})
+	return consumer.Message{Properties: properties, Value: consumer.Content(m.Payload, true).Value, Depth: consumer.Depth(m)}
+}
+
+// retry arranges the next attempt.
+func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error) error {
+	attempt := attemptOf(m)
+	delay := backoff.Policy{Min: time.Second, Max: time.Minute}.Delay(attempt)
+	var asked *retryAfterError
+	if !errors.As(cause, &asked) {
+		return consumer.Retry(m, delay)
+	}
+	delay = max(delay, asked.delay)
+	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // such a location would send the copy under a new idempotency key
+		return consumer.Retry(m, delay)
+	}
+	next := Copy(&m.Message, attempt)
+	next.Due = s.Env.Clock.WallMs() + delay.Milliseconds()
+	if err := s.Env.DB.Forward(ctx, m, s.Consumer.Stream, []consumer.Message{next}); err != nil {
+		s.Env.Log.Warn("the wait that a receiver asks for cannot be stored, and ends if the location stops", "stream", s.Consumer.Stream, "error", err)
+		return consumer.Retry(m, delay)
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+)
+
+// joinStreams builds the input of a query that joins two streams.
+func (r *resolver) joinStreams(s *statement) {
+	m, j := &StreamJoin{}, s.join
+	row := &Stream{Name: "the join", at: s.from.at}
+	if s.alias.text == "" {
+		s.alias = s.from
+	}
+	names, inputs, sideWindows := [2]name{s.alias, j.alias}, [2]name{s.from, j.other}, [2]*windowCall{j.leftWindow, j.window}
+	if names[0].text == names[1].text {
+		r.fail(j.other.at, "both sides are called "+names[0].text, "give one another name with AS")
+		return
+	}
+	for i := range m.Sides {
+		from := r.input(inputs[i])
+		m.Sides[i] = Side{From: from, First: len(row.Fields), Outer: j.outer[i]}
+		if r.sideWindow(&m.Sides[i], sideWindows[i]); j.unidirectional[i] {
+			m.Sides[i].Kind = ""
+		}
+		for _, f := range from.Fields {
+			row.Fields = append(row.Fields, Field{f.Name, f.Type, names[i].text})
+		}
+	}
+	if m.Sides[0].Kind == "" && m.Sides[1].Kind == "" {
+		r.fail(j.other.at, "neither stream keeps rows for the other one to meet", "write WINDOW SLIDING_TIME(1 min) after one or both of them")
+	}
+	row.number()
+	r.query.From, r.query.StreamJoin = row, m
+	for i, filter := range []ast.Expr{s.filters, j.filter} {
+		side := &m.Sides[i]
+		r.stage = names[i].text
+		side.Filter = r.plain(filter)
+		ast.Walk(side.Filter, func(e ast.Expr) bool {
+			if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != row.EventTime && (x.Var.ID < side.First || x.Var.ID >= side.First+len(side.From.Fields)) {
+				r.fail(filter.At().Offset, "the condition of "+names[i].text+" names a row of the other stream", "write it after ON")
+			}
+			return true
+		})
+	}
+	r.stage, s.filters = "", nil
+	if m.On = r.plain(j.on); r.err == nil {
+		m.findJoinKey(m.On)
+	}
+}
+
+// sideWindow applies the window of a side.
+func (r *resolver) sideWindow(side *Side, w *windowCall) {
+	if w == nil {
+		return
+	}
+	i := r.windowNamed(w)
+	if i < 0 {
+		return
+	}
+	if side.Kind, side.Size = windows[i].Kind, w.size(windows[i].Rows); side.Kind != Sliding && side.Kind != LastRows || side.Size <= 0 {
+		r.fail(w.at, "the streams of a join keep the rows of a time, or a number of rows", "write WINDOW SLIDING_TIME(1 min) or WINDOW SLIDING_LENGTH(10); totals of the result have a window after ON")
+	}
+}
+
+// findJoinKey finds an equality of one field of each side, by which rows are indexed.
+func (m *StreamJoin) findJoinKey(e ast.Expr) {
+	b, ok := e.(*ast.Binary)
+	if !ok || m.Sides[0].JoinField != nil {
+		return
+	}
+	if b.Op == ast.OpAnd {
+		m.findJoinKey(b.L)
+		m.findJoinKey(b.R)
+		return
+	}
+	l, isRef := b.L.(*ast.Ref)
+	r, bothRefs := b.R.(*ast.Ref)
+	if b.Op != ast.OpEqual || !isRef || !bothRefs {
+		return
+	}
+	if l.Var.ID > r.Var.ID {
+		l, r = r, l
+	}
+	if second := &m.Sides[1]; l.Var.ID < second.First && r.Var.ID >= second.First && r.Var.ID < second.First+len(second.From.Fields) {
+		m.Sides[0].JoinField, second.JoinField = l.Var, r.Var
+	}
+}
+
+// streams lists what a query reads.
+func (q *Query) streams() (out []*Stream) {
+	switch {
+	case q.Pattern != nil:
+		for _, s := range q.Pattern.Stages {
+			if !slices.Contains(out, s.From) {
+				out = append(out, s.From)
+			}
+		}
+	case q.Join != nil:
+		out = append(out, q.Join.Stream)
+	case q.Each != nil:
+		out = append(out, q.Each.Stream)
+	case q.StreamJoin != nil:
+		out = append(out, q.StreamJoin.Sides[0].From)
+		if other := q.StreamJoin.Sides[1].From; other != out[0] {
+			out = append(out, other)
+		}
+	default:
+		out = append(out, q.From)
+	}
+	return out
+}
+
+// parts resolves the keys of PARTITION WITH.
+func (r *resolver) parts(s *statement) {
+	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.part == nil || r.query.Into != nil && r.query.Into.inner != s.part) {
+		r.fail(s.into.at, s.into.text+" is a stream within a partition", "write a name without #")
+	}
+	if s.part == nil {
+		if i := slices.IndexFunc(r.query.streams(), func(s *Stream) bool { return s.inner != nil }); i >= 0 {
+			r.fail(s.at, r.query.streams()[i].Name+" is a stream within a partition", "read it in a query of the partition")
+		}
+		return
+	}
+	for _, from := range r.query.streams() {
+		part := Part{Stream: from}
+		if from.inner != nil && from.inner != s.part {
+			r.fail(s.at, from.Name+" is a stream within another partition", "write it as a stream without #, or put the queries into one partition")
+		}
+		if from.inner == nil {
+			i := slices.IndexFunc(s.part.keys, func(k partKey) bool { return k.stream.text == from.Name })
+			if i < 0 {
+				r.fail(s.at, "the partition does not say to which part a row of "+from.Name+" belongs", "write PARTITION WITH (field OF "+from.Name+")")
+				return
+			}
+			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).plain(s.part.keys[i].key)
+		}
+		r.query.Parts = append(r.query.Parts, part)
+	}
+}

@@ -1,0 +1,131 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Topic selects the messages of a source by their MQTT topics, and fills fields from them. The payload never sets those fields, so a
+// device cannot claim the name of another.
+type Topic struct {
+	levels []string // of the filter, with + in place of each field; nil for all messages
+	fields []int    // the field of each level, -1 for none
+	whole  int      // the field of the whole topic, -1 for none
+}
+
+// Sets reports whether a field comes from the topic. A nil Topic sets none.
+func (t *Topic) Sets(field int) bool {
+	return t != nil && (field == t.whole || slices.Contains(t.fields, field))
+}
+
+// Match reports whether the source wants a topic, and writes the fields that come from it to row.
+func (t *Topic) Match(topic string, row []value.Value) bool {
+	if t.whole >= 0 {
+		row[t.whole] = value.String(topic)
+	}
+	more := true
+	for i, want := range t.levels {
+		if want == "#" {
+			return true
+		}
+		if !more {
+			return false
+		}
+		var level string
+		if level, topic, more = strings.Cut(topic, "/"); want != "+" && want != level {
+			return false
+		}
+		if t.fields[i] >= 0 {
+			row[t.fields[i]] = value.String(level)
+		}
+	}
+	return t.levels == nil || !more
+}
+
+// placeholder returns the name in a level of the form {{name}}.
+func placeholder(level string) (name string, ok bool) {
+	name, begins := strings.CutPrefix(level, "{{")
+	name, ends := strings.CutSuffix(name, "}}")
+	return name, begins && ends
+}
+
+// setTopicFilter applies the option topic of a source.
+func (s *Stream) setTopicFilter(filter string) (hint string) {
+	first, rest, _ := strings.Cut(filter, "/")
+	if s.Target, s.topicFilter = first, nil; first == "" || strings.ContainsAny(first, "+#$") || strings.Contains(first, "{{") {
+		return "write out the first level, as in 'sensors/#': it names the stream that has the topics"
+	}
+	if rest == "" || rest == "#" {
+		return ""
+	}
+	s.topicFilter = strings.Split(filter, "/")
+	for i, level := range s.topicFilter {
+		_, field := placeholder(level)
+		if !field && (len(level) > 1 && strings.ContainsAny(level, "+#") || strings.Contains(level, "{{")) || level == "#" && i < len(s.topicFilter)-1 {
+			return "+, # and {{field}} stand for whole levels, and # comes last, as in 'sensors/{{room}}/#'"
+		}
+	}
+	return ""
+}
+
+// resolveTopic sets Topic, once the fields of a source are known.
+func (s *Stream) resolveTopic() (hint string) {
+	switch {
+	case s.topicFilter == nil && s.topicName == "":
+		return ""
+	case s.ChangesOf != "":
+		return "the changes of a collection have no topic: leave out topic and topic.field"
+	case s.topicFilter != nil && s.topicFilter[0] != s.Target:
+		return "the first level of the topic names the stream: leave out the option stream"
+	}
+	s.Topic = &Topic{whole: -1}
+	field := func(name string) int {
+		i := s.field(name)
+		switch {
+		case i < 0:
+			hint = shortened(name) + " is not a field: it has " + names(s.Fields)
+		case s.Fields[i].Type != String:
+			hint = name + " comes from the topic: declare it as STRING"
+		case s.Topic.Sets(i):
+			hint = name + " comes from the topic twice: use two fields"
+		}
+		return i
+	}
+	if s.topicName != "" {
+		s.Topic.whole = field(s.topicName)
+	}
+	for _, level := range s.topicFilter {
+		i := -1
+		if name, ok := placeholder(level); ok {
+			level, i = "+", field(name)
+		}
+		s.Topic.levels, s.Topic.fields = append(s.Topic.levels, level), append(s.Topic.fields, i)
+	}
+	return hint
+}
+
+// splitsFields reports whether messages with the same value in a field from a level can have different topics, and so different keys.
+func (t *Topic) splitsFields() bool {
+	if t == nil || !slices.ContainsFunc(t.fields, func(field int) bool { return field >= 0 }) {
+		return false
+	}
+	first := slices.Index(t.levels, "+")
+	return slices.Contains(t.levels[first+1:], "+") || slices.Contains(t.levels, "#")
+}
+
+// checkTopicSources refuses a second source for a stream that is read by topic, because a pipeline has one position in each stream. It
+// also refuses fields from levels whose groups the placement would spread over partitions, because each would give a partial result.
+func (c *checker) checkTopicSources() {
+	for _, s := range c.Streams {
+		twin := func(other *Stream) bool { return other != s && other.Input && other.Target == s.Target }
+		if s.Input && s.Topic != nil && slices.ContainsFunc(c.Streams, twin) {
+			c.fail(s.at, "two sources read "+s.Target, "declare one source, as in '"+s.Target+"/{{kind}}/#', and tell its rows apart with WHERE")
+		}
+		if s.Input && c.Placement == ByKey && s.Topic.splitsFields() {
+			c.fail(s.at, "the placement 'key' keeps whole topics together, so events with the same {{field}} would not meet",
+				"use the placement 'one'; or write out all other levels; or write + for each field, and group by the field of topic.field")
+		}
+	}
+}

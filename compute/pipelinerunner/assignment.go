@@ -1,0 +1,71 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// A list of locations can limit where a pipeline runs. Each partition is assigned to one of them, which takes it as soon as it can. Another listed
+// location takes over while it is unreachable. Locations that are not on the list process nothing.
+
+// LocationNames returns the locations that may run the pipeline, or nil when all may.
+func (d *Definition) LocationNames() []string { return splitList(d.Locations) }
+
+// RunsAt reports whether a location may run the pipeline.
+func (d *Definition) RunsAt(location string) bool {
+	return d.Locations == "" || slices.Contains(d.LocationNames(), location)
+}
+
+// Stranded reports whether the pipeline is limited to locations that have all left the fabric.
+func (d *Definition) Stranded(members member.Table) bool {
+	return d.Locations != "" && len(d.listedMembers(members)) == 0
+}
+
+// listedMembers returns the listed locations that are members of the fabric.
+func (d *Definition) listedMembers(members member.Table) (listed []member.Member) {
+	for _, name := range d.LocationNames() {
+		if m, joined := members.ByName(name); joined {
+			listed = append(listed, m)
+		}
+	}
+	return listed
+}
+
+// assign updates the assignment of the partitions, because members come and go.
+func (s *subscriptionRun) assign() {
+	now := s.Clock.Monotonic()
+	if now < s.nextAssign {
+		return
+	}
+	s.nextAssign = now + partition.PollInterval
+	_, members := s.Fabric.Membership()
+	s.set.Assign(s.program.def.assignment(s.subscription.Partitions(), members, s.RoundTrip))
+}
+
+// assignment gives the partition of an origin (the location that published its messages) to the nearest listed member, and spreads other
+// partitions evenly. All locations compute the same assignment, since they know the same members. It is nil without a list.
+func (d *Definition) assignment(parts []partition.Partition, members member.Table, roundTrip func(a, b *member.Member) time.Duration) *partition.Assignment {
+	if d.Locations == "" {
+		return nil
+	}
+	a, listed := &partition.Assignment{Homes: map[string]clock.Origin{}}, d.listedMembers(members)
+	if len(listed) == 0 {
+		return a
+	}
+	for _, m := range listed {
+		a.Allowed = append(a.Allowed, m.Origin)
+	}
+	for i, part := range parts {
+		home := listed[i%len(listed)]
+		if from, known := members.ByOrigin(part.Origin); known {
+			home = slices.MinFunc(listed, func(x, y member.Member) int { return cmp.Compare(roundTrip(&from, &x), roundTrip(&from, &y)) })
+		}
+		a.Homes[part.Name] = home.Origin
+	}
+	return a
+}

@@ -1,0 +1,159 @@
+package pipelinerunner
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Collection holds the definitions of a fabric's pipelines:
+//
+//	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
+//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS"}
+//
+// Empty members are omitted. Definition explains each of them.
+const Collection = reserved.Pipelines
+
+// SubscriptionPrefix precedes the name of a pipeline in the names of its subscriptions.
+const SubscriptionPrefix = "pipeline-"
+
+// namedStates is the value of the member "states" if the fingerprints of the pipeline's states identify their queries.
+const namedStates = "named"
+
+// Definition is a pipeline as it is stored. Definitions are comparable, and any difference restarts the pipeline.
+type Definition struct {
+	Name, Text, User string
+	DeployedAt       int64  // Unix milliseconds
+	Stopped          bool   // messages wait for the pipeline
+	Locations        string // the comma-separated locations that may run it; empty for all
+
+	stream      string // the stream of the subscription, when that is not the first input
+	id          string // differs each time that the pipeline is created; empty when needsID is false
+	starts      string // the start positions in the inputs without a subscription: appendPositions in base64
+	created     string // when the name was first deployed, in Unix milliseconds; empty if an earlier version has deployed it
+	earlier     string // a JSON array of earlier programs, the latest first
+	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
+
+	legacyStates      bool   // an earlier version deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
+	legacyFingerprint string // the fingerprint of the last program that such a version deployed
+}
+
+// Compile parses and plans a program.
+func Compile(text string) (*flow.Plan, error) {
+	program, err := pipeline.Read(text)
+	if err != nil {
+		return nil, err
+	}
+	return flow.Compile(program)
+}
+
+// SubscribedStream returns the stream that the pipeline subscribes to. It is empty with the placement "everywhere".
+func (d *Definition) SubscribedStream(plan *flow.Plan) string {
+	switch {
+	case plan.Program.Placement == pipeline.Everywhere:
+		return ""
+	case d.stream != "":
+		return d.stream
+	case len(plan.Inputs) == 0:
+		return d.Name + FaultsSuffix // every pipeline has this stream; its subscription holds the state of triggers
+	}
+	return plan.Inputs[0].Target
+}
+
+// optionalStrings maps the names of the optional string members of the document to their fields.
+func (d *Definition) optionalStrings() map[string]*string {
+	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
+		"created": &d.created}
+}
+
+// Document returns the stored form of the definition.
+func (d *Definition) Document() value.Value {
+	doc := value.Object(value.Member{Name: "text", Value: value.String(d.Text)}, value.Member{Name: "user", Value: value.String(d.User)},
+		value.Member{Name: "deployed", Value: value.Int(d.DeployedAt)})
+	if d.Stopped {
+		doc = doc.With("stopped", value.Bool(true))
+	}
+	if !d.legacyStates {
+		doc = doc.With("states", value.String(namedStates))
+	}
+	for name, text := range d.optionalStrings() {
+		if *text != "" {
+			doc = doc.With(name, value.String(*text))
+		}
+	}
+	if len(d.earlierPrograms()) > 0 {
+		doc = doc.With("earlier", value.Lazy([]byte(d.earlier)))
+	}
+	return doc
+}
+
+func decodeDefinition(stored *fabric.Document) Definition {
+	doc := value.Lazy(stored.Text)
+	text := func(member string) string {
+		v, _ := doc.Get(member)
+		return v.Clone().Str()
+	}
+	deployed, _ := doc.Get("deployed")
+	stopped, _ := doc.Get("stopped")
+	d := Definition{Name: stored.Key, Text: text("text"), User: text("user"), Stopped: stopped.Bool(), legacyStates: text("states") != namedStates}
+	d.DeployedAt, _ = deployed.Int64()
+	for name, field := range d.optionalStrings() {
+		*field = text(name)
+	}
+	if earlier, found := doc.Get("earlier"); found {
+		d.earlier = earlier.String()
+	}
+	return d
+}
+
+// List returns the definitions of a fabric, sorted by name.
+func List(f *fabric.Fabric) ([]Definition, error) {
+	if _, exists := f.Collection(Collection); !exists {
+		return nil, nil
+	}
+	v := f.View()
+	defer closeView(v)
+	return list(v)
+}
+
+func list(v *fabric.View) (all []Definition, err error) {
+	if _, exists := v.Collection(Collection); !exists {
+		return nil, nil
+	}
+	err = v.Each(Collection, "", false, func(stored fabric.Document) bool {
+		all = append(all, decodeDefinition(&stored))
+		return true
+	})
+	return all, err
+}
+
+// Find returns the definition with a name, or nil.
+func Find(f *fabric.Fabric, name string) (*Definition, error) {
+	v := f.View()
+	defer closeView(v)
+	return find(v, name)
+}
+
+func find(v *fabric.View, name string) (*Definition, error) {
+	all, err := list(v) // View.Get would refuse a name that is not a valid key
+	if i := slices.IndexFunc(all, func(d Definition) bool { return d.Name == name }); i >= 0 && err == nil {
+		return &all[i], nil
+	}
+	return nil, err
+}
+
+// splitList splits a comma-separated list.
+func splitList(text string) []string {
+	if text == "" {
+		return nil
+	}
+	return strings.Split(text, ",")
+}
+
+// closeView releases a view. Closing only frees memory, so its error does not matter.
+func closeView(v *fabric.View) { _ = v.Close() }

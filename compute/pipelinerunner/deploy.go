@@ -1,0 +1,179 @@
+package pipelinerunner
+
+import (
+	"encoding/base64"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A pipeline that gets a new program continues from the state that the previous program stored: unchanged queries keep their windows and aggregates.
+// Reading that state takes the program that wrote it, so a definition keeps its earlier programs.
+
+// Limits of the earlier programs of a definition. A partition whose state fits none of them keeps only its position.
+const (
+	maxEarlierPrograms = 32
+	maxEarlierBytes    = 256 << 10
+)
+
+// InheritFrom completes a new definition with what it takes over from the previous one, which is nil for a new pipeline. newID is a
+// unique string. If the pipeline gives up its subscription, and with it all its state, InheritFrom returns that subscription's stream.
+func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID string) (abandoned string, err error) {
+	if needsID(plan) {
+		d.id = newID
+	}
+	if previous == nil {
+		d.created = strconv.FormatInt(d.DeployedAt, 10)
+		return "", nil
+	}
+	d.created = previous.created
+	if abandoned, err = d.keepSubscription(previous, plan); err != nil {
+		return "", err
+	}
+	if abandoned == "" {
+		d.keepPrograms(previous)
+	}
+	if d.id == previous.id {
+		d.keepSinks(previous, plan)
+	}
+	return abandoned, nil
+}
+
+// needsID reports whether a program stores anything outside the subscription of its only input.
+func needsID(plan *flow.Plan) bool {
+	return len(plan.Inputs) != 1 || plan.Program.Placement == pipeline.Everywhere || len(outboxSinks(plan)) > 0
+}
+
+// keepSubscription takes over the previous subscription if both programs have an input in common. Otherwise it returns the stream of that subscription.
+func (d *Definition) keepSubscription(previous *Definition, plan *flow.Plan) (abandoned string, err error) {
+	old, err := Compile(previous.Text)
+	if err != nil {
+		return "", nil // a later version wrote it
+	}
+	subscribed := previous.SubscribedStream(old)
+	continues := len(old.Inputs)+len(plan.Inputs) == 0 || Reads(plan, subscribed) ||
+		slices.ContainsFunc(old.Inputs, func(s *pipeline.Stream) bool { return Reads(plan, s.Target) })
+	switch {
+	case !continues:
+		if old.Program.Placement != pipeline.Everywhere && len(outboxSinks(old)) > 0 {
+			d.id = previous.id // it names the subscription of the outbox, whose rows are still to be sent
+		}
+		return subscribed, nil
+	case old.Program.Placement != plan.Program.Placement:
+		return "", errcode.Fail(errcode.BadParameter, "the pipeline has the placement %s, and cannot change to %s: drop it first; its backlog and what its windows hold is lost then",
+			old.Program.Placement, plan.Program.Placement)
+	}
+	if previous.id != "" {
+		d.id = previous.id
+	}
+	if subscribed != d.SubscribedStream(plan) { // the subscription holds the positions in all inputs, so it stays where it is
+		d.stream = subscribed
+	}
+	return "", nil
+}
+
+// Reads reports whether a stream is an input of a program.
+func Reads(plan *flow.Plan, name string) bool {
+	return slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == name })
+}
+
+// keepPrograms adds the previous program to the earlier ones.
+func (d *Definition) keepPrograms(previous *Definition) {
+	d.legacyFingerprint = previous.legacyFingerprint
+	if old, err := Compile(previous.Text); err == nil && previous.legacyStates {
+		d.legacyFingerprint = fingerprint(old)
+	}
+	var kept []value.Value
+	size := 0
+	for i, text := range append([]string{previous.Text}, previous.earlierPrograms()...) {
+		if size += len(text); size > maxEarlierBytes && i > 0 || len(kept) == maxEarlierPrograms {
+			break
+		}
+		if text != d.Text && !slices.ContainsFunc(kept, func(v value.Value) bool { return v.Str() == text }) {
+			kept = append(kept, value.String(text))
+		}
+	}
+	if d.earlier = ""; len(kept) > 0 {
+		d.earlier = value.Array(kept...).String()
+	}
+}
+
+// earlierPrograms returns the earlier programs, the latest first.
+func (d *Definition) earlierPrograms() (texts []string) {
+	programs, _ := value.Parse([]byte(d.earlier), value.DefaultLimits) // an empty text gives null, which has no items
+	for _, text := range programs.Items() {
+		texts = append(texts, text.Str())
+	}
+	return texts
+}
+
+func fingerprint(plan *flow.Plan) string { return strconv.FormatUint(plan.Fingerprint(), 16) }
+
+// keepSinks records the sinks that the new program lacks, so that they still get the rows that are in the outbox.
+func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
+	current := outboxSinks(plan)
+	former := slices.DeleteFunc(previous.sinks(), func(sink string) bool { return slices.Contains(current, sink) })
+	slices.Sort(former)
+	d.formerSinks = strings.Join(slices.Compact(former), ",")
+}
+
+// StartFrom returns where a new pipeline starts to read its inputs, in the form that stream.Seek takes.
+func StartFrom(plan *flow.Plan) string {
+	if plan.Program.Earliest {
+		return stream.FromEarliest
+	}
+	return stream.FromLatest
+}
+
+// SetStarts records where the pipeline starts in the inputs without a subscription. An input of the previous definition keeps its start.
+func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.Plan) error {
+	var kept, starts []inputPosition
+	if previous != nil && previous.id == d.id {
+		kept = previous.startPositions()
+	}
+	for _, s := range plan.Inputs {
+		if s.Target == d.SubscribedStream(plan) {
+			continue
+		}
+		start, err := startPosition(v, s.Target, StartFrom(plan))
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(kept, func(p inputPosition) bool { return p.streamID == start.streamID }); i >= 0 {
+			start = kept[i]
+		}
+		starts = append(starts, start)
+	}
+	d.starts = base64.StdEncoding.EncodeToString(appendPositions(starts, nil))
+	return nil
+}
+
+func startPosition(v *fabric.View, name, from string) (inputPosition, error) {
+	coll, err := inputStream(v, name)
+	if err != nil {
+		return inputPosition{}, err
+	}
+	checkpoint, err := partition.StartAt(v, coll, from)
+	return inputPosition{coll.ID(), checkpoint}, err
+}
+
+// startPositions decodes what SetStarts recorded.
+func (d *Definition) startPositions() []inputPosition {
+	data, err := base64.StdEncoding.DecodeString(d.starts)
+	if err != nil {
+		return nil
+	}
+	starts, _, err := splitState(data)
+	if err != nil {
+		return nil
+	}
+	return starts
+}

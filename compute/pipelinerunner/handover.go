@@ -1,0 +1,198 @@
+package pipelinerunner
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// With the placement "origin", each origin (incarnation of a location) has a partition, but aggregates and windows belong to the location. So
+// a partition hands its state over to the partition of the next incarnation, in two steps that need no common owner:
+//
+//  1. The owner of the old partition processes its last messages and marks it as final. A final partition takes no more steps.
+//  2. The new partition waits for that mark, and starts from the state of the final partition.
+
+// handoverInterval is how often a partition checks whether a handover can proceed.
+const handoverInterval = 100 * time.Millisecond
+
+// incarnations are the members that have the name of one partition's location.
+type incarnations struct {
+	own     member.Member
+	earlier []member.Member
+	// previous and next are the neighbours of own in time. Their Origin is 0 when there is none.
+	previous, next member.Member
+}
+
+func incarnationsOf(f *fabric.Fabric, origin clock.Origin) (out incarnations) {
+	_, members := f.Membership()
+	var known bool
+	if out.own, known = members.ByOrigin(origin); !known {
+		return out
+	}
+	for _, m := range members.Members() {
+		switch {
+		case m.Name != out.own.Name:
+		case m.Incarnation < out.own.Incarnation:
+			if out.earlier = append(out.earlier, m); m.Incarnation > out.previous.Incarnation {
+				out.previous = m
+			}
+		case m.Incarnation > out.own.Incarnation && (out.next.Origin == 0 || m.Incarnation < out.next.Incarnation):
+			out.next = m
+		}
+	}
+	return out
+}
+
+// openPartition loads the state of a partition. It returns nil while the partition waits for the state of the previous incarnation.
+func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, error) {
+	if len(owned.State) > 0 || owned.Origin == 0 {
+		return s.resumePartition(owned, owned.State)
+	}
+	windows, ready, err := s.inheritedWindows(incarnationsOf(s.Fabric, owned.Origin))
+	if err != nil || !ready {
+		return nil, err
+	}
+	run, err := s.resumePartition(owned, windows)
+	if err == nil && len(windows) > 0 {
+		run.processor.inherit(owned.Origin)
+	}
+	return run, err
+}
+
+// inherit transfers the windows of a previous incarnation to the given origin.
+func (p *Processor) inherit(origin clock.Origin) {
+	p.run.Inherit(origin)
+	p.windows, p.adopted = p.run.State(), true
+}
+
+// inheritedWindows returns the windows with which a partition without a state starts. ready is false until they are known.
+func (s *subscriptionRun) inheritedWindows(history incarnations) (windows []byte, ready bool, err error) {
+	if history.previous.Origin == 0 {
+		return nil, true, nil
+	}
+	v := s.Fabric.View()
+	defer closeView(v)
+	part := partition.OfOrigin(history.previous.Origin)
+	previous, err := s.subscription.Record(v, part)
+	if err != nil {
+		return nil, false, err
+	}
+	if previous.Final {
+		windows, err = Windows(previous.State)
+		return windows, true, err
+	}
+	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // an older version never marks a partition as final
+		return nil, true, nil
+	}
+	if unused, err := s.unused(v, history.earlier); err != nil || unused {
+		return nil, unused, err
+	}
+	if previous.Term == "" {
+		s.set.Request(part, nil) // it has never had an owner, and only an owner can mark it
+	}
+	return nil, false, nil
+}
+
+// unused reports whether all the given incarnations have ended without publishing a message for the pipeline. An
+// empty Term means that a partition has never had an owner.
+func (s *subscriptionRun) unused(v *fabric.View, ended []member.Member) (bool, error) {
+	for _, m := range ended {
+		part := partition.OfOrigin(m.Origin)
+		record, err := s.subscription.Record(v, part)
+		if err != nil || m.State != member.Closed || record.Term != "" {
+			return false, err
+		}
+		if backlog, err := s.hasBacklog(v, part, &record); err != nil || backlog {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// hasBacklog reports whether a partition has messages after its stored positions, in any stream.
+func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, record *partition.Record) (bool, error) {
+	var others Progress
+	if err := others.add(v, &s.program.def, s.program.plan, part, record.State); err != nil {
+		return false, err
+	}
+	coll, err := inputStream(v, s.program.subscribed)
+	if err != nil {
+		return false, err
+	}
+	backlog, err := partition.Backlog(v, coll, part, record.Checkpoint)
+	return others.Backlog+backlog > 0, err
+}
+
+// stepOrHandOver does a step of a partition that is not final, and returns how long the next may wait.
+func (s *subscriptionRun) stepOrHandOver(ctx context.Context, run *partitionRun) (delay time.Duration, err error) {
+	final, err := s.handOver(ctx, run)
+	switch {
+	case err != nil:
+		return 0, err
+	case run.handedOver:
+		return idleInterval, nil
+	case final:
+		return handoverInterval, nil
+	}
+	if delay, err = run.step(ctx); delay > 0 && run.timeLimit != 0 {
+		delay = handoverInterval // its windows wait for the next incarnation, and no message announces the handover
+	}
+	return delay, err
+}
+
+// handOver marks the partition of a replaced incarnation as final once it has processed all its messages. It reports whether the partition is final.
+func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (final bool, err error) {
+	history := incarnationsOf(s.Fabric, run.owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
+	if run.handedOver || history.next.Origin == 0 {
+		return run.handedOver, nil
+	}
+	v := s.Fabric.View()
+	defer closeView(v)
+	own, err := s.subscription.Record(v, run.owned.Partition)
+	if err != nil {
+		return false, err
+	}
+	successor := partition.OfOrigin(history.next.Origin)
+	next, err := s.subscription.Record(v, successor)
+	if err != nil {
+		return false, err
+	}
+	if own.Final {
+		if run.handedOver = next.Term != ""; !run.handedOver {
+			s.set.Request(successor, nil) // open windows must close even if no message follows
+		}
+		return true, nil
+	}
+	level := s.Fabric.FeatureLevel()
+	run.timeLimit = 0
+	if len(next.State) > 0 && s.program.stateful() || feature.Lacks(level, feature.Handover) {
+		return false, nil // an older version starts the next partition without this state, so this partition closes its own windows
+	}
+	run.timeLimit = history.next.Incarnation.Millis()
+	if history.own.State != member.Closed || run.processor.adopted || level < feature.Handover {
+		return false, nil
+	}
+	if backlog, err := s.hasBacklog(v, run.owned.Partition, &own); err != nil || backlog {
+		return false, err
+	}
+	return true, run.markFinal(ctx)
+}
+
+func (r *partitionRun) markFinal(ctx context.Context) error {
+	positions, committed, err := r.owned.PositionWrites(&r.owned.Position)
+	if err != nil {
+		return err
+	}
+	positions[0].Partition.Final = true
+	if _, err = r.Fabric.Commit(ctx, fabric.Transaction{Positions: positions}); err != nil {
+		return stream.CommitError(err)
+	}
+	committed()
+	return nil
+}

@@ -1,0 +1,143 @@
+package pipelinerunner
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// stepBytes is the size of the messages after which a step reads no further batch of an input.
+const stepBytes = 4 << 20
+
+// input reads one stream for one partition.
+type input struct {
+	name     string
+	streamID string             // Collection.ID
+	index    int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
+	topics   bool               // the program reads the topics of its messages
+	filter   *partition.Tracker // tells which messages belong to the partition and are not done
+
+	// The trackers turn positions into checkpoints. They are nil for the subscribed stream, whose partition does that.
+	tracker     *partition.Tracker
+	nextTracker *partition.Tracker // replaces tracker after the commit
+
+	consumed subscription.ID // the program has processed the messages up to this one
+	stored   subscription.ID // the value of consumed that was last stored
+	end      subscription.ID // the value that consumed gets once the program has processed all of events
+
+	events   []flow.Event       // of the last read, before they are merged with those of other inputs
+	messages []delivery.Message // the message of each event
+	more     bool               // the stream has messages after them
+}
+
+// inputStream finds a stream that a pipeline reads.
+func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
+	coll, ok := v.Collection(name)
+	if !ok || coll.Stream == nil {
+		return nil, errcode.Fail(errcode.CollectionNotFound, "the stream %s, which the pipeline reads, is not there", errcode.Quote(name))
+	}
+	return coll, nil
+}
+
+// openInputs positions a partition in all inputs of a program, and in the subscribed stream.
+func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []inputPosition) ([]*input, error) {
+	var inputs []*input
+	for i, s := range program.plan.Inputs {
+		inputs = append(inputs, &input{name: s.Target, index: i, topics: s.Topic != nil})
+	}
+	if cursor != nil && !slices.ContainsFunc(inputs, func(in *input) bool { return in.name == program.subscribed }) {
+		inputs = append(inputs, &input{name: program.subscribed, index: -1})
+	}
+	for _, in := range inputs {
+		if cursor != nil && in.name == program.subscribed {
+			in.streamID, in.filter, in.consumed, in.stored = cursor.StreamID, cursor.Tracker, cursor.Upto, cursor.Upto
+			continue
+		}
+		c, err := inputStream(v, in.name)
+		if err != nil {
+			return nil, err
+		}
+		tracker, position, _, err := partition.Begin(v, c, part, checkpointIn(c.ID(), positions, program.starts))
+		if err != nil {
+			return nil, err
+		}
+		in.streamID, in.filter, in.tracker, in.consumed, in.stored = c.ID(), tracker, tracker, position.Upto, position.Upto
+	}
+	return inputs, nil
+}
+
+// read reads the durable messages of the partition that follow the consumed ones.
+func (in *input) read(v *fabric.View, maxEvents int, durableEnd func(*fabric.Collection) (uint64, error)) error {
+	in.events, in.messages, in.more, in.end = in.events[:0], in.messages[:0], false, in.consumed
+	c, err := inputStream(v, in.name)
+	if err != nil {
+		return err
+	}
+	if c.ID() != in.streamID {
+		return errors.Join(delivery.ErrRepositioned, errcode.Fail(errcode.CollectionNotFound, "the stream %s was dropped and created again", errcode.Quote(in.name)))
+	}
+	end, err := durableEnd(c)
+	if err != nil {
+		return err
+	}
+	scan := delivery.Scan{After: in.consumed, Wanted: in.wanted, MaxMessages: maxEvents, MaxBytes: stepBytes}
+	result, err := scan.Run(func(from uint64, visit func(uint64, []delivery.Message) bool) error {
+		return stream.EachBatch(v, c, from, end, visit)
+	}, in.messages)
+	if err != nil {
+		return err
+	}
+	if result.More { // windows close only after a read that has reached the end
+		_, next, err := v.Bounds(c)
+		if err != nil {
+			return err
+		}
+		in.more = result.End.Number+1 < min(end, next)
+	}
+	in.messages, in.end = result.Messages, result.End
+	for i := range in.messages {
+		m := &in.messages[i]
+		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
+		if in.topics {
+			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
+		}
+	}
+	return nil
+}
+
+func (in *input) wanted(m *delivery.Message) bool {
+	return in.index >= 0 && in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)
+}
+
+// advance returns the consumed position in the form that all locations share.
+func (in *input) advance(v *fabric.View) (inputPosition, error) {
+	position := inputPosition{streamID: in.streamID}
+	c, err := inputStream(v, in.name)
+	if err == nil {
+		position.checkpoint, in.nextTracker, err = in.tracker.Advance(v, c, &subscription.Position{Upto: in.consumed})
+	}
+	return position, err
+}
+
+// depthOf returns the number of pipelines and functions that a message has passed through.
+func depthOf(m *delivery.Message) uint8 {
+	if m.Properties == nil {
+		return 0
+	}
+	depth, _ := value.Lazy(m.Properties).Get(rows.DepthProperty)
+	n, err := strconv.ParseUint(depth.Str(), 10, 8)
+	if err != nil {
+		return 0
+	}
+	return uint8(n)
+}

@@ -1,0 +1,211 @@
+package pipelinerunner_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/predicate"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// location is one location with one fabric in memory, whose pipelines run in virtual time.
+type location struct {
+	api.Planet // only the methods below are called
+
+	t       *testing.T
+	fabric  *fabric.Fabric
+	service *api.Service
+	streams *partition.Coordinator
+	stop    func() // stops the runner, and waits for it
+}
+
+// atLocation runs a test in a synctest bubble, which also fails it when a goroutine is left.
+func atLocation(t *testing.T, test func(l *location)) {
+	synctest.Test(t, func(t *testing.T) {
+		machine, l := env.Real(), &location{t: t, fabric: openFabric(t)}
+		users, err := access.Open(access.Config{System: l.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", CheapHashes: true})
+		l.check(err)
+		defer users.Close()
+		l.streams = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+		l.service = api.New(api.Config{Planet: l, Access: users, Env: machine, Queries: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}),
+			Delivery: func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
+		defer l.service.Close()
+		defer l.streams.Stop()
+		l.start()
+		defer func() { l.stop() }()
+		test(l)
+	})
+}
+
+// openFabric opens a fabric of one member, where everything durable is stable too, so that promises take effect.
+func openFabric(t *testing.T) *fabric.Fabric {
+	compile := func(text string) (*fabric.Predicate, error) {
+		p, err := predicate.Compile(text)
+		if err != nil {
+			return nil, err
+		}
+		return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
+	}
+	var opened atomic.Pointer[fabric.Fabric]
+	f, err := fabric.Open(fabric.Config{Name: api.SystemFabric, DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1, Compile: compile},
+		OnDurable: func() {
+			if f := opened.Load(); f != nil {
+				f.SetStable(f.Seen())
+			}
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened.Store(f)
+	t.Cleanup(func() { _ = f.Close() })
+	if err := f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func (l *location) Local() api.Location { return api.Location{Name: "fra", Local: true} }
+
+func (l *location) AllLocations() []api.Location { return []api.Location{l.Local()} }
+
+func (l *location) Fabric(_, _ string) (*fabric.Fabric, error) { return l.fabric, nil }
+
+func (l *location) MeshState(_, _ string) (api.MeshState, error) {
+	return api.MeshState{Names: map[clock.Origin]string{1: "fra"}, Locations: []api.Location{l.Local()}}, nil
+}
+
+func (l *location) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var runner sync.WaitGroup
+	runner.Go(func() {
+		api.PipelinesOf(l.service).Run(ctx, l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams))
+	})
+	l.stop = func() { cancel(); runner.Wait() }
+}
+
+// pass lets virtual time pass, and waits until all that it set off is done. It advances the watermark each second, as replication would.
+func (l *location) pass(d time.Duration) {
+	for ; d > 0; d -= time.Second {
+		time.Sleep(min(d, time.Second))
+		synctest.Wait()
+		l.fabric.SetWatermark(clock.TimeOf(time.Now().UnixMilli() - 1))
+	}
+}
+
+func (l *location) check(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *location) call() *api.Call {
+	return &api.Call{Identity: access.Identity{Tenant: "demo", User: access.RootUser}, Tenant: "demo", FabricName: api.SystemFabric, Fabric: l.fabric}
+}
+
+// deploy deploys a program as the pipeline p.
+func (l *location) deploy(program string) {
+	l.t.Helper()
+	_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	l.check(err)
+}
+
+func (l *location) drop() {
+	l.t.Helper()
+	l.check(api.PipelinesOf(l.service).Drop(l.t.Context(), l.call(), "p"))
+}
+
+func (l *location) info() api.PipelineInfo {
+	l.t.Helper()
+	info, err := api.PipelinesOf(l.service).Get(l.t.Context(), l.call(), "p")
+	l.check(err)
+	return info
+}
+
+func (l *location) createCollection(r api.CollectionRequest) {
+	l.t.Helper()
+	_, err := l.service.CreateCollection(l.t.Context(), l.call(), r)
+	l.check(err)
+	synctest.Wait()
+}
+
+func (l *location) createStream(name string) {
+	l.t.Helper()
+	_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: name})
+	l.check(err)
+}
+
+func (l *location) saveQuery(name, text string) {
+	l.t.Helper()
+	_, err := l.service.SaveQuery(l.t.Context(), l.call(), &api.SaveRequest{Name: name, Text: text})
+	l.check(err)
+}
+
+// publish publishes JSON values in one batch, so that a pipeline takes them in one step.
+func (l *location) publish(name string, values ...string) {
+	l.t.Helper()
+	var messages []api.StreamMessage
+	for _, v := range values {
+		messages = append(messages, api.StreamMessage{Payload: []byte(v), JSON: true})
+	}
+	_, err := api.StreamsOf(l.service).Publish(l.t.Context(), l.call(), name, messages)
+	l.check(err)
+}
+
+// messages returns the payloads in a stream.
+func (l *location) messages(name string) (payloads []string) {
+	l.t.Helper()
+	v, in, err := stream.NewLog(l.fabric, name, "").Open()
+	l.check(err)
+	defer func() { _ = v.Close() }()
+	l.check(stream.EachBatch(v, in, 0, 1<<63, func(_ uint64, messages []delivery.Message) bool {
+		for _, m := range messages {
+			payloads = append(payloads, string(m.Payload))
+		}
+		return true
+	}))
+	return payloads
+}
+
+// wantMessages compares the payloads in a stream, which want separates by spaces.
+func (l *location) wantMessages(name, want string) {
+	l.t.Helper()
+	if got := strings.Join(l.messages(name), " "); got != want {
+		l.t.Errorf("%s has %.300s, want %s", name, got, want)
+	}
+}
+
+// query returns the rows of a query, separated by commas.
+func (l *location) query(text string) string {
+	l.t.Helper()
+	batch, err := l.service.Query(l.t.Context(), l.call(), &api.QueryRequest{Text: text})
+	l.check(err)
+	return string(batch.Rows)
+}
+
+// documents counts the documents of a collection, which may be a reserved one.
+func (l *location) documents(collection string) (n int) {
+	l.t.Helper()
+	v := l.fabric.View()
+	defer func() { _ = v.Close() }()
+	l.check(v.Each(collection, "", false, func(fabric.Document) bool { n++; return true }))
+	return n
+}
+
+func parse(text string) value.Value { return value.Lazy([]byte(text)) }

@@ -1,0 +1,130 @@
+package pipelinerunner
+
+import (
+	"context"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/faults"
+	"github.com/selvedge-db/selvedge/compute/outbox"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A step publishes the rows for sinks of the types http and query-worker to the pipeline's outbox stream, so nothing is
+// sent for a step that was not committed. An outbox.Sender then sends the requests and runs the saved queries.
+
+// These prefixes mark the names of saved queries and of signing secrets in a list of sinks. The other entries are hosts, which contain no slash.
+const (
+	querySinkPrefix = "query/"
+	secretPrefix    = "secret/"
+)
+
+// retireInterval is how often a pipeline checks whether its former sinks have got all their rows. It also gives other locations the time to learn
+// of the new program.
+const retireInterval = time.Minute
+
+// outboxSinks lists the hosts that a program sends requests to, the secrets that sign them, and the saved queries that it runs.
+func outboxSinks(plan *flow.Plan) (sinks []string) {
+	for _, s := range plan.Program.Streams {
+		switch u, err := url.Parse(s.Sink.Target); {
+		case !s.Output:
+		case s.Sink.Kind == pipeline.ToQuery:
+			sinks = append(sinks, querySinkPrefix+s.Sink.Target)
+		case s.Sink.Kind == pipeline.ToHTTP && err == nil:
+			sinks = append(sinks, strings.ToLower(u.Host))
+			if s.Sink.Secret != "" {
+				sinks = append(sinks, secretPrefix+s.Sink.Secret)
+			}
+		}
+	}
+	return sinks
+}
+
+// sinks lists the outbox sinks of the program, and those of earlier programs that may still get rows.
+func (d *Definition) sinks() []string {
+	sinks := splitList(d.formerSinks)
+	if plan, err := Compile(d.Text); err == nil {
+		sinks = append(sinks, outboxSinks(plan)...)
+	}
+	return sinks
+}
+
+// HasOutbox reports whether the pipeline sends requests or runs saved queries.
+func (d *Definition) HasOutbox() bool { return len(d.sinks()) > 0 }
+
+// Grant returns the hosts, secrets and saved queries that the messages of the pipeline's outbox may use.
+func (d *Definition) Grant() (grant outbox.Grant) {
+	for _, sink := range d.sinks() {
+		if name, isQuery := strings.CutPrefix(sink, querySinkPrefix); isQuery {
+			grant.Queries = append(grant.Queries, name)
+		} else if name, isSecret := strings.CutPrefix(sink, secretPrefix); isSecret {
+			grant.Secrets = append(grant.Secrets, name)
+		} else {
+			grant.Hosts = append(grant.Hosts, sink)
+		}
+	}
+	return grant
+}
+
+// outboxSubscription names the subscription of the outbox. The name contains the id, so a pipeline that is dropped and
+// created again does not send the requests of the old one.
+func (d *Definition) outboxSubscription() string { return SubscriptionPrefix + d.Name + ":" + d.id }
+
+// Deliveries returns the latest attempts of this location to send the requests of the pipeline, the newest first.
+func (d *Definition) Deliveries(env compute.Env) []requests.Delivery {
+	return env.Deliveries.List(d.outboxSubscription())
+}
+
+// FaultOwner describes the pipeline to package faults.
+func (d *Definition) FaultOwner() faults.Owner {
+	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, Faults: d.Name + FaultsSuffix}
+	owner.Since, _ = strconv.ParseInt(d.created, 10, 64) // 0 if it is unknown
+	if d.HasOutbox() {
+		owner.Outbox = d.Name + OutboxSuffix
+	}
+	return owner
+}
+
+// needsOutbox reports whether a subscription is that of the pipeline's outbox, and in use. The program of a later version may have sinks.
+func (d *Definition) needsOutbox(subscription string) bool {
+	if subscription != d.outboxSubscription() {
+		return false
+	}
+	_, compileErr := Compile(d.Text)
+	return compileErr != nil || d.HasOutbox()
+}
+
+// sendOutbox runs the outbox sender until the context ends.
+func (r *pipelineRun) sendOutbox(ctx context.Context) {
+	d := &r.program.def
+	grant := d.Grant()
+	sender := outbox.Sender{Env: r.Env, Name: d.Name, Grant: func(context.Context) (outbox.Grant, error) { return grant, nil },
+		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.DeployedAt)}
+	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
+		r.Log.Warn("a pipeline sends no requests, and goes on later", "pipeline", d.Name, "error", err)
+	})
+}
+
+// retireFormerSinks removes the former sinks from the definition once the outbox is empty. That change restarts the pipeline at all locations.
+func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
+	d := &r.program.def
+	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
+		upto := r.Fabric.Streams().PublishedUpto(0).Millis()
+		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
+		if err != nil || backlog > 0 || upto < d.DeployedAt+retireInterval.Milliseconds() {
+			continue
+		}
+		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
+		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
+			return
+		}
+	}
+}

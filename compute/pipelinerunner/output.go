@@ -1,0 +1,209 @@
+package pipelinerunner
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Output is what a step writes and publishes.
+type Output struct {
+	Writes []fabric.Write
+
+	pipeline        string
+	maxMessageBytes int
+	batches         []outputBatch
+}
+
+// outputBatch holds the messages of a step for one stream.
+type outputBatch struct {
+	stream string
+	count  int
+	data   []byte         // the encoded messages, without the head of a batch
+	tags   []delivery.Tag // of the messages up to the last one that is an MQTT topic
+}
+
+// output turns a result into writes and messages. messages are those of the step's events.
+func (p *Processor) output(v *fabric.View, r *flow.Result, messages []delivery.Message) *Output {
+	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes}
+	var properties []byte
+	depth := -1
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		if row.Depth >= consumer.MaxDepth {
+			p.run.Faults++
+			out.loopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
+			continue
+		}
+		if row.Into.Table {
+			if w := documentWrite(row); row.Refused == nil {
+				out.Writes = append(out.Writes, w)
+			} else {
+				p.run.Faults++
+				out.fault(row.Depth, errcode.From(row.Refused).Message, value.Member{Name: "collection", Value: value.String(w.Collection)}, value.Member{Name: "document", Value: w.Document})
+			}
+			continue
+		}
+		if depth != int(row.Depth) {
+			depth, properties = int(row.Depth), nextDepth(row.Depth)
+		}
+		m := codec.Message{EventTime: row.Time, Properties: properties, Payload: row.Text, JSON: true}
+		if row.Into.Key >= 0 {
+			key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
+			m.Key = []byte(plainText(key))
+		}
+		if err := out.publishRow(v, row, &m); err != nil {
+			p.run.Faults++
+			out.fault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
+		}
+	}
+	for _, f := range r.Faults {
+		if f.Event < 0 {
+			out.fault(f.Depth, f.Err.Error())
+			continue
+		}
+		out.fault(f.Depth, f.Err.Error(), eventMember(&messages[f.Event]))
+	}
+	if late := p.program.plan.Program.Late; late != "" {
+		for _, i := range r.Late {
+			out.publishLate(late, &messages[i])
+		}
+	}
+	return out
+}
+
+// documentWrite turns a row for a table into a write.
+func documentWrite(row *flow.Row) fabric.Write {
+	doc := value.Lazy(row.Text)
+	w := fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
+	if w.Depth = int(row.Depth) + 1; row.Change == pipeline.Put {
+		return w
+	}
+	key, _ := doc.Get("_key")
+	w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, plainText(key), doc.Without("_key"), false
+	if row.Change == pipeline.Remove {
+		w.Op, w.Document, w.IgnoreAbsent = fabric.Remove, value.Null(), true
+	}
+	return w
+}
+
+// plainText formats a value for a key or an address: a string stays as it is, null is empty, and anything else is JSON.
+func plainText(v value.Value) string {
+	switch v.Kind() {
+	case value.KindNull:
+		return ""
+	case value.KindString:
+		return v.Str()
+	}
+	return v.String()
+}
+
+// nextDepth returns the properties of a message that is derived from messages of the given depth.
+func nextDepth(depth uint8) []byte {
+	return value.AppendJSON(nil, value.Object(value.Member{Name: rows.DepthProperty, Value: value.String(strconv.Itoa(int(depth) + 1))}))
+}
+
+// publishLate copies a message to the stream of late events, because it arrived after its window had closed.
+func (o *Output) publishLate(name string, m *delivery.Message) {
+	depth := depthOf(m)
+	if depth >= consumer.MaxDepth {
+		o.loopFault(depth, eventMember(m))
+		return
+	}
+	eventTime := m.EventTime
+	if eventTime == 0 {
+		eventTime = m.Stamp.Time.Millis()
+	}
+	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepth(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
+		o.fault(depth, err.Error(), eventMember(m))
+	}
+}
+
+// eventMember describes a message in a fault.
+func eventMember(m *delivery.Message) value.Member {
+	members := []value.Member{{Name: "id", Value: value.String(stream.MessageID(m))}}
+	if len(m.Key) > 0 {
+		members = append(members, value.Member{Name: "key", Value: value.String(string(m.Key))})
+	}
+	if m.EventTime != 0 {
+		members = append(members, value.Member{Name: "eventTime", Value: value.Int(m.EventTime)})
+	}
+	if content, err := value.Parse(m.Payload, value.DefaultLimits); m.JSON && err == nil {
+		members = append(members, value.Member{Name: "value", Value: content})
+	} else {
+		members = append(members, value.Member{Name: "text", Value: value.String(string(m.Payload))})
+	}
+	return value.Member{Name: "event", Value: value.Object(members...)}
+}
+
+// loopFault reports a row or message that has reached consumer.MaxDepth.
+func (o *Output) loopFault(depth uint8, detail value.Member) {
+	o.fault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may go in circles", detail)
+}
+
+// fault publishes to the stream of faults. Other pipelines may read that stream, so a fault has a depth too. A fault beyond consumer.MaxDepth is only
+// counted, which ends loops through streams of faults.
+func (o *Output) fault(depth uint8, reason string, details ...value.Member) {
+	if depth > consumer.MaxDepth {
+		return
+	}
+	message := func(reason string, members []value.Member) *codec.Message {
+		members = append(members, value.Member{Name: "error", Value: value.String(reason)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
+		return &codec.Message{Properties: nextDepth(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
+	}
+	if o.publish(o.pipeline+FaultsSuffix, message(reason, details)) != nil {
+		o.add(o.pipeline+FaultsSuffix, message(fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), nil))
+	}
+}
+
+// publish adds a message. It refuses one that is too large, because that would fail the whole step.
+func (o *Output) publish(name string, m *codec.Message) error {
+	if size := len(m.Key) + len(m.Properties) + len(m.Payload); size > o.maxMessageBytes {
+		return fmt.Errorf("the message for %s has %d bytes, at most %d are allowed: select shorter fields", errcode.Quote(name), size, o.maxMessageBytes)
+	}
+	o.add(name, m)
+	return nil
+}
+
+// publishTopic is publish for the message of an MQTT sink. Its tag lets filters with a leading wildcard find it in any stream.
+func (o *Output) publishTopic(name string, m *codec.Message) error {
+	if err := o.publish(name, m); err != nil {
+		return err
+	}
+	b := &o.batches[slices.IndexFunc(o.batches, func(b outputBatch) bool { return b.stream == name })]
+	b.tags = append(b.tags, make([]delivery.Tag, b.count-len(b.tags))...)
+	b.tags[b.count-1] = delivery.Tag{MQTT: true, QoS: 2}
+	return nil
+}
+
+func (o *Output) add(name string, m *codec.Message) {
+	i := 0
+	for i < len(o.batches) && o.batches[i].stream != name {
+		i++
+	}
+	if i == len(o.batches) {
+		o.batches = append(o.batches, outputBatch{stream: name})
+	}
+	o.batches[i].count++
+	o.batches[i].data = codec.AppendMessage(o.batches[i].data, m)
+}
+
+// Messages returns one batch for each stream that the step publishes to.
+func (o *Output) Messages() (writes []fabric.MessagesWrite) {
+	for _, b := range o.batches {
+		batch := append(codec.AppendMessagesHead(make([]byte, 0, len(b.data)+16), stream.Producer(b.tags), b.count), b.data...)
+		writes = append(writes, fabric.MessagesWrite{Stream: b.stream, Batch: batch})
+	}
+	return writes
+}

@@ -1,0 +1,226 @@
+package pipelinerunner
+
+import (
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+const (
+	// stateBytesPerMicrosecond limits how fast a partition rewrites its state, so that large windows take larger and fewer steps.
+	stateBytesPerMicrosecond = 20
+	// positionInterval is how often a partition commits its position if it has only skipped messages of other partitions.
+	positionInterval = 10 * time.Second
+)
+
+// Processor takes one partition of the input through a program. A step calls Read, Run, Checkpoint and, after the commit, Committed. When a commit
+// fails, the processor is ahead of what is stored, and the caller discards it. Arguments of type time.Duration are readings of a monotonic clock.
+type Processor struct {
+	program *Program
+	run     *flow.Run
+	windows []byte // the state of run as it was last stored
+	adopted bool   // run comes from the state of another program or incarnation, and has not been stored yet
+	inputs  []*input
+
+	events   []flow.Event       // of the last read
+	messages []delivery.Message // the message of each event
+	consumed int                // how many of the events run has taken
+	more     bool               // the inputs have messages after the events
+	upto     int64              // flow.Step.Upto for the step that takes the last event
+
+	committedAt time.Duration // the time of the last commit
+	notBefore   time.Duration // the earliest time of the next step
+}
+
+// Cursor is the position of a partition in the stream of its subscription.
+type Cursor struct {
+	StreamID string             // Collection.ID
+	Tracker  *partition.Tracker // tells which messages belong to the partition and are not done
+	Upto     subscription.ID    // all messages up to it are done
+}
+
+// NewProcessor resumes a partition from its stored state. The cursor is nil with the placement "everywhere".
+func NewProcessor(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, state []byte) (*Processor, error) {
+	positions, windows, err := splitState(state)
+	if err != nil {
+		return nil, err
+	}
+	p := &Processor{program: program, windows: windows}
+	if p.run, p.adopted, err = program.resume(v, windows); err != nil {
+		return nil, err
+	}
+	if p.inputs, err = openInputs(v, program, part, cursor, positions); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// needsTime reports whether the next step depends on the argument upto of Read, which is costly to find.
+func (p *Processor) needsTime() bool {
+	return p.run.Wait() > 0 || p.program.plan.Program.Placement != pipeline.ByOrigin
+}
+
+// Read reads the next messages of all inputs, unless some of the last read are pending. The view has all messages that were published up to the Unix
+// millisecond upto, which is 0 when that is unknown. end returns the number of the first batch of a stream that is not durable.
+func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection) (uint64, error)) error {
+	if p.upto = 0; p.Pending() > 0 {
+		return nil
+	}
+	p.events, p.messages, p.consumed, p.more = p.events[:0], p.messages[:0], 0, false
+	for _, in := range p.inputs { // one view serves all inputs, so that no message is seen while an earlier one is missed
+		if err := in.read(v, p.program.StepEvents, end); err != nil {
+			return err
+		}
+		p.more = p.more || in.more
+	}
+	if len(p.inputs) == 1 {
+		in := p.inputs[0]
+		p.events, p.messages, in.events, in.messages = in.events, in.messages, p.events, p.messages
+	} else {
+		p.merge()
+	}
+	if !p.more {
+		p.upto = upto
+	}
+	if p.Pending() == 0 {
+		p.consume(0)
+	}
+	return nil
+}
+
+// merge orders the messages of several inputs by their stamps. It stops when an input with unread messages runs out, because those may come first.
+func (p *Processor) merge() {
+	next := make([]int, len(p.inputs))
+	for {
+		first := -1
+		for i, in := range p.inputs {
+			if next[i] == len(in.messages) {
+				if in.more {
+					first = -1
+					break
+				}
+				continue
+			}
+			if first < 0 || in.messages[next[i]].Stamp.Less(p.inputs[first].messages[next[first]].Stamp) {
+				first = i
+			}
+		}
+		if first < 0 {
+			break
+		}
+		in := p.inputs[first]
+		p.events, p.messages = append(p.events, in.events[next[first]]), append(p.messages, in.messages[next[first]])
+		next[first]++
+	}
+	for i, in := range p.inputs {
+		if next[i] < len(in.messages) { // the next read repeats the rest
+			in.end = in.consumed
+			if next[i] > 0 {
+				in.end = in.messages[next[i]-1].ID
+			}
+		}
+	}
+}
+
+// Pending returns the number of events that have been read and have not run yet.
+func (p *Processor) Pending() int { return len(p.events) - p.consumed }
+
+// Idle reports whether a step would have nothing to do: no event is pending, no window is open, and everything is stored.
+func (p *Processor) Idle() bool {
+	return p.Pending() == 0 && p.run.Wait() == 0 && !p.moved() && !p.adopted
+}
+
+// Run takes up to limit pending events through the program, and closes the windows that are due. It fills in the events and the time bound of the
+// step. out is nil when there is nothing to commit, and more reports that the next step should follow at once.
+func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Duration) (out *Output, more bool) {
+	first := p.consumed
+	step.Events, step.Upto = p.events[first:first+limit], p.upto
+	if more = limit < p.Pending(); more {
+		step.Upto = 0
+	}
+	result := p.run.Do(&step)
+	p.consume(result.Taken)
+	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.adopted
+	if changed || p.moved() && now-p.committedAt >= positionInterval {
+		out = p.output(v, &result, p.messages[first:])
+	}
+	return out, more || result.More || p.more
+}
+
+// consume moves the positions past the next n events.
+func (p *Processor) consume(n int) {
+	for i := p.consumed; i < p.consumed+n; i++ {
+		p.inputs[p.events[i].Input].consumed = p.messages[i].ID
+	}
+	if p.consumed += n; p.Pending() == 0 {
+		for _, in := range p.inputs {
+			in.consumed = in.end
+		}
+	}
+}
+
+// moved reports whether a position is ahead of the stored one.
+func (p *Processor) moved() bool {
+	for _, in := range p.inputs {
+		if in.consumed != in.stored {
+			return true
+		}
+	}
+	return false
+}
+
+// savepoint returns a function that rolls the processor back to its current position and the last stored windows, for another attempt at a step.
+func (p *Processor) savepoint() (rollback func(*fabric.View) error) {
+	consumed, positions := p.consumed, make([]subscription.ID, len(p.inputs))
+	for i, in := range p.inputs {
+		positions[i] = in.consumed
+	}
+	return func(v *fabric.View) (err error) {
+		for i, in := range p.inputs {
+			in.consumed = positions[i]
+		}
+		p.consumed = consumed
+		p.run, p.adopted, err = p.program.resume(v, p.windows)
+		return err
+	}
+}
+
+// Checkpoint is what a step commits together with its Output.
+type Checkpoint struct {
+	Position subscription.Position // in the stream of the subscription
+	State    []byte                // the positions in the other inputs, and the windows
+	windows  []byte
+}
+
+// Checkpoint returns the positions and the state after Run.
+func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
+	var positions []inputPosition
+	for _, in := range p.inputs {
+		if in.tracker == nil {
+			c.Position.Upto = in.consumed
+			continue
+		}
+		position, err := in.advance(v)
+		if err != nil {
+			return c, err
+		}
+		positions = append(positions, position)
+	}
+	c.windows = p.run.State()
+	c.State = appendPositions(positions, c.windows)
+	return c, nil
+}
+
+// Committed records that a checkpoint is stored.
+func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
+	for _, in := range p.inputs {
+		in.tracker, in.stored = in.nextTracker, in.consumed
+	}
+	p.windows, p.adopted, p.committedAt = c.windows, false, now
+	p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
+}

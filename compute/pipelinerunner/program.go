@@ -1,0 +1,101 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+)
+
+// defaultStepEvents is the default of Program.StepEvents.
+const defaultStepEvents = 5000
+
+// Program is a compiled definition. All processors of a pipeline share it.
+type Program struct {
+	// StepEvents is the number of messages after which a step reads no further batch of an input.
+	StepEvents int
+
+	def             Definition
+	plan            *flow.Plan
+	subscribed      string          // Definition.SubscribedStream
+	starts          []inputPosition // Definition.startPositions
+	maxMessageBytes int
+	log             *slog.Logger
+}
+
+// NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.
+func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program, error) {
+	plan, err := Compile(d.Text)
+	if err != nil {
+		return nil, err
+	}
+	if d.legacyStates { // during an upgrade, locations of the earlier version have to read the states too
+		plan = plan.WithLegacyFingerprint()
+	}
+	return &Program{StepEvents: defaultStepEvents, def: *d, plan: plan, subscribed: d.SubscribedStream(plan), starts: d.startPositions(),
+		maxMessageBytes: maxMessageBytes, log: log}, nil
+}
+
+// stateful reports whether the program keeps anything from one event to the next.
+func (p *Program) stateful() bool { return len(p.plan.Lost(nil)) > 0 }
+
+// resume restores the windows that this program or an earlier one stored. adopted reports that it was an earlier one. The
+// view must not be older than the windows.
+func (p *Program) resume(v *fabric.View, windows []byte) (run *flow.Run, adopted bool, err error) {
+	if run, err = p.plan.Resume(windows); !errors.Is(err, flow.ErrState) {
+		return run, false, err
+	}
+	// Another location may run the next program already. Its definition arrives before its state, and the supervisor is about to notice.
+	if current, err := find(v, p.def.Name); err != nil || current != nil && current.Text != p.def.Text {
+		return nil, false, cmp.Or(err, delivery.ErrRepositioned)
+	}
+	for _, earlier := range p.def.possibleWriters() {
+		if run, err = p.plan.Adopt(earlier, windows); !errors.Is(err, flow.ErrState) {
+			return run, true, err
+		}
+	}
+	p.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", p.def.Name)
+	return p.plan.New(), true, nil
+}
+
+// possibleWriters lists the plans that may have stored a state. A legacy state (see flow.Plan.WithLegacyFingerprint) fits every
+// program with the same layout, so the last program that stored such states comes first among the legacy plans.
+func (d *Definition) possibleWriters() []*flow.Plan {
+	var current, legacy []*flow.Plan
+	for _, text := range append([]string{d.Text}, d.earlierPrograms()...) {
+		plan, err := Compile(text)
+		if err != nil {
+			continue // a later version wrote it
+		}
+		at := len(legacy)
+		if fingerprint(plan) == d.legacyFingerprint {
+			at = 0
+		}
+		current, legacy = append(current, plan), slices.Insert(legacy, at, plan.WithLegacyFingerprint())
+	}
+	return append(current, legacy...)
+}
+
+// InputNames lists the streams that a program reads, separated by commas.
+func InputNames(plan *flow.Plan) string {
+	var names []string
+	for _, s := range plan.Inputs {
+		names = append(names, s.Target)
+	}
+	return strings.Join(names, ", ")
+}
+
+// OutputNames lists the streams and collections that a program writes.
+func OutputNames(plan *flow.Plan) (names []string) {
+	for _, s := range plan.Program.Streams {
+		if s.Output {
+			names = append(names, s.Target)
+		}
+	}
+	return names
+}

@@ -1,0 +1,125 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+)
+
+// idleInterval is the longest time between two steps when no messages arrive.
+const idleInterval = 10 * time.Second
+
+// pipelineRun is one running pipeline at this location. It ends at its first error, and the supervisor starts a new one.
+type pipelineRun struct {
+	*Config
+	program *Program
+	wake    chan struct{} // holds one element when the next step should not wait
+}
+
+// runPipeline implements compute.Task.Run for a definition.
+func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()) error {
+	program, err := NewProgram(d, cfg.Fabric.Limits().DocumentBytes, cfg.Log)
+	if err != nil {
+		return err
+	}
+	r := &pipelineRun{Config: cfg, program: program, wake: make(chan struct{}, 1)}
+	switch err = r.run(ctx, healthy); {
+	case errors.Is(err, delivery.ErrClosed):
+		return nil
+	case errors.Is(err, delivery.ErrStalePosition), errors.Is(err, delivery.ErrRepositioned):
+		return errors.Join(compute.ErrRestart, err)
+	}
+	return err
+}
+
+// run processes messages until the context ends or a step fails.
+func (r *pipelineRun) run(ctx context.Context, healthy func()) error {
+	for _, target := range Targets(r.program.def.Name, r.program.plan.Program) {
+		if !target.Local {
+			continue // the deployment has created it for all locations
+		}
+		if err := r.EnsureTarget(ctx, target); err != nil {
+			return err
+		}
+	}
+	if r.program.subscribed == "" {
+		part, err := r.openLocal(ctx)
+		if err != nil {
+			return err
+		}
+		return r.loop(ctx, part.step, healthy)
+	}
+	parts, err := r.openSubscription()
+	if err != nil {
+		return err
+	}
+	defer parts.close()
+	return r.loop(ctx, parts.step, healthy)
+}
+
+// loop repeats a step, which returns how long the next one may wait, and runs the outbox sender beside it.
+func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time.Duration, error), healthy func()) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer cancel()
+	for _, s := range r.program.plan.Inputs {
+		background.Go(func() { r.watch(ctx, s.Target) })
+	}
+	if subscribed := r.program.subscribed; subscribed != "" && !Reads(r.program.plan, subscribed) {
+		background.Go(func() { r.watch(ctx, subscribed) })
+	}
+	if r.program.def.HasOutbox() {
+		background.Go(func() { r.sendOutbox(ctx) })
+		background.Go(func() { r.retireFormerSinks(ctx) })
+	}
+	timer := r.Clock.Timer(0)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		delay, err := step(ctx)
+		if err != nil {
+			return err
+		}
+		if healthy(); delay > 0 {
+			r.sleep(ctx, timer, delay)
+		}
+	}
+	return ctx.Err()
+}
+
+// sleep waits until the delay has passed, the run is woken or the context ends.
+func (r *pipelineRun) sleep(ctx context.Context, timer env.Timer, delay time.Duration) {
+	timer.Reset(delay)
+	select {
+	case <-ctx.Done():
+	case <-r.wake:
+	case <-timer.C():
+	}
+}
+
+// watch wakes the run whenever a stream gets messages.
+func (r *pipelineRun) watch(ctx context.Context, name string) {
+	for ctx.Err() == nil {
+		var changed <-chan struct{}
+		coll, exists := r.Fabric.Collection(name)
+		if exists {
+			changed = r.Fabric.Streams().Watch(coll)
+		}
+		select {
+		case r.wake <- struct{}{}:
+		default:
+		}
+		if !exists {
+			return // the next step fails
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+}

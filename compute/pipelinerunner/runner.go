@@ -1,0 +1,137 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+)
+
+// Config is what a Runner needs of its location.
+type Config struct {
+	compute.Env
+	// EnsureTarget creates a stream or collection of a program unless it exists, within the limits of the tenant.
+	EnsureTarget func(ctx context.Context, target *pipeline.Stream) error
+	// RoundTrip estimates the delay between two members. It has to give the same result at all locations.
+	RoundTrip func(a, b *member.Member) time.Duration
+}
+
+// retryPolicy returns the delays after which a failed pipeline, or its outbox sender, starts again.
+func retryPolicy() backoff.Policy {
+	return backoff.Policy{Min: 250 * time.Millisecond, Max: 2 * time.Second}
+}
+
+// Runner runs the pipelines of one fabric at this location.
+type Runner struct {
+	cfg        Config
+	supervisor *compute.Supervisor
+}
+
+// New returns a runner that has not started.
+func New(cfg Config) *Runner {
+	r := &Runner{cfg: cfg}
+	r.supervisor = compute.NewSupervisor(compute.SupervisorConfig{Fabric: cfg.Fabric, Definitions: Collection, Tasks: r.tasks, Backoff: retryPolicy(),
+		Clock: cfg.Clock, Log: cfg.Log, Kind: "pipeline"})
+	return r
+}
+
+// Run starts and stops pipelines as their definitions change. It returns when the context has ended and all pipelines have stopped.
+func (r *Runner) Run(ctx context.Context) { r.supervisor.Run(ctx) }
+
+// Status returns the error that holds a pipeline up at this location, or nil.
+func (r *Runner) Status(name string) error { return r.supervisor.Status(name) }
+
+// tasks lists what the supervisor has to run for the stored definitions.
+func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
+	all, err := List(r.cfg.Fabric)
+	for _, d := range all {
+		tasks = append(tasks, r.sourcesTask(d), r.pipelineTask(d))
+	}
+	if _, used := r.cfg.Fabric.Collection(Collection); used {
+		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}) // the name of a pipeline has no space
+	}
+	return tasks, err
+}
+
+// pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
+func (r *Runner) pipelineTask(d Definition) compute.Task {
+	run := func(ctx context.Context, healthy func()) error {
+		if d.Stopped || !d.RunsAt(r.cfg.Location) {
+			return nil
+		}
+		return runPipeline(ctx, &r.cfg, &d, healthy)
+	}
+	return compute.Task{Name: d.Name, Version: d, Run: run, Cleanup: func(ctx context.Context) error { return r.cleanUp(ctx, &d) }}
+}
+
+// sourcesTask calls AddSources after each change of the schema, even for a stopped pipeline. A stream lacks its sources (the data
+// that it copies, which decides who may read it) when an earlier version
+// created it, or when a user dropped it and created it again.
+func (r *Runner) sourcesTask(d Definition) compute.Task {
+	type version struct {
+		text   string
+		schema *schema.Schema
+	}
+	f := r.cfg.Fabric
+	return compute.Task{Name: d.Name + "/sources", Version: version{d.Text, f.Schema()}, Run: func(ctx context.Context, _ func()) error {
+		program, err := pipeline.Read(d.Text)
+		if err != nil {
+			return nil // a later version wrote the program, and records its sources
+		}
+		if f.WritesRefused() != nil {
+			return compute.ErrRestart
+		}
+		return AddSources(ctx, f, d.Name, program)
+	}}
+}
+
+// cleanUp removes the local state and the outbox subscription of a definition that was replaced or dropped, unless its successor needs them.
+func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
+	if old.id == "" {
+		return nil
+	}
+	all, err := List(r.cfg.Fabric)
+	if err != nil {
+		return err
+	}
+	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
+	if successor < 0 {
+		err = old.DeleteLocalState(ctx, r.cfg.Fabric)
+	}
+	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
+		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()))
+	}
+	return err
+}
+
+// removeObsolete removes the outbox subscriptions that became obsolete while no runner was active, because they would keep the messages of
+// their streams forever. Later cleanUp does that.
+func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
+	// A definition is stored before its subscription. Reading in the opposite order never takes a new subscription for an obsolete one.
+	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)
+	if err != nil {
+		return err
+	}
+	all, err := List(r.cfg.Fabric)
+	if err != nil {
+		return err
+	}
+	for _, s := range stored {
+		name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)
+		if !isOutbox || !strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") || slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) }) {
+			continue
+		}
+		if r.cfg.Fabric.WritesRefused() != nil {
+			return compute.ErrRestart
+		}
+		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, s.Stream, s.Name))
+	}
+	return err
+}

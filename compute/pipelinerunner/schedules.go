@@ -1,0 +1,31 @@
+package pipelinerunner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+func hasExtendedTrigger(program *pipeline.Program) bool {
+	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Trigger != nil && s.Trigger.At.Extended() })
+}
+
+// RequireSchedules fails if a member of the fabric cannot read the schedule of one of the program's triggers.
+func RequireSchedules(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+	if !hasExtendedTrigger(program) {
+		return nil
+	}
+	return f.Require(ctx, feature.TimeZones)
+}
+
+// HasExtendedSchedule reports whether a pipeline of the fabric has a trigger that needs feature.TimeZones.
+func HasExtendedSchedule(f *fabric.Fabric) (bool, error) {
+	all, err := List(f)
+	return slices.ContainsFunc(all, func(d Definition) bool {
+		program, err := pipeline.Read(d.Text)
+		return err == nil && hasExtendedTrigger(program)
+	}), err
+}

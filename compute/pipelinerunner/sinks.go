@@ -1,0 +1,115 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// publishRow publishes a row to its stream, or to the stream behind its sink. m is the row as a message.
+func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) error {
+	sink, doc := &row.Into.Sink, value.Lazy(row.Text)
+	switch sink.Kind {
+	case pipeline.ToLog:
+		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "prefix", Value: value.String(sink.Target)}, value.Member{Name: "row", Value: doc},
+			value.Member{Name: "sink", Value: value.String(row.Into.Name)}))
+		return o.publish(o.pipeline+LogSuffix, m)
+	case pipeline.ToQuery:
+		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
+		return o.publish(o.pipeline+OutboxSuffix, m)
+	case pipeline.ToMQTT:
+		topic, err := expand(sink.Target, doc, topicLevel)
+		if err != nil {
+			return err
+		}
+		name, key := stream.SplitTopic(topic, func(name string) bool {
+			c, ok := v.Collection(name)
+			return ok && c.Stream != nil && !reserved.Hidden(name)
+		})
+		m.Key = []byte(key)
+		return o.publishTopic(name, m)
+	case pipeline.ToHTTP:
+		r, err := sinkRequest(sink, doc)
+		if err != nil {
+			return err
+		}
+		m.Payload = value.AppendJSON(nil, r.Value())
+		return o.publish(o.pipeline+OutboxSuffix, m)
+	}
+	return o.publish(row.Into.Target, m)
+}
+
+// sinkRequest returns the request that an http sink sends for a row.
+func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error) {
+	address, err := expand(sink.Target, row, addressPart)
+	if err != nil {
+		return requests.Request{}, err
+	}
+	if slices.ContainsFunc(sink.Headers, func(h value.Member) bool { return strings.EqualFold(h.Name, requests.KeyHeader) }) {
+		return requests.Request{}, errors.New("headers gives all rows the same Idempotency-Key: name a field with the option idempotency.key instead")
+	}
+	headers := value.Object(slices.Clone(sink.Headers)...)
+	if sink.KeyField != "" {
+		key, _ := row.Get(sink.KeyField)
+		headers = headers.With(requests.KeyHeader, value.String(plainText(key)))
+	}
+	options := value.Object(value.Member{Name: "method", Value: value.String(cmp.Or(sink.Method, "POST"))},
+		value.Member{Name: "headers", Value: headers}, value.Member{Name: "body", Value: row})
+	if sink.Secret != "" {
+		options = options.With("sign", value.String(sink.Secret))
+	}
+	return requests.Read(address, options)
+}
+
+// expand replaces each {{field}} of a template by that field of a row. escape checks and encodes a value; inQuery reports that it follows a "?".
+func expand(template string, row value.Value, escape func(text string, inQuery bool) (string, error)) (string, error) {
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(template, "{{")
+		b.WriteString(before)
+		if !found {
+			return b.String(), nil
+		}
+		name, after, _ := strings.Cut(rest, "}}")
+		field, _ := row.Get(name)
+		text, err := escape(plainText(field), strings.Contains(b.String(), "?"))
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(text)
+		template = after
+	}
+}
+
+// topicLevel refuses a value that is not exactly one level of an MQTT topic.
+func topicLevel(text string, _ bool) (string, error) {
+	if text == "" || strings.ContainsAny(text, "/+#\x00") || !utf8.ValidString(text) {
+		return "", fmt.Errorf("%s cannot be a level of a topic", errcode.Quote(text))
+	}
+	return text, nil
+}
+
+// addressPart escapes a value for a URL, and refuses a path segment that would lead to another path.
+func addressPart(text string, inQuery bool) (string, error) {
+	if inQuery {
+		return url.QueryEscape(text), nil
+	}
+	if text == "" || text == "." || text == ".." {
+		return "", fmt.Errorf("%s cannot be a part of an address", errcode.Quote(text))
+	}
+	return url.PathEscape(text), nil
+}

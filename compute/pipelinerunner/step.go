@@ -1,0 +1,199 @@
+package pipelinerunner
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+const (
+	commitTimeout   = 100 * time.Second
+	maxStepAttempts = 10 // after this many attempts the pipeline restarts
+)
+
+// partitionRun commits the steps of one partition.
+type partitionRun struct {
+	*pipelineRun
+	processor *Processor
+	owned     *partition.Owned // nil with the placement "everywhere"
+
+	// The fields below apply when the partition's location has a later incarnation.
+	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
+	handedOver bool  // the partition is final, and the next one has an owner
+}
+
+// resumePartition resumes a partition from a state. owned is nil with the placement "everywhere".
+func (r *pipelineRun) resumePartition(owned *partition.Owned, state []byte) (*partitionRun, error) {
+	v := r.Fabric.View()
+	defer closeView(v)
+	part, cursor := partition.Whole(), (*Cursor)(nil)
+	if owned != nil {
+		part, cursor = owned.Partition, &Cursor{StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
+	}
+	processor, err := NewProcessor(v, r.program, part, cursor, state)
+	if err != nil {
+		return nil, err
+	}
+	return &partitionRun{pipelineRun: r, processor: processor, owned: owned}, nil
+}
+
+// step processes the messages that the partition has, and returns how long the next step may wait.
+func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error) {
+	if early := r.processor.notBefore - r.Clock.Monotonic(); early > 0 {
+		return early, nil
+	}
+	if err := r.read(ctx); err != nil || r.processor.Idle() {
+		return idleInterval, err
+	}
+	turn, end := r.DB.Turn(ctx)
+	defer end(0)
+	more, err := r.process(ctx, turn)
+	if err != nil || more {
+		return 0, err
+	}
+	if ms := r.processor.run.Wait(); ms > 0 {
+		return min(idleInterval, time.Duration(ms)*time.Millisecond), nil
+	}
+	return idleInterval, nil
+}
+
+// read hands the next messages to the processor.
+func (r *partitionRun) read(ctx context.Context) error {
+	upto := int64(0)
+	if r.processor.needsTime() {
+		upto = r.publishedUpto() // read before the view opens, so that the view has all messages up to that time
+	}
+	if r.owned != nil {
+		if err := r.owned.Verify(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, stream.DurableTimeout)
+	defer cancel()
+	v := r.Fabric.View()
+	defer closeView(v)
+	return r.processor.Read(v, upto, func(coll *fabric.Collection) (uint64, error) {
+		end, err := r.Fabric.Streams().DurableEnd(ctx, v, coll)
+		return end, stream.CommitError(err)
+	})
+}
+
+// publishedUpto returns the Unix millisecond up to which this location has all messages of the partition.
+func (r *partitionRun) publishedUpto() int64 {
+	if r.owned == nil {
+		return r.Fabric.Streams().PublishedUpto(0).Millis()
+	}
+	upto := r.Fabric.Streams().PublishedUpto(r.owned.Origin).Millis()
+	if r.timeLimit != 0 {
+		return min(upto, r.timeLimit)
+	}
+	return upto
+}
+
+// process runs the pending events through the program and commits the output. It reports whether the next step should follow at once.
+//
+// Rows for collections without promises (declared constraints) are committed as one batch. If that batch is refused, or if
+// promises apply, each row is written in an interactive transaction as soon as it is produced, so that exactly the refused
+// rows become faults. A failed attempt is rolled back and repeated.
+func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, err error) {
+	var writer *rowWriter
+	defer func() { writer.close() }()
+	if constrained := constrainedTables(r.Fabric, r.program.plan); len(constrained) > 0 {
+		if writer, err = newRowWriter(r.Fabric, constrained); err != nil {
+			return false, err
+		}
+	}
+	for attempt, limit := 1, r.processor.Pending(); ; attempt++ {
+		rollback := r.processor.savepoint()
+		more, err = r.attempt(ctx, turn, limit, writer)
+		if err == nil || ctx.Err() != nil || attempt == maxStepAttempts || !causedByRow(err) {
+			return more, err
+		}
+		v := r.Fabric.View()
+		err = rollback(v)
+		closeView(v)
+		switch {
+		case err != nil:
+		case writer == nil:
+			writer, err = newRowWriter(r.Fabric, nil)
+		default:
+			limit, err = (limit+3)/4, writer.retry(ctx) // a shorter step conflicts with fewer concurrent writes
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+}
+
+// attempt runs up to limit events through the program and commits the output. writer is nil when the rows are committed as one batch.
+func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, writer *rowWriter) (more bool, err error) {
+	v := r.Fabric.View()
+	step := flow.Step{Now: r.Clock.WallMs(), Random: r.Rand.Uint64, Find: Tables{View: v}.Find}
+	if writer != nil {
+		writer.attach(&step)
+	}
+	out, more := r.processor.Run(v, step, limit, r.Clock.Monotonic())
+	closeView(v)
+	if out == nil {
+		return more, nil
+	}
+	return more, r.commit(ctx, turn, out, writer)
+}
+
+// commit stores the output of a step together with its checkpoint.
+func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, writer *rowWriter) error {
+	if r.owned == nil {
+		ctx = context.WithoutCancel(ctx) // no partition ownership fences this commit, so it must finish before the next run reads the state
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	t := fabric.Transaction{Turn: turn, Messages: out.Messages()}
+	if len(t.Messages) > 0 { // one of the streams may have been created again
+		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
+			return stream.CommitError(err)
+		}
+	}
+	v := r.Fabric.View()
+	checkpoint, err := r.processor.Checkpoint(v)
+	if closeView(v); err != nil {
+		return err
+	}
+	committed, err := r.addCheckpoint(&t, &checkpoint)
+	if err != nil {
+		return err
+	}
+	if writer != nil {
+		err = writer.commit(ctx, &t)
+	} else {
+		t.Writes = append(out.Writes, t.Writes...)
+		_, err = r.Fabric.Commit(ctx, t)
+	}
+	if err != nil {
+		return stream.CommitError(err)
+	}
+	committed()
+	r.processor.Committed(&checkpoint, r.Clock.Monotonic())
+	return nil
+}
+
+// addCheckpoint makes a transaction store a checkpoint: in the partition, or in a local document. The caller calls committed after the commit.
+func (r *partitionRun) addCheckpoint(t *fabric.Transaction, c *Checkpoint) (committed func(), err error) {
+	if r.owned == nil {
+		t.Writes = append(t.Writes, r.program.def.localStateWrite(c.State))
+		return func() {}, nil
+	}
+	positions, advanced, err := r.owned.PositionWrites(&c.Position)
+	if err != nil {
+		return nil, err
+	}
+	t.Positions, positions[0].Partition.State = positions, c.State
+	return func() {
+		advanced()
+		r.owned.State = c.State
+	}, nil
+}

@@ -1,0 +1,188 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// subscriptionRun runs the partitions of a pipeline's subscription that this location owns, and requests those that it should own.
+type subscriptionRun struct {
+	*pipelineRun
+	subscription *partition.Subscription
+	set          *partition.Set
+	owned        map[string]*partitionRun    // by the name of the partition
+	watches      map[string]*partition.Watch // by the name of an input without a subscription
+	closed       atomic.Bool                 // until it is set, this location keeps its partitions
+
+	nextAssign time.Duration // the earliest time of the next assign
+	nextPoll   time.Duration // the earliest time of the next pollInputs
+}
+
+func (r *pipelineRun) openSubscription() (*subscriptionRun, error) {
+	log, err := stream.OpenLog(r.Fabric, r.program.subscribed)
+	if err != nil {
+		return nil, err
+	}
+	name := SubscriptionPrefix + r.program.def.Name
+	subscription, err := partition.Lookup(log, name)
+	if err != nil {
+		return nil, err
+	}
+	if subscription == nil {
+		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s has not arrived yet", errcode.Quote(name), errcode.Quote(log.Name))
+	}
+	s := &subscriptionRun{pipelineRun: r, subscription: subscription, set: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
+	for _, in := range r.program.plan.Inputs {
+		if in.Target != log.Name {
+			s.watches[in.Target] = &partition.Watch{}
+		}
+	}
+	return s, nil
+}
+
+// close lets other locations take the partitions.
+func (s *subscriptionRun) close() {
+	s.closed.Store(true)
+	s.set.Idle()
+}
+
+func (s *subscriptionRun) busy() bool { return !s.closed.Load() }
+
+// step does one step of each partition that this location owns, and returns how long the next may wait.
+func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err error) {
+	if err := s.subscription.Verify(); err != nil {
+		return 0, err
+	}
+	delay = idleInterval
+	for _, part := range s.subscription.Partitions() {
+		next, err := s.stepPartition(ctx, part)
+		if err != nil {
+			return 0, err
+		}
+		delay = min(delay, next)
+	}
+	s.assign()
+	if err := s.set.Poll(s.wake); err != nil {
+		return 0, err
+	}
+	if err := s.pollInputs(); err != nil {
+		return 0, err
+	}
+	if s.waiting() {
+		delay = min(delay, partition.PollInterval)
+	}
+	return delay, nil
+}
+
+// waiting reports whether a partition at another location has a backlog, so that this location may have to take it over.
+func (s *subscriptionRun) waiting() bool {
+	for _, w := range s.watches {
+		if w.Waiting() {
+			return true
+		}
+	}
+	return s.set.Waiting()
+}
+
+// stepPartition does a step of a partition if this location owns it.
+func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Partition) (delay time.Duration, err error) {
+	owns, err := s.set.Owns(ctx, part)
+	if err != nil {
+		return 0, err
+	}
+	if owns {
+		delay, err = s.stepOwned(ctx, part)
+	}
+	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.Replaced() { // another location has it
+		delete(s.owned, part.Name)
+		return idleInterval, nil
+	}
+	return delay, err
+}
+
+func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partition) (delay time.Duration, err error) {
+	owned, err := s.set.Open(part, s.busy)
+	if err != nil {
+		return 0, err
+	}
+	run := s.owned[part.Name]
+	if run == nil || run.owned != owned {
+		if run, err = s.openPartition(owned); err != nil || run == nil {
+			return handoverInterval, err
+		}
+		s.owned[part.Name] = run
+	}
+	return s.stepOrHandOver(ctx, run)
+}
+
+// pollInputs requests a partition in the two cases that Set.Poll cannot see: the partition has never had an owner, which
+// triggers need even without messages, or it has a backlog in an input without a subscription.
+func (s *subscriptionRun) pollInputs() error {
+	now := s.Clock.Monotonic()
+	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 || now < s.nextPoll {
+		return nil
+	}
+	s.nextPoll = now + partition.PollInterval
+	v := s.Fabric.View()
+	defer closeView(v)
+	self, _ := s.Fabric.Membership()
+	for _, part := range s.subscription.Partitions() {
+		status, err := s.subscription.Status(v, part)
+		if err != nil {
+			return err
+		}
+		if preferred := s.set.Preferred(part); status.Term == "" && (preferred == self || preferred == 0) {
+			s.set.Request(part, s.wake)
+			return nil
+		}
+	}
+	for _, in := range s.program.plan.Inputs {
+		if requested, err := s.pollInput(v, in.Target, now); requested || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pollInput requests the first partition whose messages in one input have waited too long at another location.
+func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Duration) (requested bool, err error) {
+	watch := s.watches[name]
+	if watch == nil {
+		return false, nil // Set.Poll watches the subscribed stream
+	}
+	coll, err := inputStream(v, name)
+	if err != nil {
+		return false, err
+	}
+	if err := watch.Observe(v, coll, s.subscription.Log.Core); err != nil {
+		return false, err
+	}
+	self, _ := s.Fabric.Membership()
+	for _, part := range s.subscription.Partitions() {
+		if s.owned[part.Name] != nil {
+			watch.Forget(part)
+			continue
+		}
+		record, err := s.subscription.Record(v, part)
+		if err != nil {
+			return false, err
+		}
+		positions, _, err := splitState(record.State)
+		if err != nil {
+			return false, err
+		}
+		if watch.Due(part, checkpointIn(coll.ID(), positions, s.program.starts), now, s.set.Preferred(part) == self) {
+			s.set.Request(part, s.wake)
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,45 @@
+package pipelinerunner
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// maxLookup limits the documents that an index returns for one row. It is one more than a row may join, so that flow sees the excess.
+const maxLookup = 10_001
+
+// Tables finds the documents that a program joins.
+type Tables struct{ View *fabric.View }
+
+// Find implements flow.Step.Find.
+func (t Tables) Find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
+	served := func(d fabric.Document) bool { return visit(value.Lazy(d.AppendServed(nil))) }
+	switch field {
+	case "":
+		return true, t.View.Each(table, "", false, served)
+	case "_key":
+		d, found, err := t.View.Get(table, want.Str())
+		if found && err == nil {
+			served(d)
+		}
+		return true, err
+	}
+	c, _ := t.View.Collection(table)
+	for i := 0; c != nil && i < len(c.Indexes); i++ {
+		index := &c.Indexes[i]
+		if !index.Ready || index.Fields[0] != field || index.Sparse && len(index.Fields) > 1 || !slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type) {
+			continue
+		}
+		found, err := t.View.Lookup(table, index.Name, []value.Value{want}, maxLookup)
+		for _, d := range found {
+			if !served(d) {
+				break
+			}
+		}
+		return true, err
+	}
+	return false, nil
+}

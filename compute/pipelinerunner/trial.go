@@ -1,0 +1,201 @@
+package pipelinerunner
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Trial is the result of a dry run of a program, which writes nothing.
+type Trial struct {
+	Reads    string
+	Writes   []string
+	Rows     []TriedRow
+	Faults   []TriedFault
+	Late     int64    // events that came after their window had closed
+	Omitted  int      // rows beyond trialBytes
+	Warnings []string // effects of a deployment that its author may not expect
+	bytes    int
+}
+
+// TriedRow is a row that the program would have written.
+type TriedRow struct {
+	Into  string // a stream, or with Table a collection
+	Table bool
+	Time  int64 // its event time, in Unix milliseconds
+	Text  []byte
+}
+
+// TriedFault is a message that the program cannot handle, or with Message -1 a row that it cannot make.
+type TriedFault struct {
+	Message int
+	Error   string
+}
+
+// TrialInput is what a trial runs a program with.
+type TrialInput struct {
+	Messages  []TrialMessage
+	Documents value.Value // arrays by table; joins find them in place of the stored documents with the same key
+	View      *fabric.View
+	Now       int64 // Unix milliseconds
+	Random    func() uint64
+}
+
+// TrialMessage is a message of a trial.
+type TrialMessage struct {
+	Stream    string // needed if the program has several inputs
+	Key       string
+	EventTime int64 // Unix milliseconds; 0 for none
+	Payload   []byte
+}
+
+const (
+	trialStepMessages = 20      // after these a trial checks whether its caller has left
+	trialBytes        = 1 << 20 // of the rows that a trial keeps
+)
+
+// trialHorizon is how far a trial advances the time, in milliseconds. By then all windows have closed and all patterns have timed out.
+const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
+
+// Run adds what a program makes of messages to the trial. It then lets the time pass until the windows of the program close.
+func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
+	messages, run, now := in.Messages, plan.New(), in.Now
+	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents}.find}
+	var events []flow.Event
+	for i := range messages {
+		m := &messages[i]
+		input, err := inputOf(plan, m)
+		if err != nil {
+			return err
+		}
+		from := plan.Inputs[input]
+		events = append(events, flow.Event{Input: input, At: now, Time: m.EventTime, Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
+	}
+	t.Warnings = slices.Concat(t.Warnings, absentFields(plan, events), skippedTopics(plan, events))
+	for _, upto := range []int64{now, now + trialHorizon} {
+		for step.Upto = upto; ; {
+			if ctx.Err() != nil {
+				return errcode.Fail(errcode.DeadlineExceeded, "the trial took too long, after %d of %d messages: give fewer of them, or make windows and joins narrower", len(messages)-len(events), len(messages))
+			}
+			step.Events = events[:min(len(events), trialStepMessages)]
+			r := run.Do(&step)
+			t.add(r, len(messages)-len(events))
+			if events = events[r.Taken:]; !r.More && len(events) == 0 {
+				break
+			}
+		}
+	}
+	t.Late = int64(run.Late)
+	return nil
+}
+
+// absentFields names, for each stream that gets objects, the declared fields that none of them has.
+func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
+	for i, in := range plan.Inputs {
+		if in.ChangesOf != "" {
+			continue
+		}
+		var absent []pipeline.Field
+		for k, f := range in.Fields {
+			if !in.Topic.Sets(k) {
+				absent = append(absent, f)
+			}
+		}
+		tried := false
+		for _, e := range events {
+			if e.Input != i {
+				continue
+			}
+			if doc, err := value.Parse(e.Payload, value.DefaultLimits); err == nil && doc.Kind() == value.KindObject {
+				tried = true
+				absent = slices.DeleteFunc(absent, func(f pipeline.Field) bool { _, ok := doc.Get(f.Name); return ok })
+			}
+		}
+		var names []string
+		for _, f := range absent {
+			names = append(names, f.Name)
+		}
+		if tried && len(names) > 0 {
+			warnings = append(warnings, "no message of "+in.Target+" has these fields, so they are null: "+strings.Join(names, ", "))
+		}
+	}
+	return warnings
+}
+
+// asChangeEvent turns a document into the event of its insertion, for an input that reads a collection. It leaves a change event as it is.
+func asChangeEvent(in *pipeline.Stream, payload []byte) []byte {
+	doc := value.Lazy(payload)
+	if in.ChangesOf == "" || doc.Kind() != value.KindObject {
+		return payload
+	}
+	kind, _ := doc.Get("type")
+	_, after := doc.Get("after")
+	_, before := doc.Get("before")
+	if kind.Kind() == value.KindString && (after || before) {
+		return payload
+	}
+	return value.AppendJSON(nil, value.Object(value.Member{Name: "type", Value: value.String("insert")}, value.Member{Name: "after", Value: doc}))
+}
+
+// inputOf returns the index of the input that a message belongs to.
+func inputOf(plan *flow.Plan, m *TrialMessage) (int, error) {
+	if len(plan.Inputs) == 1 {
+		return 0, nil
+	}
+	i := slices.IndexFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == m.Stream })
+	if i < 0 {
+		return 0, errcode.Fail(errcode.BadParameter, "the program reads %q: say which stream a message is of, as in \"properties\": {\"stream\": \"readings\"}", InputNames(plan))
+	}
+	return i, nil
+}
+
+// add appends the result of a step. first is the index of the step's first message.
+func (t *Trial) add(r flow.Result, first int) {
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		if t.bytes += len(row.Text); t.bytes > trialBytes {
+			t.Omitted++
+			continue
+		}
+		t.Rows = append(t.Rows, TriedRow{Into: row.Into.Target, Table: row.Into.Table, Time: row.Time, Text: row.Text})
+	}
+	for _, f := range r.Faults {
+		if f.Event >= 0 {
+			f.Event += first
+		}
+		t.Faults = append(t.Faults, TriedFault{f.Event, f.Err.Error()})
+	}
+}
+
+// trialTables finds the documents that a trial joins. A table that does not exist is empty.
+type trialTables struct {
+	stored        Tables
+	testDocuments value.Value // documents by table, which take the place of stored ones with the same key
+}
+
+// find implements flow.Step.Find.
+func (t trialTables) find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
+	testDocuments, _ := t.testDocuments.Get(table)
+	for _, doc := range testDocuments.Items() {
+		if actual, _ := doc.Get(field); (field == "" || value.Equal(actual, want)) && !visit(doc) {
+			return true, nil
+		}
+	}
+	keyOf := func(doc value.Value) string { key, _ := doc.Get("_key"); return key.Str() }
+	indexed, err = t.stored.Find(table, field, want, func(stored value.Value) bool {
+		key := keyOf(stored)
+		return slices.ContainsFunc(testDocuments.Items(), func(doc value.Value) bool { return keyOf(doc) == key }) || visit(stored)
+	})
+	if fabric.CodeOf(err) == fabric.CollectionNotFound {
+		return true, nil
+	}
+	return indexed, err
+}

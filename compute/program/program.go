@@ -1,0 +1,100 @@
+// Package program turns the source of a function into its stored code, and runs that code in a sandbox, whichever language it is in.
+package program
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/compute/typescript"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+// Runner runs functions: in this process (sandbox.Pool), or in one of its own (sandbox.Process).
+type Runner interface {
+	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
+	// Compile makes JavaScript of a module in TypeScript.
+	Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error)
+}
+
+// Program is the runnable form of a version of a function.
+type Program struct {
+	sandbox.Function
+	language string
+	code     func(ctx context.Context) (function.Code, error)
+}
+
+// New returns the program of a version of a function in a fabric. code loads the source, which only a new instance needs.
+func New(tenant, fabric string, fn *function.Function, code func(ctx context.Context) (function.Code, error)) Program {
+	return Program{Function: sandbox.Function{Key: tenant + "/" + fabric + "/" + fn.Key(), Name: moduleName(fn), Owner: tenant}, language: fn.Language, code: code}
+}
+
+// moduleName returns the file name under which errors show the code of a function.
+func moduleName(fn *function.Function) string {
+	if fn.Language != "" {
+		return fn.Name + "." + fn.Language
+	}
+	return fn.Name + ".js"
+}
+
+// Run runs the code, and maps the positions in logs and errors back to the TypeScript source.
+func (p *Program) Run(ctx context.Context, runner Runner, event []byte, host quickjs.Host) (quickjs.Result, error) {
+	f := p.Function
+	f.Module = p.language == function.WebAssembly
+	if f.Module && f.Export != "" {
+		return quickjs.Result{}, errcode.Fail(errcode.FunctionFailed, "%s is in WebAssembly: queries call functions in JavaScript and TypeScript", p.Name)
+	}
+	f.Source = func() (string, error) {
+		code, err := p.code(ctx)
+		if err == nil && f.Module {
+			return unpackModule(code.Source)
+		}
+		return code.Source, err
+	}
+	r, err := runner.Run(ctx, &f, event, host)
+	thrown := (*quickjs.Error)(nil)
+	if p.language != function.TypeScript || len(r.Logs) == 0 && !errors.As(err, &thrown) {
+		return r, err
+	}
+	code, codeErr := p.code(ctx)
+	if codeErr != nil {
+		return r, err
+	}
+	sourceMap := typescript.Map(code.Map)
+	r.Logs = slices.Clone(r.Logs)
+	for i := range r.Logs {
+		r.Logs[i].Text = sourceMap.RewritePositions(p.Name, r.Logs[i].Text)
+	}
+	if errors.As(err, &thrown) {
+		mapped := *thrown
+		if mapped.Stack = sourceMap.RewritePositions(p.Name, thrown.Stack); thrown.Line > 0 {
+			mapped.Line, mapped.Column = sourceMap.Position(thrown.Line, thrown.Column)
+		}
+		err = &mapped
+	}
+	return r, err
+}
+
+// Compile returns the code of a function in the form in which it is stored. The source of a module is its binary.
+func Compile(ctx context.Context, runner Runner, tenant string, fn *function.Function, source string) (function.Code, error) {
+	switch fn.Language {
+	case "":
+		return function.Code{Source: source}, nil
+	case function.WebAssembly:
+		return function.Code{Source: packModule(source)}, nil
+	}
+	compiled, err := runner.Compile(ctx, tenant, moduleName(fn), source)
+	syntax, stopped := (*typescript.Error)(nil), (*quickjs.Error)(nil)
+	switch {
+	case errors.As(err, &syntax):
+		return function.Code{}, errcode.Fail(errcode.FunctionInvalid, "%s", syntax.Error())
+	case errors.Is(err, sandbox.ErrLost), errors.As(err, &stopped) && stopped.Reason == quickjs.Time:
+		return function.Code{}, errcode.Fail(errcode.FunctionInvalid, "the compiler of TypeScript needs too much time or memory, perhaps because the code is nested too deeply: divide long expressions, or try again")
+	case err != nil:
+		return function.Code{}, err
+	}
+	return function.Code{Source: compiled.Code, Written: source, Map: string(compiled.Map)}, nil
+}

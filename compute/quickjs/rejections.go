@@ -1,0 +1,112 @@
+package quickjs
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/tetratelabs/wazero/api"
+)
+
+// A rejection that has no handler at the end of a call is logged as an error. It does not fail the call, because correct code causes
+// it too: a function that starts two promises, awaits the first and catches its error never handles the second.
+
+const (
+	// trackerID is the function id with which the tracker of vendor/build.mjs calls the host.
+	trackerID = 1
+	// maxRejections is how many rejected promises are kept for the log. Others are only counted.
+	maxRejections = 10
+)
+
+// rejections are the rejected promises that have no handler yet.
+type rejections struct {
+	kept    []rejection
+	omitted int
+	// These exports are called while the engine runs, so they have handles of their own.
+	retain, release api.Function
+}
+
+// rejection is a promise that the host keeps alive.
+type rejection struct {
+	value   uint64 // identifies the promise
+	address uint32
+}
+
+func (r *rejections) pending() bool { return len(r.kept)+r.omitted > 0 }
+
+// trackRejections makes the engine call noteRejection.
+func (i *Instance) trackRejections() error {
+	cell, err := i.callExport("malloc", valueBytes)
+	if err == nil {
+		_, err = i.callExport("track_rejections", uint64(i.runtime), uint64(cell))
+	}
+	return err
+}
+
+// noteRejection records that the promise at an address was rejected without a handler, or has got one since.
+func (i *Instance) noteRejection(promise uint32, handled bool) {
+	r := &i.rejections
+	if r.retain == nil {
+		r.retain, r.release = i.module.ExportedFunction("QTS_DupValuePointer"), i.module.ExportedFunction("QTS_FreeValuePointer")
+	}
+	value, _ := i.module.Memory().ReadUint64Le(promise)
+	if handled {
+		index := slices.IndexFunc(r.kept, func(item rejection) bool { return item.value == value })
+		if index < 0 {
+			r.omitted = max(r.omitted-1, 0)
+			return
+		}
+		_, _ = i.callFast(r.release, uint64(i.context), uint64(r.kept[index].address)) // an error breaks the instance
+		r.kept = slices.Delete(r.kept, index, index+1)
+		return
+	}
+	if len(r.kept) < maxRejections {
+		if address, err := i.callFast(r.retain, uint64(i.context), uint64(promise)); err == nil && address != 0 {
+			r.kept = append(r.kept, rejection{value, address})
+			return
+		}
+	}
+	r.omitted++
+}
+
+// logRejections moves the unhandled rejections to the log of the call.
+func (i *Instance) logRejections() error {
+	kept, omitted := i.rejections.kept, i.rejections.omitted
+	i.rejections.kept, i.rejections.omitted = nil, 0
+	for _, item := range kept {
+		reason, err := i.rejectionReason(item.address)
+		if err != nil {
+			return err
+		}
+		i.current.logs.Add("error", "unhandled promise rejection, which does not fail the call (await or return the promise): "+reason)
+	}
+	if omitted > 0 {
+		i.current.logs.Add("error", fmt.Sprintf("unhandled promise rejections whose reasons were not kept: %d", omitted))
+	}
+	return nil
+}
+
+// rejectionReason describes the reason of a rejected promise, and frees the promise.
+func (i *Instance) rejectionReason(promise uint32) (string, error) {
+	reason, err := i.callExport("QTS_PromiseResult", uint64(i.context), uint64(promise))
+	if err != nil {
+		return "", i.failed(err)
+	}
+	text, thrown, err := i.enter("describe", reason)
+	if i.broken {
+		return "", err
+	}
+	if thrown != 0 {
+		if err := i.free(thrown); err != nil {
+			return "", err
+		}
+	}
+	var found struct{ Name, Message, Stack string }
+	description := "its reason cannot be shown"
+	if json.Unmarshal(text, &found) == nil {
+		e := Error{Reason: Thrown, Name: found.Name, Message: found.Message}
+		e.Line, e.Column = firstPosition(withoutPrelude(found.Stack))
+		description = e.Error()
+	}
+	return description, i.free(promise)
+}

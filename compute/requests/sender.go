@@ -1,0 +1,166 @@
+package requests
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+const (
+	timeout        = 30 * time.Second
+	maxHeaderBytes = 64 << 10
+
+	// A body that the request does not ask for is read within these limits, for error messages and so that the connection can be used again.
+	maxUnwantedBytes = 64 << 10
+	unwantedTimeout  = time.Second
+)
+
+// Sender sends requests.
+type Sender struct {
+	networks []netip.Prefix
+	proxy    *Proxy // nil for none
+	clock    env.Clock
+
+	// Both are transports and not clients, because a client fails on a redirect whose Location it cannot parse.
+	guarded   *http.Transport // connects to allowed addresses only, directly or through a tunnel
+	forwarded *http.Transport // passes the host to the proxy; nil without one
+}
+
+// NewSender returns a Sender that reaches only the addresses that Allowed permits for networks. proxy may be nil.
+func NewSender(networks []netip.Prefix, proxy *Proxy, clock env.Clock) *Sender {
+	s := &Sender{networks: networks, proxy: proxy, clock: clock}
+	s.guarded = newTransport(env.NetTo(s.allowed).Dial)
+	if proxy != nil {
+		s.guarded.DialContext = s.dialTunnel
+		s.forwarded = newTransport(env.Real().Net.Dial)
+		s.forwarded.Proxy = http.ProxyURL(proxy.url)
+	}
+	return s
+}
+
+func newTransport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
+	return &http.Transport{DialContext: dial, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 4, IdleConnTimeout: timeout, TLSHandshakeTimeout: timeout,
+		MaxResponseHeaderBytes: maxHeaderBytes}
+}
+
+func (s *Sender) allowed(to netip.Addr) bool { return Allowed(to, s.networks) }
+
+// Close closes idle connections.
+func (s *Sender) Close() {
+	s.guarded.CloseIdleConnections()
+	if s.forwarded != nil {
+		s.forwarded.CloseIdleConnections()
+	}
+}
+
+// Send sends a request with key as its Idempotency-Key, and returns the response. Its errors quote no path and no query.
+func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
+	defer cancel()
+	q, err := http.NewRequestWithContext(ctx, r.Method, escapeURL(r.URL), bytes.NewReader(r.Body))
+	if err != nil {
+		return Answer{}, errors.New("the method or the address of the request is malformed")
+	}
+	for _, h := range r.Headers {
+		q.Header.Set(h.Name, h.Value.Str())
+	}
+	q.Header.Set(KeyHeader, key)
+	got, err := s.roundTrip(q)
+	if errors.Is(err, ErrPermanent) {
+		return Answer{}, err
+	}
+	if errors.Is(err, env.ErrNotAllowed) {
+		return Answer{}, fmt.Errorf("%w: it is not public, and not in functions.networks of the configuration", err)
+	}
+	if err != nil {
+		return Answer{}, fmt.Errorf("%w: %w", ErrRetryable, err)
+	}
+	defer func() { _ = got.Body.Close() }()
+	a := Answer{Status: got.StatusCode, RetryAfter: RetryAfter(got.Header, s.clock.WallMs())}
+	switch a.Status / 100 {
+	case 1: // after 101 the body is the connection itself, which no timeout ends
+		return a, fmt.Errorf("%w: the receiver switches to another protocol", ErrPermanent)
+	case 3:
+		a.Location = strings.ToValidUTF8(got.Header.Get("Location"), "\uFFFD")
+	}
+	if err := a.temporaryError(); err != nil || r.Reply == "" {
+		a.Body = readUnwanted(ctx, cancel, got.Body)
+		return a, err
+	}
+	a.Body, err = io.ReadAll(io.LimitReader(got.Body, MaxBodyBytes+1))
+	switch {
+	case err != nil:
+		return a, fmt.Errorf("%w: reading the answer: %w", ErrRetryable, err)
+	case len(a.Body) > MaxBodyBytes:
+		return a, fmt.Errorf("%w: the answer has more than %d bytes: ask for less, or leave out reply", ErrPermanent, MaxBodyBytes)
+	}
+	return a, nil
+}
+
+// readUnwanted returns the beginning of a body. It calls abort if that takes long, and ignores errors, because the status alone is the outcome.
+func readUnwanted(ctx context.Context, abort func(), body io.Reader) []byte {
+	ctx, cancel := context.WithTimeout(ctx, unwantedTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, abort)()
+	data, _ := io.ReadAll(io.LimitReader(body, maxUnwantedBytes))
+	return data
+}
+
+// roundTrip chooses the transport. The proxy gets a host only if that is an address, or if the operator trusts the proxy to resolve names.
+func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
+	host := q.URL.Hostname()
+	if _, err := netip.ParseAddr(host); s.proxy == nil || err != nil && !s.proxy.byName {
+		return s.guarded.RoundTrip(q)
+	}
+	addresses, err := env.Lookup(q.Context(), host)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(addresses, func(to netip.Addr) bool { return !s.allowed(to) }); i >= 0 { // the proxy may choose any of them
+		return nil, fmt.Errorf("%w: %s", env.ErrNotAllowed, addresses[i].Unmap())
+	}
+	if _, given := q.Header["Proxy-Authorization"]; given && q.URL.Scheme == "http" {
+		return nil, fmt.Errorf("%w: its header Proxy-Authorization would go to the proxy of the location: leave it out, or use https", ErrPermanent)
+	}
+	got, err := s.forwarded.RoundTrip(q)
+	if err == nil && got.StatusCode == http.StatusProxyAuthRequired {
+		_ = got.Body.Close() // the status is the error
+		return nil, proxyError(got.StatusCode)
+	}
+	return got, err
+}
+
+// dialTunnel resolves a destination, and opens a tunnel to the first of its allowed addresses that the proxy reaches.
+func (s *Sender) dialTunnel(ctx context.Context, _, destination string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout) // a transport lets a dial outlive its request
+	defer cancel()
+	host, port, err := net.SplitHostPort(destination)
+	if err != nil {
+		return nil, err
+	}
+	addresses, err := env.Lookup(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	err = fmt.Errorf("%w: %s", env.ErrNotAllowed, destination)
+	for _, to := range addresses {
+		if !s.allowed(to) {
+			continue
+		}
+		var conn net.Conn
+		if conn, err = s.proxy.connect(ctx, net.JoinHostPort(to.Unmap().String(), port)); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}

@@ -1,0 +1,56 @@
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// TestPlaces has an owner that wants all places: another one gets the next, and then they take turns.
+func TestPlaces(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var p callSlots
+		ctx, cancel := context.WithCancel(t.Context())
+		got := make(chan string, 100)
+		wait := func(owner string, times int) {
+			for range times {
+				go func() {
+					if err := p.acquire(ctx, owner); err == nil {
+						got <- owner
+					} else if !errors.Is(err, context.Canceled) {
+						t.Error(err)
+					}
+				}()
+			}
+			synctest.Wait()
+		}
+		in := func() (out []string) {
+			synctest.Wait()
+			for len(got) > 0 {
+				out = append(out, <-got)
+			}
+			return out
+		}
+		wait("greedy", maxCalls)
+		if n := len(in()); n != MaxCallsPerOwner {
+			t.Errorf("one owner has %d places, want %d", n, MaxCallsPerOwner)
+		}
+		wait("modest", maxCalls-MaxCallsPerOwner+2)
+		if all := in(); len(all) != maxCalls-MaxCallsPerOwner || slices.Contains(all, "greedy") {
+			t.Errorf("the places that are left go to %v", all)
+		}
+		p.release("greedy")
+		p.release("modest")
+		if next := in(); !slices.Equal(next, []string{"modest", "modest"}) {
+			t.Errorf("the next places go to %v, want the owner that has fewer", next)
+		}
+		cancel()
+		synctest.Wait()
+		if len(p.waiting) != 0 || p.total != maxCalls || p.taken["greedy"]+p.taken["modest"] != maxCalls {
+			t.Errorf("%d wait and %d places are taken, %v", len(p.waiting), p.total, p.taken)
+		}
+	})
+}

@@ -1,0 +1,32 @@
+package compute
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// SubscriptionID identifies a subscription in a fabric.
+type SubscriptionID struct{ Stream, Name string }
+
+// StoredSubscriptions lists the local and global subscriptions whose names have a prefix.
+func (e Env) StoredSubscriptions(prefix string) (out []SubscriptionID, err error) {
+	v := e.Fabric.View()
+	defer func() { _ = v.Close() }()
+	for _, coll := range v.Collections() {
+		if coll.Stream == nil {
+			continue
+		}
+		add := func(name string) {
+			if strings.HasPrefix(name, prefix) {
+				out = append(out, SubscriptionID{coll.Name, name})
+			}
+		}
+		err = errors.Join(err, v.Positions(&coll, func(p fabric.Position) bool { add(p.Name); return true }),
+			partition.Each(stream.NewLog(e.Fabric, coll.Name, coll.ID()), func(s *partition.Subscription) error { add(s.Name); return nil }))
+	}
+	return out, err
+}

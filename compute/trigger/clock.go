@@ -1,0 +1,123 @@
+package trigger
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The schedule and the timers of a function each have a strong document, which only one location, its home, may write. The transaction that publishes a
+// due time also writes that document, so only the home can publish, and each time is published once across all locations.
+
+const (
+	schedulePollInterval = 5 * time.Second  // a schedule may change, and the wall clock may jump
+	timerPollInterval    = time.Second      // an earlier timer may be set
+	takeoverDelay        = 10 * time.Second // how late the home may be before another location fires
+	maxTimersPerCommit   = 100
+)
+
+// every returns a task that calls fire in a loop. Between calls it waits for the duration that fire returns, but at most for the interval.
+func (t *trigger) every(interval time.Duration, fire func(context.Context) (time.Duration, error)) func(context.Context, func()) error {
+	return func(ctx context.Context, healthy func()) error {
+		for ctx.Err() == nil {
+			wait, err := fire(ctx)
+			if err != nil {
+				return err
+			}
+			healthy()
+			_ = env.Sleep(ctx, t.env.Clock, min(wait, interval)) // the loop checks the context
+		}
+		return ctx.Err()
+	}
+}
+
+// fireWhenDue runs fire in a transaction if the due time has passed, and otherwise returns the time remaining. A location
+// that is not the home of the strong document with this key waits takeoverDelay longer.
+func (t *trigger) fireWhenDue(ctx context.Context, key string, due int64, fire func(context.Context, compute.Tx) error) (time.Duration, error) {
+	home, err := t.env.Fabric.Promises().Home(function.Schedules, key)
+	if err != nil {
+		return 0, err
+	}
+	if self, _ := t.env.Fabric.Membership(); home != self {
+		due += takeoverDelay.Milliseconds()
+	}
+	if now := t.env.Clock.WallMs(); now < due {
+		return time.Duration(due-now) * time.Millisecond, nil
+	}
+	return 0, t.env.DB.Transact(ctx, compute.TxOptions{}, fire)
+}
+
+// fireSchedule publishes the latest scheduled time that has passed, and returns how long the caller may sleep.
+func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
+	fn, err := function.Find(ctx, t.env.Fabric, t.function)
+	if err != nil || fn.Schedule == "" {
+		return schedulePollInterval, err
+	}
+	times, err := schedule.Parse(fn.Schedule)
+	if err != nil { // a later version has written it
+		return 0, err
+	}
+	last, err := function.Fired(ctx, t.env.Fabric, t.function)
+	if err != nil {
+		return 0, err
+	}
+	return t.fireWhenDue(ctx, t.function, times.Next(max(last, t.consumer.Since)), func(ctx context.Context, tx compute.Tx) error {
+		last, err := function.FiredIn(tx.Storage().View(), t.function)
+		if err != nil {
+			return err
+		}
+		due, passed := times.Latest(max(last, t.consumer.Since), t.env.Clock.WallMs())
+		if !passed { // another location has published it
+			return nil
+		}
+		if _, err := tx.Storage().Write(function.Fire(t.function, due)); err != nil {
+			return err
+		}
+		event := value.Object(value.Member{Name: "scheduledAt", Value: value.Int(due)})
+		return tx.Publish(ctx, t.consumer.Stream, []consumer.Message{{Value: event, EventTime: due}})
+	})
+}
+
+// fireTimers publishes the timers that are due, and returns how long the caller may sleep.
+func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
+	prefix := function.TimersOf(t.function, t.consumer.Since)
+	v := t.env.Fabric.View()
+	next, err := function.NextTimers(v, prefix, 1)
+	_ = v.Close()
+	if err != nil || len(next) == 0 {
+		return timerPollInterval, err
+	}
+	return t.fireWhenDue(ctx, prefix, next[0].Due, func(ctx context.Context, tx compute.Tx) error { return t.publishTimers(ctx, tx, prefix) })
+}
+
+// publishTimers publishes due timers and removes them.
+func (t *trigger) publishTimers(ctx context.Context, tx compute.Tx, prefix string) error {
+	storage, now := tx.Storage(), t.env.Clock.WallMs()
+	timers, err := function.NextTimers(storage.View(), prefix, maxTimersPerCommit)
+	if err != nil {
+		return err
+	}
+	var messages []consumer.Message
+	for _, timer := range timers {
+		if timer.Due > now {
+			break
+		}
+		if _, err := storage.Write(function.DropTimer(prefix, timer.ID)); err != nil {
+			return err
+		}
+		messages = append(messages, consumer.Message{Key: timer.ID, Value: timer.Value, EventTime: timer.Due})
+	}
+	if len(messages) == 0 { // another location has published them, or they were cancelled
+		return nil
+	}
+	if _, err := storage.Write(function.Fire(prefix, now)); err != nil {
+		return err
+	}
+	return tx.Publish(ctx, t.consumer.Stream, messages)
+}

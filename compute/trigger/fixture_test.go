@@ -1,0 +1,202 @@
+package trigger_test
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// location is a fabric in memory with the real Database, in virtual time. Its functions are written in Go, because the JavaScript engine
+// cannot run there.
+type location struct {
+	*testing.T
+	fabric  *fabric.Fabric
+	service *api.Service
+	streams *partition.Coordinator
+	stop    func() // stops the triggers
+	code    sync.Map
+	level   atomic.Uint32 // the lowest feature level of the fabric's members
+}
+
+// code is a function. ask calls a method of the database with its arguments in JSON.
+type code func(event value.Value, ask func(method string, arguments ...string)) error
+
+// inLocation runs a test at a location that has the streams in and out, and runs triggers.
+func inLocation(t *testing.T, test func(l *location)) {
+	synctest.Test(t, func(t *testing.T) {
+		machine, l := env.Real(), &location{T: t}
+		l.level.Store(feature.Current)
+		var err error
+		l.fabric, err = fabric.Open(fabric.Config{Name: api.SystemFabric, Feature: l.level.Load, DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})
+		l.check(err)
+		defer func() { l.check(l.fabric.Close()) }()
+		l.check(l.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: api.SystemFabric, Name: "fra"}))
+		rights, err := access.Open(access.Config{System: l.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", CheapHashes: true})
+		l.check(err)
+		defer rights.Close()
+		l.streams = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+		defer l.streams.Stop()
+		l.service = api.New(api.Config{Planet: planet{}, Access: rights, Env: machine, Functions: engine{code: &l.code}, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+			Delivery: func(string, string) (*partition.Coordinator, error) { return l.streams, nil }, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
+		defer l.service.Close()
+		l.createStream(api.StreamInfo{Name: "in"})
+		l.createStream(api.StreamInfo{Name: "out"})
+		l.start()
+		defer func() { l.stop() }()
+		test(l)
+	})
+}
+
+type planet struct{ api.Planet }
+
+func (planet) Local() api.Location { return api.Location{Name: "fra"} }
+
+func (planet) MeshState(string, string) (api.MeshState, error) { return api.MeshState{}, nil }
+
+// engine runs the Go function that the source of a deployment names.
+type engine struct {
+	api.FunctionRunner
+	code *sync.Map
+}
+
+func (e engine) Run(_ context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
+	source, err := f.Source()
+	if event == nil || err != nil { // a deployment only loads the code
+		return quickjs.Result{}, err
+	}
+	result := quickjs.Result{Value: []byte("null")}
+	run, _ := e.code.Load(source)
+	err = run.(code)(value.Lazy(event), func(method string, arguments ...string) {
+		if method == "log" {
+			result.Logs = append(result.Logs, quickjs.Line{Level: "info", Text: arguments[0]})
+			return
+		}
+		host.Ask(method, []byte("["+strings.Join(arguments, ",")+"]"))
+	})
+	if err != nil {
+		return result, &quickjs.Error{Message: err.Error()}
+	}
+	return result, nil
+}
+
+func (l *location) check(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+func (l *location) start() {
+	ctx, cancel := context.WithCancel(l.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		api.FunctionsOf(l.service).Run(ctx, l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams))
+	})
+	l.stop = func() { cancel(); running.Wait() }
+}
+
+func (l *location) root() *api.Call {
+	return &api.Call{Identity: access.Identity{Tenant: "demo", User: access.RootUser}, Tenant: "demo", FabricName: api.SystemFabric, Fabric: l.fabric}
+}
+
+func (l *location) createStream(info api.StreamInfo) {
+	l.Helper()
+	_, err := api.StreamsOf(l.service).Create(l.Context(), l.root(), info)
+	l.check(err)
+}
+
+// deploy deploys a function. The source only identifies it, and is the name by default.
+func (l *location) deploy(d api.DeployRequest, run code) {
+	l.Helper()
+	if d.Source == "" {
+		d.Source = d.Name
+	}
+	l.code.Store(d.Source, run)
+	_, err := api.FunctionsOf(l.service).Deploy(l.Context(), l.root(), d)
+	l.check(err)
+}
+
+func (l *location) call(name, event string) error {
+	_, err := api.FunctionsOf(l.service).Call(l.Context(), l.root(), name, []byte(event))
+	return err
+}
+
+func (l *location) publish(name string, values ...string) {
+	l.Helper()
+	messages := make([]api.StreamMessage, len(values))
+	for i, v := range values {
+		messages[i] = api.StreamMessage{Payload: []byte(v), JSON: true}
+	}
+	_, err := api.StreamsOf(l.service).Publish(l.Context(), l.root(), name, messages)
+	l.check(err)
+}
+
+// messages returns the payloads in a stream, once nothing more happens without time passing.
+func (l *location) messages(name string) (payloads []string) {
+	l.Helper()
+	synctest.Wait()
+	v := l.fabric.View()
+	defer func() { _ = v.Close() }()
+	in, ok := v.Collection(name)
+	if !ok {
+		l.Fatalf("there is no stream %s", name)
+	}
+	first, next, err := v.Bounds(in)
+	l.check(err)
+	l.check(stream.EachBatch(v, in, first, next, func(_ uint64, batch []delivery.Message) bool {
+		for _, m := range batch {
+			payloads = append(payloads, string(m.Payload))
+		}
+		return true
+	}))
+	return payloads
+}
+
+// expect compares the payloads in a stream, joined by spaces.
+func (l *location) expect(name, want string) {
+	l.Helper()
+	if got := strings.Join(l.messages(name), " "); got != want {
+		l.Fatalf("the stream %s has [%s], want [%s]", name, got, want)
+	}
+}
+
+// expectOne checks that a stream has one message, which contains the texts.
+func (l *location) expectOne(name string, texts ...string) {
+	l.Helper()
+	got := l.messages(name)
+	for _, text := range texts {
+		if len(got) != 1 || !strings.Contains(got[0], text) {
+			l.Fatalf("the stream %s has %.1000q, want one message with %s", name, got, text)
+		}
+	}
+}
+
+func field(v value.Value, name string) value.Value {
+	member, _ := v.Get(name)
+	return member
+}
+
+// copyToOut publishes the value of each message to the stream out.
+func copyToOut(event value.Value, ask func(string, ...string)) error {
+	ask("publish", `"out"`, field(event, "value").String(), "{}")
+	return nil
+}

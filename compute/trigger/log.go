@@ -1,0 +1,162 @@
+package trigger
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// LogLine is a line that a function has logged, or the error that ended a call.
+type LogLine struct {
+	Number   uint64 // grows with each line of the fabric at this location
+	At       int64  // Unix milliseconds
+	Function string
+	Version  string
+	Level    string // debug, info, warn or error
+	Text     string
+	// unpublished marks a line of a function that consumes logs or metrics. Publishing it would trigger that function again.
+	unpublished bool
+}
+
+func (l *LogLine) size() int { return 128 + len(l.Text) }
+
+// Counts are the statistics of one function since the location has started.
+type Counts struct {
+	Calls, Failed uint64
+	Failing       bool          // the last call failed
+	Time          time.Duration // the total compute time of the calls
+}
+
+// maxLogBytes bounds a Log. The oldest lines go first.
+const maxLogBytes = 1 << 20
+
+// Log keeps the latest lines and the counts of a fabric's functions at this location, in memory. The zero value is empty. It is safe for
+// concurrent use.
+type Log struct {
+	Deliveries requests.History // of functions and pipelines
+
+	mu       sync.Mutex
+	lines    []LogLine
+	bytes    int
+	last     uint64            // the number of the newest line
+	counts   map[string]Counts // by function
+	appended chan struct{}     // closed by the next line; nil without a waiting reader
+
+	// These record what has been published to the log and metric streams. They are kept here so that a restarted runner continues from them.
+	publishedLine   uint64
+	publishedCounts map[string]Counts
+}
+
+// Record counts a call, and appends its lines and its error.
+func (l *Log) Record(fn *function.Function, now int64, r *quickjs.Result, err error) {
+	lines := r.Logs
+	if err != nil {
+		text := errcode.From(err).Message
+		if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) && thrown.Stack != "" {
+			text += "\n" + thrown.Stack
+		}
+		lines = append(slices.Clone(lines), quickjs.Line{Level: "error", Text: text})
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.count(fn.Name, r.Time, err != nil); len(lines) == 0 {
+		return
+	}
+	for _, line := range lines {
+		l.last++
+		entry := LogLine{Number: l.last, At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
+			unpublished: fn.Stream == stream.LogStream || fn.Stream == stream.MetricStream}
+		l.lines, l.bytes = append(l.lines, entry), l.bytes+entry.size()
+	}
+	evicted := 0
+	for ; l.bytes > maxLogBytes; evicted++ {
+		l.bytes -= l.lines[evicted].size()
+	}
+	l.lines = slices.Delete(l.lines, 0, evicted)
+	if l.appended != nil {
+		close(l.appended)
+		l.appended = nil
+	}
+}
+
+func (l *Log) count(name string, took time.Duration, failed bool) {
+	n, known := l.counts[name]
+	if !known && (l.counts == nil || len(l.counts) > 2*function.MaxFunctions) { // with this many entries, most belong to dropped functions
+		l.counts = map[string]Counts{}
+	}
+	if n.Failing = failed; failed {
+		n.Failed++
+	}
+	n.Calls++
+	n.Time += took
+	l.counts[name] = n
+}
+
+// Counts returns the statistics of a function.
+func (l *Log) Counts(name string) Counts {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.counts[name]
+}
+
+// Tail returns up to limit of a function's latest lines with numbers above after. It also returns a channel that is closed
+// when any function logs another line.
+func (l *Log) Tail(name string, after uint64, limit int) (out []LogLine, appended <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := len(l.lines) - 1; i >= 0 && len(out) < limit && l.lines[i].Number > after; i-- {
+		if l.lines[i].Function == name {
+			out = append(out, l.lines[i])
+		}
+	}
+	slices.Reverse(out)
+	if l.appended == nil {
+		l.appended = make(chan struct{})
+	}
+	return out, l.appended
+}
+
+// pendingLines returns up to limit lines that are not published yet. The caller calls done when it has published them.
+func (l *Log) pendingLines(limit int) (out []LogLine, done func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := l.publishedLine
+	from, _ := slices.BinarySearchFunc(l.lines, last+1, func(line LogLine, n uint64) int { return cmp.Compare(line.Number, n) })
+	for _, line := range l.lines[from:min(len(l.lines), from+limit)] {
+		if last = line.Number; !line.unpublished {
+			out = append(out, line)
+		}
+	}
+	return out, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.publishedLine = last
+	}
+}
+
+// pendingCounts returns, by function, how much the counts have grown since they were last published. The caller calls done when it has published that.
+func (l *Log) pendingCounts() (growth map[string]Counts, done func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	counts := maps.Clone(l.counts)
+	growth = map[string]Counts{}
+	for name, n := range counts {
+		if before := l.publishedCounts[name]; n.Calls > before.Calls {
+			growth[name] = Counts{Calls: n.Calls - before.Calls, Failed: n.Failed - before.Failed, Time: n.Time - before.Time}
+		}
+	}
+	return growth, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.publishedCounts = counts
+	}
+}

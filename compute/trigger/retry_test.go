@@ -1,0 +1,221 @@
+package trigger_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/faults"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// receiver records the headers of requests. It asks the first request of some paths to wait.
+type receiver struct {
+	*httptest.Server
+	mu      sync.Mutex
+	headers map[string][]http.Header // by path
+}
+
+func newReceiver(t *testing.T) *receiver {
+	r := &receiver{headers: map[string][]http.Header{}}
+	r.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		w.Header().Set("Connection", "close") // an idle connection would keep virtual time from passing
+		w.Header().Set("Date", "Sun, 06 Nov 1994 08:00:00 GMT")
+		wait := map[string]string{"/seconds": "120", "/date": "Sun, 06 Nov 1994 08:03:00 GMT"}[q.URL.Path]
+		if r.headers[q.URL.Path] = append(r.headers[q.URL.Path], q.Header); wait != "" && len(r.headers[q.URL.Path]) == 1 {
+			w.Header().Set("Retry-After", wait)
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
+	t.Cleanup(r.Close)
+	return r
+}
+
+// got returns one header of each request for a path.
+func (r *receiver) got(path, header string) (out []string) {
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, h := range r.headers[path] {
+		out = append(out, h.Get(header))
+	}
+	return out
+}
+
+// deploy deploys the function notify, whose event has a path and the options of a request.
+func (r *receiver) deploy(l *location) {
+	l.check(api.FunctionsOf(l.service).SetSecret(l.Context(), l.root(), "key", "hunter2"))
+	d := api.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(r.URL, "http://")}, Secrets: []string{"key"}}
+	l.deploy(d, func(event value.Value, ask func(string, ...string)) error {
+		ask("request", strconv.Quote(r.URL+field(event, "path").Str()), event.Without("path").String())
+		return nil
+	})
+}
+
+func TestRetryAfterSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	r := newReceiver(t)
+	inLocation(t, func(l *location) {
+		expect := func(after time.Duration, want string) {
+			l.Helper()
+			time.Sleep(after)
+			if got := fmt.Sprint(len(r.got("/seconds", "")), len(r.got("/date", "")), len(r.got("/free", ""))); got != want {
+				l.Fatalf("the paths have got %s requests, want %s", got, want)
+			}
+		}
+		r.deploy(l)
+		l.check(errors.Join(l.call("notify", `{"path":"/seconds","sign":"key"}`), l.call("notify", `{"path":"/date","headers":{"idempotency-key":"order 17"}}`)))
+		expect(10*time.Second, "1 1 0")
+		l.check(l.call("notify", `{"path":"/free"}`))
+		expect(10*time.Second, "1 1 1")
+
+		l.stop()
+		l.streams.Stop()
+		l.streams = partition.Start(partition.Config{Clock: env.RealClock(), Rand: env.Real().Rand})
+		defer l.streams.Stop()
+		l.start()
+		defer l.stop()
+		expect(99*time.Second, "1 1 1")
+		expect(10*time.Second, "2 1 1")
+		expect(time.Minute, "2 2 1")
+
+		keys, ids, times := r.got("/seconds", "Idempotency-Key"), r.got("/seconds", "webhook-id"), r.got("/seconds", "webhook-timestamp")
+		if own := r.got("/date", "Idempotency-Key"); keys[0] != keys[1] || !slices.Equal(own, []string{"order 17", "order 17"}) {
+			l.Errorf("the generated keys are %q, and the function's are %q", keys, own)
+		}
+		if ids[0] != ids[1] || times[0] >= times[1] || r.got("/seconds", "webhook-signature")[1] != requests.Signature("hunter2", ids[1], times[1], nil) {
+			l.Errorf("the attempts have the ids %q and the timestamps %q, or the second has a wrong signature", ids, times)
+		}
+		if list, err := l.worker("notify").Deliveries(l.Context()); err != nil || len(list) != 5 || list[0].Attempt != 2 || list[0].Status != 200 || list[4].Status != 429 {
+			l.Errorf("the deliveries are %v, %v", list, err)
+		}
+	})
+}
+
+// TestRequestsBesideAnOlderLocation checks that nothing is stored that such a location would send wrongly.
+func TestRequestsBesideAnOlderLocation(t *testing.T) {
+	t.Parallel()
+	r := newReceiver(t)
+	inLocation(t, func(l *location) {
+		l.level.Store(feature.Webhooks - 1)
+		r.deploy(l)
+		l.check(errors.Join(l.call("notify", `{"path":"/seconds"}`), l.call("notify", `{"path":"/free","sign":"key"}`),
+			l.call("notify", `{"path":"/free","headers":{"idempotency-key":"order 17"}}`)))
+		for _, option := range []string{"idempotency.key = 'k'", "sign.secret = 'key'"} {
+			_, err := api.PipelinesOf(l.service).Deploy(l.Context(), l.root(), api.PipelineRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
+				"CREATE SINK web WITH (type = 'http', publisher.url = '" + r.URL + "', " + option + ") (k STRING); INSERT INTO web SELECT k FROM s;"})
+			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.Webhooks)) {
+				l.Errorf("%s: got %v, want a refusal that names the feature", option, err)
+			}
+		}
+		time.Sleep(119 * time.Second)
+		early := len(r.got("/seconds", ""))
+		time.Sleep(10 * time.Second)
+		if late := len(r.got("/seconds", "")); early != 1 || late != 2 {
+			l.Errorf("%d requests came before the time, and %d in all", early, late)
+		}
+		l.expectOne("notify-requests", "/seconds")
+	})
+}
+
+func (l *location) worker(name string) api.Worker {
+	return api.Worker{Service: l.service, Call: l.root(), Kind: api.FunctionWorker, Name: name}
+}
+
+func (l *location) expectRetry(name, until string, want faults.Result) {
+	l.Helper()
+	if got, err := l.worker(name).RetryFaults(l.Context(), faults.Range{Until: until}); err != nil || got != want {
+		l.Fatalf("the retry gives %+v, %v, want %+v", got, err, want)
+	}
+}
+
+func TestFaultsAreRetriedOnce(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		var limit atomic.Int64
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+			n := int64(len(field(event, "value").Str()))
+			ask("publish", `"out"`, fmt.Sprint(n), "{}")
+			if n > limit.Load() {
+				return errors.New("too long")
+			}
+			return nil
+		})
+		l.expectRetry("copy", "", faults.Result{})
+		large := l.service.Limits().Streams.MessageBytes - 2 // its fault has no room for it
+		l.publish("in", `"a"`, `"bb"`, `"`+strings.Repeat("x", large)+`"`)
+		time.Sleep(2 * time.Second)
+		l.publish("copy-faults", `{"function":"copy","event":{"stream":"other"}}`, `{"pipeline":"copy"}`)
+		limit.Store(1)
+		l.expectRetry("copy", "", faults.Result{Retried: 1, Failed: 2, Skipped: 1})
+		l.expect("out", "1")
+		limit.Store(int64(large))
+		l.expectRetry("copy", "", faults.Result{Retried: 2})
+		l.expectRetry("copy", "", faults.Result{})
+		l.expect("out", fmt.Sprint("1 2 ", large))
+		if n := len(l.messages("in")); n != 3 {
+			l.Errorf("other readers of the stream see %d messages, want 3", n)
+		}
+	})
+}
+
+// TestRetryOfManyFaultsEnds has more faults than one call takes, and a fault that arrives during the run.
+func TestRetryOfManyFaultsEnds(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "in"}, copyToOut)
+		const unusable = `{"function":"copy"}`
+		l.publish("copy-faults", slices.Repeat([]string{unusable}, 1500)...)
+		first, err := l.worker("copy").RetryFaults(l.Context(), faults.Range{})
+		if err != nil || first.Skipped != 1000 || first.Until == "" {
+			l.Fatalf("the first call gives %+v, %v", first, err)
+		}
+		l.publish("copy-faults", unusable)
+		l.expectRetry("copy", first.Until, faults.Result{Skipped: 500})
+		l.expectRetry("copy", "", faults.Result{Skipped: 1})
+	})
+}
+
+// TestRetrySkipsCopiedAndEarlyFaults has a fault before since, one after it, and an exact copy of that one from a client.
+func TestRetrySkipsCopiedAndEarlyFaults(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		var fixed atomic.Bool
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+			if !fixed.Load() {
+				return errors.New("not yet")
+			}
+			ask("publish", `"out"`, field(event, "value").String(), "{}")
+			return nil
+		})
+		l.publish("in", "1")
+		l.check(env.Sleep(l.Context(), env.RealClock(), 2*time.Second))
+		since := l.service.Now()
+		l.publish("in", "2")
+		l.check(env.Sleep(l.Context(), env.RealClock(), 2*time.Second))
+		l.publish("copy-faults", l.messages("copy-faults")[1])
+		got, err := l.worker("copy").RetryFaults(l.Context(), faults.Range{Since: since})
+		if want := (faults.Result{Failed: 1, Skipped: 2, Unmarked: 1}); err != nil || got != want {
+			l.Fatalf("the retry gives %+v, %v, want %+v", got, err, want)
+		}
+		fixed.Store(true)
+		l.expectRetry("copy", "", faults.Result{Retried: 1})
+		l.expect("out", "2")
+	})
+}

@@ -1,0 +1,157 @@
+package trigger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/outbox"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// senders is the number of concurrent requests of one function at a location.
+const senders = 4
+
+// Run runs the triggers of a fabric and publishes its log. It returns when the context has ended and no goroutine of it is left.
+func Run(ctx context.Context, env compute.Env, log *Log) {
+	r := &runner{env: env, log: log}
+	compute.NewSupervisor(compute.SupervisorConfig{Fabric: env.Fabric, Definitions: function.Collection, Kind: "function", Tasks: r.tasks,
+		Backoff: backoff.Policy{Min: 500 * time.Millisecond, Max: 5 * time.Second}, Clock: env.Clock, Log: env.Log}).Run(ctx)
+}
+
+// runner turns the functions of a fabric into the tasks of a supervisor.
+type runner struct {
+	env compute.Env
+	log *Log
+
+	// The state at the last listing.
+	needed   map[compute.SubscriptionID]bool
+	schema   *schema.Schema
+	revision int // grows when needed or schema changes
+}
+
+func (t *trigger) subscription() compute.SubscriptionID {
+	return compute.SubscriptionID{Stream: t.consumer.Stream, Name: t.consumer.Subscription}
+}
+
+// storedTriggers returns the triggers of all functions of the fabric, and their subscriptions.
+func storedTriggers(env compute.Env) (triggers []*trigger, subscriptions map[compute.SubscriptionID]bool, err error) {
+	functions, err := function.All(env.Fabric)
+	subscriptions = map[compute.SubscriptionID]bool{}
+	for i := range functions {
+		for _, t := range triggersOf(env, &functions[i]) {
+			triggers, subscriptions[t.subscription()] = append(triggers, t), true
+		}
+	}
+	return triggers, subscriptions, err
+}
+
+// tasks lists the tasks. Their names cannot collide, because the name of a function has neither a slash nor a space.
+func (r *runner) tasks(context.Context) ([]compute.Task, error) {
+	tasks, current := r.reportTasks(), r.env.Fabric.Schema()
+	if _, exists := r.env.Fabric.Collection(function.Collection); !exists {
+		return tasks, nil
+	}
+	triggers, needed, err := storedTriggers(r.env)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range triggers {
+		tasks = append(tasks, r.tasksOf(t)...)
+	}
+	if current != r.schema || !maps.Equal(needed, r.needed) {
+		r.schema, r.needed, r.revision = current, needed, r.revision+1
+	}
+	sources := func(ctx context.Context, _ func()) error { return recordSources(ctx, r.env.Fabric, triggers) }
+	return append(tasks, compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
+}
+
+// tasksOf returns the tasks of a trigger: its consumers, and the clock that publishes its messages if it has one.
+func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
+	add := func(name string, run func(context.Context, func()) error) {
+		tasks = append(tasks, compute.Task{Name: t.function + name, Version: t.subscription(), Run: run})
+	}
+	switch t.kind {
+	case ofStream:
+		if add("", t.consume); t.consumer.Stream == t.function+ScheduleSuffix {
+			add("/schedule", t.every(schedulePollInterval, t.fireSchedule))
+		}
+	case ofTimers:
+		add("/timers", t.consume)
+		add("/timers/clock", t.every(timerPollInterval, t.fireTimers))
+	case ofRequests:
+		sender := r.sender(t)
+		for i := range senders {
+			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, _ func()) error { return sender.Run(ctx) })
+		}
+	}
+	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnless(ctx, r.needed, t.subscription()) }
+	return tasks
+}
+
+func (r *runner) sender(t *trigger) *outbox.Sender {
+	grant := func(ctx context.Context) (outbox.Grant, error) {
+		fn, err := t.current(ctx)
+		if err != nil {
+			return outbox.Grant{}, err
+		}
+		return outbox.Grant{Hosts: fn.Hosts, Secrets: fn.Secrets, Function: fn}, nil
+	}
+	unsent := func(fn *function.Function, err error) { r.log.Record(fn, r.env.Clock.WallMs(), &quickjs.Result{}, err) }
+	return &outbox.Sender{Env: r.env, Name: t.function, Consumer: t.consumer, Grant: grant, Unsent: unsent}
+}
+
+// removeUnless removes a subscription unless it is needed.
+func (r *runner) removeUnless(ctx context.Context, needed map[compute.SubscriptionID]bool, id compute.SubscriptionID) error {
+	if needed[id] {
+		return nil
+	}
+	if err := r.env.DB.Unsubscribe(ctx, id.Stream, id.Name); err != nil {
+		return fmt.Errorf("the obsolete subscription %s keeps the messages of %s; disconnect its other consumers: %w", id.Name, id.Stream, err)
+	}
+	return nil
+}
+
+// removeObsolete removes the subscriptions that became obsolete while no runner was active. After that, Task.Cleanup removes them.
+func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
+	// A deployment stores the function before its subscriptions. Reading in the opposite order never takes a new subscription for an obsolete one.
+	stored, err := r.env.StoredSubscriptions(SubscriptionPrefix)
+	if err != nil {
+		return err
+	}
+	_, needed, err := storedTriggers(r.env)
+	if err != nil {
+		return err
+	}
+	for _, id := range stored {
+		err = errors.Join(err, r.removeUnless(ctx, needed, id))
+	}
+	return err
+}
+
+// Sources returns the sources of a function's requests and timers, whose readers need the right to read them: its code, and any data.
+func Sources(name string) []string { return []string{stream.AllData, stream.WorkerSource + name} }
+
+// recordSources records the sources of the streams that belong to triggers. They are missing if an earlier version created
+// the stream, or if a user dropped it and created it again.
+func recordSources(ctx context.Context, f *fabric.Fabric, triggers []*trigger) (err error) {
+	if f.WritesRefused() != nil {
+		return compute.ErrRestart
+	}
+	for _, t := range triggers {
+		if t.kind != ofStream {
+			err = errors.Join(err, stream.AddSources(ctx, f, t.consumer.Stream, Sources(t.function)...))
+		}
+		err = errors.Join(err, stream.AddSources(ctx, f, t.consumer.DeadLetters, t.consumer.Stream))
+	}
+	return err
+}

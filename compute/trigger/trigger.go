@@ -1,0 +1,189 @@
+// Package trigger runs the functions of a fabric for the messages of streams, for schedules and for timers, and keeps their logs.
+//
+// Everything that triggers a function is a message. A schedule or a timer publishes one when it is due, and the function consumes that stream.
+//
+// # Guarantees
+//
+//   - A function handles each message exactly once across all locations: its transaction acknowledges the message.
+//   - After its last failed attempt a message goes to the function's stream of faults.
+//   - Each time of a schedule and each timer is published once across all locations.
+//   - A subscription that no function needs is removed, even if the function was dropped while this location was down.
+package trigger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The streams that belong to a function have its name and one of these suffixes.
+const (
+	FaultsSuffix   = "-faults"
+	RequestsSuffix = "-requests"
+	ScheduleSuffix = "-schedule"
+	TimersSuffix   = "-timers"
+)
+
+// SubscriptionPrefix starts the names of the subscriptions of functions.
+const SubscriptionPrefix = "function:"
+
+// maxBatch is the number of messages that may share a transaction.
+const maxBatch = 100
+
+// Subscription returns the name of a function's subscription. The name changes each time that the function gets a stream,
+// so that a location that learns of a change late removes only the obsolete subscription.
+func Subscription(name string, since int64) string {
+	return SubscriptionPrefix + name + ":" + strconv.FormatInt(since, 36)
+}
+
+// kind specifies which stream of a function a trigger consumes.
+type kind string
+
+const (
+	ofStream   kind = "stream" // the declared stream, or that of the schedule
+	ofTimers   kind = "timers"
+	ofRequests kind = "requests"
+)
+
+// trigger connects a function with one stream.
+type trigger struct {
+	env      compute.Env
+	function string
+	kind     kind
+	consumer consumer.Consumer
+}
+
+// triggersOf returns the triggers that a function needs. Each has a subscription of its own.
+func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
+	add := func(k kind, streamName string, since int64) {
+		c := env.Consumer(streamName, Subscription(fn.Name, since), fn.Name+FaultsSuffix, since)
+		out = append(out, &trigger{env: env, function: fn.Name, kind: k, consumer: c})
+	}
+	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
+	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
+	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
+	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) {
+		add(ofStream, fn.Stream, fn.Since)
+	}
+	if exists(requests) && !(fn.Stream == requests && fn.Since == fn.Created) {
+		add(ofRequests, requests, fn.Created)
+	}
+	if hasTimers {
+		add(ofTimers, timers, fn.Created)
+	}
+	return out
+}
+
+// Declare creates the subscriptions of a function, so that it gets all messages that are published from now on.
+func Declare(ctx context.Context, env compute.Env, fn *function.Function) error {
+	for _, t := range triggersOf(env, fn) {
+		if err := t.consumer.Declare(ctx, stream.FromLatest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errObsolete interrupts a trigger whose function was dropped or has another stream. The supervisor is about to stop it.
+var errObsolete = fmt.Errorf("the function does not handle the stream any more: %w", compute.ErrRestart)
+
+// current returns the version of the function that is in use.
+func (t *trigger) current(ctx context.Context) (*function.Function, error) {
+	fn, err := function.Find(ctx, t.env.Fabric, t.function)
+	if errors.Is(err, function.ErrNotFound) || err == nil && !t.serves(&fn) {
+		err = errObsolete
+	}
+	if err != nil {
+		return nil, errors.Join(consumer.ErrUnavailable, err)
+	}
+	return &fn, nil
+}
+
+// serves reports whether a version of the function needs the trigger.
+func (t *trigger) serves(fn *function.Function) bool {
+	if t.kind == ofStream {
+		return t.consumer.Stream == fn.Stream && t.consumer.Since == fn.Since
+	}
+	return t.consumer.Since == fn.Created
+}
+
+// consume runs the function for messages until the context ends or an error occurs that no message has caused.
+func (t *trigger) consume(ctx context.Context, healthy func()) error {
+	return t.consumer.ConsumeDeferring(ctx, handler{t, healthy}, maxBatch, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
+}
+
+// handler implements consumer.Handler with the function of a trigger.
+type handler struct {
+	*trigger
+	healthy func()
+}
+
+func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+	fn, err := h.current(ctx)
+	if err != nil {
+		return err
+	}
+	err = h.env.DB.Transact(ctx, compute.TxOptions{As: fn, Acks: messages}, func(ctx context.Context, tx compute.Tx) error {
+		for i := range messages {
+			if err := h.call(ctx, tx, fn, &messages[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		h.healthy()
+	}
+	return consumer.MarkUnavailable(err)
+}
+
+func (h handler) call(ctx context.Context, tx compute.Tx, fn *function.Function, m *stream.LeasedMessage) error {
+	depth := consumer.Depth(&m.Message) + 1
+	if depth > consumer.MaxDepth {
+		return errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
+	}
+	tx.Storage().CausedBy(depth)
+	name := h.consumer.Stream
+	return tx.CallFunction(ctx, compute.Invocation{Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth})
+}
+
+func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
+	fn, err := h.current(ctx)
+	if err != nil {
+		return err
+	}
+	if int(m.Failed)+1 < fn.Attempts {
+		return consumer.Retry(&m, 0)
+	}
+	h.env.Log.Warn("a function cannot handle a message", "function", fn.Name, "stream", h.consumer.Stream, "message", stream.MessageID(&m.Message), "error", cause)
+	return h.consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
+}
+
+// Description builds the value that a function sees as its trigger property.
+func Description(kind string, details ...value.Member) value.Value {
+	return value.Object(append(details, value.Member{Name: "type", Value: value.String(kind)})...)
+}
+
+// describe returns the Description for a message.
+func describe(fn *function.Function, streamName string, m *stream.LeasedMessage) value.Value {
+	key, at, timed := string(m.Key), value.Int(m.EventTime), IsTimed(m.EventTime, m.Properties != nil)
+	switch {
+	case timed && streamName == fn.Name+TimersSuffix && function.IsTimerID(key, m.EventTime):
+		return Description("timer", value.Member{Name: "id", Value: value.String(key)}, value.Member{Name: "due", Value: at})
+	case timed && streamName == fn.Name+ScheduleSuffix && fn.Schedule != "":
+		return Description("schedule", value.Member{Name: "scheduledAt", Value: at})
+	}
+	return Description("stream", value.Member{Name: "stream", Value: value.String(streamName)})
+}
+
+// IsTimed reports whether a message has the form in which schedules and timers are published: an event time and no properties. Queries cannot
+// set an event time, dead letters have properties, and package api refuses this form from other publishers.
+func IsTimed(eventTime int64, hasProperties bool) bool { return eventTime != 0 && !hasProperties }

@@ -1,0 +1,249 @@
+package trigger_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestFailingMessageBecomesFault(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.publish("in", "0") // precedes the deployment
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 3}, func(event value.Value, ask func(string, ...string)) error {
+			if err := copyToOut(event, ask); field(event, "value").String() != "5" {
+				return err
+			}
+			return errors.New("not five")
+		})
+		l.publish("in", "1", "2", "3", "4", "5", "6", "7", "8")
+		time.Sleep(time.Minute)
+		l.expect("out", "1 2 3 4 6 7 8")
+		l.expectOne("copy-faults", "not five", `"attempt":3`, `"value":5`, `"function":"copy"`)
+	})
+}
+
+func TestLocalStream(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.createStream(api.StreamInfo{Name: "here", Local: true})
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "here"}, copyToOut)
+		l.publish("here", "7", `"hello"`)
+		time.Sleep(time.Second)
+		l.expect("out", `7 "hello"`)
+	})
+}
+
+// TestVersionsShareTheirStream checks that only the messages are skipped that arrive while the version in use has no stream.
+func TestVersionsShareTheirStream(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		for i, stream := range []string{"in", "in", ""} {
+			l.deploy(api.DeployRequest{Name: "copy", Source: "version " + strconv.Itoa(i), Stream: stream}, copyToOut)
+			l.publish("in", strconv.Itoa(i+1))
+			time.Sleep(time.Second)
+		}
+		_, err := api.FunctionsOf(l.service).RollBack(l.Context(), l.root(), "copy", "")
+		l.check(err)
+		l.publish("in", "4")
+		time.Sleep(time.Second)
+		l.expect("out", "1 2 4")
+	})
+}
+
+func TestDropRemovesTheSubscription(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		expect := func(want int) {
+			l.Helper()
+			time.Sleep(time.Minute)
+			got, err := api.StreamsOf(l.service).Subscriptions(l.Context(), l.root(), "in")
+			if l.check(err); len(got) != want {
+				l.Fatalf("the stream has %d subscriptions, want %d", len(got), want)
+			}
+		}
+		for _, name := range []string{"a", "b", "c"} {
+			l.deploy(api.DeployRequest{Name: name, Stream: "in"}, copyToOut)
+		}
+		expect(3)
+		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "a"))
+		expect(2)
+		l.stop()
+		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "b"))
+		expect(2)
+		l.start()
+		expect(1)
+	})
+}
+
+func TestLoopEnds(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.deploy(api.DeployRequest{Name: "echo", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+			n, _ := field(event, "value").Int64()
+			ask("publish", `"in"`, fmt.Sprint(n+1), "{}")
+			return nil
+		})
+		l.publish("in", "0")
+		time.Sleep(time.Minute)
+		l.expectOne("echo-faults", "end the loop", `"value":16`)
+	})
+}
+
+// TestNoCallWhileWritesAreRefused refuses writes before a trigger pulls, and while its pull waits.
+func TestNoCallWhileWritesAreRefused(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		calls := make(chan struct{}, 100)
+		l.deploy(api.DeployRequest{Name: "count", Stream: "in"}, func(value.Value, func(string, ...string)) error { calls <- struct{}{}; return nil })
+		for before, pulling := range []bool{true, false} {
+			time.Sleep(time.Second)
+			if !pulling {
+				l.stop()
+			}
+			_, err := api.StreamsOf(l.service).Publish(l.Context(), l.root(), "in", []api.StreamMessage{{Payload: []byte("1"), Due: l.service.Now() + 1000}})
+			l.check(err)
+			synctest.Wait()
+			if l.fabric.RefuseWrites("test", "not now"); !pulling {
+				l.start()
+			}
+			if time.Sleep(time.Minute); len(calls) != before {
+				l.Fatalf("pulling %v: the function ran for a message that it cannot acknowledge", pulling)
+			}
+			l.fabric.AllowWrites("test")
+			if time.Sleep(time.Minute); len(calls) != before+1 {
+				l.Fatalf("pulling %v: %d calls, want %d", pulling, len(calls), before+1)
+			}
+		}
+	})
+}
+
+// TestSchedule checks that each time fires once, and that only the latest of the missed times does.
+func TestSchedule(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		start := l.service.Now() // virtual time starts at midnight
+		l.deploy(api.DeployRequest{Name: "clock", Schedule: "every 1m"}, func(event value.Value, ask func(string, ...string)) error {
+			at, _ := field(field(event, "value"), "scheduledAt").Int64()
+			ask("publish", `"out"`, fmt.Sprint(float64(at-start)/60_000), "{}")
+			return nil
+		})
+		time.Sleep(3*time.Minute + 30*time.Second)
+		l.expect("out", "1 2 3")
+		l.stop()
+		time.Sleep(3 * time.Minute)
+		l.start()
+		time.Sleep(time.Minute)
+		l.expect("out", "1 2 3 6 7")
+	})
+}
+
+func TestTimersFireOnceWhenDue(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.deploy(api.DeployRequest{Name: "remind", Source: "uses timers"}, func(event value.Value, ask func(string, ...string)) error {
+			if field(event, "stream").Str() == "remind-timers" {
+				return copyToOut(event, ask)
+			}
+			ask("timers.after", event.String(), event.String())
+			return nil
+		})
+		l.check(l.call("remind", "60000"))
+		l.check(l.call("remind", "30000"))
+		time.Sleep(29 * time.Second)
+		l.expect("out", "")
+		time.Sleep(2 * time.Second)
+		l.expect("out", "30000")
+		l.stop()
+		l.start()
+		time.Sleep(2 * time.Minute)
+		l.expect("out", "30000 60000")
+	})
+}
+
+func TestReports(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		logEvent := func(event value.Value, ask func(string, ...string)) error { ask("log", event.String()); return nil }
+		l.deploy(api.DeployRequest{Name: "greet"}, logEvent)
+		l.check(l.call("greet", "1"))
+		l.createStream(api.StreamInfo{Name: "function-metrics"})
+		l.expectOne("function-metrics", `{"calls":1,"failed":0,"function":"greet","location":"fra","ms":`)
+
+		l.createStream(api.StreamInfo{Name: "function-logs"})
+		l.expectOne("function-logs", `"function":"greet","level":"info","location":"fra","text":"1"`)
+		l.deploy(api.DeployRequest{Name: "watch", Stream: "function-logs"}, logEvent)
+		l.stop()
+		l.start()
+		l.check(l.call("greet", "2"))
+		time.Sleep(time.Minute)
+		if got := l.messages("function-logs"); len(got) != 2 || !strings.Contains(got[1], `"text":"2"`) {
+			l.Errorf("the published log is %s, want the two lines of greet", got)
+		}
+	})
+}
+
+// TestRequestsAreRepeated has a receiver that is unavailable for more attempts than the function has, and one that refuses its request.
+func TestRequestsAreRepeated(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	keys := map[string][]string{} // by path
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		w.Header().Set("Connection", "close") // an idle connection would keep virtual time from passing
+		if keys[r.URL.Path] = append(keys[r.URL.Path], r.Header.Get("Idempotency-Key")); r.URL.Path == "/refuses" {
+			w.WriteHeader(http.StatusNotFound)
+		} else if len(keys[r.URL.Path]) < 7 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		_, _ = io.WriteString(w, "42")
+	}))
+	t.Cleanup(server.Close)
+	inLocation(t, func(l *location) {
+		l.deploy(api.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(server.URL, "http://")}}, func(event value.Value, ask func(string, ...string)) error {
+			ask("request", strconv.Quote(server.URL+field(event, "path").Str()), event.Without("path").String())
+			return nil
+		})
+		l.check(errors.Join(l.call("notify", `{"path":"/slow","reply":"out"}`), l.call("notify", `{"path":"/refuses"}`)))
+		time.Sleep(2 * time.Minute)
+		l.expect("out", `{"status":200,"url":"`+server.URL+`/slow","value":42}`)
+		l.expectOne("notify-faults", "404", `"attempt":1,`)
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	for path, want := range map[string]int{"/slow": 7, "/refuses": 1} {
+		if got := len(keys[path]); got != want || len(slices.Compact(keys[path])) != 1 {
+			t.Errorf("%s got %d requests, want %d with one idempotency key", path, got, want)
+		}
+	}
+}
+
+// TestFaultOfLargeMessage fails for a message whose fault would exceed the limit of a message.
+func TestFaultOfLargeMessage(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.deploy(api.DeployRequest{Name: "copy", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
+			if field(event, "value").Kind() == value.KindString {
+				return errors.New("no number")
+			}
+			return copyToOut(event, ask)
+		})
+		l.publish("in", `"`+strings.Repeat("x", l.service.Limits().Streams.MessageBytes-2)+`"`, "1")
+		time.Sleep(2 * time.Second)
+		l.expect("out", "1")
+		l.expectOne("copy-faults", "no number", "too large", `"id":"`)
+	})
+}

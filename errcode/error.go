@@ -1,0 +1,151 @@
+// Package errcode is the catalogue of errors that clients see. Each Code has a
+// status, a number, a text and a next action; docs/reference/errors.md is
+// generated from them.
+//
+// Fail and Wrap make an Error. From translates the errors of fabric, query and
+// access, so those packages cannot import this one. Everything above them
+// returns an Error wherever a client may read it.
+package errcode
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Error is the error that every verb returns. Num and Status come from its catalogue row.
+type Error struct {
+	Code    Code
+	Status  int
+	Num     int
+	Message string
+	// Index is the failing item of a bulk or atomic call, or -1.
+	Index int
+	// ID, Key and Rev name the document when a precondition failed.
+	ID, Key, Rev string
+	// RetryAfter is in seconds, above zero when trying again can help.
+	RetryAfter int
+	// Present is the value of the increasing field that a write did not raise.
+	Present value.Value
+	help    string // what to do next, as the catalogue has it
+	// InDoubt means that a refused write may have happened, because the store failed while writing it.
+	InDoubt bool
+	cause   error
+}
+
+// Error returns the code and the message, for logs.
+func (e *Error) Error() string { return string(e.Code) + ": " + e.Message }
+
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.cause }
+
+// Fail makes an error of the catalogue. The message is the row's text followed by the detail, or only the detail if
+// that begins with the same text.
+func Fail(c Code, format string, args ...any) *Error {
+	r := Lookup(c)
+	msg := r.Text
+	if format != "" {
+		detail := fmt.Sprintf(format, args...)
+		if strings.HasPrefix(detail, msg) {
+			msg = detail
+		} else {
+			msg += ": " + detail
+		}
+	}
+	return &Error{Code: r.Code, Status: r.Status, Num: r.Num, Message: msg, Index: -1, RetryAfter: r.Retry, help: r.Help}
+}
+
+// Wrap is Fail with a cause whose text is the detail.
+func Wrap(c Code, cause error) *Error {
+	e := Fail(c, "%s", cause.Error())
+	e.cause = cause
+	return e
+}
+
+// Undecided reports whether an unchanged retry can have another outcome: the deadline passed, so the write may still be
+// committed, or the location was temporarily unable to take it.
+func (e *Error) Undecided() bool { return e.Code == DeadlineExceeded || e.RetryAfter > 0 }
+
+// WithHelp replaces the catalogue's next action, for causes where that advice
+// is wrong. It changes and returns e.
+func (e *Error) WithHelp(text string) *Error {
+	e.help = text
+	return e
+}
+
+// WithCause sets the error that Unwrap returns. It changes and returns e.
+func (e *Error) WithCause(err error) *Error {
+	e.cause = err
+	return e
+}
+
+// AppendJSON appends the error envelope: error, code, errorNum, errorMessage, the next action, and any details.
+func (e *Error) AppendJSON(dst []byte) []byte {
+	dst = append(dst, `{"error":true,"code":`...)
+	dst = strconv.AppendInt(dst, int64(e.Status), 10)
+	if e.help != "" {
+		dst = AppendText(append(dst, `,"errorHelp":`...), plainHelp(e.help))
+	}
+	return e.appendRest(append(dst, ','))
+}
+
+// plainHelp removes Markdown from a text of the catalogue: the quotes around code, and the targets of links.
+func plainHelp(text string) string {
+	var out strings.Builder
+	for text = strings.ReplaceAll(text, "`", ""); ; {
+		before, link, found := strings.Cut(text, "[")
+		words, target, closed := strings.Cut(link, "](")
+		_, after, ended := strings.Cut(target, ")")
+		if !found || !closed || !ended {
+			return out.String() + text
+		}
+		out.WriteString(before + words)
+		text = after
+	}
+}
+
+// AppendItem appends the error as an item of a bulk reply. It has no code and names no document, because clients
+// recognize successful items by their _id.
+func (e *Error) AppendItem(dst []byte) []byte {
+	plain := *e
+	plain.ID = ""
+	return plain.appendRest(append(dst, `{"error":true,`...))
+}
+
+func (e *Error) appendRest(dst []byte) []byte {
+	dst = append(dst, `"errorNum":`...)
+	dst = strconv.AppendInt(dst, int64(e.Num), 10)
+	dst = AppendText(append(dst, `,"errorMessage":`...), e.Message)
+	dst = AppendText(append(dst, `,"errorCode":`...), string(e.Code))
+	if e.Index >= 0 {
+		dst = strconv.AppendInt(append(dst, `,"index":`...), int64(e.Index), 10)
+	}
+	if e.ID != "" {
+		dst = AppendText(append(dst, `,"_id":`...), e.ID)
+		dst = AppendText(append(dst, `,"_key":`...), e.Key)
+		dst = AppendText(append(dst, `,"_rev":`...), e.Rev)
+	}
+	if !e.Present.IsNull() {
+		dst = value.AppendJSON(append(dst, `,"present":`...), e.Present)
+	}
+	if e.InDoubt {
+		dst = append(dst, `,"inDoubt":true`...)
+	}
+	return append(dst, '}')
+}
+
+// AppendText appends a string of any bytes as JSON text.
+func AppendText(dst []byte, s string) []byte {
+	return value.AppendQuoted(dst, strings.ToValidUTF8(s, "\uFFFD"))
+}
+
+// Quote quotes a text of a request for a message, and cuts it so that the message stays short.
+func Quote(text string) string {
+	const maxBytes = 60
+	if len(text) > maxBytes {
+		text = text[:maxBytes] + "..."
+	}
+	return "\"" + strings.ToValidUTF8(text, "\uFFFD") + "\""
+}

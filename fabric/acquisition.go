@@ -1,0 +1,407 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// PrepareGrants prepares the commit that grants this location's resources and escrow to the oldest requests. At the anchor, the
+// member that decides on membership, it also names the successors of closed incarnations. The result is empty when there is
+// nothing to do.
+func (ps *Promises) PrepareGrants(wallMs int64) (*Prepared, error) {
+	return ps.prepareGrants(wallMs, false, Outage{})
+}
+
+func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
+	p := ps.core.begin(wallMs, inOrder)
+	c := constraintCheck{ps.core, p}
+	if _, ok := p.schema.Collection(OwnersCollection); !ok || !joined(p.seen.members, p.seen.self) {
+		return p, nil
+	}
+	taken, transfer := map[string]bool{}, escrowTransfer{constraintCheck: c}
+	for _, a := range c.promises.owners.openRequests() {
+		if a.at == p.seen.self && !c.promises.owners.isLive(a.key) {
+			if err := c.writeOwners(a.key, value.Null()); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if a.until <= wallMs || !joined(p.seen.members, a.at) {
+			if err := c.removeAbandoned(a, wallMs); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if slices.Contains(outage.Unreachable, a.at) {
+			continue // a grant to it would be out of reach for all other locations
+		}
+		if err := transfer.grantEscrow(&a); err != nil {
+			return nil, err
+		}
+		for _, name := range a.resources {
+			if taken[name] || c.promises.owners.isPinned(name, a.at) {
+				continue
+			}
+			taken[name] = true
+			if err := c.grant(a.at, name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := c.releaseUnused(taken); err != nil {
+		return nil, err
+	}
+	if p.seen.members.Anchor() == p.seen.self {
+		if err := c.nameSuccessors(); err != nil {
+			return nil, err
+		}
+	}
+	return p, transfer.finish()
+}
+
+// grant transfers a resource if this location owns it.
+func (c constraintCheck) grant(to clock.Origin, name string) error {
+	t, ok := parseResource(c.p.schema, name)
+	if !ok || to == c.p.seen.self {
+		return nil
+	}
+	owned, err := c.require(t)
+	if c.p.needs.missing = nil; err != nil || !owned { // another location owns it and will grant it
+		return err
+	}
+	return c.writeOwners("t:"+name, ownerDocument(to))
+}
+
+// releaseUnused returns unique values that no request needs any more, because they arrived too late or before a crash.
+func (c constraintCheck) releaseUnused(requested map[string]bool) error {
+	for _, name := range c.promises.owners.reservedValues() {
+		t, ok := parseResource(c.p.schema, name)
+		if !ok || requested[name] {
+			continue
+		}
+		owned, err := c.require(t)
+		if c.p.needs.missing = nil; err == nil && owned && c.p.needs.find(name).transferred {
+			err = c.writeOwners("t:"+name, value.Null())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// abandonedAfterMs is how long after its deadline a request counts as abandoned, for example after a crash of its location.
+const abandonedAfterMs = 30_000
+
+func (c constraintCheck) removeAbandoned(a ownershipRequest, wallMs int64) error {
+	if c.p.seen.members.Anchor() != c.p.seen.self || a.until+abandonedAfterMs > wallMs && c.p.seen.members.StateOf(a.at) != member.Closed {
+		return nil
+	}
+	return c.writeOwners(a.key, value.Null())
+}
+
+// nameSuccessors makes the anchor the successor of closed incarnations. This location has applied their complete logs.
+func (c constraintCheck) nameSuccessors() error {
+	for _, m := range c.p.seen.members.Members() {
+		if m.State != member.Closed || c.promises.owners.successor(m.Origin) != m.Origin {
+			continue
+		}
+		c.p.alone = true // a concurrent commit could move the anchor
+		if err := c.writeOwners(fmt.Sprintf("h:%d", m.Origin), ownerDocument(c.p.seen.self)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Acquisition obtains from other locations what one commit needs. It is a step machine, driven by the commit pipeline in
+// production and by the simulator in virtual time. One request serves all preparations of the transaction, because an older
+// request can take acquired resources away until the transaction is sequenced.
+//
+//	Need ──> Prepare, commit ──> Ready? ──> prepare the transaction, Conclude, commit ──> done
+//	 ^                                                  │ something is missing
+//	 └──────────────────────────────────────────────────┘
+//
+// To give up, the caller sets Withdraw and commits what Prepare returns.
+type Acquisition struct {
+	ownershipRequest
+	Withdraw  bool              // makes Prepare withdraw the request
+	documents map[string]string // maps each requested resource to its document's key if it is a home (the right to write), else to ""
+	// Timeouts counts the escrow requests that timed out. Each timeout adds one more location to the request.
+	Timeouts int
+}
+
+// Requested reports whether a request exists that must be withdrawn in the end.
+func (a *Acquisition) Requested() bool { return a.key != "" }
+
+// Need adds what a transaction needs, and reports whether the request must be written again. The requester waits until the wall
+// time until.
+func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
+	if a.documents == nil {
+		a.documents = map[string]string{}
+	}
+	for _, n := range t.needs.resources {
+		if _, requested := a.documents[n.name]; !requested {
+			a.resources, write = append(a.resources, n.name), true
+			a.documents[n.name] = n.document
+		}
+	}
+	if write = a.addEscrow(t) || write; write {
+		a.until = until
+	}
+	return write
+}
+
+// Prepare prepares the commit that writes or withdraws the request.
+func (a *Acquisition) Prepare(core *Core, wallMs int64) (*Prepared, error) {
+	return a.prepare(core, wallMs, false)
+}
+
+func (a *Acquisition) prepare(core *Core, wallMs int64, inOrder bool) (*Prepared, error) {
+	p := core.begin(wallMs, inOrder)
+	if a.Withdraw {
+		core.promises.owners.abandon(a.key)
+		return p, a.Conclude(core, p)
+	}
+	if a.at = p.seen.self; a.age == 0 {
+		a.age = uint64(p.seen.now.Next())
+		a.key = fmt.Sprintf("a:%d-%d-%x", a.at, a.age, core.random())
+	}
+	core.promises.owners.markLive(a.key)
+	return p, (constraintCheck{core, p}).writeOwners(a.key, a.document())
+}
+
+// Ready reports whether this location owns everything that it requested.
+func (a *Acquisition) Ready(core *Core) (bool, error) {
+	missing, err := a.missingResources(core)
+	if err != nil || len(missing) > 0 {
+		return false, err
+	}
+	return a.escrowGranted(core)
+}
+
+func (a *Acquisition) missingResources(core *Core) ([]neededResource, error) {
+	p := core.begin(0, false)
+	for _, name := range a.resources {
+		if t, ok := parseResource(p.schema, name); ok {
+			if _, err := (constraintCheck{core, p}).require(t); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return p.needs.missing, nil
+}
+
+// Conclude withdraws the request as part of a transaction. Unused unique values and the homes of absent documents return to
+// their default owner.
+func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
+	c := constraintCheck{core, p}
+	for _, name := range a.resources {
+		t, ok := parseResource(p.schema, name)
+		if !ok || p.needs.find(name) != nil {
+			continue
+		}
+		releasable, err := t.kind == uniqueValueRight, error(nil)
+		if document := a.documents[name]; document != "" {
+			releasable, err = c.absent(t.collection, document)
+		}
+		if err != nil || !releasable {
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		if owned, err := c.require(t); err != nil {
+			return err
+		} else if owned && p.needs.find(name).transferred {
+			if err := c.writeOwners("t:"+name, value.Null()); err != nil {
+				return err
+			}
+		}
+	}
+	p.needs.missing = nil // resources that never arrived are not needed any more
+	return c.writeOwners(a.key, value.Null())
+}
+
+// absent reports whether no document has the key.
+func (c constraintCheck) absent(coll *Collection, key string) (bool, error) {
+	d, err := c.document(c.p, coll, key, false)
+	return err == nil && !d.stored, err
+}
+
+// requireResources is the prerequisite that this location owns every resource of the transaction.
+func (p *commitPipeline) requireResources(t *Prepared, c *commitOptions) acquireFunc {
+	if len(t.needs.missing) == 0 {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		ctx, done := context.WithTimeout(ctx, ownershipTimeout)
+		defer done()
+		if err := p.failIfUnreachable(ctx, t.needs.missing); err != nil {
+			return err
+		}
+		if c.acquisition == nil {
+			c.acquisition = &Acquisition{}
+		}
+		if c.acquisition.Need(t, p.wall()+ownershipTimeout.Milliseconds()) {
+			if _, err := p.commit(ctx, commitOptions{}, c.acquisition.prepare); err != nil {
+				return err
+			}
+		}
+		return p.awaitResources(ctx, c.acquisition)
+	}
+}
+
+// ownershipTimeout limits how long a commit waits for other locations, even if its caller would wait longer.
+const ownershipTimeout = 10 * time.Second
+
+// awaitResources waits until this location owns the requested resources.
+func (p *commitPipeline) awaitResources(ctx context.Context, a *Acquisition) error {
+	timer := p.cfg.Env.Clock.Timer(outagePollInterval)
+	defer timer.Stop()
+	for {
+		wake := p.changed.wait()
+		if err := p.gate.check(); err != nil {
+			return err
+		}
+		core := p.core.Load()
+		missing, err := a.missingResources(core)
+		if err != nil || len(missing) == 0 {
+			return p.latch(err)
+		}
+		select {
+		case <-wake:
+		case <-timer.C():
+			if err := p.failIfUnreachable(ctx, missing); err != nil {
+				return err
+			}
+			timer.Reset(outagePollInterval)
+		case <-ctx.Done():
+			return homeUnreachable(core, missing, "did not answer in time").from(ctx.Err())
+		}
+	}
+}
+
+// failIfUnreachable fails a FailFast request that needs a resource of an unreachable location.
+func (p *commitPipeline) failIfUnreachable(ctx context.Context, missing []neededResource) error {
+	var blocking []neededResource
+	cause := p.outageError(ctx, func(o Outage) bool {
+		blocking = o.blocking(missing)
+		return len(blocking) > 0
+	})
+	if cause == nil {
+		return nil
+	}
+	return homeUnreachable(p.core.Load(), blocking, "is unreachable").from(cause)
+}
+
+func homeUnreachable(core *Core, missing []neededResource, why string) *Error {
+	var at []string
+	members := core.state.Load().members
+	for _, n := range missing {
+		if name := nameOf(members, n.owner); !slices.Contains(at, name) {
+			at = append(at, name)
+		}
+	}
+	what := "the home of the document is"
+	if missing[0].kind == uniqueValueRight {
+		what = "the unique values are given out at"
+	}
+	return failure(HomeUnreachable, "nothing was written: %s %s, which %s", what, strings.Join(at, ", "), why).in(missing[0].collection.Name, "")
+}
+
+// withConclude wraps a preparation so that the transaction also withdraws the request.
+func (a *Acquisition) withConclude(prepare prepareFunc) prepareFunc {
+	return func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		t, err := prepare(core, wall, inOrder)
+		if err != nil || t.Lacks() || t.Empty() || t.Quiet {
+			return t, err // after an empty transaction, commitPipeline.withdraw removes the request
+		}
+		return t, a.Conclude(core, t)
+	}
+}
+
+// withdraw removes the request of a commit that ended without using it.
+func (p *commitPipeline) withdraw(a *Acquisition) {
+	if a == nil || !a.Requested() {
+		return
+	}
+	if p.core.Load().promises.owners.abandon(a.key); a.Withdraw {
+		return
+	}
+	a.Withdraw = true
+	p.withdrawals.Go(func() { // the caller's reply does not wait for this
+		ctx, done := context.WithTimeout(context.Background(), ownershipTimeout)
+		defer done()
+		_, _ = p.commit(ctx, commitOptions{}, a.prepare) // after a failure, prepareGrants removes the request
+	})
+}
+
+// grantLoop serves ownership requests until the fabric closes.
+func grantLoop(ctx context.Context, f *Fabric) {
+	for ctx.Err() == nil {
+		core := f.Core()
+		select {
+		case <-core.promises.owners.wake:
+		case <-core.retired.done:
+			if f.pipeline.gate.closed() != nil {
+				return
+			}
+			continue
+		case <-ctx.Done():
+			return
+		}
+		_, err := f.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+			return core.promises.prepareGrants(wall, inOrder, f.pipeline.outage())
+		})
+		if err != nil && !errors.Is(err, context.Canceled) && env.Sleep(ctx, f.cfg.Env.Clock, grantRetryDelay) == nil {
+			core.promises.owners.notify()
+		}
+	}
+}
+
+// grantRetryDelay is the delay after a failed commit of grants.
+const grantRetryDelay = 100 * time.Millisecond
+
+// notify wakes the grant loop.
+func (o *ownershipTable) notify() {
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+}
+
+// TakeWakeup reports whether PrepareGrants may have work, and clears that signal. It is for callers that drive a Core themselves.
+func (ps *Promises) TakeWakeup() bool {
+	select {
+	case <-ps.owners.wake:
+		return true
+	default:
+		return false
+	}
+}
+
+// hasWork reports whether requests or reservations are open, or a closed incarnation has no successor.
+func (o *ownershipTable) hasWork(members member.Table) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.space != nil && (len(o.requests)+len(o.reserved) > 0 || len(o.successors) < closedMembers(members))
+}
+
+func closedMembers(members member.Table) (n int) {
+	for _, m := range members.Members() {
+		if m.State == member.Closed {
+			n++
+		}
+	}
+	return n
+}

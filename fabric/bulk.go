@@ -1,0 +1,338 @@
+package fabric
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Independent writes can share one commit. Each is prepared as a transaction of its own, by the code that prepares every
+// transaction, and the prepared writes are joined to one log entry. A write that is refused adds nothing to it.
+//
+// A write is deferred when it reads what an earlier write of the chunk changes. This is the test that the sequencer applies to
+// concurrent transactions, so the shared commit enforces the same constraints as they do. A write is also deferred when it needs
+// another location, when the commit is full, or when a concurrent commit changed what it read. The other writes are not prepared
+// again.
+
+// ChunkItems is how many consecutive items of a request form a chunk. Idempotency records are named by it, so it cannot change.
+const ChunkItems = 1024
+
+// maxSharedBytes bounds the operations and documents of a shared commit, which replication and feeds pass on in one piece.
+const maxSharedBytes = 2 << 20
+
+// Chunk is a list of independent writes to one collection.
+type Chunk struct {
+	Writes      []Write
+	Positions   []int  // the index of each write in its request: ascending, and all in one block of ChunkItems
+	Idempotency string // the request's idempotency key; ItemKey gives the key for a write that is committed alone
+	Async       bool   // as in Transaction
+	Turn        rows.Turn
+}
+
+// Outcome is the result of one write of a chunk. The zero value means that the write was deferred: nothing was written, and the
+// caller passes it again, in a chunk or as a transaction.
+type Outcome struct {
+	Decided  bool
+	Result   Result
+	Err      error       // why it was refused
+	Replayed clock.Stamp // the stamp of the earlier commit whose result is replayed, else zero
+}
+
+// ChunkReceipt is the outcome of a shared commit.
+type ChunkReceipt struct {
+	Outcomes []Outcome
+	Vector   clock.Vector // what the caller has seen after the commit
+	Tried    int          // writes that were considered before the commit was full
+	Remote   bool         // a deferred write needs another location
+}
+
+// CommitChunk commits as many writes of a chunk as can share a commit. An error concerns the commit as a whole.
+func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, error) {
+	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords
+	var s *sharedCommit
+	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
+	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		if inOrder {
+			s.deferStale(core, wall)
+			return s.join()
+		}
+		for {
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), perItem: perItem}
+			if err := s.prepare(); err != nil {
+				return nil, err
+			}
+			if overtaken, err := s.overtakenByRepeat(); err != nil {
+				return nil, err
+			} else if !overtaken {
+				return s.join()
+			}
+		}
+	})
+	if err != nil {
+		return ChunkReceipt{}, err
+	}
+	for i := range s.parts {
+		if part := &s.parts[i]; !part.stale {
+			s.outcomes[part.write] = Outcome{Decided: true, Result: part.result.result(receipt.Stamp)}
+		}
+	}
+	return ChunkReceipt{Outcomes: s.outcomes, Vector: receipt.Vector, Tried: s.tried, Remote: s.remote}, nil
+}
+
+// sharedCommit is a chunk in preparation.
+type sharedCommit struct {
+	core     *Core
+	chunk    *Chunk
+	base     Prepared // the state that all writes are prepared against
+	current  Prepared // the write in preparation; its slices are reused
+	all      Prepared // all parts combined
+	parts    []part
+	outcomes []Outcome
+	tried    int
+	size     int
+	remote   bool
+	changed  map[uint64]struct{} // hashes of the keys that earlier writes change, deferred ones included
+	frees    bool                // an earlier write is deferred or changes a stored document, so it may free a value or a reference
+
+	// The remaining fields serve idempotency; see bulkrecords.go.
+	perItem     bool   // each write gets a record of its own
+	recordHash  []byte // names the next record of the chunk
+	text        []byte // scratch buffer for requestHash
+	skipsLookup bool   // no record of a single write existed, so none was looked up
+}
+
+// part is one write that changes something.
+type part struct {
+	write      int // index in the chunk
+	result     pendingResult
+	request    uint64 // the write's requestHash; set only if the chunk has an idempotency key
+	aliveUntil int64
+	end        extent // the extent of sharedCommit.all after this part was added
+	stale      bool
+}
+
+// extent holds the lengths of the slices of a Prepared.
+type extent struct{ reads, puts, deletes, counts, changes, body, local, docs, derived int }
+
+func extentOf(p *Prepared) extent {
+	return extent{len(p.Reads), len(p.Puts), len(p.Deletes), len(p.Counts), len(p.Changes), len(p.Body), len(p.Local), len(p.docs), len(p.derived)}
+}
+
+// appendExtent appends what another preparation holds between two extents.
+func (p *Prepared) appendExtent(src *Prepared, from, to extent) {
+	p.Reads = append(p.Reads, src.Reads[from.reads:to.reads]...)
+	p.Puts = append(p.Puts, src.Puts[from.puts:to.puts]...)
+	p.Deletes = append(p.Deletes, src.Deletes[from.deletes:to.deletes]...)
+	p.Counts = append(p.Counts, src.Counts[from.counts:to.counts]...)
+	p.Changes = append(p.Changes, src.Changes[from.changes:to.changes]...)
+	p.Body = append(p.Body, src.Body[from.body:to.body]...)
+	p.Local = append(p.Local, src.Local[from.local:to.local]...)
+	p.docs = append(p.docs, src.docs[from.docs:to.docs]...)
+	p.derived = append(p.derived, src.derived[from.derived:to.derived]...)
+}
+
+// reserveFor makes room for n writes like sample, and for the records of the commit.
+func (p *Prepared) reserveFor(sample *Prepared, n int) {
+	e := extentOf(sample)
+	p.Reads, p.Puts = slices.Grow(p.Reads, n*min(e.reads, 4)+1), slices.Grow(p.Puts, n*min(e.puts, 4)+2)
+	p.Counts, p.Changes, p.docs = slices.Grow(p.Counts, n), slices.Grow(p.Changes, n), slices.Grow(p.docs, n)
+	p.Body = slices.Grow(p.Body, min(n*(e.body+e.body/4+64), maxSharedBytes/2))
+}
+
+func (s *sharedCommit) prepare() error {
+	writes := s.chunk.Writes
+	s.outcomes, s.all = make([]Outcome, len(writes)), s.base
+	if err := s.replayChunk(); err != nil {
+		return err
+	}
+	coll, ok := s.base.schema.Collection(writes[0].Collection)
+	if !ok || coll.Series != nil || coll.Stream != nil {
+		return nil
+	}
+	var err error
+	if s.base.absent, err = scanAbsent(s.core, coll, writes); err != nil {
+		return err
+	}
+	s.changed, s.parts = make(map[uint64]struct{}, len(writes)), make([]part, 0, len(writes))
+	for ; s.tried < len(writes) && s.size < min(maxSharedBytes, s.core.limits.BatchBytes/4); s.tried++ {
+		if s.outcomes[s.tried].Decided {
+			continue
+		}
+		if err := s.prepareOne(coll, s.tried); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareOne decides a write, defers it, or makes it a part. Its error is a failure of the store.
+func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
+	p, t := s.reset(), Transaction{Writes: s.chunk.Writes[i : i+1]}
+	if done, err := s.replayItem(p, i); done || err != nil {
+		return err
+	}
+	err := s.core.prepareDocuments(p, &t)
+	code := CodeOf(err)
+	if err != nil && (code == "" || code == Failed) {
+		return err
+	}
+	s.remote = s.remote || p.Lacks()
+	switch {
+	case p.Lacks() || isTransient(code) || s.readsChanged(p) || s.frees && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
+		s.frees = true
+		s.noteChanges(p)
+		if key := t.Writes[0].Key; key != "" {
+			s.changed[guard(s.core.keys.Document(nil, coll.Number, key))] = struct{}{}
+		}
+	case err != nil || p.Empty():
+		s.all.lasting = true // the reply reveals what was read, so that must be durable first
+		if err != nil {
+			s.outcomes[i] = Outcome{Decided: true, Err: err}
+		} else {
+			s.outcomes[i] = Outcome{Decided: true, Result: p.results[0].result(clock.Stamp{})}
+		}
+		// A concurrent repeat of the request may have written the document since the first lookup.
+		_, err := s.replayItem(p, i)
+		return err
+	default:
+		s.noteChanges(p)
+		s.add(p, i)
+	}
+	return nil
+}
+
+// dependsOnOthers reports whether a refusal is caused by a document other than the one written.
+func dependsOnOthers(code Code) bool {
+	return code == UniqueViolated || code == ReferenceMissing || code == StillReferenced
+}
+
+// hasStrongReads reports whether the log entry of a write must list what it read. An entry can list the reads of only one transaction.
+func hasStrongReads(p *Prepared, t *Transaction) bool {
+	before := len(p.Local)
+	logReads(p, t)
+	return len(p.Local) > before
+}
+
+// reset begins the preparation of the next write.
+func (s *sharedCommit) reset() *Prepared {
+	p := &s.current
+	reads, puts, deletes, counts, changes, body, local, docs, results := p.Reads, p.Puts, p.Deletes, p.Counts, p.Changes, p.Body, p.Local, p.docs, p.results
+	*p = s.base
+	p.Reads, p.Puts, p.Deletes, p.Counts, p.Changes = reads[:0], puts[:0], deletes[:0], counts[:0], changes[:0]
+	p.Body, p.Local, p.docs, p.results = body[:0], local[:0], docs[:0], results[:0]
+	return p
+}
+
+func (s *sharedCommit) readsChanged(p *Prepared) bool {
+	return slices.ContainsFunc(p.Reads, func(hash uint64) bool { _, ok := s.changed[hash]; return ok })
+}
+
+func (s *sharedCommit) noteChanges(p *Prepared) {
+	for _, list := range [...][]sequencer.Put{p.Puts, p.Deletes} {
+		for i := range list {
+			if list[i].Guard != 0 {
+				s.changed[list[i].Guard] = struct{}{}
+			}
+		}
+	}
+}
+
+// add makes a prepared write a part of the commit.
+func (s *sharedCommit) add(p *Prepared, i int) {
+	all, d := &s.all, p.results[0].doc
+	if len(s.parts) == 0 {
+		all.reserveFor(p, len(s.chunk.Writes)-i)
+	}
+	all.appendExtent(p, extent{}, extentOf(p))
+	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
+	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow
+	s.size += len(p.Body) + len(p.Local) + len(d.old) + len(d.text)
+	s.frees = s.frees || d.old != nil
+	next := part{write: i, result: p.results[0], aliveUntil: p.AliveUntil, end: extentOf(all)}
+	if s.chunk.Idempotency != "" {
+		next.request = s.requestHash(i)
+	}
+	s.parts = append(s.parts, next)
+}
+
+// deferStale runs on the sequencing side. It marks the parts whose reads have changed or expired since they were prepared.
+func (s *sharedCommit) deferStale(core *Core, wallMs int64) {
+	nowMs := core.begin(wallMs, true).judgedMs
+	from := 0
+	for i := range s.parts {
+		part := &s.parts[i]
+		part.stale = part.stale || core.seq.Stale(s.all.Reads[from:part.end.reads], s.base.Snapshot) || part.aliveUntil != 0 && part.aliveUntil <= nowMs
+		from = part.end.reads
+	}
+}
+
+// join combines the parts that are not stale into one commit.
+func (s *sharedCommit) join() (*Prepared, error) {
+	p, c := new(Prepared), s.core
+	*p = s.all
+	anyStale := slices.ContainsFunc(s.parts, func(part part) bool { return part.stale })
+	if anyStale {
+		p.Reads, p.Puts, p.Deletes, p.Counts, p.Changes, p.Body, p.Local, p.docs, p.derived = nil, nil, nil, nil, nil, nil, nil, nil, nil
+	}
+	var from extent
+	for i := range s.parts {
+		part := &s.parts[i]
+		if !part.stale && anyStale {
+			p.appendExtent(&s.all, from, part.end)
+		}
+		if !part.stale && part.aliveUntil != 0 && (p.AliveUntil == 0 || part.aliveUntil < p.AliveUntil) {
+			p.AliveUntil = part.aliveUntil
+		}
+		from = part.end
+	}
+	if p.Empty() {
+		return p, nil
+	}
+	p.Counts = sumCounts(p.Counts)
+	dropSupersededNumbers(c, p)
+	if p.events {
+		p.publishChanges(c)
+	}
+	if err := checkSize(c, p); err != nil {
+		return nil, err
+	}
+	if len(p.Body) > 0 {
+		markShared(p)
+	}
+	s.addIdempotencyRecords(p)
+	return p, p.hashBody()
+}
+
+// sumCounts adds up consecutive changes of the same count.
+func sumCounts(counts []sequencer.Count) (sums []sequencer.Count) {
+	for _, count := range counts {
+		if n := len(sums); n > 0 && sums[n-1].Collection == count.Collection {
+			sums[n-1].Delta += count.Delta
+		} else {
+			sums = append(sums, count)
+		}
+	}
+	return sums
+}
+
+// dropSupersededNumbers leaves out the marks of numbered keys that another part deletes (numberEffects). They would stay in the store,
+// because a commit applies its deletions first.
+func dropSupersededNumbers(c *Core, p *Prepared) {
+	coll := p.docs[0].collection
+	if coll.Keys.Type != schema.NumberedKeys {
+		return
+	}
+	space, deleted := c.keys.LastKeys(coll.Number), map[string]bool{}
+	for i := range p.Deletes {
+		if key := p.Deletes[i].Key; bytes.HasPrefix(key, space) {
+			deleted[string(key)] = true
+		}
+	}
+	p.Puts = slices.DeleteFunc(slices.Clone(p.Puts), func(put sequencer.Put) bool { return deleted[string(put.Key)] })
+}

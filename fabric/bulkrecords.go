@@ -1,0 +1,208 @@
+package fabric
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+)
+
+// A shared commit stores one idempotency record for all its writes. The records of a chunk are numbered from zero, and a retry of
+// the request reads them all. They have the format of other records (records.go), and the old revision of each result begins with
+// the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused,
+// deferred or changed nothing, and a retry evaluates it again.
+//
+// A write that is committed alone has a record of its own under ItemKey. Every write gets such a record while any member of the
+// fabric runs a version that cannot read chunk records.
+
+const chunkResultPrefix = 2 + 8
+
+// ItemKey is the idempotency key of one item of a bulk request, empty when the request has none.
+func ItemKey(request string, position int) string {
+	if request == "" {
+		return ""
+	}
+	return request + "#" + strconv.Itoa(position)
+}
+
+// ReplayChunk returns the outcomes of the writes that an earlier attempt of the request committed together. It writes nothing.
+func (f *Fabric) ReplayChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, error) {
+	core := f.Core()
+	s := sharedCommit{core: core, chunk: chunk, base: *core.begin(f.pipeline.wall(), false), outcomes: make([]Outcome, len(chunk.Writes))}
+	if err := s.replayChunk(); err != nil {
+		return ChunkReceipt{}, f.pipeline.withCode(err)
+	}
+	if !s.all.lasting {
+		return ChunkReceipt{Outcomes: s.outcomes}, nil
+	}
+	err := f.pipeline.waitDurable(ctx, core.applying.Load())
+	return ChunkReceipt{Outcomes: s.outcomes, Vector: f.Seen()}, err
+}
+
+// replayFromChunk answers a transaction under an ItemKey from the records of its chunk. Another attempt of the request may commit the
+// item with others at any time before this one is sequenced, so the transaction also depends on the absence of the next record.
+func replayFromChunk(c *Core, p *Prepared, t *Transaction) (done bool, err error) {
+	at := strings.LastIndexByte(t.Idempotency, '#')
+	if at <= 0 || len(t.Writes) != 1 || t.interactive {
+		return false, nil
+	}
+	request := t.Idempotency[:at]
+	position, _ := strconv.Atoi(t.Idempotency[at+1:])
+	if position < 0 || ItemKey(request, position) != t.Idempotency {
+		return false, nil
+	}
+	s := sharedCommit{core: c, base: *p, chunk: &Chunk{Writes: t.Writes, Positions: []int{position}, Idempotency: request}, outcomes: make([]Outcome, 1)}
+	if err := s.replayChunk(); err != nil {
+		return false, err
+	}
+	p.Reads = append(p.Reads, guard(c.keys.Idempotency(s.recordHash)))
+	outcome := &s.outcomes[0]
+	if !outcome.Decided || outcome.Err != nil {
+		return false, outcome.Err
+	}
+	p.replay = &Receipt{Stamp: outcome.Replayed, Results: []Result{outcome.Result}, Replayed: true}
+	return true, nil
+}
+
+// replayChunk answers the writes that the records of the chunk list, and finds the name of the next record.
+func (s *sharedCommit) replayChunk() error {
+	if s.chunk.Idempotency == "" {
+		return nil
+	}
+	chunk := s.chunk.Positions[0] / ChunkItems
+	for n := 0; ; n++ {
+		// A client's key comes after the name of its user, so it never begins with a zero byte.
+		s.recordHash = idempotencyHash("\x00" + strconv.Itoa(chunk) + "." + strconv.Itoa(n) + " " + s.chunk.Idempotency)
+		receipt, found, err := s.nextRecord()
+		if err != nil || !found {
+			return err
+		}
+		for _, result := range receipt.Results {
+			if len(result.OldRev) < chunkResultPrefix {
+				return corrupt(s.core.keys.Idempotency(s.recordHash), nil)
+			}
+			prefix := []byte(result.OldRev[:chunkResultPrefix])
+			i, inChunk := slices.BinarySearch(s.chunk.Positions, chunk*ChunkItems+int(binary.BigEndian.Uint16(prefix)))
+			if !inChunk {
+				continue
+			}
+			if result.OldRev = result.OldRev[chunkResultPrefix:]; s.chunk.Writes[i].Op == Remove {
+				result.Rev = result.OldRev
+			}
+			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp}
+			if binary.BigEndian.Uint64(prefix[2:]) != s.requestHash(i) {
+				s.outcomes[i] = Outcome{Decided: true, Err: keyReused()}
+			}
+		}
+	}
+}
+
+// requestHash hashes write i, so that an idempotency key that is reused for a different write is detected.
+func (s *sharedCommit) requestHash(i int) uint64 {
+	s.text = appendRequest(s.text[:0], &s.chunk.Writes[i])
+	return xxhash.Sum64(s.text)
+}
+
+// nextRecord reads the record that recordHash names.
+func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
+	ykey := s.core.keys.Idempotency(s.recordHash)
+	data, err := s.core.get(&s.base, ykey)
+	if err != nil || data == nil {
+		return receipt, false, err
+	}
+	r := codec.NewReader("idempotency record", data)
+	receipt, until := readResults(&r, r.Stamp())
+	if err := r.Err(); err != nil {
+		return receipt, false, corrupt(ykey, err)
+	}
+	return receipt, until > s.base.wallMs, nil
+}
+
+// overtakenByRepeat reports whether a concurrent repeat of the request committed while the writes were prepared. Its documents must
+// not cause refusals.
+func (s *sharedCommit) overtakenByRepeat() (bool, error) {
+	if s.chunk.Idempotency == "" || !s.all.lasting {
+		return false, nil
+	}
+	_, found, err := s.nextRecord()
+	return found, err
+}
+
+// replayItem answers a write from a record of its own. The lookup costs as much as the write, so it is skipped while the fabric
+// has no record of a single write.
+func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
+	if s.chunk.Idempotency == "" {
+		return false, nil
+	}
+	if !s.perItem && s.core.singlesUntil.Load() <= s.base.wallMs {
+		s.skipsLookup = true
+		return false, nil
+	}
+	done, err = s.core.replayed(p, &Transaction{Writes: s.chunk.Writes[i : i+1], Idempotency: ItemKey(s.chunk.Idempotency, s.chunk.Positions[i])})
+	switch {
+	case CodeOf(err) == IdempotencyReused:
+		s.outcomes[i] = Outcome{Decided: true, Err: err}
+	case done:
+		s.outcomes[i] = Outcome{Decided: true, Result: p.replay.Results[0], Replayed: p.replay.Stamp}
+	default:
+		return false, err
+	}
+	s.all.lasting = true
+	return true, nil
+}
+
+// addIdempotencyRecords adds the idempotency records of the parts that are not stale.
+func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
+	if s.chunk.Idempotency == "" {
+		return
+	}
+	p.Reads, p.assumesNoSingles = append(p.Reads, guard(s.core.keys.Idempotency(s.recordHash))), s.skipsLookup
+	var results []byte
+	var prefix [chunkResultPrefix]byte
+	count := 0
+	for i := range s.parts {
+		part := &s.parts[i]
+		position := s.chunk.Positions[part.write]
+		switch {
+		case part.stale:
+		case s.perItem:
+			p.remembersSingle = true
+			storeRecord(s.core, p, idempotencyHash(ItemKey(s.chunk.Idempotency, position)), 1, appendResult(nil, &part.result, nil), part.request)
+		default:
+			if results == nil {
+				results = make([]byte, 0, len(s.parts)*(len(part.result.doc.key)+24))
+			}
+			binary.BigEndian.PutUint16(prefix[:], uint16(position%ChunkItems))
+			binary.BigEndian.PutUint64(prefix[2:], part.request)
+			results = appendResult(results, &part.result, prefix[:])
+			count++
+		}
+	}
+	if count > 0 {
+		storeRecord(s.core, p, s.recordHash, count, results, 0)
+	}
+}
+
+// noteSingle extends the time until which records of single writes may exist. It runs on the sequencing side when one is stored.
+func noteSingle(c *Core, until int64) { c.singlesUntil.Store(max(c.singlesUntil.Load(), until)) }
+
+// loadSingles sets that time to the latest expiry in the store, because any stored record may belong to a single write.
+func loadSingles(c *Core) error {
+	space := c.keys.Space(nil, layout.Forgetting)
+	it, err := c.db.Scan(space, layout.End(space))
+	if err != nil {
+		return err
+	}
+	if it.Last() {
+		if until, _, ok := layout.Tail(it.Key(), 8); ok {
+			noteSingle(c, int64(binary.BigEndian.Uint64(until)))
+		}
+	}
+	return it.Close()
+}

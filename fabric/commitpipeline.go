@@ -1,0 +1,405 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/lockqueue"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+// commitPipeline brings the writes of one fabric from their callers to the disk. Callers prepare transactions on their own
+// goroutines and queue them; one goroutine sequences what has queued as a group; another one waits until the group is on
+// disk and answers the callers. It drives the core: nothing else calls the core's sequencing methods.
+//
+// Guarantees:
+//   - Order: one group is open at a time, and groups become durable in the order in which they were sequenced.
+//   - Durability: a caller gets its answer when the group of its transaction is on disk. Exceptions are early
+//     acknowledgements, which the transaction must ask for, and ErrStale, which promises nothing.
+//   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
+//   - Bounds: at most cfg.QueueLimit requests queue, and at most groupsInFlight groups are between sequencing and disk.
+//   - Failure: the first failed write or sync shuts the gate permanently. Requests that still wait get the reason.
+//
+// Duties of the caller:
+//   - A function that prepares a transaction may run several times, the last time on the sequencing side.
+//   - Work on the sequencing side (group, exclusive, between) must not start other such work, which would deadlock.
+type commitPipeline struct {
+	cfg Config
+	// precede runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
+	// transaction depends.
+	precede func(context.Context) error
+
+	core       atomic.Pointer[Core]
+	sequencing sync.Mutex // held while a group is open; guards the core's sequencing side, closed and distrust
+	closed     bool       // no further group is opened
+	distrust   error      // why the wall clock must not stamp the open group; nil if it may
+
+	queue      requestQueue
+	delay      groupCommitDelay
+	locks      lockqueue.Queue // orders the transactions that are retried after a conflict
+	slots      chan struct{}   // holds one element for each group between begin and durable
+	groups     chan inFlight   // sealed, in order
+	changed    signal          // fires when a group becomes durable, and when the store fails
+	gate       gate
+	lastActive atomic.Int64  // monotonic ms of the last group with log entries
+	resumed    chan struct{} // signals activity after an idle period; capacity 1
+	arrivals   arrivals
+	outages    atomic.Pointer[Outage] // as replication has last reported it
+
+	withdrawals          sync.WaitGroup // goroutines that withdraw ownership requests
+	sequenced, persisted chan struct{}  // closed when the goroutine of this name has ended
+}
+
+// inFlight is a group on its way to disk and the requests that wait for it.
+type inFlight struct {
+	core  *Core
+	group *Group // nil when there is nothing to write
+	acks  []ack
+}
+
+// ack is the answer to a request.
+type ack struct {
+	request *request // nil once it is answered
+	stamp   clock.Stamp
+	err     error
+}
+
+// request is one prepared transaction in the queue.
+type request struct {
+	prepared *Prepared
+	prepare  prepareFunc     // not nil: prepare it again on the sequencing side when it is stale
+	reply    chan ack        // has room for the one answer
+	early    bool            // acknowledge when sequenced, before durable
+	lock     *lockqueue.Lock // ends when the transaction is visible; nil for none
+}
+
+// prepareFunc prepares a transaction against the visible state. With inOrder it runs on the sequencing side and also sees the
+// open group.
+type prepareFunc func(core *Core, wallMs int64, inOrder bool) (*Prepared, error)
+
+// groupsInFlight is how many groups may be between sequencing and disk: one that syncs and one that gathers.
+const groupsInFlight = 2
+
+// newPipeline starts the goroutines of a pipeline. They end with close.
+func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *commitPipeline {
+	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, groupsInFlight), groups: make(chan inFlight, groupsInFlight),
+		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
+	p.core.Store(core)
+	p.queue.wake = make(chan struct{}, 1)
+	p.changed.init()
+	p.gate.init()
+	p.lastActive.Store(-idleAfter.Milliseconds())
+	go p.sequence()
+	go p.persist()
+	return p
+}
+
+// close commits the queued requests and returns when they are durable. The caller has ended the gate.
+func (p *commitPipeline) close() {
+	p.withdrawals.Wait()
+	p.queue.close()
+	<-p.sequenced
+	p.sequencing.Lock()
+	wasClosed := p.closed
+	p.closed = true
+	p.core.Load().retired.retire(p.gate.closed())
+	p.core.Load().streams.watchers.close()
+	p.sequencing.Unlock()
+	if !wasClosed {
+		close(p.groups)
+	}
+	<-p.persisted
+}
+
+func (p *commitPipeline) wall() int64 { return p.cfg.Env.Clock.WallMs() }
+
+// idle reports whether nothing was committed or received for idleAfter.
+func (p *commitPipeline) idle() bool {
+	return p.cfg.Env.Clock.Monotonic().Milliseconds()-p.lastActive.Load() > idleAfter.Milliseconds()
+}
+
+const idleAfter = 10 * time.Second
+
+// markActive records that the fabric is in use.
+func (p *commitPipeline) markActive() {
+	now := p.cfg.Env.Clock.Monotonic().Milliseconds()
+	if now-p.lastActive.Swap(now) <= idleAfter.Milliseconds() {
+		return
+	}
+	select {
+	case p.resumed <- struct{}{}:
+	default:
+	}
+}
+
+// requestQueue holds requests between their callers and the sequencing goroutine.
+type requestQueue struct {
+	mu     sync.Mutex
+	list   []*request
+	closed bool
+	wake   chan struct{} // signals a new request or the close; capacity 1
+}
+
+// put adds a request. It returns false if the queue is full or closed.
+func (q *requestQueue) put(r *request, limit int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || len(q.list) >= limit {
+		return false
+	}
+	q.list = append(q.list, r)
+	q.notify()
+	return true
+}
+
+func (q *requestQueue) notify() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// take returns all queued requests, and whether more may follow. The queue reuses spare as its next buffer.
+func (q *requestQueue) take(spare []*request) (list []*request, open bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list = q.list
+	q.list = spare[:0]
+	return list, !q.closed
+}
+
+func (q *requestQueue) len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list)
+}
+
+func (q *requestQueue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+	q.notify()
+}
+
+// sequence is the sequencing goroutine. Each group takes all requests that queued during its delay and its wait for a slot.
+func (p *commitPipeline) sequence() {
+	defer close(p.sequenced)
+	defer p.delay.napper.Close()
+	var spare []*request
+	for open := true; open; {
+		<-p.queue.wake
+		p.delay.wait(&p.queue, p.cfg.Env.Clock.Monotonic)
+		err := p.group(func(core *Core, wall int64) []ack {
+			var list []*request
+			list, open = p.queue.take(spare)
+			spare = list
+			return p.order(core, wall, list)
+		})
+		if err != nil {
+			return // close waits for this goroutine before it shuts the pipeline
+		}
+	}
+}
+
+// group opens a group, lets work fill it, and seals it. It returns when readers can see the group, and does not wait for
+// the disk. Work returns the answers for the requests in the group. It does not run when the pipeline is closed.
+func (p *commitPipeline) group(work func(core *Core, wall int64) []ack) error {
+	p.slots <- struct{}{}
+	p.sequencing.Lock()
+	defer p.sequencing.Unlock()
+	if p.closed {
+		<-p.slots
+		return p.gate.closed()
+	}
+	core := p.core.Load()
+	core.Begin()
+	wall := p.checkClock(core)
+	p.seal(core, wall, work(core, wall))
+	return nil
+}
+
+// betweenGroups runs work on the core while no group is open.
+func (p *commitPipeline) betweenGroups(work func(core *Core)) {
+	p.sequencing.Lock()
+	defer p.sequencing.Unlock()
+	work(p.core.Load())
+}
+
+// checkClock asks whether the wall clock can be trusted, and returns the time for the sequencing side. A distrusted clock is
+// capped at the hybrid clock, so that it cannot make anything expire or be trimmed.
+func (p *commitPipeline) checkClock(core *Core) int64 {
+	p.distrust = nil
+	if p.cfg.Trust != nil {
+		if refusal := p.cfg.Trust(); refusal != "" {
+			p.distrust = failure(ReadOnly, "%s", refusal)
+		}
+	}
+	core.Trust(p.distrust == nil)
+	if p.distrust != nil {
+		return min(p.wall(), core.seq.Clock().Now().Millis())
+	}
+	return p.wall()
+}
+
+// admitWrites returns why writes are refused, or nil. It runs on the sequencing side.
+func (p *commitPipeline) admitWrites() error {
+	if err := p.gate.admits(); err != nil {
+		return err
+	}
+	return p.distrust
+}
+
+// order sequences requests in the open group.
+func (p *commitPipeline) order(core *Core, wall int64, list []*request) []ack {
+	acks := make([]ack, len(list))
+	for i, r := range list {
+		if err := p.admitWrites(); err != nil {
+			acks[i] = ack{r, clock.Stamp{}, err}
+			continue
+		}
+		stamp, err := core.Sequence(r.prepared, wall)
+		if errors.Is(err, sequencer.ErrStale) && r.prepare != nil {
+			stamp, err = r.inOrder(core, wall)
+		}
+		if errors.Is(err, clock.ErrCeiling) {
+			core.Renew()
+		}
+		acks[i] = ack{r, stamp, err}
+	}
+	return acks
+}
+
+// inOrder prepares a request against everything sequenced so far and sequences it, so it cannot conflict. It blocks all other
+// transactions, and is therefore reserved for requests that have lost several times.
+func (r *request) inOrder(core *Core, wall int64) (clock.Stamp, error) {
+	p, err := r.prepare(core, wall, true)
+	if err != nil {
+		return clock.Stamp{}, err
+	}
+	if p.Lacks() {
+		return clock.Stamp{}, sequencer.ErrStale // a resource was transferred since; the caller requests it again
+	}
+	if r.prepared, r.early = p, false; p.Empty() {
+		return clock.Stamp{}, nil
+	}
+	return core.Sequence(p, wall)
+}
+
+// seal ends the open group and passes it on to persist. It answers requests that need not wait for the disk.
+func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
+	g, err := core.Seal(wall)
+	if err != nil {
+		p.fail(err)
+	}
+	for i := range acks {
+		a := &acks[i]
+		if err != nil && (a.err == nil || errors.Is(a.err, sequencer.ErrStale)) {
+			a.err = err
+		}
+		if a.err == nil && a.request.lock != nil {
+			p.locks.End(a.request.lock)
+		}
+		// A stale transaction can retry at once, because the commit that overtook it is visible.
+		if a.request.early && a.err == nil || errors.Is(a.err, sequencer.ErrStale) {
+			a.request.reply <- *a
+			a.request = nil
+		}
+	}
+	if g != nil && len(g.brought) > 0 {
+		p.markActive()
+	}
+	p.delay.unanswered.Add(countUnanswered(acks))
+	p.groups <- inFlight{core, g, acks}
+}
+
+// persist is the goroutine of the disk: it waits for one group after another to be durable, and answers the requests.
+func (p *commitPipeline) persist() {
+	defer close(p.persisted)
+	for g := range p.groups {
+		err := p.makeDurable(g.core, g.group)
+		<-p.slots
+		p.delay.unanswered.Add(-countUnanswered(g.acks))
+		for _, a := range g.acks {
+			if a.request == nil {
+				continue
+			}
+			if err != nil && a.err == nil {
+				a.err = err
+			}
+			a.request.reply <- a
+		}
+		if g.group != nil && err == nil {
+			p.changed.fire()
+			if p.cfg.OnDurable != nil {
+				p.cfg.OnDurable()
+			}
+		}
+	}
+}
+
+// makeDurable returns when a group can no longer be lost, or with the reason why it may be. Core.Seal has given the group to
+// the store as one batch, and kv.Pending says when that is safe. So a store that copies batches to other machines needs no
+// change here.
+func (p *commitPipeline) makeDurable(core *Core, g *Group) error {
+	if g == nil {
+		return nil
+	}
+	if err := g.Pending.Wait(); err != nil {
+		p.fail(err)
+		return err
+	}
+	p.arrivals.add(g, p.wall()) // counted first, so that a reader who sees the group also sees the count
+	p.sequencing.Lock()
+	defer p.sequencing.Unlock()
+	core.Durable(g)
+	core.observers.wake(&g.Record, core.state.Load().schema)
+	return nil
+}
+
+// fail latches a failure of the store, after which nothing is written or acknowledged.
+func (p *commitPipeline) fail(err error) {
+	if p.gate.fail(err) && p.cfg.OnFailure != nil {
+		p.cfg.OnFailure(err)
+	}
+	p.changed.fire()
+}
+
+// waitDurable waits until the commit with a number is on disk.
+func (p *commitPipeline) waitDurable(ctx context.Context, number uint64) error {
+	for {
+		wake := p.changed.wait()
+		if p.core.Load().durable.Load().number >= number {
+			return nil
+		}
+		if err := p.gate.failure(); err != nil {
+			return err
+		}
+		select {
+		case <-wake:
+		case <-ctx.Done():
+			return timedOut(ctx, "what was read is not durable yet")
+		}
+	}
+}
+
+// replace switches to another core. It runs between groups, when everything applied is durable, so that every commit of the old
+// core gets its reply.
+func (p *commitPipeline) replace(core *Core) {
+	core.observers = p.core.Load().observers
+	old := p.core.Swap(core)
+	core.observers.notify(nil)
+	core.observers.wake(nil, core.state.Load().schema)
+	old.retired.retire(historyGone())
+	old.streams.watchers.close()
+	old.held.Shut()
+	p.markActive()
+	p.changed.fire()
+}
+
+func timedOut(ctx context.Context, text string) error {
+	return failure(Timeout, "the deadline passed: %s", text).from(ctx.Err())
+}

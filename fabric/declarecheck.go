@@ -1,0 +1,70 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// CheckDeclaration refuses promises (declared constraints) that existing documents violate. Activation finds the violations that
+// are written later.
+func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *Declaration) error {
+	f := ps.fabric
+	coll, ok := f.Collection(collection)
+	if !ok {
+		return nil
+	}
+	defer deadline.Suspend(ctx)()
+	next := *coll
+	next.Promises = coll.Promises.Declared(*d)
+	newPromises := map[string]uint64{}
+	for name, number := range next.Promises.Numbers {
+		if number == d.Number {
+			newPromises[name] = number
+		}
+	}
+	core := f.Core()
+	next.References = nil
+	for _, r := range next.Promises.Reference {
+		if to, ok := f.Collection(r.Collection); ok {
+			key, err := r.Between(&next, to)
+			if err != nil {
+				return failure(BadArgument, "invariants.reference: %v", err).from(err)
+			}
+			next.References = append(next.References, key)
+		}
+	}
+	a := activation{pending: newPromises, broken: map[string]schema.Violations{}}
+	a.inspect = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
+	if len(a.inspect) == 0 {
+		return nil
+	}
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	var failed error
+	err := v.each(coll, "", false, func(d Document) bool {
+		doc, err := d.Value()
+		if err == nil {
+			err = a.checkDocument(d.Key, doc)
+		}
+		if ctx.Err() != nil {
+			err = timedOut(ctx, "the documents are still being compared with what is declared, and nothing was declared; give the request more time")
+		}
+		failed = err
+		return err == nil
+	})
+	if err != nil || failed != nil {
+		return errors.Join(err, failed)
+	}
+	for _, name := range next.Promises.Names() {
+		if b := a.broken[name]; b.Count > 0 {
+			return failure(InvariantBroken, "%s is broken by %d documents, and nothing was declared: correct or remove them first. Their keys: %s", name, b.Count,
+				strings.Join(b.Keys, ", ")).in(collection, "")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+package fabric
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Bounded counters use the escrow method: each location holds a share of the distance to the counter's bounds (crdt.Rights) and
+// spends it without coordination. The escrow is part of the document's record, so two local transactions that spend it conflict
+// like any two writers. The escrow of a closed incarnation belongs to its successor.
+
+// escrowShortage is a change of a bounded counter for which this location has too little escrow.
+type escrowShortage struct {
+	doc     *writing
+	path    value.Path
+	side    crdt.Sides
+	wanted  int64 // the escrow that the change needs
+	missing int64 // the part of it that this location does not hold
+	holders []escrowHolder
+	after   int64 // the counter's value after the change
+	bounds  crdt.Bounds
+	scale   int
+}
+
+// outOfBounds reports whether the counter would leave its bounds, whichever location holds the escrow.
+func (s *escrowShortage) outOfBounds() bool {
+	return s.side == crdt.Down && s.after < s.bounds.Min || s.side == crdt.Up && s.after > s.bounds.Max
+}
+
+// boundsError returns the error for a change that no location could make.
+func (s *escrowShortage) boundsError() *Error {
+	decimal := func(n int64) value.Value { return crdt.Decimal(n, s.scale) }
+	if s.side == crdt.Down {
+		return failure(OutOfBounds, "%s is %s and would go below %s: %s cannot be subtracted", s.path, decimal(s.after+s.wanted), decimal(s.bounds.Min), decimal(s.wanted)).
+			in(s.doc.collection.Name, s.doc.key)
+	}
+	return failure(OutOfBounds, "%s is %s and would go above %s: %s cannot be added", s.path, decimal(s.after-s.wanted), decimal(s.bounds.Max), decimal(s.wanted)).
+		in(s.doc.collection.Name, s.doc.key)
+}
+
+// spendEscrow checks the changes of bounded counters against this location's escrow. They are already merged into doc.
+func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.Op) {
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != crdt.OpCount || op.Number == 0 {
+			continue
+		}
+		c.p.needs.spendsEscrow = true
+		s := escrowShortage{doc: d, path: op.Path, side: crdt.Up, wanted: op.Number}
+		if op.Number < 0 {
+			s.side, s.wanted = crdt.Down, -op.Number
+		}
+		if op.Sides&s.side == 0 {
+			continue
+		}
+		a, self := accountOf(doc, d.collection, op.Path), c.p.seen.self
+		if a.direct(self, s.side)+a.direct(crdt.Pending.Origin, s.side) >= 0 {
+			continue // inherited escrow is never negative, so it cannot change the result
+		}
+		left := a.remaining(c.Core, self, s.side)
+		if left >= 0 {
+			continue
+		}
+		s.missing, s.after, s.bounds, s.scale = min(-left, s.wanted), a.Sum, a.bounds, d.collection.CRDT.At(op.Path).Scale
+		s.holders = c.escrowHolders(&a, s.side)
+		c.p.needs.shortages = append(c.p.needs.shortages, s)
+	}
+}
+
+// escrowAccount is a bounded counter with the escrow of each location.
+type escrowAccount struct {
+	*crdt.BoundedCounter
+	coll          *schema.Collection
+	bounds        crdt.Bounds
+	initialHolder clock.Origin // 0 if there is no initial escrow, or it is still pending
+}
+
+func accountOf(doc *crdt.Document, coll *schema.Collection, path value.Path) escrowAccount {
+	counter := doc.Bounded(path)
+	a := escrowAccount{BoundedCounter: &counter, coll: coll, bounds: coll.CRDT.At(path).Bounds}
+	if a.bounds.Initial() != (crdt.Rights{}) {
+		a.initialHolder = coll.InitialEscrowHolder(path)
+	}
+	return a
+}
+
+// direct returns the escrow of an origin (an incarnation of a location) without what it inherited.
+func (a *escrowAccount) direct(o clock.Origin, side crdt.Sides) int64 {
+	sum := int64(0)
+	if o != crdt.Pending.Origin && (a.initialHolder == o || a.coll.Local) {
+		sum = a.bounds.Initial().Of(side)
+	}
+	for i := range a.Rights {
+		if r := a.Rights[i].Origin; r == o || a.coll.Local && r != crdt.Pending.Origin && o != crdt.Pending.Origin {
+			sum += a.Rights[i].Of(side)
+		}
+	}
+	return sum
+}
+
+// remaining returns this location's escrow after the changes of the transaction in preparation.
+func (a *escrowAccount) remaining(c *Core, self clock.Origin, side crdt.Sides) int64 {
+	return a.total(c, self, side) + a.direct(crdt.Pending.Origin, side)
+}
+
+// total returns an origin's escrow, including what it inherited from closed incarnations.
+func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
+	sum := a.direct(o, side)
+	if a.coll.Local {
+		return sum
+	}
+	if a.initialHolder != o && a.initialHolder != 0 && c.promises.owners.successor(a.initialHolder) == o {
+		sum += a.bounds.Initial().Of(side)
+	}
+	for i := range a.Rights {
+		if r := &a.Rights[i]; r.Origin != o && r.Origin != crdt.Pending.Origin && c.promises.owners.successor(r.Origin) == o {
+			sum += r.Of(side)
+		}
+	}
+	return sum
+}
+
+// RequireBounds requires feature.Promises of all members if one of the crdt declarations has bounds.
+func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]value.Value) error {
+	for text, shape := range declarations {
+		path, err := value.ParsePath(text)
+		if err != nil {
+			continue // the declaration itself is refused
+		}
+		if d, err := crdt.ParseDeclaration(path, shape); err == nil && d.Sides != 0 {
+			return ps.fabric.Require(ctx, feature.Promises)
+		}
+	}
+	return nil
+}
+
+// prepareBounds adds the initial escrow to a schema change that declares bounded counters. The declaring location holds it.
+// With other members it stays pending until confirmEscrow, because they may declare the same field concurrently. A field that
+// documents already have is refused, since its values were written without escrow.
+func (c constraintCheck) prepareBounds(w *Write) error {
+	declared, _ := w.Document.Get("crdt")
+	var fields []value.Path
+	var registers []value.Member
+	for _, m := range declared.Members() {
+		path, err := value.ParsePath(m.Name)
+		if err != nil {
+			return failure(BadArgument, "crdt declaration: %v", err).from(err)
+		}
+		d, err := schema.ReadDeclaration(path, m.Value)
+		if err != nil || d.Sides == 0 || c.isDeclared(w, path) {
+			continue
+		}
+		pending := d.Initial() != (crdt.Rights{}) && !c.isSoleMember()
+		fields, registers = append(fields, path), append(registers, schema.EscrowRegister(path, c.p.seen.self, pending))
+	}
+	if len(fields) == 0 {
+		return nil
+	}
+	if collection := changedBy(c.p.schema, w); collection != nil {
+		if err := c.checkFieldsUnused(collection, fields); err != nil {
+			return err
+		}
+	}
+	if w.Collection == schema.Private {
+		return nil // a local collection has a single holder
+	}
+	extra, _ := w.Document.Get("extra")
+	if extra.Kind() != value.KindObject {
+		extra = value.Object()
+	}
+	for _, r := range registers {
+		extra = extra.With(r.Name, r.Value)
+	}
+	w.Document = w.Document.With("extra", extra)
+	return nil
+}
+
+// changedBy returns the collection whose schema document a write changes, or nil for a new collection.
+func changedBy(s *schema.Schema, w *Write) *schema.Collection {
+	collection, _ := s.Described(w.Collection, w.Key)
+	return collection
+}
+
+// isDeclared reports whether a field is already declared. A repeated declaration does not move its escrow.
+func (c constraintCheck) isDeclared(w *Write, field value.Path) bool {
+	collection := changedBy(c.p.schema, w)
+	return collection != nil && collection.Declared.At(field).Type != crdt.Register
+}
+
+// isSoleMember reports whether this location is the only member. It makes the transaction stale after any concurrent commit, so
+// that no location can join before it is sequenced.
+func (c constraintCheck) isSoleMember() bool {
+	c.p.alone = true
+	members := c.p.seen.members
+	if c.p.inOrder {
+		members = c.members // includes the changes of the open group
+	}
+	return len(members.Counted()) == 1
+}
+
+// checkFieldsUnused refuses fields that documents of the collection already have.
+func (c constraintCheck) checkFieldsUnused(collection *schema.Collection, fields []value.Path) error {
+	c.p.alone = true
+	check := func(dkey, record []byte) error {
+		if codec.RecordHidden(record) {
+			return nil
+		}
+		doc := value.Lazy(codec.RecordText(record))
+		i := slices.IndexFunc(fields, func(path value.Path) bool { _, exists := doc.At(path); return exists })
+		if i < 0 {
+			return nil
+		}
+		key := string(dkey[layout.PrefixLen+5:])
+		return failure(BadArgument, "crdt declaration of %q: documents have this field already, such as %s, and a counter with min or max must begin with its declaration: declare a new field, and copy the values", fields[i], key).
+			in(collection.Name, key)
+	}
+	if c.p.inOrder {
+		return c.eachRecord(collection.Number, check)
+	}
+	space := c.keys.DocumentSpace(collection.Number)
+	return each(c.db, space, layout.End(space), check)
+}

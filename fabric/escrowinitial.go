@@ -1,0 +1,58 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// confirmEscrow returns the schema change that confirms this location's pending initial escrow, or nil. It waits until every
+// member has applied the declaration: then all concurrent declarations have arrived, and no other location can hold the same
+// escrow. The wait is kept in memory and begins again after a restart.
+func (ps *Promises) confirmEscrow() (change SchemaChange) {
+	c := ps.core
+	known := map[schema.PendingEscrow]clock.Vector{}
+	for _, coll := range c.pub.schema.WithUpkeep() {
+		var confirmed []schema.PendingEscrow
+		for _, p := range coll.PendingEscrow {
+			if ps.owners.successor(p.From) != c.pub.self {
+				continue
+			}
+			id := p
+			id.Name = coll.Identity().Text() + " " + p.Name
+			declaredAt, seen := ps.pendingEscrow[id]
+			if !seen {
+				declaredAt = c.pub.vector
+			}
+			if known[id] = declaredAt; c.pub.stable.Dominates(declaredAt) {
+				confirmed = append(confirmed, p)
+			}
+		}
+		if len(confirmed) > 0 && change == nil {
+			change = confirmEscrowChange(coll.Identity(), confirmed)
+		}
+	}
+	ps.pendingEscrow = known
+	return change
+}
+
+func confirmEscrowChange(id schema.Identity, confirmed []schema.PendingEscrow) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		current, ok := s.Identified(id)
+		if !ok {
+			return nil, nil
+		}
+		var extra []value.Member
+		for i := range confirmed {
+			if p := &confirmed[i]; current.Extra[p.Name] == p.Text {
+				extra = append(extra, p.Confirmed())
+			}
+		}
+		if len(extra) == 0 {
+			return nil, nil
+		}
+		doc := value.Object(value.Member{Name: "extra", Value: value.Object(extra...)})
+		// home names the collection of schema documents.
+		return []Write{NewWrite(Update, home(current.Local), current.Key(), doc)}, nil
+	}
+}

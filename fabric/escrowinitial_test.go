@@ -1,0 +1,149 @@
+package fabric_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// rawSchema changes a schema document as no request does.
+func (r *replica) rawSchema(collection, patch string) {
+	r.t.Helper()
+	r.mustSchema(func(*schema.Schema) ([]fabric.Write, error) {
+		return []fabric.Write{fabric.NewWrite(fabric.Update, schema.Replicated, schema.Key(collection, 1), parse(r.t, patch))}, nil
+	})
+}
+
+// counter tells what a field of document a holds, and how much this replica can add without asking.
+func (r *replica) counter(collection, field string) (sum, up int64) {
+	r.t.Helper()
+	v := r.core.NewView(r.wall)
+	defer func() { _ = v.Close() }()
+	got, _, err := v.CounterRights(collection, "a", value.Path{field})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	sum, _ = got.Value.Int64()
+	up, _ = got.Here.Up.Int64()
+	return sum, up
+}
+
+// change changes a counter if the replica can do so without asking.
+func (r *replica) change(field string, by int64) {
+	r.t.Helper()
+	sum, _ := r.counter("items", field)
+	w := write(r.t, fabric.UpsertPatch, "items", "a", fmt.Sprintf(`{%q:%d}`, field, sum+by))
+	p, err := r.core.Prepare(fabric.Transaction{Writes: []fabric.Write{w}}, r.wall)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	if !p.Lacks() {
+		r.must(w)
+	}
+}
+
+// TestBoundsDeclaredAtOnce: whoever declares what at the same time, the rights that a counter begins with exist once.
+func TestBoundsDeclaredAtOnce(t *testing.T) {
+	t.Parallel()
+	fra, syd, tok := newReplica(t, "fra", 1), newReplica(t, "syd", 2), newReplica(t, "tok", 3)
+	all := []*replica{fra, syd, tok}
+	fra.found()
+	fra.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "items", Type: 2}, nil))
+	fra.join(syd, tok)
+	ceiling, floor := parse(t, `{"type":"counter","max":10}`), parse(t, `{"type":"counter","min":-10}`)
+	fra.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"a": ceiling, "both": ceiling, "low": floor}}))
+	syd.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"b": ceiling, "both": ceiling, "low": floor}}))
+	use := func(by ...*replica) {
+		for _, r := range by {
+			v := r.core.NewView(r.wall)
+			in, _ := v.Collection("items")
+			_ = v.Close()
+			for field, by := range map[string]int64{"a": 10, "b": 10, "both": 10, "low": -10} {
+				if in.CRDT.At(value.Path{field}).Sides != 0 {
+					r.change(field, by)
+				}
+			}
+		}
+	}
+	spread := func(among ...*replica) {
+		for range 4 {
+			exchange(among)
+			for _, r := range among {
+				r.learn(all)
+				r.activate()
+			}
+		}
+	}
+	holds := func(when string, want int64) {
+		t.Helper()
+		for field, want := range map[string]int64{"a": want, "b": want, "both": want, "low": -want} {
+			if got, _ := fra.counter("items", field); got != want {
+				t.Errorf("%s, %s is %d, want %d", when, field, got, want)
+			}
+		}
+	}
+	use(fra, syd)
+	spread(fra, syd)
+	use(fra, syd)
+	spread(fra, syd)
+	holds("before all know the declarations", 0)
+	spread(all...)
+	use(all...)
+	spread(all...)
+	use(all...)
+	spread(all...)
+	holds("in the end", 10)
+	if err := tok.schema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"a": ceiling}})); err != nil {
+		t.Errorf("the same declaration again: %v", err)
+	}
+	spread(all...)
+	use(all...)
+	spread(all...)
+	holds("after one was declared again", 10)
+}
+
+// TestRightsDeclaredBefore: one register for the whole collection is how rights were declared at first.
+func TestRightsDeclaredBefore(t *testing.T) {
+	t.Parallel()
+	fra, syd := newReplica(t, "fra", 1), newReplica(t, "syd", 2)
+	fra.found()
+	fra.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "items", Type: 2}, map[string]value.Value{"old": parse(t, `{"type":"counter","max":10}`)}))
+	fra.rawSchema("items", `{"extra":{"rightsFrom":"1","rights:old":""}}`)
+	fra.join(syd)
+	syd.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"new": parse(t, `{"type":"counter","max":5}`)}}))
+	exchange([]*replica{fra, syd})
+	_, atFra := fra.counter("items", "old")
+	_, atSyd := syd.counter("items", "old")
+	if atFra != 10 || atSyd != 0 {
+		t.Errorf("fra can add %d and syd %d, want 10 and 0", atFra, atSyd)
+	}
+}
+
+// TestNewBoundsWaitForAll: who wants to use a new counter waits until every location knows it, but not for ever. One with min 0 has
+// nothing to wait for.
+func TestNewBoundsWaitForAll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := together(t, schema.Promises{}, "fra", "syd")
+		fra, syd := all[0], all[1]
+		create(t, fra.Fabric, "items", map[string]value.Value{"seats": parse(t, `{"type":"counter","max":10}`), "stock": parse(t, `{"type":"counter","min":0}`)})
+		took(t, fra, fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":5}`)))
+		taken := func(n string) fabric.Write {
+			return fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"seats":`+n+`}`))
+		}
+		refused(t, fra.Fabric, fabric.RightsUnreachable, "has not reached every location yet", taken("4"))
+		for _, p := range all {
+			time.AfterFunc(2*time.Second, func() { p.SetStable(p.Seen()) })
+		}
+		began := time.Now()
+		took(t, syd, taken("4"))
+		if d := time.Since(began); d < 2*time.Second || d > 4*time.Second {
+			t.Errorf("the change took %v", d)
+		}
+	})
+}

@@ -1,0 +1,67 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// CounterRights describes a bounded counter and the escrow of each location.
+type CounterRights struct {
+	Value    value.Value // set even if the document does not show the field
+	Min, Max value.Value // null where there is no such bound
+	Here     Allowance
+	By       []Allowance // every location with escrow, this one included, ordered by incarnation number
+}
+
+// Allowance is how far a location can lower and raise a counter without coordination. Null means no limit.
+type Allowance struct {
+	Location string
+	Down, Up value.Value
+}
+
+// CounterRights describes a bounded counter of a document, which may be absent. bounded is false if the field has no bounds.
+func (v *View) CounterRights(collection, key string, path value.Path) (r CounterRights, bounded bool, err error) {
+	c, err := v.collection(collection)
+	if err != nil {
+		return r, false, err
+	}
+	decl := c.CRDT.At(path)
+	if decl.Sides == 0 {
+		return r, false, nil
+	}
+	dkey := v.core.keys.Document(nil, c.Number, key)
+	record, _, err := v.reader.Get(dkey)
+	if err != nil {
+		return r, true, err
+	}
+	doc, err := v.core.decode(record, c, v.state)
+	if err != nil {
+		return r, true, corrupt(dkey, err)
+	}
+	a := accountOf(doc, c, path)
+	decimal := func(n int64, side crdt.Sides) value.Value {
+		if decl.Sides&side == 0 {
+			return value.Null()
+		}
+		return crdt.Decimal(n, decl.Scale)
+	}
+	r.Value, r.Min, r.Max = crdt.Decimal(a.Sum, decl.Scale), decimal(decl.Min, crdt.Down), decimal(decl.Max, crdt.Up)
+	allowance := func(o clock.Origin) Allowance {
+		return Allowance{Location: nameOf(v.state.members, o), Down: decimal(a.total(v.core, o, crdt.Down), crdt.Down), Up: decimal(a.total(v.core, o, crdt.Up), crdt.Up)}
+	}
+	r.Here = allowance(v.state.self)
+	holders := []clock.Origin{v.core.promises.owners.successor(a.initialHolder)}
+	for i := range a.Rights {
+		holders = append(holders, v.core.promises.owners.successor(a.Rights[i].Origin))
+	}
+	slices.Sort(holders)
+	for _, o := range slices.Compact(holders) {
+		if a.total(v.core, o, crdt.Down) != 0 || a.total(v.core, o, crdt.Up) != 0 {
+			r.By = append(r.By, allowance(o))
+		}
+	}
+	return r, true, nil
+}

@@ -1,0 +1,158 @@
+package fabric
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// requireEscrow is the prerequisite that this location has enough escrow for the transaction. A change that exceeds the
+// counter's bounds is refused only after this location has applied what the others had committed, because they may have made
+// room.
+func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFunc {
+	if len(t.needs.shortages) == 0 {
+		return nil
+	}
+	s := &t.needs.shortages[0]
+	for i := range t.needs.shortages {
+		if t.needs.shortages[i].outOfBounds() {
+			s = &t.needs.shortages[i]
+		}
+	}
+	if !s.outOfBounds() {
+		return func(ctx context.Context) error { return p.awaitEscrow(ctx, t, c, s) }
+	}
+	if c.caughtUp || p.cfg.Fresh == nil || s.doc.collection.Local {
+		return func(ctx context.Context) error { return p.durableError(ctx, p.core.Load(), s.boundsError()) }
+	}
+	return func(ctx context.Context) error {
+		ctx, done := context.WithTimeout(ctx, ownershipTimeout)
+		defer done()
+		wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return len(o.Silent) > 0 }) })
+		defer stop()
+		behind, err := p.cfg.Fresh(wait)
+		if err != nil {
+			return failure(RightsUnreachable, "nothing was written: %s did not answer, and may have changed the counter; at this location %s",
+				joinLocations(behind), s.boundsError().Message).in(s.doc.collection.Name, s.doc.key).from(cmp.Or(context.Cause(wait), err))
+		}
+		c.caughtUp = true
+		return nil
+	}
+}
+
+// BoundsError returns an error if the transaction would take a counter out of its bounds, as far as this location knows. It is for
+// callers that drive a Core themselves.
+func (p *Prepared) BoundsError() error {
+	for i := range p.needs.shortages {
+		if s := &p.needs.shortages[i]; s.outOfBounds() {
+			return s.boundsError()
+		}
+	}
+	return nil
+}
+
+func joinLocations(locations []string) string {
+	if len(locations) == 0 {
+		return "other locations"
+	}
+	return strings.Join(locations, ", ")
+}
+
+// widenAfter is how long a location waits for escrow before it asks more locations.
+const widenAfter = 500 * time.Millisecond
+
+// awaitEscrow requests escrow and waits until enough has arrived, or the counter has changed so that none can. The caller then
+// prepares the transaction again. Local commits on the same counter share a request, because one transfer usually covers them
+// all.
+func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commitOptions, s *escrowShortage) error {
+	now, core := p.cfg.Env.Clock.Monotonic(), p.core.Load()
+	if c.escrowDeadline == 0 {
+		c.escrowDeadline = now + ownershipTimeout
+	}
+	left := c.escrowDeadline - now
+	if left <= 0 {
+		return s.unreachable(core)
+	}
+	for i := range t.needs.shortages {
+		p.outage().reachableFirst(t.needs.shortages[i].holders)
+	}
+	wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return o.starves(s) }) })
+	defer stop()
+	if wait.Err() != nil {
+		return s.unreachable(core).from(context.Cause(wait))
+	}
+	if c.acquisition == nil && !core.promises.owners.hasLocalRequest(t) {
+		c.acquisition = &Acquisition{}
+	}
+	if c.acquisition != nil && c.acquisition.Need(t, p.wall()+left.Milliseconds()) {
+		if _, err := p.commit(ctx, commitOptions{}, c.acquisition.prepare); err != nil {
+			return err
+		}
+	}
+	timer := p.cfg.Env.Clock.Timer(min(widenAfter, left))
+	defer timer.Stop()
+	for {
+		wake := p.changed.wait()
+		if err := p.gate.check(); err != nil {
+			return err
+		}
+		if retry, err := s.shouldRetry(p.core.Load(), t, c.acquisition); err != nil || retry {
+			return p.latch(err)
+		}
+		select {
+		case <-wake:
+		case <-timer.C():
+			if c.acquisition != nil {
+				c.acquisition.Timeouts++
+			}
+			return nil
+		case <-wait.Done():
+			return s.unreachable(core).from(context.Cause(wait))
+		}
+	}
+}
+
+// shouldRetry reports whether to prepare the transaction again. A commit with its own request retries when that is granted. A
+// commit that shares one retries when the document changes or the request ends.
+func (s *escrowShortage) shouldRetry(core *Core, t *Prepared, a *Acquisition) (bool, error) {
+	if a != nil {
+		return a.Ready(core)
+	}
+	record, _, err := core.db.Get(s.doc.dkey)
+	return !bytes.Equal(record, s.doc.old) || !core.promises.owners.hasLocalRequest(t), err
+}
+
+// unreachable returns the error that names the locations whose escrow did not arrive.
+func (s *escrowShortage) unreachable(core *Core) *Error {
+	if len(s.holders) == 0 {
+		return failure(RightsUnreachable, "nothing was written: %s has room, but its declaration has not reached every location yet, and nobody can use it until then", s.path).
+			in(s.doc.collection.Name, s.doc.key)
+	}
+	var at []string
+	members := core.state.Load().members
+	for _, h := range s.holders {
+		at = append(at, nameOf(members, h.at))
+	}
+	return failure(RightsUnreachable, "nothing was written: %s has room, but the rights to change it so are at %s, and did not come in time", s.path, joinLocations(at)).
+		in(s.doc.collection.Name, s.doc.key)
+}
+
+// hasLocalRequest reports whether another waiting commit of this location has requested the escrow that t needs.
+func (o *ownershipTable) hasLocalRequest(t *Prepared) bool {
+	for _, a := range o.openRequests() {
+		if a.at != t.seen.self || !o.isLive(a.key) {
+			continue
+		}
+		for i := range t.needs.shortages {
+			s := &t.needs.shortages[i]
+			w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side}
+			if slices.ContainsFunc(a.escrow, func(o escrowRequest) bool { return o.sameCounter(&w) }) {
+				return true
+			}
+		}
+	}
+	return false
+}

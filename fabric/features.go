@@ -1,0 +1,73 @@
+package fabric
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// materializedCollection has the definitions of the materialized queries of a fabric.
+const materializedCollection = "_materialized"
+
+// FeatureLevel returns the lowest feature level of all members, or 0 while one has not been heard since the start.
+func (f *Fabric) FeatureLevel() uint32 {
+	if f.cfg.Feature == nil {
+		return feature.Current
+	}
+	return f.cfg.Feature()
+}
+
+// Require fails with UpgradeNeeded unless every member has a feature level. Call it before declaring the feature.
+func (f *Fabric) Require(ctx context.Context, level uint32) error {
+	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
+		return failure(UpgradeNeeded, "%v", err)
+	}
+	return nil
+}
+
+// JoinLevel returns the feature level that a new member needs for the schema and the log of the fabric, or 0 for any.
+// Features that are stored in documents, such as roles, are left to their packages.
+func (f *Fabric) JoinLevel() uint32 {
+	has := func(name string) bool {
+		_, ok := f.Collection(name)
+		return ok
+	}
+	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
+	switch {
+	case f.Core().Members().HasRoutes():
+		return feature.Trees
+	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):
+		return feature.Events
+	case has(materializedCollection):
+		return feature.Materialized
+	case has(PartitionsCollection):
+		return feature.GlobalSubscriptions
+	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // this holds permanently, also without streams
+		return feature.Strippable
+	}
+	level := streamsLevel(streams)
+	if level > 0 && !feature.Lacks(f.FeatureLevel(), feature.Strippable) {
+		return feature.Strippable // another member may have begun to write entries whose expired messages can be stripped
+	}
+	if level == 0 && has(OwnersCollection) { // the first declared constraint creates this collection
+		return feature.Promises
+	}
+	return level
+}
+
+// streamsLevel returns the feature level that the replicated streams need, or 0 if there are none.
+func streamsLevel(streams []*schema.Collection) (level uint32) {
+	for _, c := range streams {
+		switch {
+		case c.Local:
+		case c.Stream.Compact != 0:
+			return feature.Compaction
+		default:
+			level = feature.Streams
+		}
+	}
+	return level
+}

@@ -1,0 +1,63 @@
+package fabric_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// TestPromisesWaitForOldVersions declares while a member runs an older program, while one is not heard, and after it is.
+func TestPromisesWaitForOldVersions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		levels := []uint32{feature.Promises - 1}
+		lowest := func() uint32 {
+			level := levels[0]
+			if len(levels) > 1 {
+				levels = levels[1:]
+			}
+			return level
+		}
+		f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = f.Close() }()
+		if err := f.Require(t.Context(), feature.Promises); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+			t.Errorf("beside an older program: %v", err)
+		}
+		if err := f.Require(t.Context(), feature.Roles); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+			t.Errorf("roles beside an older program: %v", err)
+		}
+		levels = []uint32{0}
+		if err := f.Require(t.Context(), feature.Roles); err != nil {
+			t.Errorf("roles beside a location that is away: %v", err)
+		}
+		if err := f.Require(t.Context(), feature.Promises); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+			t.Errorf("beside a location that was never heard: %v", err)
+		}
+		levels = []uint32{0, 0, feature.Promises}
+		if err := f.Require(t.Context(), feature.Promises); err != nil {
+			t.Errorf("when all were heard: %v", err)
+		}
+	})
+}
+
+// While a member lacks feature.Strippable, the streams themselves decide which level a new member needs.
+func TestJoinLevelOfCompactedStreams(t *testing.T) {
+	t.Parallel()
+	f := streaming(t, func() uint32 { return feature.Compaction })
+	defer func() { _ = f.Close() }()
+	spec := stream("latest", false)
+	spec.Stream.Compact = 1
+	if _, err := f.CreateCollection(t.Context(), spec, nil); err != nil {
+		t.Fatal(err)
+	}
+	if level := f.JoinLevel(); level != feature.Compaction {
+		t.Errorf("level %d is needed to join, want %d", level, feature.Compaction)
+	}
+}

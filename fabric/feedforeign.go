@@ -1,0 +1,92 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+)
+
+// foreignCursor is the progress of a feed reader at the location where it read before. That location applied transactions in
+// another order and reported expiries at other times. So a transaction that the reader has seen is skipped only while no other
+// change of its documents was delivered here; otherwise the reader would keep an intermediate state.
+type foreignCursor struct {
+	seen      clock.Vector
+	expired   int64               // Unix ms up to which expiries were delivered
+	delivered map[uint64]struct{} // documents and collections of which a change was delivered here
+}
+
+const (
+	// expiryOverlapMs exceeds the offset between the clocks of two locations.
+	expiryOverlapMs = 60_000
+	// maxDelivered bounds foreignCursor.delivered. Beyond it the reader gets every transaction.
+	maxDelivered = 4096
+)
+
+func newForeignCursor(seen clock.Vector, expired int64) *foreignCursor {
+	if expired == 0 { // tokens of earlier versions lack this time
+		expired = seen.Newest().Millis()
+	}
+	return &foreignCursor{seen: seen, expired: expired - expiryOverlapMs, delivered: map[uint64]struct{}{}}
+}
+
+// deliveredKey identifies a document in foreignCursor.delivered, or the collection if key is empty.
+func deliveredKey(collection, key string) uint64 { return guard([]byte(collection + "\x00" + key)) }
+
+// canSkip reports whether the reader already has a transaction that was recorded at a time in Unix milliseconds. If a document
+// bears a stamp that the reader has not seen, the transaction had another effect here.
+func (e *foreignCursor) canSkip(t *changelog.Transaction, recordedAt int64) bool {
+	if t.Stamp.IsZero() && recordedAt > e.expired || !e.seen.Covers(t.Stamp) {
+		return false
+	}
+	return !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool {
+		_, alreadyDelivered := e.delivered[deliveredKey(ch.Name, ch.Key)]
+		return ch.Type != changelog.Points && (alreadyDelivered || !e.seen.Covers(ch.Stamp))
+	})
+}
+
+// recordDelivery records the documents of a delivered transaction. It returns false if nothing may be skipped from then on.
+func (e *foreignCursor) recordDelivery(t *changelog.Transaction) bool {
+	for i := range t.Changes {
+		switch ch := &t.Changes[i]; ch.Type {
+		case changelog.Drop:
+			return false
+		case changelog.Points:
+		default:
+			e.delivered[deliveredKey(ch.Name, ch.Key)], e.delivered[deliveredKey(ch.Name, "")] = struct{}{}, struct{}{}
+		}
+	}
+	return len(e.delivered) <= maxDelivered
+}
+
+// aheadOfLocation describes a reader that may have seen entries which this location lacks. An eviction can still discard them.
+type aheadOfLocation struct {
+	seen    clock.Vector
+	changed *signal // fires when the vector, the members or the watermark of the location change
+}
+
+// checkAhead fails if entries that the reader has seen elsewhere are lost. While that is undecided, it returns a channel that is
+// closed when the next check is due.
+func (f *Feed) checkAhead() (changed <-chan struct{}, err error) {
+	if f.ahead == nil {
+		return nil, nil
+	}
+	changed = f.ahead.changed.wait()
+	r := f.core.Recall(f.ahead.seen)
+	if err := checkNotLost(f.ahead.seen, r); err != nil {
+		return nil, err
+	}
+	if r.missing.Origin == 0 {
+		f.ahead = nil
+	}
+	return changed, nil
+}
+
+// checkNotLost fails if the result of Recall says that a part of a reader's vector has ceased to exist.
+func checkNotLost(seen clock.Vector, r RecallResult) error {
+	if len(r.Lost) == 0 && len(r.Seen) >= len(seen) {
+		return nil
+	}
+	return failure(HistoryGone, "the reader has seen changes that are gone for good, for a location was evicted before it had sent them "+
+		"or the fabric was created again: read the collections again, then follow from now")
+}

@@ -1,0 +1,53 @@
+package fabric
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// groupCommitDelay lets the transactions of many callers share one group commit. A disk sync and its wake-ups cost far more processor
+// time than sequencing a transaction, so a group that closely follows the last one waits briefly. It does not wait with few
+// callers, or once all recently active callers have queued.
+type groupCommitDelay struct {
+	unanswered atomic.Int64  // requests that wait for their group to be durable
+	began      time.Duration // monotonic start of the last group
+	napper     env.Napper
+	busy       int // decaying maximum of concurrent requests
+}
+
+const (
+	groupDelayStep     = 400 * time.Microsecond
+	maxGroupDelaySteps = 2  // counted from the start of the last group
+	minDelayCallers    = 6  // fewer callers are never delayed
+	fullGroup          = 16 // transactions that are worth a sync of their own
+)
+
+// wait returns when the next group should begin. Only the sequencing goroutine calls it.
+func (g *groupCommitDelay) wait(q *requestQueue, monotonic func() time.Duration) {
+	g.busy -= (g.busy + 31) / 32
+	for range maxGroupDelaySteps {
+		if g.enough(q.len(), monotonic()-g.began) {
+			break
+		}
+		g.napper.Nap(groupDelayStep)
+	}
+	g.busy = max(g.busy, q.len()+int(g.unanswered.Load()))
+	g.began = monotonic()
+}
+
+// enough reports whether a group should begin with the requests that have queued.
+func (g *groupCommitDelay) enough(queued int, sinceLast time.Duration) bool {
+	return g.busy < minDelayCallers || queued >= min(g.busy, fullGroup) || sinceLast >= maxGroupDelaySteps*groupDelayStep
+}
+
+// countUnanswered counts the requests of a group that wait for the disk.
+func countUnanswered(acks []ack) (n int64) {
+	for i := range acks {
+		if acks[i].request != nil {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,50 @@
+package fabric
+
+import (
+	"testing"
+	"time"
+)
+
+// TestGroupsGather: a group waits for more transactions only while others can still come and the last group is recent.
+func TestGroupsGather(t *testing.T) {
+	t.Parallel()
+	last := maxGroupDelaySteps * groupDelayStep
+	for _, c := range []struct {
+		name         string
+		busy, queued int
+		since        time.Duration
+		enough       bool
+	}{
+		{"one caller", 1, 1, 0, true},
+		{"some of many callers, right after a group", 20, 3, 0, false},
+		{"the same, later", 20, 3, last, true},
+		{"all callers", 20, 20, 0, true},
+		{"enough of very many", 500, fullGroup, 0, true},
+	} {
+		g := groupCommitDelay{busy: c.busy}
+		if got := g.enough(c.queued, c.since); got != c.enough {
+			t.Errorf("%s: the group begins: %v", c.name, got)
+		}
+	}
+}
+
+// TestGatheringRemembersCallers: how many callers are busy is found out from what is under way, and forgotten when they go.
+func TestGatheringRemembersCallers(t *testing.T) {
+	t.Parallel()
+	var g groupCommitDelay
+	var now time.Duration
+	monotonic := func() time.Duration { now += time.Second; return now }
+	q := requestQueue{list: make([]*request, 12)}
+	g.unanswered.Store(30)
+	if g.wait(&q, monotonic); g.busy != 42 {
+		t.Fatalf("%d callers are taken to be busy, not 42", g.busy)
+	}
+	g.unanswered.Store(0)
+	q.list = q.list[:1]
+	for range 200 {
+		g.wait(&q, monotonic)
+	}
+	if g.busy != 1 {
+		t.Errorf("%d callers are taken to be busy, not 1", g.busy)
+	}
+}

@@ -1,0 +1,96 @@
+package fabric
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// RecordWrite stores a record as part of a Transaction. Records are for readers of streams that are too many for positions, and whose state
+// changes too often for documents. Like positions they are not logged, stay at this location, survive a snapshot and are part of backups.
+//
+// The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are those of HoldKey. A transaction
+// that removes and stores the same key stores it.
+type RecordWrite struct {
+	Key  string
+	Data []byte // nil removes the record
+}
+
+func recordKey(keys layout.Keys, key string) []byte {
+	return append(keys.State(layout.StateRecords), key...)
+}
+
+func (p *Prepared) addRecords(c *Core, writes []RecordWrite) {
+	for _, w := range writes {
+		if put := (sequencer.Put{Key: recordKey(c.keys, w.Key), Value: w.Data}); w.Data == nil {
+			p.Deletes = append(p.Deletes, put)
+		} else {
+			p.Puts = append(p.Puts, put)
+		}
+	}
+}
+
+// Record reads a record.
+func (ss *Streams) Record(v *View, key string) (data []byte, found bool, err error) {
+	return v.reader.Get(recordKey(ss.core.keys, key))
+}
+
+// EachRecordKey visits the keys of the records in [from, to) in order, until visit returns false.
+func (ss *Streams) EachRecordKey(v *View, from, to string, visit func(key string) bool) error {
+	prefix := len(recordKey(ss.core.keys, ""))
+	it, err := v.reader.Scan(recordKey(ss.core.keys, from), recordKey(ss.core.keys, to))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }()
+	for more := true; more && it.Next(); {
+		more = visit(string(it.Key()[prefix:]))
+	}
+	return it.Err()
+}
+
+// Numbering identifies the numbers that the batches of a stream have here. It changes when a snapshot is installed.
+func (ss *Streams) Numbering(stream *Collection) uint32 {
+	if stream.Local {
+		return 0
+	}
+	return ss.core.line
+}
+
+// HoldKey returns the key of a record that keeps the batches of a stream from a number on, as a stored position does. identity is the text of the
+// stream's Identity. Holds sort by number, so retention reads only two of them, however many there are.
+func HoldKey(identity string, numbering uint32, number uint64, owner string) string {
+	return holdPrefix(identity) + string(layout.Long(layout.Number(nil, numbering), number)) + owner
+}
+
+func holdPrefix(identity string) string { return "\x00" + identity + "\x00" }
+
+// firstHeld returns the number of the first batch that a hold keeps. A hold of another numbering keeps all.
+func (ss *Streams) firstHeld(in *schema.Collection) (uint64, error) {
+	space := recordKey(ss.core.keys, holdPrefix(in.Identity().Text()))
+	it, err := ss.core.db.Scan(space, layout.End(space))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = it.Close() }()
+	first := uint64(math.MaxUint64)
+	for _, seek := range []func() bool{it.Next, it.Last} {
+		if !seek() {
+			break
+		}
+		hold := it.Key()[len(space):]
+		if len(hold) < 12 {
+			return 0, fmt.Errorf("the hold %x is too short: %w", it.Key(), kv.ErrCorrupt)
+		}
+		if binary.BigEndian.Uint32(hold) != ss.Numbering(in) {
+			return 0, nil
+		}
+		first = min(first, binary.BigEndian.Uint64(hold[4:]))
+	}
+	return first, it.Err()
+}

@@ -1,0 +1,106 @@
+package lockqueue_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/lockqueue"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+var keys = layout.NewKeys(1)
+
+func document(key string) []byte { return keys.Document(nil, 16, key) }
+
+func reading(list ...string) []sequencer.Scanned {
+	var out sequencer.Scanned
+	for _, key := range list {
+		out.Ranges = append(out.Ranges, sequencer.Point(document(key)))
+	}
+	return []sequencer.Scanned{out}
+}
+
+func writing(key string) *sequencer.Prepared {
+	return &sequencer.Prepared{Puts: []sequencer.Put{{Key: document(key)}}}
+}
+
+func TestClaimsRunInOrderOfAge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var q lockqueue.Queue
+		var order []int
+		list := []*lockqueue.Lock{q.Enter(), q.Enter(), q.Enter(), q.Enter()}
+		reads := [][]sequencer.Scanned{reading("a", "b"), reading("b", "c"), reading("c"), reading("d")}
+		for i := range list {
+			go func() {
+				if err := q.Await(t.Context(), list[i], reads[i]); err != nil {
+					t.Error(err)
+				}
+				order = append(order, i)
+			}()
+			synctest.Wait()
+		}
+		if want := []int{0, 3}; !slices.Equal(order, want) {
+			t.Errorf("%v run at first, want %v", order, want)
+		}
+		for i, c := range list {
+			q.End(c)
+			synctest.Wait()
+			q.End(c)
+			if want := []int{0, 3, 1, 2}[:min(4, i+3)]; !slices.Equal(order, want) {
+				t.Errorf("%v ran after claim %d had ended, want %v", order, i, want)
+			}
+		}
+	})
+}
+
+func TestCommitsWaitForOlderClaims(t *testing.T) {
+	t.Parallel()
+	var q lockqueue.Queue
+	age := q.Age()
+	c := q.Enter()
+	if q.Blocking(writing("a"), 0) != nil {
+		t.Error("a claim blocks before it runs")
+	}
+	if err := q.Await(t.Context(), c, reading("a")); err != nil {
+		t.Fatal(err)
+	}
+	if q.Blocking(writing("a"), 0) != c || q.Blocking(writing("a"), q.Age()) != c {
+		t.Error("a younger commit does not wait")
+	}
+	if q.Blocking(writing("a"), age) != nil || q.Blocking(writing("a"), c.Age()) != nil {
+		t.Error("an older commit waits")
+	}
+	if q.Blocking(writing("b"), 0) != nil {
+		t.Error("a commit waits for a claim on something else")
+	}
+	for range 3 { // reads something else each time
+		if err := q.Await(t.Context(), c, reading("c")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if q.Blocking(writing("b"), 0) != c {
+		t.Error("after four attempts not everything is claimed")
+	}
+	q.End(c)
+	if q.Blocking(writing("a"), 0) != nil {
+		t.Error("a claim blocks after its end")
+	}
+}
+
+func TestWaitingEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	var q lockqueue.Queue
+	if err := q.Await(t.Context(), q.Enter(), reading("a")); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := q.Await(ctx, q.Enter(), reading("a")); !errors.Is(err, context.Canceled) {
+		t.Errorf("%v", err)
+	}
+}

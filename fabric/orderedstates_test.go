@@ -1,0 +1,49 @@
+package fabric_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// The states are those of the local order, in which the later of two concurrent writes came first. A restart forgets them.
+func TestOrderedFeedsIncludeStates(t *testing.T) {
+	t.Parallel()
+	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
+	a.found()
+	a.join(b)
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, nil))
+	a.must(write(t, fabric.Insert, "c", "k", `{"x":0,"y":0}`))
+	all := []*replica{a, b}
+	exchange(all)
+	b.wall = max(a.wall, b.wall) + 10
+	a.wall = b.wall + 10
+	b.must(write(t, fabric.Update, "c", "k", `{"x":1}`))
+	a.must(write(t, fabric.Update, "c", "k", `{"y":1}`))
+	states := func() (out string) {
+		b.wall = a.wall
+		for range 3 {
+			exchange(all)
+			for _, r := range all {
+				r.wall += 10
+				r.renew()
+			}
+			a.learn(all)
+		}
+		feed := a.ordered("start", "c")
+		feed.IncludeStates()
+		for _, m := range told(t, feed) {
+			ch := m.Changes[0]
+			out += fmt.Sprintf("%v %s>%s; ", ch.Before != nil && ch.After != nil, ch.Before, ch.After)
+		}
+		return out
+	}
+	if got, want := states(), `true >{"x":0,"y":0}; true {"x":0,"y":1}>{"x":1,"y":1}; true {"x":0,"y":0}>{"x":0,"y":1}; `; got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+	a.crash()
+	if got, want := states(), "false >; false >; false >; "; got != want {
+		t.Errorf("after a restart: %s", got)
+	}
+}

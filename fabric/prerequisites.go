@@ -1,0 +1,67 @@
+package fabric
+
+import (
+	"context"
+	"time"
+)
+
+// Some transactions have prerequisites, which show only during preparation. So the commit loop prepares a transaction, acquires
+// the first missing prerequisite, and prepares it again, because others may have written during the wait. A transaction with
+// nothing missing is queued.
+//
+// HAZARD: a transaction that has lost several times is prepared on the sequencing side (request.inOrder), where nothing can
+// wait, and may then miss a new prerequisite. That is harmless for locks. A mandatory prerequisite must be checked there
+// too.
+
+// acquireFunc waits until one prerequisite of a transaction is met, or returns why it cannot be.
+type acquireFunc func(context.Context) error
+
+// nextPrerequisite returns the function that acquires the first missing prerequisite of a prepared transaction, or nil.
+//
+// The table is in order of acquisition. Each entry runs in every attempt of every commit, so it must be cheap when nothing is
+// missing. It must not ask again for what it has obtained or given up, or the commit never ends.
+func (p *commitPipeline) nextPrerequisite(t *Prepared, c *commitOptions) acquireFunc {
+	for _, kind := range [...]func(*commitPipeline, *Prepared, *commitOptions) acquireFunc{
+		(*commitPipeline).requireMembership, (*commitPipeline).requireResources, (*commitPipeline).requireEscrow, (*commitPipeline).requireLocks,
+	} {
+		if acquire := kind(p, t, c); acquire != nil {
+			return acquire
+		}
+	}
+	return nil
+}
+
+// maxLockWait limits the total time that one commit waits for the locks of other transactions. Then it proceeds and they may
+// lose again, because a long query must not block the writers of the keys that it reads.
+const maxLockWait = time.Second
+
+// requireLocks is the prerequisite that no older, retried transaction has locked a key that this one writes (package
+// lockqueue).
+func (p *commitPipeline) requireLocks(t *Prepared, c *commitOptions) acquireFunc {
+	older := p.locks.Blocking(&t.Prepared, c.age)
+	if older == nil {
+		return nil
+	}
+	now := p.cfg.Env.Clock.Monotonic()
+	if c.lockDeadline == 0 {
+		c.lockDeadline = now + maxLockWait
+	}
+	if c.age == 0 {
+		c.age = p.locks.Age()
+	}
+	left := c.lockDeadline - now
+	if left <= 0 {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		timer := p.cfg.Env.Clock.Timer(left)
+		defer timer.Stop()
+		select {
+		case <-older.Ended():
+		case <-timer.C():
+		case <-ctx.Done():
+			return timedOut(ctx, "nothing was written; an older transaction works on the same documents")
+		}
+		return nil
+	}
+}

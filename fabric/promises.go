@@ -1,0 +1,38 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// Promises enforces what collections declare beyond merging (schema.Promises): strong documents, invariants and bounded counters.
+//
+// It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. The methods that take a context,
+// and Declare, HomeLocations and CountHomes, need a running Fabric. The others also work on a Core that the caller drives itself.
+type Promises struct {
+	core   *Core
+	fabric *Fabric // nil for a Core that the caller drives itself
+	owners ownershipTable
+	checks checkCache
+
+	// Only the sequencing side uses the fields below.
+
+	activations  map[uint32]*activation // by collection number
+	orphanCursor []byte                 // the last index entry that OrphanRemovals has examined
+	// pendingEscrow maps each register that this location must confirm to the vector that has to be stable first.
+	pendingEscrow map[schema.PendingEscrow]clock.Vector
+}
+
+// Promises returns the promises of the core.
+func (c *Core) Promises() *Promises { return &c.promises }
+
+// Promises returns the promises of the current core.
+func (f *Fabric) Promises() *Promises { return &f.Core().promises }
+
+// load reads the ownership table. The core has loaded its schema before.
+func (ps *Promises) load(c *Core, compile func(text string) (*Predicate, error)) error {
+	ps.core, ps.checks.compile = c, compile
+	ps.activations = map[uint32]*activation{}
+	ps.owners.wake = make(chan struct{}, 1)
+	return ps.owners.load(c)
+}

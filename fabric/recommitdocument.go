@@ -1,0 +1,210 @@
+package fabric
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// documentReplay is a document that an unsent transaction wrote: its current state, and its state after the transaction.
+type documentReplay struct {
+	*unsentDocument
+	collection *schema.Collection // nil when it does not exist
+	touched    clock.Stamp        // the stamp of its newest write, zero if there is none
+	rev        string             // empty when the document is not visible
+	current    value.Value
+	next       value.Value
+	exists     bool  // the document exists after the transaction
+	failed     error // why the operations cannot be applied
+}
+
+// replayDocument reads a document and applies the operations of the old transaction to it.
+func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
+	d := &documentReplay{unsentDocument: old}
+	var ok bool
+	if d.collection, ok = v.state.schema.Identified(schema.Identity{Name: old.collection, Generation: old.generation}); !ok {
+		return d, nil
+	}
+	dkey := v.core.keys.Document(nil, d.collection.Number, old.key)
+	record, found, err := v.reader.Get(dkey)
+	if err != nil {
+		return nil, err
+	}
+	if found {
+		d.touched, _ = codec.RecordRev(record)
+	}
+	if found && !codec.RecordHidden(record) {
+		stored, visible, err := visible(d.collection, old.key, record, v.wallMs)
+		if err != nil {
+			return nil, err
+		}
+		if visible {
+			d.rev = stored.Rev()
+			if d.current, err = stored.Value(); err != nil {
+				return nil, corrupt(dkey, err)
+			}
+		}
+	}
+	doc, err := v.core.decode(record, d.collection, v.state)
+	if err != nil {
+		return nil, corrupt(dkey, err)
+	}
+	for i := range old.ops {
+		if _, d.failed = doc.Merge(crdt.Pending, v.state.seen, old.ops[i], nil); d.failed != nil {
+			return d, nil
+		}
+	}
+	d.next, d.exists = doc.View(d.collection.CRDT)
+	return d, nil
+}
+
+// refusal returns why the transaction must not write the document, or "". untouched means that no other writer has changed the
+// document since the transaction saw it.
+func (d *documentReplay) refusal(untouched bool) string {
+	if d.collection == nil {
+		return "the collection " + d.documentID.collection + " that it wrote to does not exist"
+	}
+	if d.failed != nil {
+		return d.failed.Error()
+	}
+	name := d.documentID.collection + "/" + d.key
+	exists := d.rev != ""
+	for i := range d.ops {
+		op := &d.ops[i]
+		whole := len(op.Path) == 0
+		if !exists && !whole {
+			return "the document " + name + " that it changed does not exist"
+		}
+		exists = exists || op.Kind == crdt.OpInsert
+		if !replaces(op.Kind) || d.unchanged(op, untouched) {
+			continue
+		}
+		if whole {
+			return "the document " + name + " has been written since"
+		}
+		return "the field " + op.Path.String() + " of " + name + " has been written since"
+	}
+	return ""
+}
+
+// unchanged reports whether the path of an operation holds the value that it saw, or the value that it wrote.
+func (d *documentReplay) unchanged(op *crdt.Op, untouched bool) bool {
+	current, exists := d.at(d.current, d.rev != "", op.Path)
+	if next, existsAfter := d.at(d.next, d.exists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
+		return true
+	}
+	for i := range d.before {
+		if b := &d.before[i]; b.Path.Equal(op.Path) {
+			return exists == (b.Kind != crdt.OpUnset) && (!exists || value.Identical(current, b.Value))
+		}
+	}
+	return untouched || len(op.Path) == 0 && !exists
+}
+
+func (d *documentReplay) at(doc value.Value, exists bool, path value.Path) (value.Value, bool) {
+	if !exists {
+		return value.Null(), false
+	}
+	return memberAt(doc, path)
+}
+
+// write returns the write that gives the document its state after the transaction, or none if it already has that state.
+func (d *documentReplay) write() ([]Write, error) {
+	w := NewWrite(Replace, d.documentID.collection, d.key, d.next)
+	w.IfRev = d.rev
+	switch {
+	case d.rev == "" && !d.exists:
+		return nil, nil
+	case !d.exists:
+		w.Op, w.Document = Remove, value.Value{}
+	case d.rev == "":
+		w.Op = Insert
+		if d.collection.GeneratesKeys { // this key was generated
+			w.admitted = true
+			if d.collection.Validator == nil {
+				break
+			}
+			if violation, err := d.collection.Validator.Check(value.Null(), false, d.next); err != nil || violation != "" {
+				return nil, failure(SchemaViolated, "%s", violation).in(d.documentID.collection, d.key).from(err)
+			}
+		}
+	}
+	return []Write{w}, nil
+}
+
+// storeAsConflicts stores all writes of a refused transaction as conflicts of this location.
+func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction, refusal string) error {
+	records, err := r.conflicts(old)
+	if err != nil {
+		return err
+	}
+	err = r.Fabric.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
+		m := merging{core: core, wallMs: wall}
+		for i := range records {
+			records[i].Reason, records[i].At = reasonSalvaged+": "+refusal, wall
+			m.conflict(records[i])
+		}
+		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()
+		return core.quietly(&m.out)
+	})
+	if err != nil {
+		return err
+	}
+	if r.refused == nil {
+		r.refused = map[documentID]bool{}
+	}
+	for _, d := range old.docs {
+		whole := slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
+		r.refused[d.documentID] = whole || r.refused[d.documentID]
+	}
+	return nil
+}
+
+// conflicts returns one record for each path that the transaction wrote.
+func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err error) {
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	out = old.schemaConflicts()
+	for _, t := range old.docs {
+		d, err := replayDocument(v, t)
+		if err != nil {
+			return nil, err
+		}
+		for i := range d.ops {
+			path := d.ops[i].Path
+			if slices.ContainsFunc(d.ops[:i], func(op crdt.Op) bool { return path.HasPrefix(op.Path) }) {
+				continue // the record of the earlier operation covers it
+			}
+			c := ConflictRecord{Collection: t.collection, Key: t.key, Path: path.String()}
+			c.Kept.Stamp, c.Lost.Stamp = d.touched, old.stamp
+			c.Kept.Value, c.Kept.Present = d.at(d.current, d.rev != "", path)
+			if c.Lost.Value, c.Lost.Present = d.at(d.next, d.exists, path); d.collection == nil || d.failed != nil || !d.exists {
+				c.Lost.Value, c.Lost.Present = d.ops[i].Value, d.ops[i].Kind != crdt.OpUnset
+			}
+			out = append(out, c)
+		}
+	}
+	for i := range old.other {
+		c := ConflictRecord{Collection: old.other[i].Collection}
+		var payload []byte
+		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
+		case codec.Points:
+			payload = r.Fabric.AppendPoints(nil, old.other[i])
+		case codec.Messages:
+			payload = AppendMessages(nil, old.other[i].Data)
+		}
+		if payload != nil {
+			c.Lost.Present = true
+			if c.Lost.Value, err = value.Parse(payload, storedLimits); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, c)
+	}
+	return out, nil
+}

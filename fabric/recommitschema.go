@@ -1,0 +1,106 @@
+package fabric
+
+import (
+	"context"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// redeclare repeats a schema change that only an ended incarnation had: a new collection or a new index. An existing one with
+// that name stays. Other changes are refused, because they affect what others have written since. Promises (declared constraints)
+// are refused too, because that incarnation owned them.
+func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
+	for i := range d.ops {
+		op := &d.ops[i]
+		var change SchemaChange
+		switch {
+		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:
+			change = recreateCollection(d.key, op.Value)
+		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():
+			change = recreateIndex(d.key, op.Path[1], op.Value)
+		default:
+			return "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted", nil
+		}
+		err := f.SchemaUpdate(ctx, change)
+		if code := CodeOf(err); err != nil && (code == "" || code == Conflict || isTransient(code)) {
+			return "", err
+		}
+		if err != nil {
+			return err.Error(), nil
+		}
+	}
+	return "", nil
+}
+
+// collectionNamed returns the name and the generation from the key of a schema document.
+func collectionNamed(key string) (name, generation string) {
+	at := strings.LastIndexByte(key, '/')
+	return key[:max(at, 0)], key[at+1:]
+}
+
+func recreateCollection(key string, doc value.Value) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		name, _ := collectionNamed(key)
+		if _, exists := s.Collection(name); exists {
+			return nil, nil
+		}
+		if key != schema.Key(name, s.Newest(name)+1) {
+			return nil, failure(CollectionNotFound, "the collection was dropped since").in(name, "")
+		}
+		extra, _ := doc.Get("extra")
+		promises, _ := extra.Get(schema.ExtraPromises)
+		if promises.Str() != "" || schema.HasEscrow(extra) {
+			return nil, failure(BadArgument, "a collection with strong documents, invariants or bounded counters is not recreated automatically: create it again").in(name, "")
+		}
+		return []Write{NewWrite(Insert, schema.Replicated, key, doc)}, nil
+	}
+}
+
+func recreateIndex(key, index string, declared value.Value) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		name, _ := collectionNamed(key)
+		c, exists := s.Collection(name)
+		if !exists || key != schema.Key(name, c.Generation) {
+			return nil, failure(CollectionNotFound, "the collection does not exist").in(name, "")
+		}
+		if _, exists := c.IndexNamed(index); exists {
+			return nil, nil
+		}
+		patch := value.Object(value.Member{Name: "indexes", Value: value.Object(value.Member{Name: index, Value: declared})})
+		return []Write{NewWrite(Update, schema.Replicated, key, patch)}, nil
+	}
+}
+
+// redeclareAll repeats the schema changes of an old transaction.
+func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
+	for _, d := range old.schema {
+		refusal, err := redeclare(ctx, r.Fabric, d)
+		if err != nil {
+			return RecommitSkipped, err
+		}
+		if refusal != "" {
+			return RecommitRefused, r.storeAsConflicts(ctx, old, refusal)
+		}
+	}
+	return RecommitDone, nil
+}
+
+// schemaConflicts returns a record for each collection whose schema the transaction changed.
+func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {
+	for _, d := range t.schema {
+		name, _ := collectionNamed(d.key)
+		for i := range d.ops {
+			out = append(out, ConflictRecord{Collection: name, Path: d.ops[i].Path.String(),
+				Lost: ConflictSide{Value: d.ops[i].Value, Present: d.ops[i].Kind != crdt.OpUnset, Stamp: t.stamp}})
+		}
+	}
+	return out
+}
+
+func isSchema(ch *codec.Change) bool {
+	return ch.Kind == codec.Document && ch.Collection == schema.Replicated
+}

@@ -1,0 +1,140 @@
+// Package reserved is the table of system collections: their names, their
+// options, and whether API operations (verbs) can see them. The package that uses a collection
+// describes its documents, and calls Ensure before the first write.
+//
+// Users can create any other name that begins with an underscore and has no
+// dot. A new system collection is therefore named "_system.NAME".
+package reserved
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/invariant"
+)
+
+// The system collections of the fabric _system.
+const (
+	Locations = "_locations" // the directory of all locations
+	Fabrics   = "_fabrics"
+	Tenants   = "_tenants"
+	Users     = "_users"
+	APIKeys   = "_apikeys"
+	Roles     = "_roles"
+	Config    = "_config"
+	Audit     = "_audit"
+
+	TenantNames = "_system.tenantnames" // the location with the home of a name may create the tenant
+)
+
+// The system collections that any fabric can have. Package fabric, which is below this one, repeats the names that it needs.
+const (
+	Schema          = "_schema"
+	LocalSchema     = "_schema_local"
+	Owners          = "_owners"       // homes of strong documents and unique values
+	Slices          = "_slices"       // partitions of global subscriptions
+	Materialized    = "_materialized" // definitions; it is also the prefix of the collections with their state
+	Pipelines       = "_pipelines"
+	PipelineStates  = "_pipelinestates"
+	Functions       = "_functions"
+	FunctionCode    = "_functioncode"
+	FunctionReplies = "_functionreplies"
+	QueryFunctions  = "_queryfunctions"
+	Schedules       = "_schedules"
+	Timers          = "_timers"
+	QueryWorkers    = "_restql"
+	Graphs          = "_graphs"
+
+	MQTTClients = "_system.mqttclients" // when each client last connected to each location
+)
+
+// collection is one row of the table.
+type collection struct {
+	name             string
+	visible          bool   // verbs and queries may read it
+	local            bool   // it does not replicate
+	expires          bool   // its documents can expire
+	strong           bool   // each document has one writer (its home), at first the fabric's anchor
+	noModel          bool   // released versions created it with an empty Model
+	level            uint32 // the feature level that all members need before it is created
+	createdElsewhere bool   // Ensure does not create it: package fabric or a verb does
+}
+
+var table = []collection{
+	{name: Locations, noModel: true},
+	{name: Fabrics, noModel: true},
+	{name: Tenants},
+	{name: TenantNames, strong: true, level: feature.Promises},
+	{name: Users},
+	{name: APIKeys},
+	{name: Roles},
+	{name: Config},
+	{name: Audit, expires: true},
+	{name: Schema, createdElsewhere: true},
+	{name: LocalSchema, createdElsewhere: true},
+	{name: Owners, createdElsewhere: true},
+	{name: Slices, strong: true, level: feature.GlobalSubscriptions},
+	{name: Materialized, level: feature.Materialized},
+	{name: Pipelines},
+	{name: PipelineStates, local: true},
+	{name: Functions},
+	{name: FunctionCode},
+	{name: FunctionReplies, expires: true},
+	{name: QueryFunctions},
+	{name: Schedules, strong: true},
+	{name: Timers, expires: true},
+	{name: MQTTClients, expires: true},
+	{name: QueryWorkers, visible: true},
+	{name: Graphs, visible: true, createdElsewhere: true},
+}
+
+func lookup(name string) (collection, bool) {
+	i := slices.IndexFunc(table, func(c collection) bool { return c.name == name })
+	if i < 0 {
+		return collection{}, false
+	}
+	return table[i], true
+}
+
+// Hidden reports whether verbs and queries must treat a collection as absent.
+func Hidden(name string) bool {
+	if !strings.HasPrefix(name, "_") {
+		return false
+	}
+	c, ok := lookup(name)
+	return ok && !c.visible || strings.HasPrefix(name, Materialized)
+}
+
+// Ensure creates a system collection unless it exists. It fails with UpgradeNeeded while a member of the fabric lacks the
+// feature level of the collection.
+func Ensure(ctx context.Context, f *fabric.Fabric, name string) error {
+	if _, ok := f.Collection(name); ok {
+		return nil
+	}
+	c, ok := lookup(name)
+	invariant.Check(ok && !c.createdElsewhere, "Ensure cannot create %s", name)
+	if c.level > 0 {
+		if err := f.Require(ctx, c.level); err != nil {
+			return err
+		}
+	}
+	if _, err := f.CreateCollection(ctx, c.spec(f), nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
+		return err
+	}
+	return nil
+}
+
+func (c collection) spec(f *fabric.Fabric) fabric.CollectionSpec {
+	spec := fabric.CollectionSpec{Name: c.name, Type: fabric.DocumentCollection, Model: "DOC", System: true, Local: c.local, Expires: c.expires}
+	if c.noModel {
+		spec.Model = ""
+	}
+	if c.strong {
+		_, members := f.Membership()
+		spec.Extra = fabric.PartitionsSpec(members.Anchor()).Extra
+	}
+	return spec
+}

@@ -1,0 +1,88 @@
+package fabric
+
+import (
+	"errors"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Another location can create a replicated collection with the name of a local one. The name then stands for the local collection
+// until that is dropped. Readers of the changelog know collections by name, so it records what reads by that name show.
+
+// shadowed reports whether the name of the collection with a number stands for another, local collection.
+func shadowed(s *schema.Schema, name string, number uint32) bool {
+	coll, ok := s.Collection(name)
+	return ok && coll.Local && coll.Number != number
+}
+
+// A replicated collection is uncovered when the local one that shadowed it is dropped. The sequencer reads at most this much of it, because commits wait.
+const (
+	maxUncoveredRecords = 1000
+	maxUncoveredBytes   = 4 << 20
+)
+
+// unlistedKey is the key of a drop in the changelog that stands for the documents of an uncovered collection beyond those limits.
+// Other drops have no key.
+const unlistedKey = "unlisted"
+
+var errUncoveredTooLarge = errors.New("the uncovered collection is too large for the changelog")
+
+// isUnlisted reports whether a change stands for documents that the changelog does not list.
+func isUnlisted(ch *changelog.Change) bool { return ch.Type == changelog.Drop && ch.Key == unlistedKey }
+
+// checkListed fails if a transaction has uncovered documents that the reader of the feed would miss.
+func (f *Feed) checkListed(t *changelog.Transaction) error {
+	for i := range t.Changes {
+		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) {
+			return failure(HistoryGone, "a dropped local collection has uncovered a replicated one of its name, which is too large for a feed: "+
+				"read the collections again, then follow from now")
+		}
+	}
+	return nil
+}
+
+// reportUncovered adds the documents of a replicated collection to the changelog when the local one that shadowed it is dropped.
+// For a large collection it adds one change that makes its readers start again.
+func (r redefinition) reportUncovered(c *Core) error {
+	if r.now != nil || r.was == nil || !r.was.Local {
+		return nil
+	}
+	coll, ok := c.schema.Collection(r.was.Name)
+	if !ok || coll.Local || !coll.HoldsDocuments() {
+		return nil
+	}
+	var changes []changelog.Change
+	nowMs := c.seq.Clock().Now().Millis()
+	records, size := 0, 0
+	err := c.eachRecord(coll.Number, func(dkey, record []byte) error {
+		if records, size = records+1, size+len(dkey)+len(record); records > maxUncoveredRecords || size > maxUncoveredBytes {
+			return errUncoveredTooLarge
+		}
+		if codec.RecordHidden(record) {
+			return nil
+		}
+		if coll.Expiring() {
+			doc, err := value.Parse(codec.RecordText(record), storedLimits)
+			if err != nil {
+				return corrupt(dkey, err)
+			}
+			if index.ExpiresAt(coll, doc) <= nowMs {
+				return nil
+			}
+		}
+		stamp, hash := codec.RecordRev(record)
+		changes = append(changes, changelog.Change{Type: changelog.Write, Collection: coll.Number, Name: coll.Name, Key: string(dkey[layout.PrefixLen+5:]),
+			Stamp: stamp, Hash: hash, Before: []byte{}})
+		return nil
+	})
+	if errors.Is(err, errUncoveredTooLarge) {
+		changes, err = []changelog.Change{{Type: changelog.Drop, Collection: coll.Number, Name: coll.Name, Key: unlistedKey}}, nil
+	}
+	c.seq.Amend(changes)
+	return err
+}

@@ -1,0 +1,118 @@
+package fabric
+
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/member"
+)
+
+const (
+	upkeepInterval    = 250 * time.Millisecond
+	idleRenew         = 20 // rounds of upkeep between renewals of the ceiling while idle
+	idleInterval      = idleRenew * upkeepInterval
+	idleAloneInterval = 10 * time.Minute // replaces idleInterval in a fabric without other members
+)
+
+// upkeepLoop runs upkeep and renews the clock's ceiling (the durable upper bound of its stamps): often while the fabric is in use,
+// rarely while it is idle. An idle fabric has a round only when the ceiling is due. Without other members it renews nothing,
+// because no peer waits for its vouched time (the time up to which its log is complete) and the next commit renews the ceiling itself.
+func (f *Fabric) upkeepLoop(ctx context.Context) {
+	for round := 0; ; round++ {
+		interval := time.Duration(0)
+		if round > 0 {
+			interval = idleIntervalOf(f)
+		}
+		if !waitForRound(ctx, f, interval) {
+			return
+		}
+		f.Core().held.Drop()
+		if core := f.Core(); core.promises.owners.hasWork(core.state.Load().members) {
+			core.promises.owners.notify()
+		}
+		learnStrippable(f)
+		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%idleRenew == 0
+		for more := true; more && ctx.Err() == nil; {
+			more = f.upkeepRound(renew)
+			more = f.pointsRound() || more
+			more = activateRound(ctx, f) || more
+			more = orphansRound(ctx, f) || more
+			more = expiryEventsRound(ctx, f) || more
+		}
+	}
+}
+
+// waitForRound waits for the next upkeep round; interval is 0 for an active fabric. New activity ends an idle wait. A store snapshot that is held
+// for readers to share shortens a long one, because it must be dropped soon. It returns false when ctx ends.
+func waitForRound(ctx context.Context, f *Fabric, interval time.Duration) bool {
+	wait, resumed, snapshotHeld := upkeepInterval, (chan struct{})(nil), (<-chan struct{})(nil)
+	if interval > 0 {
+		// All idle fabrics have their rounds at the same moments, so that they share a disk sync.
+		wait, resumed = interval-f.cfg.Env.Clock.Monotonic()%interval, f.pipeline.resumed
+	}
+	if interval > idleInterval {
+		snapshotHeld = f.Core().held.Kept()
+	}
+	timer := f.cfg.Env.Clock.Timer(wait)
+	defer timer.Stop()
+	select {
+	case <-timer.C():
+		return true
+	case <-snapshotHeld:
+		return waitForRound(ctx, f, idleInterval)
+	case <-resumed:
+		return waitForRound(ctx, f, 0)
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// idleIntervalOf returns how long a fabric can go without upkeep, or 0 if it is in use.
+func idleIntervalOf(f *Fabric) time.Duration {
+	switch age := time.Duration(f.Core().limits.History.AgeMs) * time.Millisecond; {
+	case !isIdle(f):
+		return 0
+	case isAlone(f):
+		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // a short history is still trimmed on time
+	}
+	return idleInterval
+}
+
+// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its vouched time.
+func (f *Fabric) IdleAlone() bool {
+	return isAlone(f) && isIdle(f)
+}
+
+// Idle reports whether the fabric is idle, so that nothing here waits for the vouched times of any location.
+func (f *Fabric) Idle() bool { return !f.Core().streams.awaitsWatermark.Load() && isIdle(f) }
+
+func isAlone(f *Fabric) bool {
+	if f.Core().streams.awaitsWatermark.Load() {
+		return false // stream retention waits for this location's vouched time
+	}
+	state := f.Core().state.Load()
+	for _, m := range state.members.Members() {
+		if m.Origin != state.self && m.State != member.Closed {
+			return false
+		}
+	}
+	return state.members.StateOf(state.self) == member.Joined
+}
+
+// isIdle reports whether nothing was committed or received for a while, and no upkeep depends on time or on other locations.
+func isIdle(f *Fabric) bool {
+	if !f.pipeline.idle() {
+		return false
+	}
+	core := f.Core()
+	state := core.state.Load()
+	if core.promises.owners.hasWork(state.members) {
+		return false
+	}
+	for _, coll := range state.schema.WithUpkeep() {
+		if coll.Expiring() || coll.Series != nil || len(coll.PendingEscrow) > 0 || len(pendingOf(coll)) > 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,128 @@
+package http
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+)
+
+// This file passes a request to api.Service.Do. The request implements api.Codec, so that Do can read it in stages. The methods for
+// forwarding are in forward.go, and Describe is in audit.go.
+
+// noRoute is the operation of a request that matches no route. It requires authentication, so that strangers cannot probe for routes.
+var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
+
+// run answers a request with the handler of its route.
+func (q *request) run(r *route) {
+	q.operation = r
+	q.do(&r.Spec, func() error {
+		if err := q.refuseTransaction(); err != nil {
+			return err
+		}
+		return r.handle(q)
+	})
+}
+
+func (q *request) do(op *operation.Spec, handle func() error) {
+	q.api.Operation = op
+	_ = q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // WriteError has answered
+}
+
+// refuseTransaction refuses a write that names a transaction and cannot be part of one.
+func (q *request) refuseTransaction() error {
+	if q.api.Transaction == "" || q.operation.Transaction != operation.TxRefused || q.reads() {
+		return nil
+	}
+	return api.Fail(api.TransactionOperation, "%s %s; send it without the header %s", q.hr.Method, quote(q.hr.URL.Path), transactionHeader)
+}
+
+// reads reports whether the method is one that changes nothing.
+func (q *request) reads() bool {
+	return q.hr.Method == http.MethodGet || q.hr.Method == http.MethodHead
+}
+
+// ReadHeader implements api.Codec.
+func (q *request) ReadHeader() error {
+	if q.operation != nil {
+		if err := q.readOperation(); err != nil {
+			return err
+		}
+	}
+	if err := q.restartDeadline(); err != nil {
+		return err
+	}
+	q.fill()
+	return nil
+}
+
+// readOperation reads the parts of the address and the headers whose meaning depends on the operation. The class Streams means long-lived requests.
+func (q *request) readOperation() (err error) {
+	if err := q.readStreamPath(); err != nil {
+		return err
+	}
+	op := q.operation
+	q.api.Resource, q.api.Transaction = q.resource(), q.transaction()
+	if op.Class != operation.Streams {
+		return nil
+	}
+	q.api.Peer = q.address() // for the writes that arrive over a WebSocket; other requests compute it only in Describe
+	if ticket := q.query.get("ticket"); ticket != "" && op.Data {
+		q.redeemed, err = q.api.RedeemTicket(ticket)
+	}
+	return err
+}
+
+// resource returns the name of the fabric, collection or query worker on which the caller needs the operation's right.
+func (q *request) resource() string {
+	op := q.operation
+	switch {
+	case op.resource < q.path.n:
+		return q.path.seg[op.resource]
+	case op.Scope == operation.OfCollection || op.FeedTicket == operation.TicketOfCollection:
+		return q.query.get("collection")
+	case op.Scope == operation.OfFabric && q.path.fabric != "":
+		return q.path.fabric
+	case op.Scope == operation.OfFabric:
+		return api.SystemFabric
+	}
+	return ""
+}
+
+// shortBody is the largest body, in bytes, that is expected to arrive with the headers or soon after. For a longer body the deadline
+// restarts after the upload, because the time of the upload depends on the client's link.
+const shortBody = 4 << 10
+
+// ReadBody implements api.Codec.
+func (q *request) ReadBody() error {
+	if n := q.hr.ContentLength; n >= 0 && n <= shortBody {
+		return nil
+	}
+	if q.streamsBody() {
+		q.bodyStream()
+		return nil
+	}
+	if _, err := q.read(); err != nil {
+		return err
+	}
+	return q.restartDeadline()
+}
+
+// restartDeadline gives the request a new context with its whole time limit.
+func (q *request) restartDeadline() error {
+	if q.cancel != nil {
+		q.cancel()
+	}
+	_, err := q.context()
+	return err
+}
+
+// Context implements api.Codec.
+func (q *request) Context() context.Context { return q.ctx }
+
+// Status implements api.Codec.
+func (q *request) Status() int { return q.status }
+
+// confirm must be called before the status of a successful reply is written.
+func (q *request) confirm() error { return q.api.Confirm(q.ctx, !q.reads()) }

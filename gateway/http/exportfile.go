@@ -1,0 +1,182 @@
+package http
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+// fileExport is a request to GET /export whose reply is a file.
+type fileExport struct {
+	q     *request
+	media string
+	write func(ctx context.Context, out io.Writer) error
+	csv   rowfile.CSVOptions
+	list  *api.Listing
+}
+
+// newFileExport reads the parameters. It returns nil for a request that wants
+// the ordinary reply.
+func (q *request) newFileExport() (*fileExport, error) {
+	e := &fileExport{q: q}
+	format := q.query.choice("format")
+	for _, name := range []string{"columns", "delimiter", "null", "escapeFormulas"} {
+		if format != rowfile.CSV && q.query.get(name) != "" {
+			return nil, api.Fail(api.BadParameter, "%s is for CSV; add format=csv, or leave it out", name)
+		}
+	}
+	switch format {
+	case "", rowfile.JSON:
+		return nil, nil
+	case rowfile.JSONL:
+		e.media, e.write = "application/x-ndjson", e.writeLines
+	case "parquet":
+		e.media, e.write = "application/vnd.apache.parquet", e.writeParquet
+	case rowfile.CSV:
+		e.media, e.write = "text/csv; charset=utf-8", e.writeCSV
+		return e, e.parseCSVOptions()
+	default:
+		return nil, api.Fail(api.BadParameter, "format=%s: want json, jsonl, csv or parquet", quote(format))
+	}
+	return e, nil
+}
+
+func (e *fileExport) parseCSVOptions() error {
+	query := e.q.query
+	o, err := rowfile.ParseOptions(func(name string) (string, bool) { return query.get(name), name == "columns" || name == "delimiter" })
+	if err == nil {
+		e.csv = rowfile.CSVOptions{Columns: o.Columns, Delimiter: o.Delimiter, Null: query.get("null")}
+		err = e.csv.Check()
+	}
+	if err != nil {
+		return api.Fail(api.BadParameter, "%s", rowfile.Respell(err.Error(), parameterOf))
+	}
+	return query.flags(flagPlace{"escapeFormulas", &e.csv.EscapeFormulas})
+}
+
+// send streams the file as the reply. CSV and Parquet scan all documents before
+// their first byte, so only a deadline that the caller has set applies until
+// then.
+func (e *fileExport) send(list *api.Listing) error {
+	q := e.q
+	e.list = list
+	ctx, cancel := context.WithCancel(q.hr.Context())
+	defer cancel()
+	defer context.AfterFunc(q.server.streams, cancel)()
+	deadline := q.ctx
+	if q.header("Selvedge-Deadline") == "" {
+		deadline = context.Background()
+	}
+	f := &flow{q: q, ctx: ctx, media: []string{e.media}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
+	defer f.end()
+	q.out = q.out[:0]
+	out := flowWriter{f}
+	err := e.write(ctx, out)
+	if err == nil {
+		err = out.flush()
+	}
+	switch {
+	case err != nil && f.begun():
+		f.breakOff()
+		return nil
+	case err != nil && deadline.Err() != nil:
+		return deadline.Err()
+	}
+	return err
+}
+
+// flowWriter writes a flow (a reply that is sent while it is produced) in chunks.
+type flowWriter struct{ *flow }
+
+// Write implements io.Writer.
+func (w flowWriter) Write(p []byte) (int, error) {
+	if w.q.out = append(w.q.out, p...); len(w.q.out) < chunk {
+		return len(p), nil
+	}
+	return len(p), w.flush()
+}
+
+func (w flowWriter) flush() error {
+	if q := w.q; !w.begun() && q.header("Selvedge-Deadline") == "" { // the first chunk may have to wait for other locations
+		q.cancel()
+		if _, err := q.context(); err != nil {
+			return err
+		}
+	}
+	return w.push()
+}
+
+// each visits the JSON of the documents.
+func (e *fileExport) each(ctx context.Context, visit func(document []byte) error) error {
+	var text []byte
+	return e.list.Each(ctx, func(d *api.Document) error {
+		api.GiveWay(ctx, &e.q.call)
+		text = appendExported(d, text[:0])
+		return visit(text)
+	})
+}
+
+func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
+	return e.each(ctx, func(document []byte) error {
+		_, err := out.Write(append(document, '\n'))
+		return err
+	})
+}
+
+func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
+	if len(e.csv.Columns) == 0 {
+		var survey rowfile.Survey
+		err := e.each(ctx, func(document []byte) error {
+			if err := survey.Add(document); err != nil {
+				return api.Fail(api.BadParameter, "format=csv: %s", rowfile.Respell(err.Error(), parameterOf))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if e.csv.Columns = survey.Names(); len(e.csv.Columns) == 0 {
+			e.csv.Columns = []string{"_key"}
+		}
+	}
+	w, err := rowfile.NewCSVWriter(out, e.csv)
+	if err != nil {
+		return api.Fail(api.BadParameter, "format=csv: %v", err)
+	}
+	if err := e.each(ctx, w.Write); err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+func (e *fileExport) writeParquet(ctx context.Context, out io.Writer) error {
+	server := e.q.server
+	lease, err := server.spools.Lease(e.q.call.Tenant, server.service.Limits().ImportBytes)
+	if err != nil {
+		return err
+	}
+	defer lease.Release()
+	w, err := rowfile.NewParquetWriter(out, rowfile.ParquetOptions{TempDir: server.spools.Path})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = w.Abort() }() // the next start removes any leftover files
+	err = e.each(ctx, func(document []byte) error {
+		if err := lease.Grow(len(document)); err != nil {
+			return err
+		}
+		return w.Write(document)
+	})
+	if errors.Is(err, spool.ErrQuota) || errors.Is(err, spool.ErrRoom) {
+		return api.Fail(api.ResourceLimit, "Parquet is made from a temporary copy of the documents, and %v (limits.import); use format=jsonl, or selvedge export", err)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Close()
+}

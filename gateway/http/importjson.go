@@ -1,0 +1,278 @@
+package http
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/textinput"
+	"github.com/selvedge-db/selvedge/rowfile"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// sniffBytes is how much of a body decides whether it is plain JSON.
+const sniffBytes = 64 << 10
+
+// openJSON reads a body whose documents need no conversion: JSON Lines, one
+// array, or lines of arrays below a line of names. kind is the query parameter
+// "type". The source is nil if package rowfile must read the body.
+func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
+	head, whole, err := body.peek(sniffBytes)
+	if err != nil {
+		return nil, err
+	}
+	limits := value.Limits{Bytes: int(limit)}
+	text := bytes.TrimSpace(textinput.UTF8(head))
+	detect := kind == "" || kind == "auto"
+	if detect && rowfile.IsBinary(head) {
+		return nil, nil
+	}
+	if kind == "documents" || detect && !bytes.HasPrefix(text, []byte("[")) {
+		if detect && !isJSONLines(text, whole) || kind == "" && isConverted(text) {
+			return nil, nil
+		}
+		return newJSONLines(body, head, limits), nil
+	}
+	sniffed := len(text)
+	if head, whole, err = body.peek(limit); err != nil {
+		return nil, err
+	}
+	all := textinput.UTF8(head)
+	text = bytes.TrimSpace(all)
+	switch {
+	case kind == "" && hasNames(text, limits):
+		lines := newJSONLines(body, head, limits)
+		lines.table = true
+		return lines, nil
+	case detect && (!whole || isBracketedName(text)) || kind == "" && isConverted(text[:min(sniffed, len(text))]):
+		return nil, nil
+	case !whole:
+		return nil, api.Fail(api.BodyTooLarge, "an array has at most %d bytes; send JSON Lines, or leave type out", limit)
+	}
+	array, err := value.Parse(all, limits)
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	if array.Kind() != value.KindArray {
+		return nil, api.Fail(api.BadParameter, "the body is %s, want an array", array.Kind())
+	}
+	source := &jsonArray{items: array.Items(), text: all, line: 1}
+	source.skipToElement()
+	return source, nil
+}
+
+// isJSONLines reports whether the beginning of a body is one JSON object a line, some of which may be broken.
+func isJSONLines(text []byte, whole bool) bool {
+	lines, objects := 0, 0
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimRight(line, " \t\r\n"); len(line) == 0 {
+			continue
+		}
+		if lines++; line[0] == '{' && json.Valid(line) {
+			objects++
+		}
+		if objects == 1 && lines == 1 {
+			return true
+		}
+	}
+	if lines == 1 && text[0] == '{' { // the only line is too long for the sample, or is broken
+		return !whole || !bytes.ContainsRune(text, '\r')
+	}
+	return objects*2 >= lines
+}
+
+// isBracketedName recognizes a table whose first column has a name such as [id], as some databases write it.
+func isBracketedName(text []byte) bool {
+	name, _, closed := bytes.Cut(text[1:], []byte("]"))
+	return closed && len(bytes.TrimSpace(name)) > 0 && !bytes.ContainsAny(name, "{[\",\n") && !json.Valid(name)
+}
+
+// isConverted reports whether package rowfile would transform the documents at
+// the start of a JSON body, as it does with GeoJSON and MongoDB exports.
+func isConverted(head []byte) bool {
+	hasMarks := bytes.Contains(head, []byte(`"_id"`)) || bytes.Contains(head, []byte(`"$`))
+	isCollection := bytes.Contains(head, []byte(`"features"`)) && bytes.Contains(head, []byte(`"Feature`))
+	if !hasMarks && !isCollection {
+		return false
+	}
+	reader, err := rowfile.Open(rowfile.Input{Stream: bytes.NewReader(head)}, rowfile.Options{})
+	if err != nil {
+		return isCollection
+	}
+	defer func() { _ = reader.Close() }() // it holds only memory
+	for rest := head; ; {
+		row, err := reader.Next()
+		if err != nil {
+			return isCollection && len(rest) == len(head) // the first feature is longer than the head
+		}
+		if row.Err != nil {
+			continue
+		}
+		before, after, found := bytes.Cut(rest, row.Document)
+		if !found || bytes.Contains(before, []byte(`"features"`)) {
+			return true
+		}
+		rest = after
+	}
+}
+
+// hasNames reports whether a text is a table: a line with the names of members, and below it lines with their values, all of them arrays.
+func hasNames(text []byte, limits value.Limits) bool {
+	line, _, more := bytes.Cut(text, []byte{'\n'})
+	if !more {
+		return false
+	}
+	names, err := value.Parse(bytes.TrimSpace(line), limits)
+	if err != nil || names.Kind() != value.KindArray || names.Len() == 0 {
+		return false
+	}
+	for _, name := range names.Items() {
+		if name.Kind() != value.KindString || name.Str() == "" {
+			return false
+		}
+	}
+	return true
+}
+
+// jsonLines reads one value a line. A line that is not JSON fails as a row by itself.
+type jsonLines struct {
+	in     *bufio.Reader
+	limits value.Limits
+	table  bool          // the first line has the names of the members
+	names  []value.Value // of a table
+	line   int
+	blank  int // lines since the last row
+	empty  int
+	// anyObject means that some line has begun with a brace.
+	anyObject bool
+}
+
+func newJSONLines(body io.Reader, head []byte, limits value.Limits) *jsonLines {
+	if len(head) > 0 && head[0] >= 0xEF { // only then can it have a byte order mark
+		body = textinput.NewReader(body)
+	}
+	return &jsonLines{in: bufio.NewReaderSize(body, min(len(head)+1, 256<<10)), limits: limits}
+}
+
+func (s *jsonLines) next() (importRow, error) {
+	for {
+		text, err := s.readLine()
+		if errors.Is(err, io.EOF) && !s.table { // the blank lines around a table do not count
+			s.empty, s.blank = s.empty+s.blank, 0
+		}
+		if err != nil {
+			return importRow{}, err
+		}
+		s.line++
+		row := importRow{line: s.line, size: len(text)}
+		if text = bytes.TrimSpace(text); len(text) == 0 {
+			s.blank++
+			continue
+		}
+		s.anyObject = s.anyObject || text[0] == '{'
+		row.text = text
+		row.document, err = value.Parse(text, s.limits)
+		if s.table && s.names == nil {
+			s.names, s.blank = row.document.Items(), 0
+			continue
+		}
+		s.empty, s.blank = s.empty+s.blank, 0
+		if err == nil && s.table {
+			row.document, err = documentOfRow(s.names, row.document)
+		}
+		if err != nil {
+			row.err = api.AsError(err)
+		}
+		return row, nil
+	}
+}
+
+// readLine returns a line that is valid until the next call.
+func (s *jsonLines) readLine() ([]byte, error) {
+	line, err := s.in.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		line = bytes.Clone(line)
+	}
+	for errors.Is(err, bufio.ErrBufferFull) {
+		var part []byte
+		part, err = s.in.ReadSlice('\n')
+		if line = append(line, part...); len(line) > s.limits.Bytes {
+			return nil, api.Fail(api.BodyTooLarge, "line %d has more than %d bytes", s.line+1, s.limits.Bytes)
+		}
+	}
+	if errors.Is(err, io.EOF) && len(line) > 0 {
+		err = nil
+	}
+	return line, err
+}
+
+func (s *jsonLines) summary() sourceSummary {
+	return sourceSummary{detected: rowfile.Detected{Format: rowfile.JSONL}, empty: s.empty}
+}
+
+// documentOfRow converts a line of a table to a document.
+func documentOfRow(names []value.Value, line value.Value) (value.Value, error) {
+	if line.Kind() != value.KindArray || line.Len() != len(names) {
+		return line, api.Fail(api.BadDocument, "want an array of %d values, as the first line has names", len(names))
+	}
+	members := make([]value.Member, len(names))
+	for i, v := range line.Items() {
+		members[i] = member(names[i].Str(), v)
+	}
+	return value.Object(members...), nil
+}
+
+// jsonArray returns the elements of an array that is already parsed.
+type jsonArray struct {
+	items []value.Value
+	text  []byte // from the beginning of the next element
+	depth int    // nesting depth at the start of text
+	line  int
+}
+
+func (s *jsonArray) next() (importRow, error) {
+	if len(s.items) == 0 {
+		return importRow{}, io.EOF
+	}
+	row := importRow{document: s.items[0], line: s.line, size: len(s.text), text: s.text}
+	s.items = s.items[1:]
+	s.skipToElement()
+	row.size -= len(s.text)
+	return row, nil
+}
+
+// skipToElement advances to the beginning of the next element, and counts the lines on the way.
+func (s *jsonArray) skipToElement() {
+	inString, separated := false, false
+	for at := 0; at < len(s.text); at++ {
+		switch c := s.text[at]; {
+		case inString && c == '\\':
+			at++
+		case inString:
+			inString = c != '"'
+		case c == '\n' || c == '\r' && !bytes.HasPrefix(s.text[at+1:], []byte{'\n'}):
+			s.line++
+		case c <= ' ':
+		case separated:
+			s.text = s.text[at:]
+			return
+		case c == '"':
+			inString = true
+		case c == '[' || c == '{':
+			s.depth++
+			separated = s.depth == 1
+		case c == ']' || c == '}':
+			s.depth--
+		default:
+			separated = c == ',' && s.depth == 1
+		}
+	}
+	s.text = nil
+}
+
+func (s *jsonArray) summary() sourceSummary {
+	return sourceSummary{detected: rowfile.Detected{Format: rowfile.JSON}}
+}

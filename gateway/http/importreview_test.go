@@ -1,0 +1,66 @@
+package http
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestImportWarnsOfNearMisses(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c","schema":{"rule":{"properties":{"town":{}}}}}`)
+	w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["tags[*]"]}`)
+	w.good(202, "POST", base+"/document/c", `{"first_name":"Ida"}`)
+	for _, c := range []struct{ parameters, body, says string }{
+		{"", "Town,n\nUlm,1\n", `is not the collection's field \"town\"`},
+		{"", `{"TAGS":[]}`, `is not the collection's field \"tags\"`},
+		{"", `[{"firstName":"Max"}]`, `is not the collection's field \"first_name\"`},
+		{"", "[{\"land\":\"US\"},\n{\"land\":\"us\"}]", `\"us\" in line 2`},
+		{"&delimeter=x&delimeter=y", "n\n1\n", `"warnings":["there is no parameter \"delimeter\", so it was ignored"]`},
+		{"&type=documents&createCollection=true", `{"n":1}`, `no parameter \"createCollection\"`},
+		{"&type=documents&waitForSync=undefined&consistency=session&details=true", `{"n":"1"}`, ""},
+		{"", `{"n":1}`, ""},
+	} {
+		status, reply := w.upload("collection=c"+c.parameters, strings.NewReader(c.body))
+		text := string(value.AppendJSON(nil, reply))
+		if status != 201 || !strings.Contains(text, c.says) || c.says == "" && strings.Contains(text, "warnings") {
+			t.Errorf("%s %s: %d %s, want %s", c.parameters, c.body, status, text, c.says)
+		}
+	}
+}
+
+func TestLargeParquetFilesTakeTurns(t *testing.T) {
+	t.Parallel()
+	file := func(metadataBytes int) *bytes.Reader {
+		var out bytes.Buffer
+		if err := parquet.Write(&out, []struct{ N int64 }{{1}}, parquet.KeyValueMetadata("pad", strings.Repeat("x", metadataBytes))); err != nil {
+			t.Fatal(err)
+		}
+		return bytes.NewReader(out.Bytes())
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		slots := &w.server.decoders
+		if slots.take(t.Context(), "other") != nil || slots.takeLarge(t.Context()) != nil {
+			t.Fatal("no slot")
+		}
+		const large = smallDecoderBytes / 100
+		_, small := w.upload("collection=c", file(1))
+		wantMembers(t, small, map[string]string{"created": "1"})
+		_, refused := w.upload("collection=c", file(large))
+		wantMembers(t, refused, map[string]string{"errorMessage": "one Parquet file at a time"})
+		time.AfterFunc(time.Second, func() { slots.release("other", true) })
+		for range 2 { // the first waits, and frees the slot for the second
+			_, reply := w.upload("collection=c", file(large))
+			wantMembers(t, reply, map[string]string{"created": "1"})
+		}
+	})
+}

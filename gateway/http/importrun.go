@@ -1,0 +1,352 @@
+package http
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/rowfile"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	importBatchRows  = 5000
+	importBatchBytes = 4 << 20
+	// importBatchTime is the default deadline of each batch of a file. It outlasts a busy moment, which would end a long upload.
+	importBatchTime = time.Minute
+)
+
+// importRow is a row of the body: its document, or why it has none.
+type importRow struct {
+	line, size int
+	text       []byte // begins with the row if that is plain JSON; valid until the next row is read
+	document   value.Value
+	err        *api.Error
+}
+
+// rowSource returns the rows of a body, and io.EOF after the last.
+type rowSource interface {
+	next() (importRow, error)
+	summary() sourceSummary
+}
+
+// sourceSummary is what a source has found out so far.
+type sourceSummary struct {
+	detected rowfile.Detected
+	warnings []string
+	empty    int // blank lines
+}
+
+// importRun is one request to POST /import.
+type importRun struct {
+	q       *request
+	request api.ImportRequest // of the next batch
+	dryRun  bool
+	stop    bool // stop at the first batch with a bad row
+	source  rowSource
+	pending []importRow // read and not written yet
+	ended   bool        // the source has no more rows
+	report  importReport
+}
+
+// importLines answers POST /import?collection=, whose body is JSON or a file of any format that package rowfile reads.
+func (q *request) importLines() error {
+	run, err := q.newImportRun()
+	if err != nil {
+		return err
+	}
+	kind := q.query.get("type")
+	options, err := q.query.fileOptions()
+	switch {
+	case err != nil:
+		return err
+	case kind != "" && kind != "auto" && kind != "documents" && kind != "list" && kind != "array":
+		return api.Fail(api.BadParameter, "type=%s: want auto, documents or list", quote(kind))
+	case kind != "" && kind != "auto" && options.given != "":
+		return api.Fail(api.BadParameter, "type=%s takes JSON as it is written, and %s is for files; leave one of them out", kind, options.given)
+	}
+	if err := api.CheckImport(q.server.service, &q.call, &run.request, run.dryRun); err != nil {
+		return err
+	}
+	if kind == "" && run.request.PrimaryKey == "_id" { // the caller chooses the keys, so a MongoDB export is not converted
+		kind = "auto"
+	}
+	if options.given == "" {
+		if run.source, err = openJSON(q.bodyStream(), kind, q.server.service.Limits().BodyBytes); err != nil {
+			return err
+		}
+		if run.source != nil && q.query.get("type") == "" {
+			run.source = newReviewedRows(run.source, run.request.KnownFields(&q.call))
+		}
+	}
+	if run.source != nil {
+		err = run.writeAll()
+	} else {
+		var file *fileRows
+		options.Fields = run.request.KnownFields(&q.call)
+		if file, err = q.openFile(options); err != nil {
+			return err
+		}
+		err = run.writeFile(file)
+	}
+	if err == nil {
+		err = run.failIfNoRowAccepted()
+	}
+	return run.answer(err)
+}
+
+// writeFile closes the file before the reply, so that a slow client holds neither memory nor disk space.
+func (r *importRun) writeFile(file *fileRows) error {
+	defer file.close()
+	r.source, r.report.fromFile = file, true
+	return r.writeAll()
+}
+
+func (q *request) newImportRun() (*importRun, error) {
+	if err := q.unconditional(); err != nil {
+		return nil, err
+	}
+	run := &importRun{q: q, request: api.ImportRequest{Collection: q.query.get("collection"), OnDuplicate: q.query.get("onDuplicate"),
+		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix")}}
+	onError := q.query.choice("onError")
+	if run.stop = onError == "stop"; !run.stop && onError != "" && onError != "skip" {
+		return nil, api.Fail(api.BadParameter, "onError=%s: want skip or stop", quote(onError))
+	}
+	return run, q.query.flags(flagPlace{"overwrite", &run.request.Overwrite}, flagPlace{"complete", &run.request.Complete},
+		flagPlace{"details", &run.report.withDetails}, flagPlace{"dryRun", &run.dryRun})
+}
+
+// writeAll writes the rows in batches. Their boundaries depend only on the
+// body, so a retry has the same batches. A body within the limits of an
+// ordinary request is one batch if it is JSON or has an idempotency key.
+func (r *importRun) writeAll() error {
+	limits := r.q.server.service.Limits()
+	repeatable := r.q.call.Idempotency != "" && r.q.transaction() == "" && !r.dryRun
+	if r.request.Complete || repeatable || !r.report.fromFile && !r.stop && !r.dryRun {
+		if err := r.read(limits.Items, limits.BodyBytes); err != nil {
+			return err
+		}
+		if r.ended {
+			return cmp.Or(r.write(r.pending, r.report.fromFile), r.stopError())
+		}
+		if r.request.Complete {
+			return tooLargeForComplete(len(r.pending), limits)
+		}
+	}
+	rows := min(importBatchRows, limits.Items)
+	for {
+		if err := r.read(rows, importBatchBytes); err != nil {
+			if r.dryRun { // the preview shows the rows before the damage
+				return errors.Join(err, r.write(r.pending, true))
+			}
+			return err
+		}
+		if repeatable {
+			if err := r.refuseKeyless(); err != nil {
+				return err
+			}
+		}
+		n := batchLength(r.pending, rows)
+		if err := cmp.Or(r.write(r.pending[:n], true), r.stopError()); err != nil {
+			return err
+		}
+		clear(r.pending[:n])
+		r.pending = r.pending[n:]
+		switch {
+		case r.ended && len(r.pending) == 0:
+			return nil
+		case r.report.undecided != nil: // later rows with the same key must not overtake it
+			return r.report.undecided
+		}
+	}
+}
+
+// stopError is the error with which onError=stop ends the import, if there is one.
+func (r *importRun) stopError() error {
+	if r.stop && r.report.errors > 0 && !r.dryRun {
+		return r.report.firstError()
+	}
+	return nil
+}
+
+// refuseKeyless refuses rows without a key in a request with an idempotency
+// key. An import of many batches can outlast the idempotency records of its
+// first ones, and a retry then recognizes a row only by its key.
+func (r *importRun) refuseKeyless() error {
+	if name := r.request.PrimaryKey; name != "" && name != "_key" {
+		return nil
+	}
+	for i := range r.pending {
+		row := &r.pending[i]
+		if row.err != nil || row.document.Kind() != value.KindObject {
+			continue
+		}
+		if key, ok := row.document.Get("_key"); !ok || key.Kind() == value.KindString && key.Str() == "" {
+			return api.Fail(api.BadParameter, "line %d has no _key: an import beyond limits.batch or limits.body can last longer than its Idempotency-Key is "+
+				"remembered, and a repeat would write the row twice; name a key with primaryKey, leave the header out, or use selvedge import", row.line)
+		}
+	}
+	return nil
+}
+
+func tooLargeForComplete(rows int, limits api.Limits) error {
+	const advice = "in one transaction; leave complete out, or split the file"
+	if rows > limits.Items {
+		return api.Fail(api.BadParameter, "complete=true: at most %d rows are written %s", limits.Items, advice)
+	}
+	return api.Fail(api.BodyTooLarge, "at most %d bytes are written %s", limits.BodyBytes, advice)
+}
+
+// read adds to the pending rows until they exceed one of the bounds, or the source ends.
+func (r *importRun) read(rows int, bytes int64) error {
+	if r.report.fromFile {
+		if err := r.q.renewDeadline(true); err != nil {
+			return err
+		}
+	}
+	for i := range r.pending {
+		bytes -= int64(r.pending[i].size)
+	}
+	for !r.ended && len(r.pending) <= rows && bytes >= 0 {
+		row, err := r.source.next()
+		if r.ended = err == io.EOF; r.ended {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		r.pending, bytes = append(r.pending, row), bytes-int64(row.size)
+		r.ended = row.err != nil && r.stop && !r.dryRun
+	}
+	return nil
+}
+
+// batchLength is how many of the rows make the next batch.
+func batchLength(pending []importRow, rows int) (n int) {
+	for bytes := 0; n < min(rows, len(pending)) && bytes < importBatchBytes; n++ {
+		bytes += pending[n].size
+	}
+	return n
+}
+
+// write writes one batch, or checks it in a dry run. Each batch has a deadline
+// of its own, and fails if the caller has lost the right to write.
+func (r *importRun) write(batch []importRow, longDeadline bool) error {
+	q := r.q
+	if err := q.renewDeadline(longDeadline); err != nil {
+		return err
+	}
+	parsed := make([]*importRow, 0, len(batch))
+	r.request.Rows = make([]value.Value, 0, len(batch))
+	for i := range batch {
+		row := &batch[i]
+		if row.err == nil {
+			parsed, r.request.Rows = append(parsed, row), append(r.request.Rows, row.document)
+		} else if r.request.Complete && !r.dryRun {
+			return atLine(row.err, row.line, row.line-1)
+		}
+	}
+	var reply api.ImportReply
+	var err error
+	switch {
+	case r.dryRun:
+		var documents []value.Value
+		documents, reply = api.PreviewImport(&r.request)
+		r.report.addPreview(documents)
+	case len(parsed) == 0 && (r.report.fromFile || r.report.rows+len(batch) > 1 && r.isNotJSON()): // overwrite must not empty the collection for a batch without valid rows
+	default:
+		if reply, err = q.server.service.Import(q.ctx, &q.call, r.request); err != nil {
+			if e := api.AsError(err); r.request.Complete && e.Index >= 0 && e.Index < len(parsed) {
+				return atLine(e, parsed[e.Index].line, e.Index)
+			}
+			return err
+		}
+		r.request.Overwrite = false
+	}
+	r.request.Batch++
+	r.report.add(batch, parsed, &reply)
+	return nil
+}
+
+// renewDeadline starts a new deadline for the next step of an import, and
+// rechecks the caller.
+func (q *request) renewDeadline(longDeadline bool) error {
+	if err := q.hr.Context().Err(); err != nil {
+		return err
+	}
+	api.GiveWay(q.hr.Context(), &q.call)
+	q.cancel()
+	if longDeadline && q.header("Selvedge-Deadline") == "" {
+		q.ctx, q.cancel = q.defaultDeadline(importBatchTime)
+	} else if _, err := q.context(); err != nil {
+		return err
+	}
+	return q.api.Recheck()
+}
+
+// isNotJSON reports whether a body that was declared as JSON Lines has no line that begins an object.
+func (r *importRun) isNotJSON() bool {
+	source := r.source
+	if reviewed, ok := source.(*reviewedRows); ok {
+		source = reviewed.rowSource
+	}
+	lines, ok := source.(*jsonLines)
+	return ok && !lines.table && !lines.anyObject
+}
+
+// failIfNoRowAccepted fails a file import in which no row was accepted, because a
+// success would hide that.
+func (r *importRun) failIfNoRowAccepted() error {
+	report := &r.report
+	switch {
+	case r.dryRun || report.written()+report.ignored > 0 || report.undecided != nil:
+		return nil
+	case report.rows > 1 && report.parsed == 0 && r.isNotJSON():
+		return api.Fail(api.BadJSON, "no line is a JSON object; leave type out to have the format detected")
+	case !report.fromFile:
+		return nil
+	case report.rows == 0:
+		return api.Fail(api.BadFile, "it has no rows when read as %s", r.source.summary().detected)
+	}
+	first := report.firstError()
+	first.Message = fmt.Sprintf("no row of %d was imported; %s", report.rows, first.Message)
+	return first
+}
+
+// answer replies with the report. An error includes the report too, unless that
+// is still empty.
+func (r *importRun) answer(err error) error {
+	q := r.q
+	source := r.source.summary()
+	source.warnings = append(source.warnings, r.ignoredParameters()...)
+	members := r.report.members(source, r.dryRun)
+	q.errorCounts(r.report.numbers)
+	if err == nil && r.dryRun {
+		return q.plainOK(http.StatusOK, members)
+	}
+	if err == nil {
+		return q.plainOK(http.StatusCreated, members)
+	}
+	e := *api.AsError(err)
+	if r.report.fromFile || r.report.rows > 0 {
+		q.errorMembers = members
+	}
+	if r.report.written() > 0 || r.report.undecided != nil {
+		e.Message += fmt.Sprintf("; the import stopped after line %d, and the %d rows that it wrote stay", r.report.lastLine, r.report.written())
+		if q.call.Idempotency == "" { // a client that retries automatically would write those rows twice
+			e.RetryAfter = 0
+		}
+	}
+	return &e
+}
+
+// atLine returns a copy of a row's error that names its line.
+func atLine(err *api.Error, line, index int) *api.Error {
+	e := *err
+	e.Message, e.Index = fmt.Sprintf("line %d: %s", line, e.Message), index
+	return &e
+}

@@ -1,0 +1,85 @@
+package http
+
+import (
+	"context"
+	"sync"
+)
+
+// A reader of zstd, zip, a workbook or Parquet can take hundreds of MiB for a small file, so only a few run at a time. One tenant
+// cannot take all slots.
+const (
+	decodersPerLocation = 3
+	decodersPerTenant   = 2
+	// smallDecoderBytes is the memory that each reader of Parquet may take. One at a time may take more.
+	smallDecoderBytes = 64 << 20
+)
+
+// decoderSlots counts those readers. The zero value is ready, and it is safe for concurrent use.
+type decoderSlots struct {
+	mu       sync.Mutex
+	total    int
+	byTenant map[string]int
+	large    bool          // a reader may take more than smallDecoderBytes
+	freed    chan struct{} // closed at the next release
+}
+
+// take waits for a slot until ctx ends.
+func (s *decoderSlots) take(ctx context.Context, tenant string) error {
+	return awaitSlot(ctx, func() <-chan struct{} { return s.try(tenant) })
+}
+
+// takeLarge waits until the holder of a slot may take more than smallDecoderBytes. Who has that right waits for no other, so there is
+// no deadlock.
+func (s *decoderSlots) takeLarge(ctx context.Context) error {
+	return awaitSlot(ctx, func() <-chan struct{} {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.large {
+			return s.freed
+		}
+		s.large = true
+		return nil
+	})
+}
+
+func awaitSlot(ctx context.Context, try func() <-chan struct{}) error {
+	for {
+		freed := try()
+		if freed == nil {
+			return nil
+		}
+		select {
+		case <-freed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// try takes a slot and returns nil. If none is free, it returns a channel that
+// is closed at the next release.
+func (s *decoderSlots) try(tenant string) <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byTenant == nil {
+		s.byTenant, s.freed = map[string]int{}, make(chan struct{})
+	}
+	if s.total == decodersPerLocation || s.byTenant[tenant] == decodersPerTenant {
+		return s.freed
+	}
+	s.total++
+	s.byTenant[tenant]++
+	return nil
+}
+
+func (s *decoderSlots) release(tenant string, large bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.large = s.large && !large
+	s.total--
+	if s.byTenant[tenant]--; s.byTenant[tenant] == 0 {
+		delete(s.byTenant, tenant)
+	}
+	close(s.freed)
+	s.freed = make(chan struct{})
+}

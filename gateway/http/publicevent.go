@@ -1,0 +1,92 @@
+package http
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// withheldHeaders are hidden from functions, because browsers add them automatically and they may hold credentials for this server.
+var withheldHeaders = map[string]bool{"Cookie": true, "Proxy-Authorization": true}
+
+// publicEvent returns the request as the event of a public function.
+func (q *request) publicEvent() (value.Value, error) {
+	headers := []value.Member{str("host", q.hr.Host)} // net/http removes it from the others
+	for name, list := range q.hr.Header {
+		if !withheldHeaders[name] && (name != "Authorization" || !q.basic()) {
+			headers = append(headers, str(strings.ToLower(name), strings.ToValidUTF8(strings.Join(list, ", "), "\uFFFD")))
+		}
+	}
+	var first, all []value.Member
+	for name, list := range parseQuery(q.hr.URL.RawQuery) {
+		first, all = append(first, str(name, list[0])), append(all, member(name, textArray(list)))
+	}
+	segments := strings.FieldsFunc(q.path.tail, func(r rune) bool { return r == '/' })
+	event := value.Object(str("method", q.hr.Method), member("headers", value.Object(headers...)),
+		str("path", percentDecode("/"+strings.Join(segments, "/"))), str("rawPath", escapeInvalidUTF8(q.path.tail)),
+		member("query", value.Object(first...)), member("queryAll", value.Object(all...)), str("rawQuery", escapeInvalidUTF8(q.hr.URL.RawQuery)))
+	text, err := q.read()
+	if err != nil || len(q.body) == 0 {
+		return event, err
+	}
+	isText := utf8.Valid(text)
+	if !isText || !bytes.Equal(text, q.body) { // read converts a body that begins like a byte order mark
+		event = event.With("payload", value.String(base64.StdEncoding.EncodeToString(q.body)))
+	}
+	if !isText {
+		return event, nil
+	}
+	if v, err := value.Parse(text, value.DefaultLimits); err == nil {
+		event = event.With("value", v)
+	}
+	return event.With("text", value.String(string(text))), nil
+}
+
+// parseQuery reads a query string as the WHATWG URL Standard does. url.ParseQuery would drop each parameter that has a semicolon
+// or a stray percent sign.
+func parseQuery(raw string) map[string][]string {
+	parameters := map[string][]string{}
+	for pair := range strings.SplitSeq(strings.ReplaceAll(raw, "+", " "), "&") {
+		if pair != "" {
+			name, text, _ := strings.Cut(pair, "=")
+			name = percentDecode(name)
+			parameters[name] = append(parameters[name], percentDecode(text))
+		}
+	}
+	return parameters
+}
+
+// percentDecode decodes escapes and keeps every other percent sign. Bytes that are not UTF-8 become U+FFFD.
+func percentDecode(text string) string {
+	out := make([]byte, 0, len(text))
+	for i := 0; i < len(text); i++ {
+		if text[i] == '%' && i+2 < len(text) {
+			if decoded, err := hex.DecodeString(text[i+1 : i+3]); err == nil {
+				out, i = append(out, decoded...), i+2
+				continue
+			}
+		}
+		out = append(out, text[i])
+	}
+	return strings.ToValidUTF8(string(out), "\uFFFD")
+}
+
+// escapeInvalidUTF8 percent-encodes the bytes of a URL that a JSON string cannot hold.
+func escapeInvalidUTF8(text string) string {
+	var out []byte
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		if r == utf8.RuneError && size == 1 {
+			out = fmt.Appendf(out, "%%%02X", text[0])
+		} else {
+			out = append(out, text[:size]...)
+		}
+		text = text[size:]
+	}
+	return string(out)
+}

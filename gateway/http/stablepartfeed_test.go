@@ -1,0 +1,32 @@
+package http
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A feed at the level stable also reports the removal of documents that its reader got before the connection began.
+func TestStableFeedsReportWhatLeavesTheView(t *testing.T) {
+	t.Parallel()
+	w := shop(t)
+	ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)
+	stabilise := func() {
+		f := w.fabrics["demo/_system"]
+		f.SetStable(f.Seen())
+		f.SetWatermark(f.Seen().Newest())
+	}
+	stabilise()
+	since := field(t, w.good(201, "POST", base+"/changes/ticket?collection=orders&since=now&consistency=stable", "", ann...), "since").Str() + "&consistency=stable"
+	w.good(202, "PATCH", base+"/document/orders/a1", `{"owner":"bob"}`)
+	w.good(202, "PATCH", base+"/document/orders/a1", `{"sum":11}`)
+	w.good(202, "PATCH", base+"/document/orders/a2", `{"sum":21}`)
+	w.good(202, "DELETE", base+"/document/orders/b1", "")
+	w.good(202, "DELETE", base+"/document/orders/a2", "")
+	w.good(202, "POST", base+"/document/orders", `{"_key":"end","owner":"ann"}`)
+	stabilise()
+	changes, text := w.orderFeed(since, `"key":"end"`, ann)
+	if want := []string{"remove a1", "remove a2", "write end"}; !slices.Equal(changes, want) || strings.Contains(text, "bob") {
+		t.Errorf("got %q, want %q: %s", changes, want, text)
+	}
+}

@@ -1,0 +1,238 @@
+package http
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+// spoolAbove is the size up to which an uploaded file stays in memory.
+const spoolAbove = 4 << 20
+
+// upload is a request body that its handler reads as a stream.
+type upload struct {
+	q      *request
+	peeked []byte // received and not read yet
+	err    error  // io.EOF, or why no more can be received
+}
+
+// streamsBody reports whether the handler reads the body itself. A request in a transaction gets its body first, because the
+// transaction would be busy for as long as the upload takes.
+func (q *request) streamsBody() bool {
+	return q.operation != nil && q.operation.ID == "importLines" && q.transaction() == "" && !q.whole
+}
+
+// bodyStream returns the body of the request as a stream.
+func (q *request) bodyStream() *upload {
+	switch {
+	case q.upload != nil:
+	case q.whole:
+		q.upload = &upload{q: q, peeked: q.body, err: io.EOF}
+	default:
+		q.upload = &upload{q: q}
+	}
+	return q.upload
+}
+
+// receive reads from the connection. The tenant is not charged for the wait.
+func (u *upload) receive(p []byte) (n int) {
+	q := u.q
+	control := http.NewResponseController(q.w)
+	_ = control.SetReadDeadline(deadlineIn(q.server.clock, stallTimeout))
+	api.WaitForClient(q.hr.Context(), &q.call, func() { n, u.err = q.hr.Body.Read(p) })
+	q.call.Received(n)
+	if u.err != nil && !errors.Is(u.err, io.EOF) {
+		u.err = api.Fail(api.BadParameter, "the body ended early: %v", u.err)
+		return n
+	}
+	_ = control.SetReadDeadline(time.Time{}) // the client is not at fault for the time between two reads
+	return n
+}
+
+// peek returns the next bytes without consuming them: more than size, or all that are left, and then whole is true.
+func (u *upload) peek(size int64) (head []byte, whole bool, err error) {
+	for u.err == nil && int64(len(u.peeked)) <= size {
+		u.peeked = slices.Grow(u.peeked, 4<<10)
+		u.peeked = u.peeked[:len(u.peeked)+u.receive(u.peeked[len(u.peeked):cap(u.peeked)])]
+	}
+	if u.err != nil && !errors.Is(u.err, io.EOF) {
+		return nil, false, u.err
+	}
+	return u.peeked, int64(len(u.peeked)) <= size, nil
+}
+
+// Read implements io.Reader.
+func (u *upload) Read(p []byte) (n int, err error) {
+	if len(u.peeked) > 0 {
+		n = copy(p, u.peeked)
+		if u.peeked = u.peeked[n:]; len(u.peeked) == 0 {
+			u.peeked = nil
+		}
+		return n, nil
+	}
+	if u.err == nil {
+		n = u.receive(p)
+	}
+	return n, u.err
+}
+
+// discard receives the rest of a refused body, up to the limit of ordinary bodies. Many clients read no reply before they have
+// sent all, and would see only a broken connection.
+func (u *upload) discard() {
+	u.peeked = nil
+	_, _ = io.CopyN(io.Discard, u, u.q.server.service.Limits().BodyBytes)
+}
+
+// uploadedFile is a whole body that can be read in any order, and the budget for reading it. It belongs to the goroutine of the request.
+type uploadedFile struct {
+	q     *request
+	bytes io.ReaderAt
+	size  int64
+	spool *spool.File // nil for a file in memory
+	lease *spool.Lease
+
+	timed   bool  // the caller has set a deadline
+	hasSlot bool  // of Server.decoders
+	isLarge bool  // its slot allows more than smallDecoderBytes
+	refusal error // why the reading was ended
+}
+
+// store receives the whole body. The caller closes the file.
+func (u *upload) store() (*uploadedFile, error) {
+	q, limit := u.q, u.q.server.service.Limits().ImportBytes
+	if q.hr.ContentLength > limit {
+		return nil, spoolError(spool.ErrQuota, limit)
+	}
+	head, whole, err := u.peek(min(spoolAbove, limit))
+	if err != nil {
+		return nil, err
+	}
+	f := &uploadedFile{q: q, bytes: bytes.NewReader(head), size: int64(len(head)), timed: q.header("Selvedge-Deadline") != ""}
+	if f.lease, err = q.server.spools.Lease(q.call.Tenant, limit); err != nil {
+		return nil, spoolError(err, limit)
+	}
+	if whole {
+		return f, nil
+	}
+	if f.spool, err = spool.New(q.server.spools.Path); err == nil {
+		f.bytes = f.spool
+		f.size, err = io.CopyBuffer(f, u, make([]byte, 256<<10))
+	}
+	if err != nil {
+		f.close()
+		return nil, spoolError(err, limit)
+	}
+	return f, nil
+}
+
+// Write appends to the spool, within the tenant's quota.
+func (f *uploadedFile) Write(p []byte) (int, error) {
+	if err := f.lease.Grow(len(p)); err != nil {
+		return 0, err
+	}
+	return f.spool.Write(p)
+}
+
+func spoolError(err error, limit int64) error {
+	switch {
+	case errors.Is(err, spool.ErrQuota):
+		return api.Fail(api.BodyTooLarge, "the files that a tenant imports at one time have at most %d bytes (limits.import); "+
+			"compress or split the file, or use selvedge import", limit)
+	case errors.Is(err, spool.ErrRoom) || errors.Is(err, syscall.ENOSPC):
+		return api.Fail(api.BodyTooLarge, "the location has too little free disk space to hold the file; compress or split it, or use selvedge import")
+	}
+	return err
+}
+
+// ReadAt implements io.ReaderAt.
+func (f *uploadedFile) ReadAt(p []byte, offset int64) (int, error) {
+	if err := f.Check(); err != nil {
+		return 0, err
+	}
+	return f.bytes.ReadAt(p, offset)
+}
+
+// Check implements rowfile.Budget. Only a deadline that the caller has set counts for reading, because a large file is read whole
+// before its first row.
+func (f *uploadedFile) Check() error {
+	q, ctx := f.q, f.q.hr.Context()
+	if f.timed {
+		ctx = q.ctx
+	}
+	if err := ctx.Err(); err != nil {
+		return f.refuse(api.AsError(err))
+	}
+	api.GiveWay(ctx, &q.call)
+	return nil
+}
+
+// ReserveDecoder implements rowfile.Budget. One slot serves the whole file.
+func (f *uploadedFile) ReserveDecoder() (err error) {
+	q := f.q
+	if f.hasSlot {
+		return nil
+	}
+	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.take(q.ctx, q.call.Tenant) })
+	if f.hasSlot = err == nil; !f.hasSlot {
+		return f.refuse(api.Fail(api.Overloaded, "a location reads %d files in zstd, zip, xlsx or Parquet at a time, %d for one tenant, and none has ended "+
+			"within the deadline; nothing was written: repeat the request later, or use selvedge import", decodersPerLocation, decodersPerTenant))
+	}
+	return nil
+}
+
+// ReserveMemory implements rowfile.Budget.
+func (f *uploadedFile) ReserveMemory(total int64) (err error) {
+	q := f.q
+	if f.isLarge || total <= smallDecoderBytes {
+		return nil
+	}
+	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.takeLarge(q.ctx) })
+	if f.isLarge = err == nil; !f.isLarge {
+		return f.refuse(api.Fail(api.Overloaded, "a location reads one Parquet file at a time that needs more than %d MiB of memory, and another has not ended "+
+			"within the deadline: repeat the request later, write the file with smaller row groups, or use selvedge import", smallDecoderBytes>>20))
+	}
+	return nil
+}
+
+// ReserveDisk implements rowfile.Budget.
+func (f *uploadedFile) ReserveDisk(bytes int) error {
+	if err := f.lease.Grow(bytes); err != nil {
+		return f.refuse(spoolError(err, f.q.server.service.Limits().ImportBytes))
+	}
+	return nil
+}
+
+func (f *uploadedFile) refuse(err error) error {
+	f.refusal = err
+	return err
+}
+
+// explain converts a reader's error to the error of the reply. A refusal by the
+// budget takes precedence, because a decoder may report it as a damaged file.
+func (f *uploadedFile) explain(err error) error {
+	switch {
+	case f.refusal != nil:
+		return f.refusal
+	case errors.Is(err, syscall.ENOSPC):
+		return spoolError(err, 0)
+	}
+	return api.Fail(api.BadFile, "%s", rowfile.Respell(err.Error(), parameterOf))
+}
+
+func (f *uploadedFile) close() {
+	if f.spool != nil {
+		_ = f.spool.Close() // the next start removes any leftover files
+	}
+	if f.hasSlot {
+		f.q.server.decoders.release(f.q.call.Tenant, f.isLarge)
+	}
+	f.lease.Release()
+}

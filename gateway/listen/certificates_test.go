@@ -1,0 +1,58 @@
+package listen
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"math/big"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+func TestBrowsersAreNotAskedForCertificates(t *testing.T) {
+	t.Parallel()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"localhost"}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, roots := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, x509.NewCertPool()
+	roots.AddCert(leaf)
+	for _, c := range []struct {
+		protocols  []string
+		ask, asked bool
+	}{
+		{nil, true, true}, {[]string{"mqtt"}, true, true},
+		{[]string{"h2", "http/1.1"}, true, false}, {[]string{"http/1.1"}, true, false}, {nil, false, false},
+	} {
+		presented, asked := 0, false
+		serve := func(conn net.Conn) bool {
+			presented = len(conn.(*prefixConn).PeerCertificates())
+			return true
+		}
+		port := New(Config{Connections: 1, Clock: env.RealClock(), AskCertificates: c.ask, Protocols: []Protocol{{FirstByte: '!', Serve: serve}},
+			TLS: &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1", "mqtt"}, SessionTicketsDisabled: true}})
+		near, far := net.Pipe()
+		client := tls.Client(near, &tls.Config{RootCAs: roots, ServerName: "localhost", NextProtos: c.protocols,
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { asked = true; return &pair, nil }})
+		written := make(chan error)
+		go func() {
+			_, err := io.WriteString(client, "!")
+			written <- err
+		}()
+		_, _ = io.ReadAll(&conn{Conn: far, port: port}) // a failure shows at the client
+		_ = far.Close()
+		if err := <-written; err != nil || asked != c.asked || (presented == 1) != c.asked {
+			t.Errorf("%+v: asked %t, %d certificates, %v", c, asked, presented, err)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+// Package listen accepts the connections of clients. It limits their number, terminates TLS, and detects the protocol by the
+// first byte, so that HTTP, HTTPS and MQTT share one port.
+//
+// Detection happens in the first Read of a connection and not in Accept, so a client that sends nothing delays no other.
+package listen
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Config describes a Port.
+type Config struct {
+	Connections     int         // the limit of open connections
+	TLS             *tls.Config // nil serves plain connections only
+	AskCertificates bool        // TLS clients that do not announce HTTP are asked for a certificate
+	TLSOnly         bool        // plain connections are closed
+	Clock           env.Clock   // the real one, because it sets deadlines of sockets
+	Protocols       []Protocol  // the caller of Accept serves every connection that none of these takes
+}
+
+// Protocol is a protocol that is identified by the first byte of a connection,
+// after TLS decryption.
+type Protocol struct {
+	FirstByte byte
+	// Serve returns when the connection has ended. It returns false at once if the protocol is not available.
+	Serve func(net.Conn) bool
+}
+
+// Port holds the connections of any number of listeners under one limit.
+type Port struct {
+	cfg   Config
+	slots chan struct{}
+
+	mu           sync.Mutex
+	unused       map[*conn]struct{} // connections that MarkUsed has not seen
+	unusedClosed bool               // CloseUnused was called
+}
+
+// New makes a port.
+func New(cfg Config) *Port {
+	if cfg.TLS != nil && cfg.AskCertificates {
+		cfg.TLS = askForCertificates(cfg.TLS)
+	}
+	return &Port{cfg: cfg, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
+}
+
+// Listener wraps a listener. Its connections read and write decrypted bytes.
+func (p *Port) Listener(l net.Listener) net.Listener { return &listener{Listener: l, port: p} }
+
+// SlotsInUse counts the open connections and the calls of Accept that wait for one.
+func (p *Port) SlotsInUse() int { return len(p.slots) }
+
+// MarkUsed records that a connection has carried a request, so that CloseUnused leaves it open.
+func (p *Port) MarkUsed(c net.Conn) {
+	wrapped, ok := c.(*conn)
+	if !ok || wrapped.used.Load() {
+		return
+	}
+	wrapped.used.Store(true)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.unused, wrapped)
+}
+
+// CloseUnused closes the connections that have carried no request, and all that are accepted later. Without it, the shutdown of an
+// HTTP server waits for them.
+func (p *Port) CloseUnused() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unusedClosed = true
+	for c := range p.unused {
+		_ = c.Conn.Close() // its reader fails and then frees the slot
+	}
+}
+
+func (p *Port) register(c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unusedClosed {
+		_ = c.Conn.Close()
+		return
+	}
+	p.unused[c] = struct{}{}
+}
+
+type listener struct {
+	net.Listener
+	port *Port
+}
+
+// Accept waits for a free slot and then for the next connection.
+func (l *listener) Accept() (net.Conn, error) {
+	l.port.slots <- struct{}{}
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		<-l.port.slots
+		return nil, err
+	}
+	c := &conn{Conn: &stallConn{Conn: raw, clock: l.port.cfg.Clock}, port: l.port}
+	l.port.register(c)
+	return c, nil
+}
+
+// conn is a connection that uses TLS if its first byte starts a handshake.
+type conn struct {
+	net.Conn  // always the raw connection
+	port      *Port
+	detected  sync.Once
+	detectErr error // returned by every Read
+	tls       atomic.Pointer[tls.Conn]
+	closed    sync.Once
+	used      atomic.Bool // saves the lock of the port from the second request on
+	reset     atomic.Bool // Close must not announce an orderly end of TLS
+}
+
+const tlsHandshakeRecord = 0x16
+
+var errPlain = errors.New("plain HTTP is not served here, use https")
+
+// Read returns what the client sent, decrypted if necessary.
+func (c *conn) Read(b []byte) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	n := 0
+	c.detected.Do(func() { n, c.detectErr = c.detect(b) })
+	switch t := c.tls.Load(); {
+	case c.detectErr != nil:
+		return 0, c.detectErr
+	case n > 0:
+		return n, nil
+	case t != nil:
+		return t.Read(b)
+	}
+	return c.Conn.Read(b)
+}
+
+// Write sends to the client, encrypted if necessary.
+func (c *conn) Write(b []byte) (int, error) {
+	if t := c.tls.Load(); t != nil {
+		return t.Write(b)
+	}
+	return c.Conn.Write(b)
+}
+
+// detect does the first read. If one of the port's protocols takes the connection, detect serves it to its end and returns io.EOF.
+func (c *conn) detect(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		return 0, err
+	}
+	cfg, plain := &c.port.cfg, c.Conn
+	if b[0] == tlsHandshakeRecord && cfg.TLS != nil {
+		t := tls.Server(unread(c.Conn, b[:n]), cfg.TLS)
+		c.tls.Store(t)
+		if n, err = t.Read(b); err != nil {
+			return 0, err
+		}
+		plain = t
+	} else if cfg.TLSOnly {
+		return 0, errPlain
+	}
+	for _, p := range cfg.Protocols {
+		if n > 0 && b[0] == p.FirstByte && p.Serve(unread(plain, b[:n])) {
+			return 0, io.EOF
+		}
+	}
+	return n, nil
+}
+
+// Close closes the connection and frees its slot.
+func (c *conn) Close() error {
+	defer c.closed.Do(func() {
+		c.port.MarkUsed(c)
+		<-c.port.slots
+	})
+	if t := c.tls.Load(); t != nil && !c.reset.Load() {
+		return t.Close()
+	}
+	return c.Conn.Close()
+}
+
+// prefixConn returns bytes that were already read, and then the rest of the connection.
+type prefixConn struct {
+	net.Conn
+	prefix []byte
+}
+
+func unread(c net.Conn, read []byte) net.Conn {
+	return &prefixConn{Conn: c, prefix: append([]byte(nil), read...)}
+}
+
+func (c *prefixConn) Read(b []byte) (int, error) {
+	if len(c.prefix) > 0 {
+		n := copy(b, c.prefix)
+		c.prefix = c.prefix[n:]
+		return n, nil
+	}
+	return c.Conn.Read(b)
+}

@@ -1,0 +1,81 @@
+package listen
+
+import (
+	"errors"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// clients is a listener on which every Accept finds a client that sends a text and closes.
+type clients struct {
+	net.Listener
+	text string
+}
+
+func (l clients) Accept() (net.Conn, error) {
+	near, far := net.Pipe()
+	go func() {
+		_, _ = io.WriteString(near, l.text)
+		_ = near.Close()
+	}()
+	return far, nil
+}
+
+func TestFirstByteSelectsProtocol(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		text, served, read string
+		available, tlsOnly bool
+		err                error
+	}{
+		{text: "!one", served: "!one", available: true},
+		{text: "GET", read: "GET", available: true},
+		{text: "!one", read: "!one"},
+		{text: "!one", available: true, tlsOnly: true, err: errPlain},
+	} {
+		var served []byte
+		serve := func(c net.Conn) bool {
+			if test.available {
+				served, _ = io.ReadAll(c)
+			}
+			return test.available
+		}
+		port := New(Config{Connections: 1, TLSOnly: test.tlsOnly, Clock: env.RealClock(), Protocols: []Protocol{{FirstByte: '!', Serve: serve}}})
+		c, err := port.Listener(clients{text: test.text}).Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if read, err := io.ReadAll(c); string(read) != test.read || string(served) != test.served || !errors.Is(err, test.err) {
+			t.Errorf("%+v: the protocol got %q, and the caller %q with %v", test, served, read, err)
+		}
+		_ = c.Close()
+	}
+}
+
+func TestAcceptWaitsForFreeSlot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		port := New(Config{Connections: 1, Clock: env.RealClock()})
+		accepted := make(chan net.Conn, 2)
+		for range 2 {
+			go func() {
+				c, _ := port.Listener(clients{text: "GET"}).Accept()
+				accepted <- c
+			}()
+		}
+		if synctest.Wait(); len(accepted) != 1 {
+			t.Fatalf("%d connections share one slot", len(accepted))
+		}
+		for range 2 {
+			c := <-accepted
+			_, _ = c.Close(), c.Close() // the second call must not free another slot
+		}
+		if n := port.SlotsInUse(); n != 0 || len(port.unused) != 0 {
+			t.Errorf("%d slots and %d connections remain", n, len(port.unused))
+		}
+	})
+}

@@ -1,0 +1,23 @@
+package listen
+
+import "net"
+
+// SetResetOnClose decides whether the client of a Port's connection gets an error instead of the end of the stream when the
+// connection is closed. This also applies to the close by net/http after a failed write, and to the end of the process.
+func SetResetOnClose(c net.Conn, reset bool) {
+	accepted, ok := c.(*conn)
+	if !ok {
+		return
+	}
+	accepted.reset.Store(reset)
+	raw, linger := accepted.Conn, -1
+	if s, ok := raw.(*stallConn); ok {
+		raw = s.Conn
+	}
+	if reset {
+		linger = 0
+	}
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(linger) // it fails only on a closed connection
+	}
+}

@@ -1,0 +1,131 @@
+package mqtt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// oneAtATime resumes a session with a Receive Maximum of 1.
+func oneAtATime(client string) hello {
+	h := lastingHello(5, client)
+	h.properties += "\x21\x00\x01"
+	return h
+}
+
+// publishBacklog publishes more messages than a session reads ahead, and returns them as TOPIC=PAYLOAD.
+func (b *broker) publishBacklog(stream, key string) (messages []string) {
+	b.t.Helper()
+	list := make([]api.StreamMessage, maxAhead+10)
+	for i := range list {
+		list[i] = api.StreamMessage{Key: key, Payload: fmt.Append(nil, i)}
+		messages = append(messages, fmt.Sprint(topicOf(stream, key), "=", i))
+	}
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), stream, list)
+	must(b.t, err)
+	return messages
+}
+
+// The filter is a repeated one, or a new one that overlaps. The order also holds if the connection breaks after SUBACK.
+func TestRetainedMessagesWaitForTheBacklog(t *testing.T) {
+	t.Parallel()
+	for _, filter := range []string{"news/#", "news/+"} {
+		for _, cut := range []bool{false, true} {
+			inBubble(t, func(_ *testing.T, b *broker) {
+				writer, p := b.newPeer(5, "writer"), b.greet(oneAtATime("a"), "CONNACK 00")
+				p.subscribe("news/#", 1)
+				p.leave()
+				backlog := b.publishBacklog("news", "a")
+				writer.publish(flagQoS1|flagRetain, "news/a=newest")
+				p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+				id := p.expect(backlog[0] + " q1")
+				p.subscribe(filter, 1)
+				writer.publish(flagQoS1, "news/a=later")
+				writer.publish(flagQoS1|flagRetain, "news/b=later")
+				if cut {
+					p.cut()
+					p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+					p.expect(backlog[0] + " q1 dup")
+				}
+				p.answer(packets.Puback, id)
+				p.accept(append(backlog[1:], "news/a=newest")...)
+				p.answer(packets.Puback, p.expect("news/a=newest q1 retain"))
+				p.accept("news/a=later", "news/b=later")
+				p.expect("nothing")
+			})
+		}
+	}
+}
+
+func TestOwnStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.publish("before")
+		p := b.greet(oneAtATime("a"), "CONNACK 00")
+		p.subscribe("busy/#", 1)
+		p.subscribe("news/#", 1)
+		p.leave()
+		total := 1
+		for range 3 {
+			total += len(b.publishBacklog(DefaultStream, "busy/a"))
+		}
+		b.publish("urgent")
+		p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+		var got []string
+		for range total {
+			got = append(got, p.next())
+			p.answer(packets.Puback, int(p.last.PacketID))
+		}
+		if at := slices.Index(got, "news/a=urgent q1"); at < 0 || at == total-1 {
+			t.Errorf("the message of news has the index %d of %d", at, total)
+		}
+	})
+}
+
+func TestRecreatedStreamsWaitForTheDefaultStream(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		p.leave()
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "news"))
+		writer.publish(flagQoS1, "news/a=1")
+		b.createStream("news")
+		writer.publish(flagQoS1, "news/a=2")
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=1 q1", "news/a=2 q1", "nothing")
+	})
+}
+
+// Earlier versions stored no tag, so the publisher of a message in the default stream may have had no right to the topic's own stream.
+func TestUntaggedRetainedMessagesStayInTheirStream(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.createStream(DefaultStream)
+		for _, m := range []string{"news own", "mqtt news/forged", "mqtt other/a"} {
+			stream, key, _ := strings.Cut(m, " ")
+			list := []api.Publication{{Stream: stream, Retain: true, StreamMessage: api.StreamMessage{Key: key, Payload: []byte("1")}}}
+			must(t, api.StreamsOf(b.service).PublishAll(t.Context(), b.call(rootKey), list))
+		}
+		p := b.watch()
+		p.expect("news/own=1 retain", "nothing")
+		p.subscribe("other/#", 0)
+		p.expect("other/a=1 retain", "nothing")
+	})
+}
+
+func TestConvertedSessionsBeginAtTheEndOfOtherStreams(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		b.createStream(DefaultStream)
+		b.storeLegacySession("a", DefaultStream, `{"filters":{"#":1}}`)
+		b.publishByHTTP("news", api.StreamMessage{Key: "a", Payload: []byte("before"), Tag: api.MessageTag{MQTT: true, QoS: 1}})
+		b.crash()
+		b.newPeer(5, "writer").publish(flagQoS1, "news/a=after")
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=after q1", "nothing")
+	})
+}

@@ -1,0 +1,236 @@
+package mqtt
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// echoClient is a persistent session that publishes to its own subscription. It keeps the state that MQTT requires of a client.
+type echoClient struct {
+	t        *testing.T
+	outbound []echoMessage  // not yet acknowledged, in order
+	held     map[int]string // received with QoS 2, and passed on at PUBREL
+	got      []string
+}
+
+type echoMessage struct {
+	id       int
+	flags    byte
+	text     string
+	released bool
+}
+
+// run sends the unacknowledged packets and answers the server. It stops before it answers the packet with the number last, or when the server
+// is silent, and reports which.
+func (c *echoClient) run(p *peer, last int) (interrupted bool) {
+	for _, m := range c.outbound {
+		if m.released {
+			p.answer(packets.Pubrel, m.id)
+		} else {
+			p.send(p.rawPublish(m.flags, m.id, m.text))
+		}
+	}
+	for count := 1; p.next() != "nothing"; count++ {
+		answer := c.handle(p.last)
+		if count == last {
+			return true
+		}
+		if answer != 0 {
+			p.answer(answer, int(p.last.PacketID))
+		}
+	}
+	return false
+}
+
+func (c *echoClient) handle(p *packets.Packet) (answer byte) {
+	id, text := int(p.PacketID), p.TopicName+"="+string(p.Payload)
+	own := slices.IndexFunc(c.outbound, func(m echoMessage) bool { return m.id == id })
+	switch p.FixedHeader.Type {
+	case packets.Publish:
+		if p.FixedHeader.Qos == 1 {
+			c.got = append(c.got, text)
+			return packets.Puback
+		}
+		if before, known := c.held[id]; known && (before != text || !p.FixedHeader.Dup) {
+			c.t.Errorf("%s comes with the id of %s, DUP %v", text, before, p.FixedHeader.Dup)
+		}
+		c.held[id] = text
+		return packets.Pubrec
+	case packets.Pubrel:
+		if text, known := c.held[id]; known {
+			c.got = append(c.got, text)
+		}
+		delete(c.held, id)
+		return packets.Pubcomp
+	case packets.Pubrec:
+		c.outbound[own].released = true
+		return packets.Pubrel
+	}
+	c.outbound = slices.Delete(c.outbound, own, own+1)
+	return 0
+}
+
+// The connection or the location ends at each packet of an exchange in turn. The same packet ids are used in every round.
+func TestEveryPacketMayBeTheLast(t *testing.T) {
+	t.Parallel()
+	for _, filter := range []string{"news/#", "$share/group/news/#"} {
+		for _, crash := range []bool{false, true} {
+			inBubble(t, func(t *testing.T, b *broker) {
+				p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+				p.subscribe(filter, 2)
+				for last, interrupted := 1, true; interrupted; last++ {
+					first, second, single := fmt.Sprint("news/two=a", last), fmt.Sprint("news/two=b", last), fmt.Sprint("news/one=", last)
+					c := echoClient{t: t, held: map[int]string{}, outbound: []echoMessage{{1, flagQoS2, first, false}, {2, flagQoS1, single, false}, {3, flagQoS2, second, false}}}
+					if interrupted = c.run(p, last); crash {
+						b.crash(p)
+					}
+					p.cut()
+					p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+					c.run(p, 0)
+					once := slices.DeleteFunc(slices.Clone(c.got), func(text string) bool { return text == single })
+					if !slices.Equal(once, []string{first, second}) || len(once) == len(c.got) || len(c.outbound)+len(c.held) > 0 {
+						t.Fatalf("%s, crash %v at packet %d: received %v, unfinished %v and %v", filter, crash, last, c.got, c.outbound, c.held)
+					}
+					if !interrupted && last < 10 {
+						t.Fatalf("an exchange has only %d packets", last-1)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
+		b.createStream("sport")
+		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		writer.publish(flagQoS1|flagRetain, "news/kept=0")
+		p.subscribe("sport/#", 2)
+		p.subscribe("news/#", 2)
+		ids := []int{p.expect("news/kept=0 q1 retain")}
+		writer.publish(flagQoS2, "sport/a=1")
+		ids = append(ids, p.expect("sport/a=1 q2"))
+		writer.publish(flagQoS1, "news/a=2")
+		ids = append(ids, p.expect("news/a=2 q1"))
+		writer.publish(0, "news/a=at most once")
+		p.expect("news/a=at most once")
+		b.crash(writer, p)
+		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present")
+		if got := []int{p.expect("news/kept=0 q1 dup retain"), p.expect("sport/a=1 q2 dup"), p.expect("news/a=2 q1 dup")}; !slices.Equal(got, ids) {
+			t.Errorf("the packets come again with the ids %v, want %v", got, ids)
+		}
+		p.expect("nothing")
+	})
+}
+
+func TestExpiryCountsFromTheStartAfterACrash(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		hello := func(client string) hello {
+			return hello{level: 5, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, 10)}
+		}
+		early, late := b.greet(hello("early"), "CONNACK 00"), b.greet(hello("late"), "CONNACK 00")
+		<-time.After(20 * time.Second)
+		b.crash(early, late)
+		<-time.After(9 * time.Second)
+		b.greet(hello("early"), "CONNACK 00 present")
+		<-time.After(2 * time.Second)
+		b.greet(hello("late"), "CONNACK 00")
+	})
+}
+
+// A snapshot renumbers the batches of streams, and leaves the sessions.
+func TestSessionsSurviveASnapshot(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		b.publish("1", "2")
+		p.answer(packets.Puback, p.expect("news/a=1 q1"))
+		p.expect("news/a=2 q1")
+		p.leave()
+		b.publish("3")
+		snapshot, err := b.fabric.OpenSnapshot(t.Context())
+		must(t, err)
+		for index, last := 0, false; !last; index++ {
+			var chunk []byte
+			chunk, last, err = snapshot.Chunk(index)
+			must(t, err)
+			must(t, b.fabric.InstallChunk(fabric.SnapshotMark{ID: snapshot.ID(), Next: uint32(index)}, chunk, last, snapshot.Vector(), 1))
+		}
+		must(t, snapshot.Close())
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=2 q1 dup", "news/a=3 q1", "nothing")
+	})
+}
+
+// storeLegacySession stores a session as earlier versions did, and returns its name and a call of its client.
+func (b *broker) storeLegacySession(client, stream, filter string) (string, *api.Call) {
+	c := b.call(rootKey)
+	c.OwnSubscription = api.SessionSubscription(c, client)
+	_, err := api.StreamsOf(b.service).Subscribe(b.t.Context(), c, stream, c.OwnSubscription, "", api.SubscriptionSpec{Filter: filter})
+	must(b.t, err)
+	return c.OwnSubscription, c
+}
+
+func TestSessionsOfEarlierVersionsGoOn(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		streams, consumers := api.StreamsOf(b.service), api.ConsumersOf(b.service)
+		b.createStream("sport")
+		b.publish("before")
+		_, err := streams.Subscribe(t.Context(), b.call(rootKey), "sport", "g", "", api.SubscriptionSpec{Type: "shared"})
+		must(t, err)
+		name, c := b.storeLegacySession("a", "news", `{"filters":{"news/a":1}}`)
+		b.storeLegacySession("a", "sport", `{"filters":{},"shared":{"$share/g/sport/#":1}}`)
+		b.storeLegacySession("two", "sport", `{"filters":{"sport/#":2},"expires":60}`)
+		b.storeLegacySession("expired", "news", `{"filters":{"news/#":1},"expires":60,"left":1}`)
+		b.publish("1", "2", "3")
+		pulled, err := consumers.Pull(t.Context(), c, api.PullRequest{Stream: "news", Subscription: name, Max: 2, Lease: time.Second})
+		must(t, err)
+		must(t, consumers.Acknowledge(t.Context(), c, "news", name, pulled.Lease, []api.Acknowledgement{{ID: pulled.Messages[1].ID}}))
+		b.crash()
+
+		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p.expect("news/a=1 q1", "news/a=3 q1", "nothing")
+		writer.publish(flagQoS2, "sport/a=goal")
+		p.expect("sport/a=goal q1")
+		two := b.greet(lastingHello(5, "two"), "CONNACK 00 present")
+		two.expect(append(slices.Repeat([]string{"PUBREL"}, 64), "sport/a=goal q2")...)
+		b.greet(lastingHello(5, "expired"), "CONNACK 00")
+		if list, err := api.StreamsOf(b.service).Subscriptions(t.Context(), b.call(rootKey), "news"); err != nil || len(list) != 1 || list[0].Filter != "" {
+			t.Errorf("the stream has %+v (%v), want only the converted session", list, err)
+		}
+	})
+}
+
+// An absent session keeps its messages beyond the retention, and only those.
+func TestAbsentSessionsHoldTheirMessages(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		streams, h := api.StreamsOf(b.service), lastingHello(4, "a")
+		_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "short", Local: true, Retention: time.Hour})
+		must(t, err)
+		writer, p := b.newPeer(4, "writer"), b.greet(h, "CONNACK 00")
+		p.subscribe("short/#", 1)
+		writer.publish(flagQoS1, "short/a=received")
+		p.answer(packets.Puback, p.expect("short/a=received q1"))
+		p.leave()
+		writer.publish(flagQoS1, "short/a=missed")
+		writer.leave()
+		<-time.After(90 * time.Minute)
+		reader, err := streams.Read(t.Context(), b.call(rootKey), "short", api.FromEarliest)
+		must(t, err)
+		if m, _, err := reader.Ready(); err != nil || string(m.Payload) != "missed" {
+			t.Errorf("the oldest message is %q (%v)", m.Payload, err)
+		}
+		b.greet(h, "CONNACK 00 present").expect("short/a=missed q1")
+	})
+}

@@ -1,0 +1,113 @@
+package mqtt
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/credential"
+)
+
+// keyUser is the user name that goes with an API key.
+const keyUser = "apikey"
+
+// credentials reads a password or API key from CONNECT. The user name is USER or FABRIC:USER, with USER as in HTTP Basic, or apikey for an API key.
+func credentials(p *packets.ConnectParams, address string, local bool) api.Envelope {
+	e := api.Envelope{Local: local}
+	user, password := string(p.Username), string(p.Password)
+	if fabric, name, ok := strings.Cut(user, ":"); ok {
+		e.Fabric, user = fabric, name
+	}
+	switch {
+	case user == keyUser || user == "" && password != "":
+		e.Authorization = "apikey " + password
+	case user != "":
+		e.Authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+		e.Address = address
+	}
+	return e
+}
+
+// certifiedConn is a connection whose client may have presented a certificate.
+type certifiedConn interface{ PeerCertificates() []*x509.Certificate }
+
+// deviceCredential returns the ticket that is the client's password, or its certificate if it has sent no password. It is nil otherwise.
+func (s *Server) deviceCredential(conn net.Conn, password []byte) *credential.Device {
+	now := time.UnixMilli(s.service.Now())
+	if len(password) > 0 {
+		return credential.Ticket(string(password), now)
+	}
+	if c, ok := conn.(certifiedConn); ok && len(c.PeerCertificates()) > 0 {
+		return credential.Certificate(s.authorities, c.PeerCertificates(), now)
+	}
+	return nil
+}
+
+// signIn authenticates the client and opens the request that lasts as long as the connection. A ticket or certificate names its fabric,
+// so the user name that comes with it means nothing.
+func (n *session) signIn(ctx context.Context, p *packets.ConnectParams, address string, local bool) error {
+	if device := n.server.deviceCredential(n.conn, p.Password); device != nil {
+		n.envelope = api.Envelope{Device: device, Fabric: device.Fabric}
+	} else {
+		n.envelope = credentials(p, address, local)
+	}
+	n.envelope.MQTT = true
+	n.request = api.Request{Operation: &connectOperation, Envelope: &n.envelope, Call: &n.call, Peer: address, NotFoundIsRefusal: true}
+	return n.server.service.Open(ctx, &n.request)
+}
+
+// sessionKey identifies the session among those of all clients. Only a connection with the same key may take it over.
+func (n *session) sessionKey() string {
+	return strings.Join([]string{n.call.Tenant, n.call.FabricName, n.call.Identity.Bearer(), n.client}, "\x00")
+}
+
+// copyCall copies the connection's call for another goroutine, because a Call is not safe for concurrent use.
+func (n *session) copyCall() *api.Call {
+	return &api.Call{Identity: n.call.Identity, Rights: n.call.Rights, Tenant: n.call.Tenant, FabricName: n.call.FabricName, Fabric: n.call.Fabric}
+}
+
+// recheckInterval is how often the credential of an idle client is checked. A change of rights is noticed at once.
+const recheckInterval = 15 * time.Second
+
+// watchAccess ends the session when its credential expires or is revoked, or when the rights of the caller change. It returns after one
+// check and schedules the next, so that an idle connection needs no goroutine for it.
+func (n *session) watchAccess() {
+	rightsChanged, authorityChanged := n.server.service.UntilRightsChange(), n.envelope.Device.UntilChange()
+	interval, err := n.server.checkAccess(n.ctx, n.copyCall(), &n.envelope)
+	if err != nil {
+		n.stop(err)
+		return
+	}
+	due, checkNow := context.WithTimeout(rightsChanged, interval)
+	forgetEnd, forgetAuthority := context.AfterFunc(n.ctx, checkNow), context.AfterFunc(authorityChanged, checkNow)
+	n.work.Add(1)
+	context.AfterFunc(due, func() {
+		defer n.work.Done()
+		forgetEnd()
+		forgetAuthority()
+		if n.ctx.Err() == nil {
+			n.watchAccess()
+		}
+	})
+}
+
+// checkAccess authenticates a client again, and returns the time until the next check.
+func (s *Server) checkAccess(ctx context.Context, call *api.Call, e *api.Envelope) (time.Duration, error) {
+	interval, opened := recheckInterval, call.Fabric
+	if e.Device != nil {
+		if interval = min(interval, e.Device.Expires.Sub(time.UnixMilli(s.service.Now()))); interval <= 0 {
+			return 0, packets.ErrMaxConnectTime
+		}
+	}
+	err := api.Reauthenticate(ctx, s.service, call, *e)
+	if err == nil && call.Fabric != opened {
+		err = packets.ErrServerBusy // the location has reopened the fabric
+	}
+	return interval, err
+}

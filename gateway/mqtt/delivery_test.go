@@ -1,0 +1,207 @@
+package mqtt
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// accept expects messages with QoS 1, and acknowledges them.
+func (p *peer) accept(messages ...string) {
+	p.t.Helper()
+	for _, m := range messages {
+		p.answer(packets.Puback, p.expect(m+" q1"))
+	}
+}
+
+func (b *broker) publishByHTTP(stream string, m api.StreamMessage) {
+	b.t.Helper()
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), stream, []api.StreamMessage{m})
+	must(b.t, err)
+}
+
+func TestFiltersFollowTheirTopics(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		filters := []string{"alarms/#", "#", "+/a", "$share/GROUP/alarms/#", "$share/GROUP/#"}
+		writer := b.newPeer(5, "writer")
+		var connected []*peer
+		for i, filter := range filters {
+			connected = append(connected, b.newPeer(5, fmt.Sprint("connected", i)))
+			connected[i].subscribe(strings.Replace(filter, "GROUP", "connected", 1), 1)
+			absent := b.greet(lastingHello(5, fmt.Sprint("absent", i)), "CONNACK 00")
+			absent.subscribe(strings.Replace(filter, "GROUP", "absent", 1), 1)
+			absent.leave()
+		}
+		publish := func(message string) {
+			writer.publish(flagQoS1, message)
+			for _, p := range connected {
+				p.accept(message)
+			}
+		}
+		resume := func(first, second string) {
+			for i, filter := range filters {
+				p := b.greet(lastingHello(5, fmt.Sprint("absent", i)), "CONNACK 00 present")
+				got, want := p.transcript(), first+" q1, "+second+" q1, nothing"
+				if swapped := second + " q1, " + first + " q1, nothing"; got != want && (got != swapped || filter[0] != '$') { // a group has no order
+					t.Fatalf("%s gets %s", filter, got)
+				}
+				p.answer(packets.Puback, int(p.last.PacketID)-1)
+				p.answer(packets.Puback, int(p.last.PacketID))
+				p.leave()
+			}
+		}
+		publish("alarms/a=1")
+		b.createStream("alarms")
+		publish("alarms/a=2")
+		resume("alarms/a=1", "alarms/a=2")
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "alarms"))
+		publish("alarms/a=3")
+		b.createStream("alarms")
+		publish("alarms/a=4")
+		resume("alarms/a=3", "alarms/a=4")
+	})
+}
+
+func TestRetainedMessagesFollowTheirTopics(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		writer := b.newPeer(5, "writer")
+		for _, topic := range []string{"kept", "replaced", "cleared"} {
+			writer.publish(flagQoS1|flagRetain, "alarms/"+topic+"=old")
+		}
+		b.createStream("alarms")
+		writer.publish(flagQoS1|flagRetain, "alarms/replaced=new")
+		writer.publish(flagQoS1|flagRetain, "alarms/cleared=")
+		for _, filter := range []string{"alarms/+", "#"} {
+			p := b.newPeer(5, filter)
+			p.subscribe(filter, 0)
+			p.expect("alarms/kept=old retain", "alarms/replaced=new retain", "nothing")
+		}
+	})
+}
+
+// The right to the default stream does not reach the subscribers of another one, and # does not get the messages of programs in other streams.
+func TestStreamsKeepTheirTopicsApart(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		all, news := b.newPeer(5, "all"), b.watch()
+		all.subscribe("+/by-program", 0)
+		outsider := b.greet(hello{level: 5, client: "outsider", key: b.keyWithRole("outsider", `{"collections":{"mqtt":["write"]}}`)}, "CONNACK 00")
+		outsider.publish(flagQoS1|flagRetain, "news/a=forged")
+		b.publishByHTTP(DefaultStream, api.StreamMessage{Key: "news/a", Payload: []byte("forged")})
+		b.publishByHTTP("news", api.StreamMessage{Key: "by-program", Payload: []byte("1")})
+		news.expect("news/by-program=1")
+		news.subscribe("news/a", 0)
+		news.expect("nothing")
+		all.expect("nothing")
+	})
+}
+
+// The messages exceed the queue of a client that acknowledges nothing, and another client is not delayed.
+func TestSlowClientsReadFromTheStore(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		slow, fast := b.greet(hello{level: 5, client: "slow", properties: "\x21\x00\x01"}, "CONNACK 00"), b.watch()
+		slow.subscribe("news/#", 1)
+		const size = 200 << 10
+		var messages []string
+		for i := range (maxQueuedBytes+maxUnsentBytes)/size + 5 {
+			payload := fmt.Sprint(i, strings.Repeat("x", size))
+			b.publish(payload)
+			fast.expect("news/a=" + payload)
+			messages = append(messages, "news/a="+payload)
+		}
+		slow.accept(messages...)
+		b.publish("live")
+		slow.expect("news/a=live q1", "nothing")
+	})
+}
+
+// A filter that is added while the session has a backlog matches no message of that backlog.
+func TestNewFiltersBeginAtTheEnd(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		h := lastingHello(5, "a")
+		h.properties += "\x21\x00\x01"
+		p := b.greet(h, "CONNACK 00")
+		p.subscribe("news/a", 1)
+		p.leave()
+		backlog := make([]api.StreamMessage, 2*maxAhead)
+		for i := range backlog {
+			backlog[i] = api.StreamMessage{Key: "a", Payload: []byte("x")}
+		}
+		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", append(backlog, api.StreamMessage{Key: "b", Payload: []byte("early")}))
+		must(b.t, err)
+		p = b.greet(h, "CONNACK 00 present")
+		p.expect("news/a=x q1")
+		p.subscribe("news/b", 1)
+		p.cut()
+		b.publishByHTTP("news", api.StreamMessage{Key: "b", Payload: []byte("late")})
+		p = b.greet(h, "CONNACK 00 present")
+		p.answer(packets.Puback, p.expect("news/a=x q1 dup"))
+		for range len(backlog) - 1 {
+			p.accept("news/a=x")
+		}
+		p.expect("news/b=late q1", "nothing")
+	})
+}
+
+func TestPersistentSessionsWaitForDueMessages(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		b.publishByHTTP("news", api.StreamMessage{Key: "a", Payload: []byte("later"), Due: b.service.Now() + 5000})
+		b.publish("first")
+		p.accept("news/a=first")
+		p.leave()
+		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p.expect("nothing", "nothing", "news/a=later q1")
+	})
+}
+
+func TestGroupsGiveUnacknowledgedMessagesToOthers(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"local", api.ScopeGlobal} {
+		inBubble(t, func(t *testing.T, b *broker) {
+			streams := api.StreamsOf(b.service)
+			_, err := streams.Subscribe(t.Context(), b.call(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
+			must(t, err)
+			writer, first, second := b.newPeer(5, "writer"), b.newPeer(5, "first"), b.greet(lastingHello(5, "second"), "CONNACK 00")
+			first.subscribe("$share/g/news/#", 1)
+			writer.publish(flagQoS1, "news/a=1")
+			first.expect("news/a=1 q1")
+			second.subscribe("$share/g/news/#", 2)
+			second.expect("nothing")
+			first.cut()
+			second.accept("news/a=1")
+			writer.publish(flagQoS2, "news/a=2")
+			second.expect("news/a=2 q2", "nothing")
+			if info, err := streams.Subscription(t.Context(), b.call(rootKey), "news", "g"); err != nil || info.Backlog != 0 {
+				t.Errorf("the %s group is %+v (%v)", scope, info, err)
+			}
+		})
+	}
+}
+
+// The client sends more than the server queues, so its PINGREQ cannot be read before the limit resets.
+func TestPingsAreAnsweredUnderARateLimit(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		p := b.greet(hello{level: 4, client: "a", key: b.key("sensor", "write"), keepAlive: 3}, "CONNACK 00")
+		b.tenant.RequestsPerMinute = 1
+		<-time.After(time.Second)
+		p.publish(0, "news/a=1")
+		p.publish(0, "news/a=2")
+		b.serving.Go(func() {
+			p.send(strings.Repeat(p.rawPublish(0, 0, "news/a=3"), 2*maxInFlight+10), "\xc0\x00")
+		})
+		p.expect("PINGRESP", "PINGRESP", "PINGRESP")
+	})
+}

@@ -1,0 +1,45 @@
+package mqtt
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+)
+
+func TestDefaultStreamIsCreatedAsAnOperation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t, api.Limits{})
+		denied := b.connect("one", b.keyWithRole("denied", `{"fabric":["admin"],"collections":{"*":["admin"]},"operations":{"deny":["createStream"]}}`), 0)
+		denied.publishTo("a")
+		denied.expectCode(packets.ErrNotAuthorized)
+		root := b.connect("two", rootKey, 0)
+		root.publishTo("a")
+		root.expect(packets.Puback)
+		b.expectAudit("createStream 403 denied _system mqtt", "createStream 200 root _system mqtt")
+	})
+}
+
+func TestDeniedSubscriptionIsNotResumed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t, api.Limits{})
+		key := b.key("reader", "read")
+		d := b.connect("one", key, 3600)
+		if code := d.subscribe("news/#", 1); code != 1 {
+			t.Fatalf("code %d", code)
+		}
+		d.cut()
+		b.keyWithRole("denied", `{"collections":{"news":["read"]},"operations":{"deny":["consumeBySocket"]}}`)
+		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", Key: true}, "_system", []string{"denied"}))
+		b.publish("1")
+		if p := b.connect("one", key, 3600).next(); p != nil {
+			t.Errorf("the device gets %+v", p)
+		}
+		b.expectAudit("consumeBySocket 403 reader _system news")
+	})
+}

@@ -1,0 +1,104 @@
+package mqtt
+
+import (
+	"context"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// sessionOf returns the session of a connected client, once the server is idle.
+func (b *broker) sessionOf(client string) *session {
+	b.t.Helper()
+	synctest.Wait()
+	b.server.mu.Lock()
+	defer b.server.mu.Unlock()
+	for _, n := range b.server.sessions {
+		if n.client == client {
+			return n
+		}
+	}
+	b.t.Fatalf("%s is not connected", client)
+	return nil
+}
+
+// A client drops a message whose acknowledgement has an error code.
+func TestFailedCommitsAreNotAcknowledged(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		for _, failure := range []error{api.Fail(api.DeadlineExceeded, "the commit"), api.Fail(api.Internal, "the commit"), context.DeadlineExceeded} {
+			for _, in := range []inboundPacket{{qos: 1, id: 1}, {qos: 2, id: 1}, {release: true, id: 1}} {
+				p := b.newPeer(5, "a")
+				b.sessionOf("a").publisher.answer([]inboundPacket{in}, failure)
+				p.expectEnd("89")
+			}
+		}
+	})
+}
+
+func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		streams := api.StreamsOf(b.service)
+		b.createStream(DefaultStream)
+		_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "nearby", Local: true})
+		must(t, err)
+		_, err = streams.Subscribe(t.Context(), b.call(rootKey), DefaultStream, "g", "", api.SubscriptionSpec{Type: "shared", Scope: api.ScopeGlobal})
+		must(t, err)
+		writer, p := b.newPeer(5, "writer"), b.newPeer(5, "a")
+		p.subscribe("$share/g/#", 1)
+		writer.publish(flagQoS1, "nearby/a=1")
+		p.accept("nearby/a=1")
+
+		lock := b.sessionOf("a").sender.lock
+		lock <- struct{}{} // the member notices the new stream only while writes are refused
+		b.createStream("alarms")
+		writer.publish(flagQoS1, "alarms/a=2")
+		b.fabric.RefuseWrites("disk", "the disk is full")
+		<-lock
+		p.expect("nothing")
+		b.fabric.AllowWrites("disk")
+		<-time.After(retryInterval)
+		p.accept("alarms/a=2")
+		if info, err := streams.Subscription(t.Context(), b.call(rootKey), "alarms", "g:#"); err != nil || info.Scope != api.ScopeGlobal {
+			t.Errorf("the group is %+v (%v)", info, err)
+		}
+	})
+}
+
+// The client stops reading, and then sends a packet whose answer cannot be written.
+func TestKeepAliveHoldsBehindABlockedWrite(t *testing.T) {
+	t.Parallel()
+	subscribe := rawPacket(0x82, rawUint16(1), rawFilter("news/a", 0))
+	for _, c := range []struct {
+		last     string
+		delivery bool
+	}{{"\xc0\x00", false}, {subscribe, false}, {subscribe, true}} {
+		inBubble(t, func(t *testing.T, b *broker) {
+			watcher := b.newPeer(5, "watcher")
+			watcher.subscribe("news/will", 0)
+			near, far := net.Pipe()
+			defer func() { _ = near.Close() }()
+			b.serving.Go(func() { b.server.Serve(context.Background(), remoteConn{far}) })
+			for _, request := range []string{hello{level: 4, client: "a", keepAlive: 2, will: "news/will=gone"}.raw(), subscribe} {
+				_, err := io.WriteString(near, request)
+				must(t, err)
+				_, err = near.Read(make([]byte, 16))
+				must(t, err)
+			}
+			if c.delivery {
+				b.publish("unread")
+			}
+			synctest.Wait()
+			_, err := io.WriteString(near, c.last)
+			must(t, err)
+			watcher.expect("nothing")
+			<-time.After(3 * time.Second)
+			watcher.expect("news/will=gone")
+		})
+	}
+}

@@ -1,0 +1,97 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/mqttstore"
+)
+
+// membership makes a client a member of the group of a shared subscription in one stream. Its goroutine waits for the group's messages.
+type membership struct {
+	subscription *subscription
+	stream       mqttstore.Stream
+	group        *mqttstore.Group
+	messages     chan *mqttstore.GroupMessage
+	stop         context.CancelFunc
+	ended        chan struct{}
+}
+
+// memberBuffer is how many messages of a group one step of a sender can find.
+const memberBuffer = 64
+
+// join makes the client a member of a group in a stream. If the topics have a stream of their own, a group in the default stream is joined
+// for the messages that it may still have, and is not created.
+func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew bool) error {
+	n, joined := s.session, slices.Contains(sub.Joined, stream.ID)
+	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, Like: sub.Stream,
+		Create: stream.Name != DefaultStream || sub.home == DefaultStream}
+	if !isNew && !joined {
+		r.Since = sub.Since
+	}
+	group, err := s.store.Join(ctx, n.copyCall(), r)
+	if group == nil {
+		sub.streams[stream.ID] = false
+		return err
+	}
+	if !joined {
+		gone := func(id string) bool { _, covered := sub.streams[id]; return !covered }
+		sub.Joined, s.changed = append(slices.DeleteFunc(slices.Clone(sub.Joined), gone), stream.ID), true
+	}
+	m := &membership{subscription: sub, stream: stream, group: group, messages: make(chan *mqttstore.GroupMessage, memberBuffer), ended: make(chan struct{})}
+	ctx, m.stop = context.WithCancel(n.ctx)
+	s.members = append(s.members, m)
+	go func() {
+		defer close(m.ended)
+		if err := m.run(ctx, s.woken); ctx.Err() == nil && !errors.Is(err, mqttstore.ErrGone) {
+			n.stop(err)
+		}
+	}()
+	return nil
+}
+
+// retryInterval is how long a client waits before it tries again to declare a global group in a stream.
+const retryInterval = 30 * time.Second
+
+// planRetry makes the sender refresh its sources after retryInterval.
+func (s *sources) planRetry() {
+	if s.retryPlanned {
+		return
+	}
+	s.retryPlanned = true
+	n := s.session
+	n.work.Go(func() {
+		timer := n.server.clock.Timer(retryInterval)
+		defer timer.Stop()
+		select {
+		case <-timer.C():
+			s.retryDue.Store(true)
+			signal(s.woken)
+		case <-n.ctx.Done():
+		}
+	})
+}
+
+func (m *membership) run(ctx context.Context, woken chan<- struct{}) error {
+	for {
+		next, err := m.group.Next(ctx)
+		if err != nil {
+			return err
+		}
+		select {
+		case m.messages <- next:
+			signal(woken)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// leave returns the unacknowledged messages to the group, which remains for its other members.
+func (m *membership) leave() {
+	m.stop()
+	<-m.ended
+	m.group.Leave()
+}

@@ -1,0 +1,62 @@
+package mqtt
+
+import (
+	"context"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// storedSessions implements api.MQTTSessions. It goes through the hub, because a fabric has one store, which knows the connected clients.
+type storedSessions struct{ server *Server }
+
+func (m storedSessions) hub(c *api.Call) *hub {
+	m.server.mu.Lock()
+	defer m.server.mu.Unlock()
+	return m.server.useHub(c)
+}
+
+func (m storedSessions) List(ctx context.Context, c *api.Call, stream, only string, limit int) ([]api.SubscriptionInfo, error) {
+	h := m.hub(c)
+	defer m.server.releaseHub(h)
+	return h.store.List(ctx, stream, only, limit)
+}
+
+func (m storedSessions) Count(c *api.Call, stream string) (int, error) {
+	h := m.hub(c)
+	defer m.server.releaseHub(h)
+	return h.store.Count(stream)
+}
+
+func (m storedSessions) Remove(ctx context.Context, c *api.Call, stream, name string) error {
+	h := m.hub(c)
+	defer m.server.releaseHub(h)
+	return h.store.Remove(ctx, stream, name)
+}
+
+func (m storedSessions) Move(ctx context.Context, c *api.Call, stream, name, to string) error {
+	h := m.hub(c)
+	defer m.server.releaseHub(h)
+	return h.store.Move(ctx, stream, name, to)
+}
+
+// Disconnect ends the connection of a session, if it has one, and waits until the session is stored.
+func (m storedSessions) Disconnect(ctx context.Context, c *api.Call, name string) {
+	var found *session
+	m.server.mu.Lock()
+	for _, n := range m.server.sessions {
+		if n.name == name && n.hub.fabric == c.Fabric {
+			found = n
+		}
+	}
+	m.server.mu.Unlock()
+	if found == nil {
+		return
+	}
+	found.stop(packets.ErrAdministrativeAction)
+	select {
+	case <-found.done:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,320 @@
+package mqtt
+
+import (
+	"bytes"
+	"context"
+	"hash/fnv"
+	"maps"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
+)
+
+// inboundPacket is a PUBLISH or PUBREL of a client.
+type inboundPacket struct {
+	message api.Publication
+	release bool // it is a PUBREL
+	qos     byte
+	id      uint16
+	size    int
+	digest  uint64 // a hash of the topic and the payload; only with QoS 2
+	refusal error
+	ignored bool // it is acknowledged, and not published
+}
+
+// publisher commits and answers a client's PUBLISH and PUBREL packets in the order of their arrival. Packets that arrive during a commit share
+// the next one. Its goroutine runs only while packets are queued.
+type publisher struct {
+	session  *session
+	stored   *mqttstore.Session
+	dequeued chan struct{} // signalled when the goroutine takes the queue or ends
+
+	mu      sync.Mutex
+	queue   []inboundPacket
+	bytes   int
+	burst   int // the recent length of the queue, with which the next one is allocated
+	running bool
+	pongAt  time.Duration // monotonic; when a blocked reader sends PINGRESP; 0 if it has not waited since the goroutine began
+
+	// The following fields belong to the goroutine.
+	lane *lane
+	// unreleased has the digests of the QoS 2 messages without a PUBREL. A client that has lost its state reuses an id without releasing it, so
+	// only a message with the same digest is a duplicate.
+	unreleased map[uint16]uint64
+	failed     bool // a packet was left unanswered; later ones must not overtake it, because the client will send it again
+}
+
+// maxQueuedBytes limits the queue of a publisher, and that of a feed.
+const maxQueuedBytes = 4 << 20
+
+func newPublisher(n *session, stored *mqttstore.Session) *publisher {
+	return &publisher{session: n, stored: stored, dequeued: make(chan struct{}, 1), unreleased: stored.Unreleased}
+}
+
+func (p *publisher) close() {
+	if p.lane != nil {
+		p.session.hub.releaseLane(p.session.envelope)
+	}
+}
+
+func (p *publisher) handlePublish(packet *packets.Packet) error {
+	in := inboundPacket{qos: packet.FixedHeader.Qos, id: packet.PacketID, size: packet.FixedHeader.Remaining + messageOverhead}
+	if in.qos == 2 {
+		h := fnv.New64a()
+		_, _ = h.Write(append([]byte(packet.TopicName), 0))
+		_, _ = h.Write(packet.Payload)
+		in.digest = h.Sum64()
+	}
+	var code packets.Code
+	if in.message, code = p.session.publication(packet); code != packets.CodeSuccess {
+		in.refusal = code
+	}
+	return p.enqueue(&in)
+}
+
+// enqueue waits for room in the queue. A client that keeps to the Receive Maximum with small messages never waits.
+func (p *publisher) enqueue(in *inboundPacket) error {
+	if err := p.await(func() bool { return len(p.queue) < maxInFlight && p.bytes < maxQueuedBytes }); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.queue == nil {
+		p.queue = make([]inboundPacket, 0, p.burst)
+	}
+	p.queue, p.bytes = append(p.queue, *in), p.bytes+in.size
+	if !p.running {
+		p.running = true
+		p.session.work.Go(p.run)
+	}
+	return nil
+}
+
+// drain waits until all queued packets are answered.
+func (p *publisher) drain() error { return p.await(func() bool { return !p.running }) }
+
+// await blocks the reader until a condition holds under the lock. A PINGREQ may be among the packets that the reader cannot reach during a long
+// delay, such as that of a rate limit, so the client gets a PINGRESP twice in each keep-alive period.
+func (p *publisher) await(condition func() bool) error {
+	n := p.session
+	interval := n.idleTimeout / 3
+	for {
+		p.mu.Lock()
+		if condition() {
+			p.mu.Unlock()
+			return nil
+		}
+		now := n.server.clock.Monotonic()
+		due := p.pongAt != 0 && p.pongAt <= now
+		if interval > 0 && (due || p.pongAt == 0) {
+			p.pongAt = now + interval
+		}
+		wait := p.pongAt - now
+		p.mu.Unlock()
+		if due {
+			if err := n.pong(); err != nil {
+				return err
+			}
+		}
+		if interval == 0 {
+			wait = time.Hour
+		}
+		timer := n.server.clock.Timer(wait)
+		select {
+		case <-p.dequeued:
+		case <-timer.C():
+		case <-n.ctx.Done():
+		}
+		if timer.Stop(); n.ctx.Err() != nil {
+			return context.Cause(n.ctx)
+		}
+	}
+}
+
+func (p *publisher) run() {
+	if p.lane == nil {
+		p.lane = p.session.hub.useLane(p.session.envelope)
+	}
+	for {
+		p.mu.Lock()
+		list := p.queue
+		if p.queue, p.bytes, p.running = nil, 0, list != nil; list == nil {
+			p.pongAt = 0
+		} else {
+			p.burst = max(len(list), p.burst*3/4)
+		}
+		p.mu.Unlock()
+		signal(p.dequeued)
+		if list == nil {
+			return
+		}
+		p.publish(list, true)
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// publish commits and answers packets. A refusal concerns a whole transaction, so publish then halves it until it has found the refused messages.
+func (p *publisher) publish(list []inboundPacket, useLane bool) {
+	if p.failed {
+		return
+	}
+	n := p.session
+	messages, unreleased := p.plan(list)
+	alone := true
+	err := retryWhileRateLimited(n.ctx, n.server.clock, func() (err error) {
+		alone, err = p.commit(messages, unreleased, useLane)
+		return err
+	})
+	if err == nil && unreleased != nil {
+		p.unreleased = unreleased
+	}
+	switch {
+	case err == nil, len(messages) == 0, api.AsError(err).Status >= http.StatusInternalServerError:
+		p.answer(list, err)
+	case !alone:
+		p.publish(list, false)
+	case len(messages) > 1:
+		p.publish(list[:len(list)/2], false)
+		p.publish(list[len(list)/2:], false)
+	default:
+		in := messages[0]
+		n.server.log.Debug("a message of an MQTT client was refused", "client", n.client, "stream", in.message.Stream, "error", err)
+		// A bridge of MQTT 3 announces itself by default, and a refusal would close its connection.
+		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.client); !in.ignored {
+			in.refusal = err
+		}
+		p.publish(list, false)
+	}
+}
+
+// plan returns the packets whose messages are to be published, and the unreleased ids after them. Those are nil if they do not change.
+func (p *publisher) plan(list []inboundPacket) (messages []*inboundPacket, changed map[uint16]uint64) {
+	ids, messages := p.unreleased, make([]*inboundPacket, 0, len(list))
+	edit := func() map[uint16]uint64 {
+		if changed == nil {
+			changed = make(map[uint16]uint64, len(ids)+1)
+			maps.Copy(changed, ids)
+			ids = changed
+		}
+		return changed
+	}
+	for i := range list {
+		in := &list[i]
+		digest, used := ids[in.id]
+		if in.qos == 2 && !used && len(ids) >= maxInFlight {
+			in.refusal = packets.ErrReceiveMaximum
+		}
+		switch {
+		case in.refusal != nil && p.endsConnection(in, codeOf(in.refusal)):
+			return messages, changed
+		case in.release && used:
+			delete(edit(), in.id)
+		case in.release, in.refusal != nil, in.ignored, in.qos == 2 && used && digest == in.digest:
+		case in.qos == 2:
+			edit()[in.id] = in.digest
+			messages = append(messages, in)
+		default:
+			messages = append(messages, in)
+		}
+	}
+	return messages, changed
+}
+
+// commit stores messages and the unreleased ids in one transaction, so that a crash cannot make a message of QoS 2 look new.
+func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64, useLane bool) (alone bool, err error) {
+	storeIDs := unreleased != nil && p.stored.Persistent
+	if len(messages) == 0 {
+		if storeIDs {
+			err = p.stored.SaveUnreleased(unreleased)
+		}
+		return true, err
+	}
+	t := &transaction{messages: make([]api.Publication, len(messages))}
+	for i, in := range messages {
+		t.messages[i] = in.message
+	}
+	if storeIDs {
+		t.records = append(t.records, p.stored.UnreleasedRecord(unreleased))
+	}
+	if useLane {
+		return p.lane.commit(p.session, t)
+	}
+	return true, p.session.commit(t)
+}
+
+// endsConnection reports whether a refusal closes the connection, after which the client sends the packet again. MQTT 3 has no other way.
+func (p *publisher) endsConnection(in *inboundPacket, code packets.Code) bool {
+	if in.qos == 0 {
+		return in.release
+	}
+	return p.session.version < 5 || code == packets.ErrServerBusy || code == packets.ErrServerShuttingDown || code == packets.ErrReceiveMaximum
+}
+
+// failureCode returns the code for a transaction that has failed through no fault of a message. A client drops a message that is refused, so
+// the code is one that closes the connection.
+func failureCode(failure error) packets.Code {
+	code := codeOf(failure)
+	if failure == nil || code == packets.ErrServerShuttingDown {
+		return code
+	}
+	return packets.ErrServerBusy
+}
+
+// answer acknowledges packets in one write. failure is the error of their transaction.
+func (p *publisher) answer(list []inboundPacket, failure error) {
+	n := p.session
+	var fatal error
+	var accepted, refused int64
+	err := n.writeAll(func(to *bytes.Buffer) (err error) {
+		ack := packets.Packet{ProtocolVersion: n.version}
+		for i := range list {
+			in := &list[i]
+			code := failureCode(failure)
+			if in.refusal != nil {
+				code = codeOf(in.refusal)
+			}
+			if code != packets.CodeSuccess {
+				if refused++; p.endsConnection(in, code) {
+					fatal = code
+					break
+				}
+			} else if !in.release {
+				accepted++
+			}
+			ack.FixedHeader.Type, ack.PacketID, ack.ReasonCode = ackType(in), in.id, code.Code
+			if err == nil && (in.qos > 0 || in.release) {
+				err = n.encodeNext(to, &ack)
+			}
+		}
+		return err
+	})
+	n.server.metrics.received.Add(accepted)
+	n.server.metrics.refused.Add(refused)
+	if p.failed = fatal != nil; p.failed {
+		err = fatal
+	}
+	if err != nil {
+		n.stop(err)
+	}
+}
+
+func ackType(in *inboundPacket) byte {
+	switch {
+	case in.release:
+		return packets.Pubcomp
+	case in.qos == 2:
+		return packets.Pubrec
+	}
+	return packets.Puback
+}

@@ -1,0 +1,330 @@
+package mqtt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// sender delivers messages to a client. Each step applies the client's acknowledgements, gathers messages, stores the state of a persistent
+// session, and only then writes the packets that depend on it. Its goroutine starts with the first subscription.
+type sender struct {
+	session *session
+	stored  *mqttstore.Session
+	woken   chan struct{}
+	started bool // belongs to the goroutine that reads
+
+	acksMu sync.Mutex
+	acks   []ack
+
+	lock         chan struct{} // guards the fields below; it is held during commits and writes
+	sources      sources
+	flights      flights
+	saveAt       time.Duration // monotonic; 0 while nothing waits to be stored
+	checkpointAt time.Duration
+}
+
+// ack is a PUBACK, PUBREC or PUBCOMP of a client.
+type ack struct {
+	kind    byte
+	id      uint16
+	refused bool
+}
+
+const (
+	// saveDelay is how long an acknowledgement may wait for a commit. A crash before that repeats a packet, which the protocol allows.
+	saveDelay = time.Second
+	// checkpointInterval is how often a connected session stores how far it has passed the messages of other clients.
+	checkpointInterval = 5 * time.Minute
+	maxQueuedAcks      = 8 * maxInFlight
+)
+
+func newSender(n *session, stored *mqttstore.Session, window int) *sender {
+	s := &sender{session: n, stored: stored, woken: make(chan struct{}, 1), lock: make(chan struct{}, 1), flights: flights{window: window},
+		checkpointAt: n.server.clock.Monotonic() + checkpointInterval}
+	s.sources = sources{session: n, store: n.hub.store, woken: s.woken, window: window}
+	s.sources.restore(stored)
+	s.flights.restore(&stored.Progress)
+	stored.Progress = mqttstore.Progress{}
+	return s
+}
+
+// resume continues the subscriptions and deliveries of a stored session.
+func (s *sender) resume() error {
+	if len(s.sources.subscriptions)+len(s.flights.list) == 0 {
+		return nil
+	}
+	return s.change(func(ctx context.Context) error {
+		n := s.session
+		for _, sub := range s.sources.subscriptions {
+			// This audits a subscription that the client has lost the right to. It stays stored, and refresh reads nothing for it.
+			stream, _ := n.split(sub.filter)
+			_ = n.authorizeSubscribe(stream, sub.Filter, func() error { return nil })
+		}
+		return s.sources.refresh(ctx)
+	})
+}
+
+// change runs a function of the goroutine that reads between two steps.
+func (s *sender) change(run func(context.Context) error) error {
+	endWait := s.session.limitWait()
+	s.lock <- struct{}{}
+	endWait()
+	defer func() { <-s.lock }()
+	ctx, cancel := s.session.server.detachedContext()
+	defer cancel()
+	defer s.wake()
+	return run(ctx)
+}
+
+func (s *sender) wake() {
+	if !s.started {
+		s.started = true
+		s.session.hub.setSender(s, true)
+		s.session.work.Go(s.run)
+	}
+	signal(s.woken)
+}
+
+// handleAck queues an acknowledgement, because the reader must not wait for a step that waits for the client to read.
+func (s *sender) handleAck(p *packets.Packet) error {
+	s.acksMu.Lock()
+	s.acks = append(s.acks, ack{p.FixedHeader.Type, p.PacketID, p.ReasonCode >= packets.ErrUnspecifiedError.Code})
+	queued := len(s.acks)
+	s.acksMu.Unlock()
+	if s.wake(); queued > maxQueuedAcks {
+		return violation("the client acknowledges more messages than it was sent")
+	}
+	return nil
+}
+
+func (s *sender) applyAcks() {
+	s.acksMu.Lock()
+	acks := s.acks
+	s.acks = nil
+	s.acksMu.Unlock()
+	for _, a := range acks {
+		s.flights.acknowledge(a)
+	}
+}
+
+func (s *sender) run() {
+	n := s.session
+	var timer env.Timer // only a persistent session has work that is due at a time
+	var fired <-chan time.Time
+	var armedFor time.Duration
+	if s.stored.Persistent {
+		timer = n.server.clock.Timer(checkpointInterval)
+		fired = timer.C()
+		defer timer.Stop()
+	}
+	for {
+		select {
+		case <-s.woken:
+		case <-fired:
+			armedFor = 0
+		case <-n.ctx.Done():
+		}
+		if n.ctx.Err() != nil {
+			return
+		}
+		s.lock <- struct{}{}
+		err := s.step()
+		if timer != nil {
+			if due := s.nextDue(); due != armedFor {
+				timer.Reset(due - n.server.clock.Monotonic())
+				armedFor = due
+			}
+		}
+		<-s.lock
+		if err != nil {
+			n.stop(err)
+		}
+	}
+}
+
+func (s *sender) step() error {
+	s.applyAcks()
+	if s.sources.retryDue.Swap(false) {
+		s.sources.retryPlanned, s.sources.version = false, nil
+	}
+	if s.sources.outdated() {
+		ctx, cancel := s.session.server.detachedContext()
+		defer cancel()
+		if err := s.sources.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	g := gathering{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
+	err := g.run()
+	if len(g.taken) > 0 {
+		err = errors.Join(err, s.take(g.taken))
+	}
+	if err == nil {
+		err = s.saveIfDue()
+	}
+	if err == nil {
+		err = s.send()
+	}
+	if err == nil && g.pending() {
+		signal(s.woken)
+	}
+	return err
+}
+
+// take moves shared messages with QoS 2 from their groups to the session, because no other client may get them once this one may have them.
+func (s *sender) take(list []*flight) error {
+	messages := make([]*mqttstore.GroupMessage, len(list))
+	for i, f := range list {
+		messages[i], f.group = f.group, nil
+	}
+	err := s.stored.Take(s.progress(true), messages)
+	if err == nil {
+		s.flights.mustSave = false
+		return nil
+	}
+	for _, f := range list {
+		s.flights.finish(f)
+	}
+	if api.AsError(err).Code == api.MessageNotHeld { // a timeout has given one to another member, or another location has its partition
+		return nil
+	}
+	return err
+}
+
+func (s *sender) progress(connected bool) *mqttstore.Progress {
+	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.stored(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
+	for _, f := range s.sources.feeds {
+		p.Cursors = append(p.Cursors, f.Cursor)
+	}
+	return p
+}
+
+// saveIfDue stores a persistent session if a packet depends on it, if its subscriptions have changed, or if it is time.
+func (s *sender) saveIfDue() (err error) {
+	if !s.stored.Persistent {
+		return nil
+	}
+	now := s.session.server.clock.Monotonic()
+	switch {
+	case s.sources.changed:
+		err = s.stored.SaveSubscriptions(s.sources.stored(), s.progress(true))
+	case now >= s.checkpointAt:
+		s.sources.advance()
+		s.checkpointAt, err = now+checkpointInterval, s.stored.Checkpoint(s.progress(true))
+	case s.flights.mustSave, s.saveAt != 0 && now >= s.saveAt:
+		err = s.stored.Save(s.progress(true))
+	default:
+		return nil
+	}
+	if err == nil {
+		s.sources.changed, s.flights.mustSave, s.flights.changed, s.saveAt = false, false, false, 0
+	}
+	return err
+}
+
+// nextDue returns the monotonic time of the next step that no signal announces.
+func (s *sender) nextDue() time.Duration {
+	clock, due := s.session.server.clock, s.checkpointAt
+	if s.flights.changed {
+		if s.saveAt == 0 {
+			s.saveAt = clock.Monotonic() + saveDelay
+		}
+		due = min(due, s.saveAt)
+	}
+	if at, found := s.sources.firstDeferred(); found && len(s.flights.unsent) == 0 {
+		wait := min(max(at-clock.WallMs(), 1), checkpointInterval.Milliseconds())
+		due = min(due, clock.Monotonic()+time.Duration(wait)*time.Millisecond)
+	}
+	return due
+}
+
+// send writes the due PUBREL packets, and as many messages as the window allows.
+func (s *sender) send() error {
+	n := s.session
+	loader := mqttstore.Loader{Store: n.hub.store}
+	for len(s.flights.releases)+len(s.flights.unsent) > 0 {
+		now := n.server.clock.WallMs()
+		batch, err := s.nextBatch(&loader, now)
+		if err != nil || len(batch)+len(s.flights.releases) == 0 {
+			return err
+		}
+		if err := n.server.service.CheckRightsUnchanged(&n.call); err != nil {
+			return err
+		}
+		if err := api.CheckEgress(&n.call); err != nil {
+			return err
+		}
+		if err := n.writeAll(func(to *bytes.Buffer) error { return s.encode(to, batch, now) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBatch returns the flights of the next write, with their messages.
+func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight, err error) {
+	for size := 0; size < maxWriteBytes; {
+		f := s.flights.pop()
+		if f == nil {
+			break
+		}
+		if f.message == nil {
+			if f.message, err = s.sources.load(loader, &f.Ref); err != nil {
+				return nil, err
+			}
+		}
+		if f.message == nil || !f.Sent && f.message.expires <= now { // a delivery that has begun does not expire
+			s.flights.discard(f)
+			continue
+		}
+		batch, size = append(batch, f), size+len(f.message.topic)+len(f.message.Payload)
+	}
+	return batch, nil
+}
+
+func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
+	n := s.session
+	p := packets.Packet{ProtocolVersion: n.version, FixedHeader: packets.FixedHeader{Type: packets.Pubrel}}
+	for _, r := range s.flights.releases {
+		p.PacketID, p.ReasonCode = r.id, r.code
+		if err := n.encodeNext(to, &p); err != nil {
+			return err
+		}
+	}
+	s.flights.releases = nil
+	for _, f := range batch {
+		err := n.appendPublish(to, &p, f, now)
+		if errors.Is(err, errTooLarge) { // MQTT requires that such a message is dropped as if it had been delivered
+			s.flights.discard(f)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if f.message, f.Sent = nil, true; f.group != nil && f.QoS != 1 { // no other member may get it, even if this session ends
+			f.group.Done()
+			f.group = nil
+		}
+	}
+	n.server.metrics.sent.Add(int64(len(batch)))
+	return nil
+}
+
+// close stores the session after all other goroutines of the connection have ended.
+func (s *sender) close() error {
+	s.session.hub.setSender(s, false)
+	s.applyAcks()
+	s.sources.advance()
+	progress := s.progress(false)
+	s.sources.close()
+	return s.stored.Close(s.session.expires, progress)
+}

@@ -1,0 +1,308 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
+)
+
+// subscription is a topic filter of a client, with the streams that it covers.
+type subscription struct {
+	mqttstore.Subscription
+	group, filter string          // the parts of Filter; group is empty unless it is shared
+	home          string          // the stream of the filter's first level
+	streams       map[string]bool // by ID; false for those that attach has yet to try
+}
+
+func newSubscription(stored mqttstore.Subscription) *subscription {
+	s := &subscription{Subscription: stored}
+	s.group, s.filter, _ = splitShared(stored.Filter)
+	return s
+}
+
+// sources has the subscriptions of a client, and what reads their messages. A filter is not bound to a stream: it follows its topics when
+// streams are created or dropped.
+type sources struct {
+	session *session
+	store   *mqttstore.Store
+	woken   chan<- struct{}
+	window  int
+
+	subscriptions []*subscription
+	changed       bool    // the subscriptions differ from the stored ones
+	version       any     // of the streams at the last refresh
+	feeds         []*feed // that of the default stream is first
+	rounds        int     // rotates the feed that is read first
+	members       []*membership
+	scans         []mqttstore.Scan
+	deferred      []mqttstore.Deferral
+
+	retryPlanned bool        // retryDue is set, or will be
+	retryDue     atomic.Bool // it is time to try postponed groups again
+}
+
+// restore takes over a stored session. refresh then begins to read.
+func (s *sources) restore(stored *mqttstore.Session) {
+	for _, sub := range stored.Subscriptions() {
+		s.subscriptions = append(s.subscriptions, newSubscription(sub))
+	}
+	for _, cursor := range stored.Progress.Cursors {
+		if stream, ok := s.store.StreamOf(cursor.Stream); ok {
+			s.addFeed(stream, cursor)
+		}
+	}
+	s.scans, s.deferred = stored.Progress.Scans, stored.Progress.Deferred
+}
+
+func (s *sources) stored() []mqttstore.Subscription {
+	out := make([]mqttstore.Subscription, len(s.subscriptions))
+	for i, sub := range s.subscriptions {
+		out[i] = sub.Subscription
+	}
+	return out
+}
+
+func (s *sources) find(filter string) *subscription {
+	if i := slices.IndexFunc(s.subscriptions, func(sub *subscription) bool { return sub.Filter == filter }); i >= 0 {
+		return s.subscriptions[i]
+	}
+	return nil
+}
+
+func (s *sources) feedOf(streamID string) *feed {
+	if i := slices.IndexFunc(s.feeds, func(f *feed) bool { return f.stream.ID == streamID }); i >= 0 {
+		return s.feeds[i]
+	}
+	return nil
+}
+
+func (s *sources) addFeed(stream mqttstore.Stream, cursor mqttstore.Cursor) *feed {
+	f, at := &feed{Cursor: cursor, stream: stream, woken: s.woken, fail: s.session.stop}, len(s.feeds)
+	if stream.Name == DefaultStream {
+		at = 0
+	}
+	s.feeds = slices.Insert(s.feeds, at, f)
+	return f
+}
+
+func (s *sources) outdated() bool { return s.version != s.store.Version() }
+
+// refresh makes the subscriptions read the streams that exist now.
+func (s *sources) refresh(ctx context.Context) error {
+	if !s.outdated() {
+		return nil
+	}
+	s.version = s.store.Version()
+	before := slices.DeleteFunc(slices.Clone(s.feeds), func(f *feed) bool { return f.tail == nil })
+	for _, sub := range s.subscriptions {
+		if err := s.attach(ctx, sub, false); err != nil {
+			return err
+		}
+	}
+	// While a snapshot is installed, streams can seem to be dropped. Their cursors must stay.
+	if slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.stream.Replaced() }) {
+		return packets.ErrServerBusy
+	}
+	s.prune()
+	if len(s.feeds) < 2 || s.feeds[0].stream.Name != DefaultStream || s.feeds[0].tail == nil ||
+		!slices.ContainsFunc(s.feeds[1:], func(f *feed) bool { return f.continuesDefaultStream() && !slices.Contains(before, f) }) {
+		return nil
+	}
+	first := s.feeds[0]
+	first.takeQueue()
+	end, err := first.stream.End(ctx)
+	if err == nil {
+		first.barrier = end
+		first.readUpTo(end)
+	} else if !errors.Is(err, mqttstore.ErrGone) {
+		return err
+	}
+	return nil
+}
+
+// continuesDefaultStream reports whether the default stream can have earlier messages of a feed's topics: a filter was subscribed there, or the
+// session has read nothing of the feed's stream, which may have been dropped and created again.
+func (f *feed) continuesDefaultStream() bool {
+	beginning := f.stream.Beginning()
+	return f.tail != nil &&
+		(!beginning.Before(&f.Position) || slices.ContainsFunc(f.subscriptions, func(sub *subscription) bool { return sub.Stream == DefaultStream }))
+}
+
+// attach makes a subscription read the streams that it covers and its client may read. A new subscription gets later messages only, and
+// fails if its home is refused.
+func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) error {
+	n, covered, before := s.session, s.store.Covered(sub.filter), sub.streams
+	sub.home, _ = n.split(sub.filter)
+	sub.streams = make(map[string]bool, len(covered))
+	for _, stream := range covered {
+		sub.streams[stream.ID] = before[stream.ID]
+	}
+	postponed := false // each further attempt would wait for the same locations
+	for _, stream := range covered {
+		if sub.streams[stream.ID] || postponed && !slices.Contains(sub.Joined, stream.ID) {
+			continue
+		}
+		sub.streams[stream.ID] = true
+		denied := s.authorize(stream.Name, sub.filter)
+		var err error
+		switch {
+		case denied != nil && isNew && stream.Name == sub.home:
+			return denied
+		case sub.group == "":
+			err = s.read(ctx, sub, stream, isNew, denied == nil)
+		case denied == nil:
+			err = s.join(ctx, sub, stream, isNew)
+		}
+		switch {
+		case err == nil, errors.Is(err, mqttstore.ErrGone):
+		case !isNew && errors.Is(err, mqttstore.ErrNotDeclared) && api.AsError(err).Status >= http.StatusInternalServerError:
+			n.server.log.Warn("a global group of an MQTT client does not read a stream yet", "client", n.client, "stream", stream.Name, "error", err)
+			postponed = true
+			s.planRetry()
+		case isNew || api.AsError(err).Status >= http.StatusInternalServerError:
+			return err
+		default: // ending the connection would stop the client's other subscriptions for good
+			n.server.log.Warn("a subscription of an MQTT client does not read a stream", "client", n.client, "stream", stream.Name, "error", err)
+		}
+	}
+	return nil
+}
+
+// authorize checks without an audit entry that the client may read all that a filter or topic matches in a stream.
+func (s *sources) authorize(stream, filter string) error {
+	n := s.session
+	if !n.call.Rights.Operation(subscribeOperation.ID) || !n.mayReceive(stream, filter) {
+		return api.Fail(api.Forbidden, "the right to subscribe to %q is missing", filter)
+	}
+	return api.StreamsOf(n.server.service).MayRead(&n.call, stream)
+}
+
+// read adds a subscription to the feed of a stream. A session has a feed for every stream that it covers, also if it may not read it. So a
+// stream without one is newer than the subscriptions, and they get all of it.
+func (s *sources) read(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew, allowed bool) error {
+	f := s.feedOf(stream.ID)
+	if f != nil && !allowed {
+		return nil
+	}
+	if f != nil && isNew {
+		f.takeQueue() // the position of an idle feed can be far behind its tail
+	}
+	end, err := stream.End(ctx)
+	if err != nil {
+		return err
+	}
+	if f == nil {
+		f = s.addFeed(stream, mqttstore.Cursor{Stream: stream.ID, Position: stream.Beginning()})
+	}
+	if f.tail == nil && isNew && !s.outdated() {
+		f.Position = end
+	}
+	if !allowed {
+		return nil
+	}
+	if f.tail == nil {
+		stream.Renumber(&f.Cursor, &end)
+		s.session.hub.follow(f, end)
+	}
+	if isNew {
+		f.setStart(sub.Filter, end)
+	} else {
+		f.backlog, f.end = nil, f.Position // it was read without this filter
+	}
+	f.subscriptions = append(f.subscriptions, sub)
+	f.tail.setFilter(f, sub.filter, true)
+	f.readUpTo(end)
+	return nil
+}
+
+// prune ends the reading of streams for subscriptions that have ended or do not cover them any more.
+func (s *sources) prune() {
+	covered := map[string]bool{}
+	for _, sub := range s.subscriptions {
+		for id := range sub.streams {
+			covered[id] = covered[id] || sub.group == ""
+		}
+	}
+	s.feeds = slices.DeleteFunc(s.feeds, func(f *feed) bool {
+		f.subscriptions = slices.DeleteFunc(f.subscriptions, func(sub *subscription) bool {
+			if sub.streams[f.stream.ID] {
+				return false
+			}
+			f.tail.setFilter(f, sub.filter, false)
+			delete(f.Starts, sub.Filter)
+			return true
+		})
+		if f.Dormant = len(f.subscriptions) == 0; f.Dormant && f.tail != nil {
+			s.session.hub.unfollow(f)
+			f.backlog, f.end = nil, f.Position
+		}
+		return !covered[f.stream.ID]
+	})
+	s.members = slices.DeleteFunc(s.members, func(m *membership) bool {
+		ended := !m.subscription.streams[m.stream.ID]
+		if ended {
+			m.leave()
+		}
+		return ended
+	})
+}
+
+// remove ends a subscription. prune must follow.
+func (s *sources) remove(sub *subscription) {
+	sub.streams, s.changed = nil, true
+	s.subscriptions = slices.DeleteFunc(s.subscriptions, func(other *subscription) bool { return other == sub })
+	s.scans = slices.DeleteFunc(s.scans, func(scan mqttstore.Scan) bool { return scan.Filter == sub.Filter })
+}
+
+// advance moves idle feeds to the positions of their tails.
+func (s *sources) advance() {
+	for _, f := range s.feeds {
+		if len(f.backlog) == 0 {
+			f.takeQueue()
+		}
+	}
+}
+
+// close stops reading. It leaves the cursors as they are, because they may be about to be stored.
+func (s *sources) close() {
+	for _, f := range s.feeds {
+		for _, sub := range f.subscriptions {
+			f.tail.setFilter(f, sub.filter, false)
+		}
+		if f.tail != nil {
+			s.session.hub.unfollow(f)
+		}
+	}
+	for _, m := range s.members {
+		m.leave()
+	}
+}
+
+func (s *sources) firstDeferred() (due int64, found bool) {
+	for i, d := range s.deferred {
+		if i == 0 || d.Due < due {
+			due = d.Due
+		}
+	}
+	return due, len(s.deferred) > 0
+}
+
+// load returns a message of an earlier step or connection. It returns nil if the message is gone, or if the client may not read it any more.
+func (s *sources) load(loader *mqttstore.Loader, ref *mqttstore.Ref) (*message, error) {
+	stored, stream, err := loader.Load(ref)
+	if err != nil || stored == nil {
+		return nil, err
+	}
+	m := newMessage(stored, topicOf(stream, string(stored.Key)))
+	if s.authorize(stream, m.topic) != nil {
+		return nil, nil
+	}
+	return m, nil
+}

@@ -1,0 +1,251 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/clientregistry"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// will is the message that is published for a client whose connection ends without a normal DISCONNECT. Wills are kept in memory only, because
+// publishing one takes the client's credential, which the location does not store.
+type will struct {
+	packet      packets.Packet
+	size        int   // the bytes that it keeps in memory
+	connectedAt int64 // orders its connection among those of the client; 0 until the connection is accepted
+
+	// These fields are set when the connection ends. They are copies, so that a delayed will does not keep the session in memory.
+	key, client string
+	message     api.Publication
+	request     api.Request
+	envelope    api.Envelope
+
+	endDelay context.CancelCauseFunc // drops the will, unless the cause is errSessionEnded
+	done     chan struct{}           // closed when a delayed will is published or dropped
+	waited   time.Duration           // for a location that was unavailable
+}
+
+const (
+	maxDelayedWillBytes = 64 << 20 // for each tenant
+	willOverhead        = 4 << 10
+	maxWillWait         = time.Hour // for a location that is unavailable
+)
+
+// errSessionEnded ends the delay of a will with its publication.
+var errSessionEnded = errors.New("a clean start has ended the session")
+
+// wills publishes the wills of connections that have ended.
+type wills struct {
+	server   *Server
+	registry *clientregistry.Registry
+	maxBytes int           // of the delayed wills of a tenant
+	closing  chan struct{} // closed by close
+	waiters  sync.WaitGroup
+
+	mu      sync.Mutex
+	delayed map[string]*will // by session key
+	bytes   map[string]int   // of the delayed wills, by tenant
+	closed  bool
+}
+
+func newWills(s *Server) *wills {
+	return &wills{server: s, registry: clientregistry.New(s.clock, s.log), maxBytes: maxDelayedWillBytes, closing: make(chan struct{}),
+		delayed: map[string]*will{}, bytes: map[string]int{}}
+}
+
+// readWill keeps the will of CONNECT. A client with a ticket, a certificate or topic patterns is refused if it may not publish its will, because
+// it could not be told later. Other clients rely on connecting with any will, so theirs is checked only when it is due.
+func (n *session) readWill(p *packets.Packet) packets.Code {
+	c := &p.Connect
+	if !c.WillFlag {
+		return packets.CodeSuccess
+	}
+	w := &will{packet: packets.Packet{TopicName: c.WillTopic, Payload: c.WillPayload, Properties: c.WillProperties}, size: p.FixedHeader.Remaining + willOverhead}
+	w.packet.FixedHeader = packets.FixedHeader{Type: packets.Publish, Qos: c.WillQos, Retain: c.WillRetain}
+	message, code := n.publication(&w.packet)
+	if code != packets.CodeSuccess {
+		return code
+	}
+	var err error
+	if n.envelope.Device != nil || n.call.Rights.HasTopics() {
+		err = authorizePublish(&n.request, &message)
+	}
+	switch {
+	case err == nil:
+		n.will = w
+	case c.WillTopic != bridgeStateTopic(n.client): // a bridge sets that will by default, and needs no right for it to connect
+		n.connectErr = err
+	}
+	return codeOf(n.connectErr)
+}
+
+// supersedeWills drops the delayed will of the client's previous connection, and tells the other locations to drop theirs. A clean start
+// ends the previous session, so it publishes that will instead.
+func (n *session) supersedeWills(clean bool) {
+	all := n.server.wills
+	all.mu.Lock()
+	previous := all.delayed[n.key]
+	all.mu.Unlock()
+	if previous != nil {
+		var cause error
+		if clean {
+			cause = errSessionEnded
+		}
+		previous.endDelay(cause)
+		<-previous.done // a will that is being committed must come before the messages of this connection
+	}
+	at := n.server.clock.WallMs()
+	if !n.anonymous {
+		at = all.registry.Register(&n.call, n.key)
+	}
+	if n.will != nil {
+		n.will.connectedAt = at
+	}
+}
+
+// releaseWill publishes the will of a connection that has ended, or starts its delay. The end of the session shortens the delay.
+func (n *session) releaseWill() {
+	w := n.will
+	if n.will = nil; w == nil || w.connectedAt == 0 {
+		return
+	}
+	w.key, w.client, w.request, w.envelope = n.key, n.client, n.request, n.envelope
+	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
+	var code packets.Code
+	if w.message, code = n.publication(&w.packet); code != packets.CodeSuccess {
+		n.server.wills.report(w, code)
+		return
+	}
+	delay := time.Duration(min(w.packet.Properties.WillDelayInterval, n.expires)) * time.Second
+	if n.locationCtx.Err() != nil {
+		delay = 0 // the location stops, and the will should come before the client's messages at another location
+	}
+	n.server.wills.schedule(w, delay)
+}
+
+// schedule publishes a will after a delay. If the will cannot wait, it is published early instead of being lost.
+func (all *wills) schedule(w *will, delay time.Duration) {
+	if delay > 0 && all.postpone(w, delay) {
+		return
+	}
+	_, err := all.attempt(w, true)
+	if wait := w.retryDelay(err); wait == 0 || !all.postpone(w, wait) {
+		all.report(w, err)
+	}
+}
+
+// retryDelay returns the time until the next attempt after an error, or 0 if there is none. A missed deadline is final, because the will may
+// have been committed.
+func (w *will) retryDelay(err error) time.Duration {
+	if wait := api.RateLimitDelay(err); wait > 0 || err == nil {
+		return wait
+	}
+	e := api.AsError(err)
+	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait {
+		return 0
+	}
+	wait := max(time.Duration(e.RetryAfter)*time.Second, time.Second, min(w.waited, time.Minute))
+	w.waited += wait
+	return wait
+}
+
+// postpone starts the delay of a will. It reports false if the server is closed or the tenant has too many delayed wills.
+func (all *wills) postpone(w *will, delay time.Duration) bool {
+	tenant := w.request.Call.Tenant
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.closed || all.bytes[tenant]+w.size > all.maxBytes {
+		return false
+	}
+	var ctx context.Context
+	ctx, w.endDelay = context.WithCancelCause(context.Background())
+	w.done = make(chan struct{})
+	all.delayed[w.key] = w
+	all.bytes[tenant] += w.size
+	all.waiters.Go(func() {
+		defer close(w.done)
+		all.report(w, all.publishAfter(ctx, w, delay))
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		delete(all.delayed, w.key)
+		if all.bytes[tenant] -= w.size; all.bytes[tenant] == 0 {
+			delete(all.bytes, tenant)
+		}
+	})
+	return true
+}
+
+// publishAfter waits and publishes a will, unless endDelay drops it first. During a long delay it checks for newer connections before their
+// records expire.
+func (all *wills) publishAfter(ctx context.Context, w *will, delay time.Duration) error {
+	for {
+		step := min(delay, clientregistry.Retention/2)
+		timer := all.server.clock.Timer(step)
+		select {
+		case <-ctx.Done():
+			if timer.Stop(); !errors.Is(context.Cause(ctx), errSessionEnded) {
+				return nil
+			}
+			_, err := all.attempt(w, true)
+			return err
+		case <-all.closing:
+			timer.Stop()
+			_, err := all.attempt(w, true)
+			return err
+		case <-timer.C():
+		}
+		delay -= step
+		superseded, err := all.attempt(w, delay == 0)
+		if delay == 0 {
+			delay = w.retryDelay(err)
+		}
+		if superseded || delay == 0 {
+			return err
+		}
+	}
+}
+
+// attempt reports whether the client has a newer connection. If it has none and the will is due, attempt publishes the will with the client's
+// current rights.
+func (all *wills) attempt(w *will, due bool) (superseded bool, err error) {
+	s := all.server
+	ctx, cancel := s.detachedContext()
+	defer cancel()
+	err = w.request.DoWrite(ctx, publishOperation.ID, w.message.Stream, func(ctx context.Context, r *api.Request) error {
+		if superseded = all.registry.Latest(r.Call, w.key) > w.connectedAt; superseded || !due {
+			return nil
+		}
+		m := w.message
+		if seconds := w.packet.Properties.MessageExpiryInterval; seconds > 0 {
+			m.Properties = m.Properties.With(expiresAt, value.String(expiryText(s.clock.WallMs(), seconds)))
+		}
+		return s.publish(ctx, r, &transaction{messages: []api.Publication{m}})
+	})
+	return superseded, err
+}
+
+// report logs the error, if any, by which a will was lost.
+func (all *wills) report(w *will, err error) {
+	if err != nil {
+		all.server.log.Warn("the will of an MQTT client was not published", "client", w.client, "error", err)
+	}
+}
+
+// close publishes the delayed wills at once, and waits for them.
+func (all *wills) close() {
+	all.mu.Lock()
+	if !all.closed {
+		all.closed = true
+		close(all.closing)
+	}
+	all.mu.Unlock()
+	all.waiters.Wait()
+	all.registry.Close()
+}

@@ -1,0 +1,70 @@
+// Package combine lets concurrent callers share one expensive operation, such as a commit (flat combining). It starts no goroutine and adds no
+// delay: the items that arrive during one operation share the next.
+package combine
+
+import (
+	"errors"
+	"sync"
+)
+
+// Queue runs one operation at a time. The zero value is ready for use.
+type Queue[T any] struct {
+	mu      sync.Mutex
+	waiting []*call[T] // the first one runs the current operation
+}
+
+type call[T any] struct {
+	item  T
+	size  int
+	woken chan struct{} // closed when the call is done, or is the first
+	done  bool
+	err   error
+}
+
+// errAborted is the result for the other callers of an operation that has panicked.
+var errAborted = errors.New("a shared operation was aborted")
+
+// Do returns the result of the operation that included the item, and whether it had no other. An operation is the run function of its first
+// caller. It gets items in the order of arrival, and further ones than the first only while the sum of their sizes is within limit.
+func (q *Queue[T]) Do(item T, size, limit int, run func([]T) error) (alone bool, err error) {
+	own := &call[T]{item: item, size: size, woken: make(chan struct{})}
+	q.mu.Lock()
+	q.waiting = append(q.waiting, own)
+	first := len(q.waiting) == 1
+	q.mu.Unlock()
+	if !first {
+		if <-own.woken; own.done {
+			return false, own.err
+		}
+	}
+	items := q.take(limit)
+	err = errAborted
+	defer func() { q.finish(len(items), err) }()
+	return len(items) == 1, run(items)
+}
+
+func (q *Queue[T]) take(limit int) (items []T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, c := range q.waiting {
+		if limit -= c.size; limit < 0 && len(items) > 0 {
+			break
+		}
+		items = append(items, c.item)
+	}
+	return items
+}
+
+// finish ends the first count calls, and lets the next one run.
+func (q *Queue[T]) finish(count int, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, c := range q.waiting[1:count] {
+		c.done, c.err = true, err
+		close(c.woken)
+	}
+	clear(q.waiting[:count])
+	if q.waiting = q.waiting[count:]; len(q.waiting) > 0 {
+		close(q.waiting[0].woken)
+	}
+}

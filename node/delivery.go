@@ -1,0 +1,12 @@
+package node
+
+import "github.com/selvedge-db/selvedge/stream/partition"
+
+// deliveryOf returns the state of the subscriptions of a fabric.
+func (n *Node) deliveryOf(tenant, name string) (*partition.Coordinator, error) {
+	h, err := n.find(tenant, name)
+	if err != nil {
+		return nil, err
+	}
+	return h.delivery.Load(), nil
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+)
+
+// A location whose disk is full at startup opens its store read-only. It serves reads and
+// sends its log to others, but applies nothing. When space is free again it asks to be
+// restarted, as does a location whose store failed on a full disk.
+
+// ErrReopen is returned by Failed when the location must be closed and restarted, in this
+// process or another, because its disk is full or has free space again.
+var ErrReopen = errors.New("the disk was full: the location has to be started again")
+
+// beReadOnly refuses writes if the store is read-only. It fails if the location has no
+// complete copy of the system fabric.
+func (n *Node) beReadOnly() error {
+	reason := n.db.ReadOnly()
+	if reason == nil {
+		return nil
+	}
+	fabrics, err := n.registry.fabrics()
+	if err != nil {
+		return err
+	}
+	complete := false
+	for _, reg := range fabrics {
+		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored
+	}
+	if !complete {
+		return fmt.Errorf("this location has no complete copy of the planet yet, and there is no room for one: free room, then start it again: %w", reason)
+	}
+	n.log.Error("the disk is full: the location serves reads, and takes writes again by itself when there is room", "folder", n.cfg.Data, "error", reason)
+	available := int64(0)
+	if usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data); err == nil {
+		available = int64(usage.AvailBytes)
+	}
+	n.roomWanted = roomWanted(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
+	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
+	return nil
+}
+
+// roomWanted returns the free bytes needed before the store is reopened for writes. If
+// opening failed despite enough free space, because compactions used it up, it demands more
+// than last time. Otherwise the location would retry forever.
+func roomWanted(reserve, needed, available int64) int64 {
+	wanted := max(reserve, needed)
+	if available >= wanted {
+		wanted = available + max(available/4, needed)
+	}
+	return wanted
+}
+
+// awaitRoom requests a restart if the disk has enough free space again.
+func (n *Node) awaitRoom() {
+	usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data)
+	if err == nil && int64(usage.AvailBytes) < max(n.cfg.Limits.DiskReserve, n.roomWanted) || n.db.Room() != nil {
+		return
+	}
+	n.broken.Do(func() {
+		n.log.Warn("the disk has room again: the location opens its store for writes", "folder", n.cfg.Data)
+		n.fail(ErrReopen)
+	})
+}

@@ -1,0 +1,77 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+// Fixture is for tests that start many planets in one process. Locations with the same Fixture stretch each mesh key once, load the
+// console once and compile the JavaScript engine once. They also hash passwords at the lowest cost, so it is unfit for production.
+//
+// A Fixture lives as long as the process. A nil Fixture shares nothing.
+type Fixture struct {
+	pages   func() (map[string]http.Handler, error)
+	pool    *sandbox.Pool
+	runners atomic.Int64
+
+	mu          sync.Mutex
+	authorities map[string]*mesh.KeyAuthority // by mesh key
+}
+
+// NewFixture returns a fixture that does each part of its work on first use.
+func NewFixture() *Fixture {
+	return &Fixture{pages: sync.OnceValues(pages), pool: sandbox.NewPool(env.RealClock(), quickjs.DefaultLimits()), authorities: map[string]*mesh.KeyAuthority{}}
+}
+
+// authority returns the certificate authority of a mesh key.
+func (f *Fixture) authority(key string) (*mesh.KeyAuthority, error) {
+	if f == nil {
+		return mesh.NewKeyAuthority(key)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if known := f.authorities[key]; known != nil {
+		return known, nil
+	}
+	authority, err := mesh.NewKeyAuthority(key)
+	if err == nil {
+		f.authorities[key] = authority
+	}
+	return authority, err
+}
+
+// keyIdentity returns a new identity of the location under its mesh key.
+func keyIdentity(cfg *Config) (*mesh.Identity, error) {
+	authority, err := cfg.Fixture.authority(cfg.Mesh.Key)
+	if err != nil {
+		return nil, err
+	}
+	return authority.Identity(cfg.Location.Name)
+}
+
+// newRunner returns the runner of one location's functions.
+func (f *Fixture) newRunner() api.FunctionRunner {
+	return fixtureRunner{f.pool, strconv.FormatInt(f.runners.Add(1), 10) + "/"}
+}
+
+// fixtureRunner prefixes the keys of functions, so that no location gets an instance with the variables of another.
+type fixtureRunner struct {
+	*sandbox.Pool
+	prefix string
+}
+
+// Run implements api.FunctionRunner.
+func (r fixtureRunner) Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
+	prefixed := *f
+	prefixed.Key = r.prefix + f.Key
+	return r.Pool.Run(ctx, &prefixed, event, host)
+}

@@ -1,0 +1,54 @@
+package node_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// TestShutdownSendsTheLastPositions stops a location right after an acknowledgement that is not stored yet.
+func TestShutdownSendsTheLastPositions(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := newStorm(t, "fra", "ams")
+	fra := caller{t, s.dev.Node("fra")}
+	fra.wants(202, "", "POST", "/_api/streams/in", "")
+	fra.wants(200, "", "PUT", "/_api/streams/in/subscriptions/all", `{"type":"shared","scope":"global"}`)
+	one := make(chan struct{}, 1)
+	one <- struct{}{}
+	close(one)
+	_, err := publishNumbers(t.Context(), s.at("fra"), "in", one)
+	check(err)
+	coordinator, err := fra.to.Delivery("demo", "_system")
+	check(err)
+	pulled, err := coordinator.PullAsWorker(within(t), s.at("fra"), "in", "all", stream.PullRequest{Max: 1, MaxBytes: 1, Lease: time.Hour, Wait: time.Minute})
+	if check(err); len(pulled.Messages) != 1 {
+		t.Fatalf("pulled %d messages, want 1", len(pulled.Messages))
+	}
+	same(t, s.fabrics...)
+	eventually(t, "fra is connected", func() bool { return fra.to.HasConnectedPeer("demo", "_system") })
+	receipt := pulled.Messages[0].Receipt
+	check(receipt.Consumer().Done(receipt.ID))
+	check(fra.to.Close(within(t)))
+
+	log, err := stream.OpenLog(s.at("ams"), "in")
+	check(err)
+	subscription, err := partition.Lookup(log, "all")
+	check(err)
+	eventually(t, "ams has the acknowledgement", func() bool {
+		v, in, err := log.Open()
+		check(err)
+		defer func() { _ = v.Close() }()
+		backlogs, err := subscription.Backlogs(v, in, subscription.Partitions())
+		check(err)
+		return slices.Max(backlogs) == 0
+	})
+}

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// joinLevel returns the feature level that a location needs to join f. It scans documents only for the features that the
+// location lacks, so the result is exact only where it exceeds offered.
+func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
+	needed := f.JoinLevel()
+	for _, stored := range []struct {
+		level uint32
+		inUse func(*fabric.Fabric) (bool, error)
+	}{
+		{feature.Webhooks, function.HasSignedRequests},
+		{feature.Webhooks, pipelinerunner.HasWebhookSink},
+		{feature.Topics, access.HasTopicRoles},
+		{feature.Topics, pipelinerunner.HasTopicSource},
+		{feature.TimeZones, function.HasExtendedSchedule},
+		{feature.TimeZones, pipelinerunner.HasExtendedSchedule},
+		{feature.Functions, function.NeedsFeature},
+		{feature.Roles, access.HasLimitedHolders},
+	} {
+		if stored.level <= max(needed, offered) {
+			continue
+		}
+		inUse, err := stored.inUse(f)
+		if err != nil {
+			return 0, fmt.Errorf("checking whether fabric %s has %s: %w", f.Name(), feature.Name(stored.level), err)
+		}
+		if inUse {
+			needed = stored.level
+		}
+	}
+	return needed, nil
+}

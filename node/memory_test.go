@@ -1,0 +1,31 @@
+package node
+
+import "testing"
+
+func TestContainerLowersOnlyDefaults(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	file := []byte("location: {name: fra}\ndata: data\nmesh: {create: true, key: one-secret-for-all-locations}\n")
+	load := func(container int64, environment ...string) LimitsConfig {
+		t.Helper()
+		c, err := LoadConfigWithin(container, file, append(environment, "SELVEDGE_ROOT_KEY=_mm.root.secret"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Limits
+	}
+	if l := load(128 * mib); l.Cache != 32*mib || l.Memtable != 8*mib || l.Query.Memory != 64*mib || l.Query.CursorMemory != 64*mib || l.Job.Memory != 64*mib {
+		t.Errorf("in 128 MiB: %+v", l)
+	}
+	if l := load(128*mib, "SELVEDGE_LIMITS_CACHE=256MiB"); l.Cache != 256*mib {
+		t.Errorf("a configured cache has %d bytes", l.Cache)
+	}
+	for _, container := range []int64{0, 2048 * mib} {
+		if l := load(container); l != DefaultConfig().Limits {
+			t.Errorf("in %d bytes: %+v", container, l)
+		}
+	}
+	if got := [...]int64{heapLimit(1024, ""), heapLimit(1024, "2GiB"), heapLimit(1024, "off"), heapLimit(0, "")}; got != [...]int64{768, 0, 0, 0} {
+		t.Errorf("the limits of the heap are %v", got)
+	}
+}

@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/presence"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// ownerService starts one kind of background work for a fabric. stop returns when that work has ended.
+type ownerService func(h *hosted) (stop func())
+
+// ownerServices lists all background work that the owner of a fabric does. A service may use those before it.
+func ownerServices() []ownerService {
+	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence}
+}
+
+// Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.
+func (h *hosted) Promote() {
+	h.owner.mu.Lock()
+	defer h.owner.mu.Unlock()
+	if len(h.owner.stops) > 0 {
+		return
+	}
+	for _, start := range ownerServices() {
+		h.owner.stops = append(h.owner.stops, start(h))
+	}
+	if h.node.fabricByID(h.reg.ID) == h { // the answers of peers are dropped until Node.host has registered the fabric
+		h.introduce()
+	}
+}
+
+// Demote stops the owner services in reverse order. The fabric stays open, and the next Promote starts from what it has stored.
+func (h *hosted) Demote() { h.owner.stopAfter(0) }
+
+// runningServices are the owner services that a fabric has started.
+type runningServices struct {
+	mu    sync.Mutex
+	stops []func() // in the order of ownerServices
+}
+
+// stopAfter stops all services but the first n, in reverse order.
+func (s *runningServices) stopAfter(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for last := len(s.stops) - 1; last >= n; last-- {
+		s.stops[last]()
+		s.stops = s.stops[:last]
+	}
+}
+
+func startReplication(h *hosted) (stop func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	clear(h.told) // a new runner knows no peers
+	h.drive()
+	return func() { h.runner().Close() } // a new incarnation replaces the runner
+}
+
+func startDelivery(h *hosted) (stop func()) {
+	coordinator := partition.Start(partition.Config{Clock: h.node.env.Clock, Rand: h.node.env.Rand})
+	h.delivery.Store(coordinator)
+	stopSweep := h.startRunner(recordDeadLetterSources)
+	return func() {
+		stopSweep()
+		coordinator.Stop()
+	}
+}
+
+// recordDeadLetterSources runs once, as soon as the fabric takes writes.
+func recordDeadLetterSources(ctx context.Context, e compute.Env) {
+	record := func(ctx context.Context) error { return partition.RecordDeadLetterSources(ctx, e.Fabric) }
+	compute.Retry(ctx, e.Clock, backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}, record, func(err error) {
+		if e.Fabric.WritesRefused() == nil {
+			e.Log.Warn("the sources of dead-letter streams are not recorded yet; the location tries again", "error", err)
+		}
+	})
+}
+
+func startViews(h *hosted) (stop func()) {
+	views := matview.New(upkeepConfig(h))
+	h.views.Store(views)
+	h.notifyViews()
+	return views.Close
+}
+
+func startTriggers(h *hosted) (stop func()) {
+	return h.startRunner(api.FunctionsOf(h.node.web.service).Run)
+}
+
+func startPipelines(h *hosted) (stop func()) {
+	return h.startRunner(api.PipelinesOf(h.node.web.service).Run)
+}
+
+func startPresence(h *hosted) (stop func()) {
+	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendOfRooms)
+	rooms.OnShared = h.node.nudge
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rooms.Store(rooms)
+	h.reachRooms()
+	return rooms.Close
+}
+
+// startRunner calls run on a goroutine, once the location serves and the fabric has its data. A runner needs the access rights in
+// the system fabric, so it also ends when the location begins to stop.
+func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func()) {
+	ctx, cancel := context.WithCancel(h.node.ctx)
+	done := make(chan struct{})
+	h.node.go_(func(context.Context) {
+		defer close(done)
+		select {
+		case <-h.node.serving:
+			if h.awaitReady(ctx) == nil {
+				run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
+			}
+		case <-ctx.Done():
+		}
+	})
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// handOver begins to demote the fabric at a shutdown, while the transport is still open. It stops all services but replication, and gives that
+// some time to send the last positions of global subscriptions, so that their next owners do not deliver acknowledged messages again.
+func (s *runningServices) handOver(ctx context.Context, f *fabric.Fabric, r *replication.Runner) {
+	s.stopAfter(1)
+	if _, shared := f.Collection(fabric.PartitionsCollection); shared && r != nil {
+		self, _ := f.Membership()
+		awaitCopy(ctx, r, clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)}))
+	}
+}
+
+const (
+	handOverTimeout = 2 * time.Second
+	// peerCheckInterval is how soon a handover notices that its peers have stopped too.
+	peerCheckInterval = 50 * time.Millisecond
+)
+
+// awaitCopy waits up to handOverTimeout until another location has some entries, as long as one is connected.
+func awaitCopy(ctx context.Context, r *replication.Runner, entries clock.Vector) {
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	for ctx.Err() == nil && hasConnectedPeer(r.Status()) {
+		attempt, cancel := context.WithTimeout(ctx, peerCheckInterval)
+		err := r.Await(attempt, replication.Want{Held: entries, Copies: 2})
+		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+			return
+		}
+	}
+}
+
+// hasConnectedPeer reports whether another member can take the entries of this location now.
+func hasConnectedPeer(s replication.Status) bool {
+	return s.Rejected == 0 && slices.ContainsFunc(s.Peers, func(p replication.PeerStatus) bool { return p.Connected && !p.Joining && p.Refused == 0 })
+}

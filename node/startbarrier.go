@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+	"sync"
+)
+
+// startBarrier holds back locations that start together until all are admitted. Otherwise
+// each join would change the link plan of all running locations, which dominates the start
+// of hundreds of them.
+type startBarrier struct {
+	mu         sync.Mutex
+	left       int           // locations that are not members yet
+	allArrived chan struct{} // closed when left reaches zero
+}
+
+func newStartBarrier(locations int) *startBarrier {
+	return &startBarrier{left: locations, allArrived: make(chan struct{})}
+}
+
+// arrive waits for the other locations. Each location calls it once, after it has become a member.
+func (m *startBarrier) arrive(ctx context.Context) error {
+	m.mu.Lock()
+	if m.left--; m.left == 0 {
+		close(m.allArrived)
+	}
+	m.mu.Unlock()
+	select {
+	case <-m.allArrived:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

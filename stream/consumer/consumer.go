@@ -1,0 +1,166 @@
+package consumer
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Database has the operations of a consumer that are subject to the limits of the tenant.
+type Database interface {
+	// Subscribe declares a shared subscription, unless it exists. It is global unless the stream is local.
+	Subscribe(ctx context.Context, stream, subscription, from string) error
+	// Forward acknowledges a message and publishes others to a stream, in one transaction. There may be none to publish.
+	Forward(ctx context.Context, m *stream.LeasedMessage, to string, messages []Message) error
+}
+
+// Consumer is this location's part of a subscription of a function or pipeline. The locations share a global subscription, so each message is handled
+// once across all locations: where it was published, as long as that location is up. The messages of a local stream stay at their location.
+type Consumer struct {
+	Fabric       *fabric.Fabric
+	Streams      *partition.Coordinator
+	DB           Database
+	Clock        env.Clock
+	Stream       string
+	Subscription string
+	DeadLetters  string // the stream for messages that cannot be handled
+	Since        int64  // Unix milliseconds: when the subscription was first declared, at any location
+}
+
+const (
+	pullWait     = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
+	pullLease    = time.Hour        // long enough for a batch and all its retried halves; leases also end when the location stops
+	maxPullBytes = 8 << 20
+
+	// declareAfter is how long a consumer waits for the subscription that a deployment declares, before it declares the subscription itself.
+	declareAfter = 5 * time.Second
+)
+
+// waitDelay is the pause between checks for writability or for the subscription. It starts short, because a deployment at this location
+// declares the subscription right after its consumer has started.
+func waitDelay(checks int) time.Duration {
+	return backoff.Policy{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}.Delay(checks)
+}
+
+// Declare creates the dead-letter stream and the subscription, unless they exist. A new subscription starts at from.
+func (c Consumer) Declare(ctx context.Context, from string) error {
+	coll, ok := c.Fabric.Collection(c.Stream)
+	if !ok {
+		return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(c.Stream))
+	}
+	if err := stream.EnsureDerived(ctx, c.Fabric, c.DeadLetters, coll.Local, c.Stream); err != nil {
+		return errcode.From(err)
+	}
+	return c.DB.Subscribe(ctx, c.Stream, c.Subscription, from)
+}
+
+// Consume runs a handler as Run does, and releases the unhandled messages before it returns.
+func (c Consumer) Consume(ctx context.Context, h Handler[stream.LeasedMessage], maxBatch int) error {
+	s := &session{Handler: h, consumer: c}
+	defer s.release()
+	return Run(ctx, s, maxBatch)
+}
+
+// session is one run of a consumer.
+type session struct {
+	Handler[stream.LeasedMessage]
+	consumer Consumer
+	held     []stream.LeasedMessage // the messages of the last pull
+}
+
+// Receive implements Steps. It waits while the location refuses writes: a request that a handler sent then could not be acknowledged, and
+// would be sent again.
+func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
+	c := &s.consumer
+	for checks := 1; ; checks++ {
+		if c.Fabric.WritesRefused() != nil {
+			if err := env.Sleep(ctx, c.Clock, waitDelay(checks)); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		pulled, err := c.Streams.PullAsWorker(ctx, c.Fabric, c.Stream, c.Subscription, stream.PullRequest{Max: limit, MaxBytes: maxPullBytes, Lease: pullLease, Wait: pullWait})
+		switch {
+		case err == nil && len(pulled.Messages) > 0:
+			if s.held = pulled.Messages; c.Fabric.WritesRefused() == nil {
+				return s.held, nil
+			}
+			s.release()
+		case err == nil:
+			err = ctx.Err() // a cancelled pull returns no messages
+		case errcode.From(err).Code != errcode.SubscriptionNotFound:
+			return nil, err
+		case c.Clock.WallMs() < c.Since+declareAfter.Milliseconds():
+			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
+		default:
+			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// release returns the unacknowledged messages to the subscription, without counting an attempt.
+func (s *session) release() {
+	for i := range s.held {
+		s.held[i].Receipt.Release()
+	}
+	s.held = nil
+}
+
+// MarkUnavailable adds ErrUnavailable to the error of a transaction if its messages did not cause it.
+func MarkUnavailable(err error) error {
+	if err == nil {
+		return nil
+	}
+	if e := errcode.From(err); e.RetryAfter > 0 || e.Code == errcode.MessageNotHeld || e.Code == errcode.WriteConflict {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return err
+}
+
+// Retry counts a failed attempt. The subscription delivers the message again after a growing delay, which is at least minDelay while the
+// location runs.
+func Retry(m *stream.LeasedMessage, minDelay time.Duration) error {
+	return MarkUnavailable(stream.Translate(m.Receipt.Fail(minDelay)))
+}
+
+// DeadLetter acknowledges a message and publishes a fault (an error record) for it, in one transaction. The fault holds
+// the reason, the message as an event, and the JSON members in origin, which identify the handler.
+func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reason string, origin ...value.Member) error {
+	coll, ok := c.Fabric.Collection(c.Stream)
+	if err := stream.EnsureDerived(ctx, c.Fabric, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
+		return MarkUnavailable(err)
+	}
+	depth := Depth(&m.Message)
+	if depth > MaxDepth { // the message loops through dead-letter streams
+		return MarkUnavailable(c.DB.Forward(ctx, m, c.DeadLetters, nil))
+	}
+	forward := func(key, reason string, event value.Value) error {
+		fault := value.Object(origin...).With("error", value.String(reason)).With("event", event)
+		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
+	}
+	err := forward(string(m.Key), reason, Event(c.Stream, m))
+	if IsTooLarge(err) { // without a fault the message would block its subscription forever
+		err = forward("", fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Stream, m)...))
+	}
+	return MarkUnavailable(err)
+}
+
+// IsTooLarge reports whether a transaction failed because of the size of its messages.
+func IsTooLarge(err error) bool {
+	if err == nil {
+		return false
+	}
+	code := errcode.From(err).Code
+	return code == errcode.DocumentTooLarge || code == errcode.BodyTooLarge
+}

@@ -1,0 +1,121 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Deferred messages are tried again after a time in this range.
+const (
+	minDeferral = 5 * time.Second
+	maxDeferral = time.Minute
+)
+
+var (
+	errDeferred  = errors.New("the message waits for another location")
+	errRoundOver = errors.New("the deferred messages are due")
+)
+
+// ConsumeDeferring is Consume for a handler that may need other locations. It defers the messages that need an unreachable location, and later
+// ones with the same key, and handles the others. Deferred messages are delivered again in their order, without counting an attempt.
+func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedMessage], maxBatch int, log *slog.Logger) error {
+	for logged := ""; ; {
+		r := round{session: session{Handler: h, consumer: c}}
+		if err := r.run(ctx, maxBatch); !errors.Is(err, errRoundOver) || ctx.Err() != nil {
+			return err
+		}
+		if cause := r.cause.Error(); cause != logged {
+			logged = cause
+			log.Warn("messages wait for another location; those with other keys go on", "messages", len(r.deferred), "error", r.cause)
+		}
+	}
+}
+
+// round is a session that holds its deferred messages until they are due.
+type round struct {
+	session
+	deferred []stream.Receipt // the window of the subscription bounds them
+	keys     map[string]bool  // the keys of the deferred messages
+	start    time.Duration    // monotonic time of the first deferral
+	wasted   time.Duration    // time spent in transactions that needed the unreachable location
+	cause    error            // the error that caused the first deferral
+}
+
+func (r *round) run(ctx context.Context, maxBatch int) error {
+	err := Run(fabric.FailFast(ctx), r, maxBatch) // all transactions share one grace period for an unreachable location
+	if len(r.deferred) == 0 {
+		r.release()
+		return err
+	}
+	receipts := r.deferred
+	for i := range r.held {
+		receipts = append(receipts, r.held[i].Receipt)
+	}
+	for _, receipt := range receipts {
+		receipt.Release()
+	}
+	for _, receipt := range receipts { // a subscription without consumers is loaded again, which frees its window of acknowledged messages
+		receipt.EndLease()
+	}
+	return err
+}
+
+// Receive implements Steps. A round lasts longer when its failed transactions took long, so that they leave time for the other messages.
+func (r *round) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
+	if len(r.deferred) == 0 {
+		return r.session.Receive(ctx, limit)
+	}
+	left := r.start + min(minDeferral+2*r.wasted, maxDeferral) - r.consumer.Clock.Monotonic()
+	if left <= 0 {
+		return nil, errRoundOver
+	}
+	ctx, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	messages, err := r.session.Receive(ctx, limit)
+	if err != nil && ctx.Err() != nil {
+		err = errRoundOver
+	}
+	return messages, err
+}
+
+// Handle implements Steps. Run splits a batch that fails with errDeferred until it has found the messages that must wait.
+func (r *round) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+	for i := range messages {
+		if r.keys[string(messages[i].Key)] {
+			return errDeferred
+		}
+	}
+	start := r.consumer.Clock.Monotonic()
+	err := r.Handler.Handle(ctx, messages)
+	if err == nil {
+		return nil
+	}
+	e := errcode.From(err)
+	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable {
+		return err
+	}
+	if r.wasted += r.consumer.Clock.Monotonic() - start; r.cause == nil {
+		r.cause = e
+	}
+	return errDeferred
+}
+
+// Failed implements Steps.
+func (r *round) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {
+	if !errors.Is(cause, errDeferred) {
+		return r.Handler.Failed(ctx, m, cause)
+	}
+	if len(r.deferred) == 0 {
+		r.start, r.keys = r.consumer.Clock.Monotonic(), map[string]bool{}
+	}
+	if r.deferred = append(r.deferred, m.Receipt); len(m.Key) > 0 {
+		r.keys[string(m.Key)] = true
+	}
+	return nil
+}

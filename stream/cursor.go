@@ -1,0 +1,216 @@
+package stream
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Record is what a location stores of a local subscription:
+//
+//	version | declaration as JSON, with its length | vector | position
+//
+// A position consists of the numbers that batches have at this location. Installing a snapshot renumbers the batches, and the position is
+// then rebuilt from the vector.
+type Record struct {
+	Spec     Spec
+	Done     clock.Vector // for each origin (incarnation of a location), the time up to which its batches are acknowledged
+	Position subscription.Position
+}
+
+const recordVersion = 1
+
+func (r *Record) encode() ([]byte, error) {
+	spec, err := json.Marshal(&r.Spec)
+	if err != nil {
+		return nil, fmt.Errorf("writing a subscription: %w", err)
+	}
+	data := codec.AppendBytes([]byte{recordVersion}, spec)
+	return r.Position.Append(codec.AppendVector(data, r.Done)), nil
+}
+
+// DecodeRecord decodes the Data of a fabric.Position.
+func DecodeRecord(data []byte) (r Record, err error) {
+	dec := codec.NewReader("subscription", data)
+	if dec.Byte() != recordVersion {
+		dec.FailNewer("unknown version of a subscription")
+	}
+	spec := dec.Bytes()
+	r.Done = dec.Vector()
+	rest := data[len(data)-dec.Len():]
+	if err = dec.Err(); err == nil {
+		err = json.Unmarshal(spec, &r.Spec)
+	}
+	if err == nil {
+		r.Position, err = subscription.DecodePosition(rest)
+	}
+	if err != nil {
+		return r, fmt.Errorf("reading a subscription: %w", err)
+	}
+	return r, nil
+}
+
+// Cursor is a local subscription with its stored position. It implements delivery.Stream.
+type Cursor struct {
+	Log
+	Subscription string
+	Record
+	passed uint64 // batches before this number are acknowledged, and counted in Done
+}
+
+// Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
+func (l Log) Cursor(subscription string) *Cursor { return &Cursor{Log: l, Subscription: subscription} }
+
+// Key returns the name of the subscription in delivery.Subscriptions.
+func (c *Cursor) Key() string { return c.ID + "\x00" + c.Subscription }
+
+// Load reads the stored record, and reports whether there is one.
+func (c *Cursor) Load() (found bool, err error) {
+	v, coll, err := c.Open()
+	if err != nil {
+		return false, err
+	}
+	defer closeView(v)
+	c.ID = coll.ID()
+	var visitErr error
+	err = v.Positions(coll, func(p fabric.Position) bool {
+		if p.Name != c.Subscription {
+			return p.Name < c.Subscription
+		}
+		found = true
+		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
+			return false
+		}
+		if c.passed = p.Passed; p.Passed == 0 {
+			visitErr = c.renumber(v, coll)
+		}
+		return false
+	})
+	return found, errors.Join(err, visitErr)
+}
+
+// LoadExisting is Load for a subscription that has to exist.
+func (c *Cursor) LoadExisting() error {
+	found, err := c.Load()
+	if err == nil && !found {
+		return NoSubscription(c.Name, c.Subscription)
+	}
+	return err
+}
+
+// renumber rebuilds the position after a snapshot. It goes back to the first unacknowledged batch, so later messages that were acknowledged
+// are delivered again.
+func (c *Cursor) renumber(v *fabric.View, coll *fabric.Collection) error {
+	_, next, err := v.Bounds(coll)
+	if err != nil {
+		return err
+	}
+	err = v.Batches(coll, 0, func(b fabric.Batch) bool {
+		if b.Stamp.Time <= c.Done.At(b.Stamp.Origin) {
+			return true
+		}
+		next = b.Number
+		return false
+	})
+	c.passed, c.Position = next, subscription.Position{Upto: subscription.Before(next)}
+	return err
+}
+
+// Seek moves the cursor in memory to a place that the function Seek accepts. Transaction stores it.
+func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) error {
+	after, err := Seek(v, coll, from)
+	if err != nil {
+		return err
+	}
+	c.Done, c.Position, c.passed = nil, subscription.Position{Upto: after}, after.Number
+	if after.Index == math.MaxUint32 && from == FromLatest {
+		c.Done = c.Fabric.Seen()
+	}
+	return nil
+}
+
+// Start returns what package delivery needs to run the loaded subscription. A window of 0 is DefaultWindow.
+func (c *Cursor) Start(window int) delivery.Start {
+	return delivery.Start{Stream: c, Config: c.Spec.DeliveryConfig(window), Position: c.Position}
+}
+
+// Store implements delivery.Stream.
+func (c *Cursor) Store(ctx context.Context, position []byte, dead []delivery.Message) error {
+	p, err := subscription.DecodePosition(position)
+	if err != nil {
+		return err
+	}
+	c.Position = p
+	t, err := c.Transaction()
+	if err != nil {
+		return err
+	}
+	if t.Messages, err = c.DeadLetters(ctx, c.Subscription, &c.Spec, dead); err != nil {
+		return err
+	}
+	if _, err = c.Fabric.Commit(ctx, t); err != nil {
+		return fmt.Errorf("storing the position of %s: %w", c.Subscription, CommitError(err))
+	}
+	return nil
+}
+
+// PositionWrites implements PositionWriter.
+func (c *Cursor) PositionWrites(p *subscription.Position) (writes []fabric.PositionWrite, committed func(), err error) {
+	next := *c
+	next.Position = *p
+	t, err := next.Transaction()
+	return t.Positions, func() { c.Record, c.passed = next.Record, next.passed }, err
+}
+
+// Transaction returns the transaction that stores the record.
+func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
+	v, coll, err := c.Open()
+	if err != nil {
+		return t, err
+	}
+	defer closeView(v)
+	needed, err := firstNeeded(v, coll, &c.Position)
+	if err == nil && !coll.Local && c.passed < needed {
+		err = v.Batches(coll, c.passed, func(b fabric.Batch) bool {
+			if b.Number >= needed {
+				return false
+			}
+			c.Done = c.Done.With(b.Stamp.Origin, max(b.Stamp.Time, c.Done.At(b.Stamp.Origin)))
+			return true
+		})
+	}
+	c.passed = max(c.passed, needed)
+	data, encodeErr := c.encode()
+	t.Positions = []fabric.PositionWrite{{Stream: c.Name, Name: c.Subscription, Passed: needed, Data: data}}
+	return t, errors.Join(err, encodeErr)
+}
+
+// firstNeeded returns the number of the first batch with an unacknowledged message. Retention may delete the batches before it.
+func firstNeeded(v *fabric.View, coll *fabric.Collection, p *subscription.Position) (uint64, error) {
+	needed := p.Upto.Number
+	err := v.Batches(coll, p.Upto.Number, func(b fabric.Batch) bool {
+		if b.Number != p.Upto.Number {
+			return false
+		}
+		if needed = b.Number; uint64(p.Upto.Index)+1 < uint64(b.End()) {
+			return false
+		}
+		needed++
+		return b.Divided() // another fragment of the batch may follow
+	})
+	if p.Upto.Index == math.MaxUint32 {
+		needed = p.Upto.Number + 1
+	}
+	if len(p.Left) > 0 {
+		needed = min(needed, p.Left[0].ID.Number)
+	}
+	return needed, err
+}

@@ -1,0 +1,100 @@
+package delivery
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Ack is the acknowledgement of a message by the consumer that holds it.
+type Ack struct {
+	Consumer uint64
+	ID       subscription.ID
+}
+
+// PendingAcks holds the position that a subscription will have once a transaction has acknowledged some messages. The transaction stores the position,
+// and Finish reports the outcome. Until then no other position of the subscription is stored, and those messages go to no other consumer.
+type PendingAcks struct {
+	Stream   Stream
+	Position subscription.Position
+
+	runner *runner
+	acks   []Ack
+	change uint64
+}
+
+// PrepareAcks reserves messages for a transaction. A caller that prepares several subscriptions does so in the order of their names.
+func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack) (*PendingAcks, error) {
+	b.mu.Lock()
+	s := b.open[name]
+	b.mu.Unlock()
+	if s == nil {
+		return nil, ErrNotHeld
+	}
+	for {
+		select {
+		case s.storing <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		x, err := s.prepareAcks(acks)
+		if x != nil {
+			return x, nil
+		}
+		<-s.storing
+		if err == nil {
+			err = s.flush(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// prepareAcks returns nil and no error when dead letters have to be stored first, because the position counts them as done.
+func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.endErr != nil || s.hasMoved() {
+		return nil, ErrNotHeld
+	}
+	if len(s.dead) > 0 {
+		return nil, nil
+	}
+	for i, ack := range acks {
+		c := s.consumers[ack.Consumer]
+		queued := c != nil && slices.ContainsFunc(c.queue, func(d subscription.Delivery) bool { return d.ID == ack.ID })
+		if c == nil || queued || !s.machine.PrepareAck(ack.Consumer, ack.ID) {
+			s.finishAcks(acks[:i], false)
+			return nil, ErrNotHeld
+		}
+	}
+	x := &PendingAcks{Stream: s.stream, runner: s, acks: acks}
+	x.Position, x.change = s.machine.Position()
+	return x, nil
+}
+
+func (s *runner) finishAcks(acks []Ack, committed bool) {
+	for _, ack := range acks {
+		s.machine.FinishAck(ack.ID, committed)
+	}
+}
+
+// Finish tells the subscription whether the transaction was committed.
+func (x *PendingAcks) Finish(committed bool) {
+	s := x.runner
+	s.mu.Lock()
+	unchanged := s.machine.Change() == x.change
+	s.finishAcks(x.acks, committed)
+	if committed {
+		if unchanged {
+			x.change = s.machine.Change()
+		}
+		s.machine.Stored(x.change)
+		s.releaseWaiters(x.change)
+	}
+	s.mu.Unlock()
+	<-s.storing
+	s.wake()
+}

@@ -1,0 +1,102 @@
+// Package delivery runs the subscriptions of streams at one location.
+//
+// Package subscription decides which consumer receives which message. This package is its runner: it reads the stream, stores positions
+// and wakes consumers. Subscriptions holds those of a fabric that have consumers. Each of them has one goroutine; a subscription
+// without consumers is a stored position and nothing else.
+//
+// # Guarantees
+//
+//   - Each message is delivered until a consumer acknowledges it, or until it has used up its attempts. Then it goes to the
+//     dead-letter stream, in the transaction that acknowledges it.
+//   - A consumer holds at most as many messages as its window. A consumer that is slow or vanishes delays no other consumer.
+//   - Only the consumer that received a message last can acknowledge it.
+//   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
+//     or Subscriptions is closed; a crash before that leads to another delivery.
+//   - Memory: the numbers of the messages in the window, and about cacheBytes of messages for each subscription.
+//
+// # Errors
+//
+// ErrGone means that the stream was dropped, ErrStalePosition that the consumer has to join again because the location has replaced
+// its copy of the stream or lost a partition, ErrRepositioned that another caller
+// has set the position, and ErrClosed that the location is stopping. ErrNotHeld refuses the acknowledgement of a message that the consumer does not
+// hold, and ErrBusy a change of a subscription that has consumers. The errors of package subscription are passed on.
+package delivery
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// The errors of this package.
+var (
+	ErrGone          = errors.New("the stream does not exist any more")
+	ErrStalePosition = errors.New("the location has replaced its copy of the stream: connect again")
+	ErrClosed        = errors.New("the location is shutting down")
+	ErrNotHeld       = errors.New("the consumer does not have this message: it never received it, or the message went to another consumer after a timeout")
+	ErrBusy          = errors.New("the subscription has consumers")
+	ErrMode          = errors.New("the subscription has consumers of another type")
+	ErrLeft          = errors.New("the consumer has left")
+
+	ErrRepositioned = errors.New("the subscription was moved to another place in the stream: connect again")
+)
+
+// Message is a decoded message of a stream.
+type Message struct {
+	ID         subscription.ID
+	Stamp      clock.Stamp // of the transaction that published it
+	Key        []byte
+	EventTime  int64 // Unix milliseconds; 0 for none
+	Due        int64 // Unix milliseconds; no consumer receives the message before this time
+	Properties []byte
+	Payload    []byte
+	JSON       bool
+	Tag        Tag
+}
+
+// Tag says how a message was published as an MQTT topic, or that it is a fault. No reply shows it, and no request can set it. It is zero for
+// other messages.
+type Tag struct {
+	MQTT     bool
+	QoS      byte
+	Retain   bool
+	Shadowed bool   // the topic had a stream of its own, which the publisher could not see
+	Fault    bool   // the location has published the message, because a function or an outbox has failed
+	Client   uint64 // a hash of the publisher's credential and client id; 0 for a pipeline
+}
+
+// size estimates the memory of a message in bytes.
+func (m *Message) size() int { return 128 + len(m.Key) + len(m.Properties) + len(m.Payload) }
+
+// Stream is the storage behind a subscription: its messages and its position. It is safe for concurrent use.
+type Stream interface {
+	// Read visits the batches in order, starting at number from, until visit returns false. It shows only durable batches.
+	Read(from uint64, visit func(number uint64, messages []Message) bool) error
+	// Changed returns a channel that is closed when there may be more to read than before the call.
+	Changed() <-chan struct{}
+	// Store makes a position durable, and publishes dead messages in the same transaction.
+	Store(ctx context.Context, position []byte, dead []Message) error
+}
+
+// Config is what a consumer asks of its subscription.
+type Config struct {
+	subscription.Config
+	// StoreInterval is the least time between two stored positions, unless a caller waits for one.
+	StoreInterval time.Duration
+	// Wanted selects the messages for consumers; the others count as acknowledged. Nil selects all.
+	Wanted func(m *Message) bool
+	// Moved, unless nil, reports that the Stream can no longer store positions. It is called before a further consumer joins and in
+	// PrepareAcks; if it is true, the consumers end with ErrStalePosition.
+	Moved func() bool
+	// Ended, unless nil, is called when the subscription has no consumers any more and its position is stored.
+	Ended func()
+}
+
+// Delivery is a message for a consumer.
+type Delivery struct {
+	Message
+	Failed uint16 // earlier attempts
+}

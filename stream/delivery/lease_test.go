@@ -1,0 +1,107 @@
+package delivery
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// A message whose last consumer vanishes is dead without another consumer. If it cannot be stored then, the subscription ends all the same.
+func TestTheLastConsumerLeavesNoDeadMessages(t *testing.T) {
+	t.Parallel()
+	for name, broken := range map[string]error{"stored": nil, "broken": errors.New("disk")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := start(t, newLog("bad", "good"), subscription.Config{Attempts: 1})
+				defer w.subscriptions.Close()
+				c := w.join(1)
+				w.want(c, "bad")
+				w.mu.Lock()
+				w.broken = broken
+				w.mu.Unlock()
+				c.Lease(time.Minute)
+				time.Sleep(2 * time.Minute)
+				synctest.Wait()
+				if w.subscriptions.Running("s") {
+					t.Error("a subscription without consumers is still running")
+				}
+				if dead := []string{"bad"}; broken == nil && !slices.Equal(w.dead, dead) {
+					t.Errorf("the dead-letter stream has %q, want %q", w.dead, dead)
+				}
+				w.mu.Lock()
+				w.broken = nil
+				w.mu.Unlock()
+				want := "good"
+				if broken != nil { // the attempt was not stored, either
+					want = "bad"
+				}
+				w.want(w.join(1), want)
+			})
+		})
+	}
+}
+
+func TestLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, newLog("a", "b", "c", "d"), subscription.Config{})
+		defer w.subscriptions.Close()
+		c := w.join(3)
+		ids := w.want(c, "a", "b")
+		c.Lease(time.Minute) // c was on its way
+		if _, err := w.subscriptions.Join(t.Context(), "s", 1, subscription.Exclusive, nil); !errors.Is(err, subscription.ErrTaken) {
+			t.Errorf("a second consumer: %v", err)
+		}
+		if err := w.subscriptions.WhileIdle(t.Context(), "s", func() error { return nil }); !errors.Is(err, ErrBusy) {
+			t.Errorf("a change beside a consumer: %v", err)
+		}
+		if err := w.subscriptions.Consumer("s", c.Number()).Done(ids[0]); err != nil {
+			t.Error(err)
+		}
+		if err := c.Done(subscription.ID{Number: 3}); !errors.Is(err, ErrNotHeld) {
+			t.Errorf("a message that was on its way: %v", err)
+		}
+		time.Sleep(2 * time.Minute)
+		synctest.Wait()
+		if n := w.subscriptions.Consumers("s"); n != 0 {
+			t.Errorf("%d consumers after the lease", n)
+		}
+		w.want(w.join(3), "b/1", "c", "d")
+	})
+}
+
+func TestExtendedLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, newLog("a", "b"), subscription.Config{Mode: subscription.Shared, Timeout: 3 * time.Minute})
+		defer w.subscriptions.Close()
+		c := w.join(1)
+		id := w.want(c, "a")[0]
+		if err := c.Extend(time.Minute); !errors.Is(err, ErrNotHeld) {
+			t.Errorf("a consumer without a lease: %v", err)
+		}
+		c.Lease(time.Minute)
+		other := w.join(2)
+		if err := other.Done(w.want(other, "b")[0]); err != nil {
+			t.Error(err)
+		}
+		for range 10 { // longer than the timeout
+			time.Sleep(50 * time.Second)
+			if err := c.Extend(time.Minute); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if ready, _ := other.Ready(); ready {
+			t.Error("another consumer has the message meanwhile")
+		}
+		w.want(other, "a/1")
+		if err := c.Done(id); !errors.Is(err, ErrLeft) {
+			t.Errorf("after the lease: %v", err)
+		}
+	})
+}

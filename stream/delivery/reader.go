@@ -1,0 +1,103 @@
+package delivery
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// cacheBytes is how much of a stream a subscription keeps in memory. A larger batch is kept alone.
+const cacheBytes = 1 << 20
+
+// readAhead is the number of bytes after which one read of the store stops.
+const readAhead = 128 << 10
+
+// reader reads a stream for the consumers of a subscription and keeps what it read last.
+type reader struct {
+	stream Stream
+	wanted func(m *Message) bool // nil for all
+
+	mu    sync.Mutex
+	cache []batch // cached batches, in the order in which they were read
+	bytes int
+}
+
+type batch struct {
+	number   uint64
+	bytes    int
+	messages []Message
+}
+
+// keep caches a batch, and evicts the oldest ones if the cache is full.
+func (r *reader) keep(b batch) {
+	if slices.ContainsFunc(r.cache, func(cached batch) bool { return cached.number == b.number }) {
+		return
+	}
+	r.cache = append(r.cache, b)
+	r.bytes += b.bytes
+	n := 0
+	for ; n < len(r.cache)-1 && r.bytes > cacheBytes; n++ {
+		r.bytes -= r.cache[n].bytes
+	}
+	r.cache = slices.Delete(r.cache, 0, n)
+}
+
+func newBatch(number uint64, messages []Message) batch {
+	b := batch{number: number, messages: messages}
+	for i := range messages {
+		b.bytes += messages[i].size()
+	}
+	return b
+}
+
+// after returns up to limit messages after an ID, and whether the stream may have more.
+func (r *reader) after(id subscription.ID, limit int) (out []Message, more bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	got, err := Scan{After: id, MaxMessages: limit, MaxBytes: readAhead, Exact: true}.Run(r.readAndKeep, nil)
+	return got.Messages, got.More, err
+}
+
+// readAndKeep is a ReadFunc that keeps the batches with wanted messages. The caller holds mu.
+func (r *reader) readAndKeep(from uint64, visit func(uint64, []Message) bool) error {
+	return r.stream.Read(from, func(number uint64, messages []Message) bool {
+		if r.wanted == nil || slices.ContainsFunc(messages, func(m Message) bool { return r.wanted(&m) }) {
+			r.keep(newBatch(number, messages))
+		}
+		return visit(number, messages)
+	})
+}
+
+// message returns one message, or false if the stream has deleted it.
+func (r *reader) message(id subscription.ID) (Message, bool, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.cache {
+		if r.cache[i].number == id.Number {
+			m, ok := r.cache[i].find(id)
+			return m, ok, nil
+		}
+	}
+	var found Message
+	ok, bytes := false, 0
+	err := r.stream.Read(id.Number, func(number uint64, messages []Message) bool {
+		b := newBatch(number, messages)
+		r.keep(b)
+		if number == id.Number {
+			found, ok = b.find(id)
+		}
+		bytes += b.bytes
+		return ok && bytes < readAhead
+	})
+	return found, ok, err
+}
+
+func (b *batch) find(id subscription.ID) (Message, bool) {
+	for i := range b.messages {
+		if b.messages[i].ID == id {
+			return b.messages[i], true
+		}
+	}
+	return Message{}, false
+}

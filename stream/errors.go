@@ -1,0 +1,65 @@
+package stream
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Translate converts err to an error of package errcode. It leaves nil and context errors unchanged.
+func Translate(err error) error {
+	switch {
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return err
+	case errors.Is(err, delivery.ErrClosed):
+		return errcode.Fail(errcode.ShuttingDown, "%v", delivery.ErrClosed)
+	case errors.Is(err, delivery.ErrGone):
+		return errcode.Fail(errcode.CollectionNotFound, "%v", delivery.ErrGone)
+	case errors.Is(err, delivery.ErrStalePosition):
+		return errcode.Fail(errcode.Overloaded, "%v", delivery.ErrStalePosition)
+	case errors.Is(err, delivery.ErrRepositioned):
+		return errcode.Fail(errcode.Overloaded, "%v", delivery.ErrRepositioned)
+	case errors.Is(err, subscription.ErrTaken), errors.Is(err, delivery.ErrMode), errors.Is(err, delivery.ErrBusy):
+		return errcode.Fail(errcode.SubscriptionInUse, "%v", err)
+	case errors.Is(err, subscription.ErrCumulative):
+		return errcode.Fail(errcode.BadParameter, "%v", err)
+	case errors.Is(err, delivery.ErrNotHeld), errors.Is(err, subscription.ErrUndelivered), errors.Is(err, delivery.ErrLeft):
+		return errcode.Fail(errcode.MessageNotHeld, "%v", err)
+	}
+	return errcode.From(err)
+}
+
+// CommitError marks the errors of a fabric that end a subscription: delivery.ErrStalePosition when another location owns the partition, and
+// delivery.ErrClosed when the fabric is closed.
+func CommitError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case fabric.CodeOf(err) == fabric.PartitionMoved:
+		return errors.Join(delivery.ErrStalePosition, err)
+	case errcode.From(err).Code == errcode.ShuttingDown:
+		return errors.Join(delivery.ErrClosed, err)
+	}
+	return err
+}
+
+// NoSubscription returns the error for a subscription that does not exist.
+func NoSubscription(stream, name string) error {
+	return errcode.Fail(errcode.SubscriptionNotFound, "the stream %s has no subscription %s", errcode.Quote(stream), errcode.Quote(name))
+}
+
+// LeaseExpired returns the error for the acknowledgement of a message whose lease has ended.
+func LeaseExpired(lease, id string) *errcode.Error {
+	return errcode.Fail(errcode.MessageNotHeld, "the lease %s is over: the message %s is delivered again", errcode.Quote(lease), errcode.Quote(id))
+}
+
+// AtIndex returns err as the error of one item of a request.
+func AtIndex(i int, err error) error {
+	e := errcode.From(err)
+	e.Index = i
+	return e
+}

@@ -1,0 +1,198 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// PullRequest asks for messages that the caller holds for a limited time.
+type PullRequest struct {
+	Max      int           // the maximum number of messages
+	MaxBytes int           // limits the total payload; the message that reaches the limit is the last one
+	Window   int           // the subscription's window if it has no consumer yet; 0 for DefaultWindow
+	Lease    time.Duration // unacknowledged messages are delivered again after this time
+	Wait     time.Duration // how long to wait for the first message
+}
+
+// PullResult is the result of a pull.
+type PullResult struct {
+	Lease    string // identifies the pull in acknowledgements; empty without messages
+	Messages []LeasedMessage
+	Type     string // the type of the subscription
+	Global   bool
+}
+
+// LeasedMessage is a message that a pull returned.
+type LeasedMessage struct {
+	delivery.Delivery
+	Receipt Receipt
+}
+
+// Holder identifies a consumer that holds leased messages. The consumer may have left.
+type Holder struct {
+	Subscriptions *delivery.Subscriptions
+	Key           string // of the subscription or partition
+	Number        uint64 // the consumer's number; 0 matches no consumer
+}
+
+// Consumer returns the consumer, or nil if its lease has ended.
+func (h Holder) Consumer() *delivery.Consumer {
+	if h.Subscriptions == nil {
+		return nil
+	}
+	return h.Subscriptions.Consumer(h.Key, h.Number)
+}
+
+// Receipt identifies one delivery of a message.
+type Receipt struct {
+	Holder
+	ID subscription.ID
+}
+
+// Release returns the message for another delivery without counting a failed attempt.
+func (r Receipt) Release() {
+	if k := r.Consumer(); k != nil {
+		_ = k.Release(r.ID) // it fails only if the consumer no longer has the message
+	}
+}
+
+// Fail counts a failed attempt. The message is delivered again after the backoff of its subscription, or after delay if that is longer.
+func (r Receipt) Fail(delay time.Duration) error {
+	if k := r.Consumer(); k != nil {
+		return k.Fail(r.ID, delay)
+	}
+	return delivery.ErrNotHeld
+}
+
+// EndLease makes the consumer leave, which releases all of its messages.
+func (r Receipt) EndLease() {
+	if k := r.Consumer(); k != nil {
+		k.Leave(false)
+	}
+}
+
+// Holder returns the consumer that the lease of a local subscription names.
+func (c *Cursor) Holder(subscriptions *delivery.Subscriptions, lease string) Holder {
+	number, _ := strconv.ParseUint(lease, 10, 64) // a malformed lease names no consumer
+	return Holder{subscriptions, c.Key(), number}
+}
+
+// Pull leases messages of a local subscription whose Spec is loaded. reload is called if the subscription has no other consumer, and loads
+// the cursor again.
+func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions, r PullRequest, reload func() error) (PullResult, error) {
+	out, key := PullResult{Type: c.Spec.Type}, c.Key()
+	k, err := subscriptions.Join(ctx, key, r.Max, c.Spec.Mode(), func() (delivery.Start, error) {
+		err := reload()
+		return c.Start(r.Window), err
+	})
+	if err != nil {
+		return PullResult{}, Translate(err)
+	}
+	waitCtx, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	holder := Holder{subscriptions, key, k.Number()}
+	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (k.More(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
+		d, err := k.Next(waitCtx)
+		if errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+		if err != nil {
+			k.Leave(false)
+			return PullResult{}, errcode.From(Translate(err))
+		}
+		out.Messages, bytes = append(out.Messages, LeasedMessage{d, Receipt{holder, d.ID}}), bytes+len(d.Payload)
+	}
+	if len(out.Messages) == 0 {
+		k.Leave(false)
+		return out, nil
+	}
+	k.Lease(r.Lease)
+	out.Lease = strconv.FormatUint(k.Number(), 10)
+	return out, nil
+}
+
+// Acknowledgement reports the outcome of one delivery.
+type Acknowledgement struct {
+	ID     string
+	Failed bool          // the message is to be delivered again
+	Delay  time.Duration // the minimum wait before a failed message is delivered again
+	UpTo   bool          // all messages that were delivered before are acknowledged as well
+	// Released returns a message that the consumer has not begun to handle. That does not count as a failed attempt.
+	Released bool
+}
+
+// Acknowledge applies an acknowledgement for a consumer of the stream. It becomes durable in the background, or with Flush.
+func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
+	id, err := l.Locate(a.ID)
+	if err != nil {
+		return err
+	}
+	switch {
+	case a.Released:
+		err = k.Release(id)
+	case a.Failed:
+		err = k.Fail(id, a.Delay)
+	case a.UpTo:
+		err = k.DoneUpTo(id)
+	default:
+		err = k.Done(id)
+	}
+	return Translate(err)
+}
+
+// Flush waits until the acknowledgements of consumers are durable.
+func Flush(ctx context.Context, consumers ...*delivery.Consumer) error {
+	for _, k := range consumers {
+		if err := k.Flush(ctx); err != nil {
+			return errcode.Fail(errcode.DeadlineExceeded, "the acknowledgements are not on disk yet")
+		}
+	}
+	return nil
+}
+
+// AcknowledgeLease applies acknowledgements of pulled messages and makes them durable. It tries all, and returns the first error.
+func (c *Cursor) AcknowledgeLease(ctx context.Context, subscriptions *delivery.Subscriptions, lease string, list []Acknowledgement) error {
+	k := c.Holder(subscriptions, lease).Consumer()
+	if k == nil {
+		return c.checkAcknowledged(lease, list)
+	}
+	var first error
+	for i := range list {
+		if err := c.Acknowledge(k, list[i]); err != nil && first == nil {
+			first = AtIndex(i, err)
+		}
+	}
+	if err := Flush(ctx, k); err != nil {
+		return err
+	}
+	return first
+}
+
+// checkAcknowledged accepts acknowledgements that are stored already. A lease ends with its last message, so a client whose reply was lost
+// repeats them after the lease.
+func (c *Cursor) checkAcknowledged(lease string, list []Acknowledgement) error {
+	if _, err := c.Load(); err != nil {
+		return Translate(err)
+	}
+	for i := range list {
+		if list[i].Released {
+			continue // the end of the lease has released it
+		}
+		id, err := c.Locate(list[i].ID)
+		if err != nil {
+			return err
+		}
+		pending := slices.ContainsFunc(c.Position.Left, func(l subscription.Left) bool { return l.ID == id })
+		if list[i].Failed || pending || c.Position.Upto.Less(id) {
+			return AtIndex(i, LeaseExpired(lease, list[i].ID))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,185 @@
+// Package stream reads the streams of a fabric and stores the state of their local subscriptions: positions, acknowledgements and dead letters.
+// It checks no rights and starts no goroutine.
+//
+// Package subscription decides which consumer receives which message, package delivery runs that machine over a Cursor, and package partition
+// adds the subscriptions that all locations share.
+//
+// # Guarantees
+//
+//   - Readers see only messages that are durable.
+//   - A position is committed in the same transaction as the dead letters, or as the writes, that it accounts for.
+//   - A stored position survives the installation of a snapshot. Some acknowledged messages may then be delivered again.
+//
+// # Errors
+//
+// The package returns errors of packages errcode, delivery and fabric. Translate converts all of them to errors of errcode.
+package stream
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// DurableTimeout is how long a reader waits for the messages in its view to become durable.
+const DurableTimeout = 30 * time.Second
+
+// Log is a handle of one stream at this location.
+type Log struct {
+	Fabric *fabric.Fabric
+	Core   *fabric.Core // installing a snapshot replaces the core and renumbers the batches
+	Name   string
+	ID     string // the collection's ID, because a later stream may reuse the name; empty matches any
+}
+
+// NewLog returns the handle of a stream without checking that it exists.
+func NewLog(f *fabric.Fabric, name, id string) Log {
+	return Log{Fabric: f, Core: f.Core(), Name: name, ID: id}
+}
+
+// OpenLog returns the handle of the stream that has the name now.
+func OpenLog(f *fabric.Fabric, name string) (Log, error) {
+	coll, ok := f.Collection(name)
+	switch {
+	case !ok:
+		return Log{}, errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(name))
+	case coll.Stream == nil:
+		return Log{}, errcode.Fail(errcode.CollectionType, "%s is not a stream", errcode.Quote(name))
+	}
+	return NewLog(f, name, coll.ID()), nil
+}
+
+// Replaced reports whether a snapshot was installed since the handle was made.
+func (l Log) Replaced() bool { return l.Core != l.Fabric.Core() }
+
+// Open returns a view of the stream, which the caller closes. It fails with delivery.ErrStalePosition after a snapshot, and with delivery.ErrGone
+// after the stream was dropped.
+func (l Log) Open() (*fabric.View, *fabric.Collection, error) {
+	if l.Replaced() {
+		return nil, nil, delivery.ErrStalePosition
+	}
+	v := l.Fabric.View()
+	coll, ok := v.Collection(l.Name)
+	if !ok || coll.Stream == nil || l.ID != "" && coll.ID() != l.ID {
+		closeView(v)
+		return nil, nil, delivery.ErrGone
+	}
+	return v, coll, nil
+}
+
+func closeView(v *fabric.View) { _ = v.Close() }
+
+// Read implements delivery.Stream.
+func (l Log) Read(from uint64, visit func(number uint64, messages []delivery.Message) bool) error {
+	v, coll, err := l.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	ctx, cancel := context.WithTimeout(context.Background(), DurableTimeout)
+	defer cancel()
+	end, err := l.Fabric.Streams().DurableEnd(ctx, v, coll)
+	if err != nil {
+		return CommitError(err)
+	}
+	return EachBatch(v, coll, from, end, visit)
+}
+
+// Changed implements delivery.Stream.
+func (l Log) Changed() <-chan struct{} {
+	v, coll, err := l.Open()
+	if err != nil { // the next Read reports the error
+		closed := make(chan struct{})
+		close(closed)
+		return closed
+	}
+	defer closeView(v)
+	return l.Fabric.Streams().Watch(coll)
+}
+
+// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction has split.
+func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
+	var decodeErr error
+	var fragments []delivery.Message
+	more := true
+	err := v.Batches(coll, from, func(b fabric.Batch) bool {
+		if len(fragments) > 0 && fragments[0].ID.Number != b.Number {
+			more, fragments = visit(fragments[0].ID.Number, fragments), nil
+		}
+		if !more || b.Number >= end {
+			return false
+		}
+		messages, err := decodeBatch(&b)
+		if decodeErr = err; err != nil {
+			return false
+		}
+		if b.Divided() {
+			fragments = append(fragments, messages...)
+			return true
+		}
+		more = visit(b.Number, messages)
+		return more
+	})
+	if err = errors.Join(decodeErr, err); err == nil && len(fragments) > 0 {
+		visit(fragments[0].ID.Number, fragments)
+	}
+	return err
+}
+
+func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
+	r := codec.ReadMessages(append([]byte(nil), b.Data...))
+	out := make([]delivery.Message, 0, r.Messages)
+	var m codec.Message
+	for r.Next(&m) {
+		out = append(out, delivery.Message{ID: subscription.ID{Number: b.Number, Index: b.First + uint32(len(out))}, Stamp: b.Stamp, Key: m.Key,
+			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: TagAt(r.Producer.Name, len(out))})
+	}
+	return out, r.Err()
+}
+
+// MessageID returns the id that clients see. It is the same at every location.
+func MessageID(m *delivery.Message) string {
+	return m.Stamp.String() + "-" + strconv.FormatUint(uint64(m.ID.Index), 10)
+}
+
+// ParseMessageID is the inverse of MessageID.
+func ParseMessageID(id string) (clock.Stamp, uint32, error) {
+	if at := strings.LastIndexByte(id, '-'); at > 0 {
+		stamp, stampErr := clock.ParseStamp(id[:at])
+		index, indexErr := strconv.ParseUint(id[at+1:], 10, 32)
+		if stampErr == nil && indexErr == nil {
+			return stamp, uint32(index), nil
+		}
+	}
+	return clock.Stamp{}, 0, errcode.Fail(errcode.BadParameter, "%s is not a message id", errcode.Quote(id))
+}
+
+// Locate converts the id that a client has for a message into its offset at this location.
+func (l Log) Locate(id string) (subscription.ID, error) {
+	stamp, index, err := ParseMessageID(id)
+	if err != nil {
+		return subscription.ID{}, err
+	}
+	v, coll, err := l.Open()
+	if err != nil {
+		return subscription.ID{}, Translate(err)
+	}
+	defer closeView(v)
+	number, found, err := v.BatchOf(coll, stamp)
+	if err != nil {
+		return subscription.ID{}, errcode.From(err)
+	}
+	if !found {
+		return subscription.ID{}, errcode.Fail(errcode.MessageNotHeld, "the stream has no message %s", errcode.Quote(id))
+	}
+	return subscription.ID{Number: number, Index: index}, nil
+}

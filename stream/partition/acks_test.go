@@ -1,0 +1,33 @@
+package partition
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestMergedAcksOfOneSubscription is an interactive transaction in which two batches acknowledge messages of the same subscription.
+func TestMergedAcksOfOneSubscription(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := unclaimed(t, "shared")
+		f := s.sub.Log.Fabric
+		publishOne(t, f, "a")
+		publishOne(t, f, "b")
+		got, err := s.coordinator.Pull(t.Context(), s.sub, pullTwo)
+		if err != nil || len(got.Messages) != 2 {
+			t.Fatalf("pulled %+v, %v", got, err)
+		}
+		acks := acksOf(t, got.Messages[0])
+		acks.Merge(acksOf(t, got.Messages[1]))
+		acks.Merge(acksOf(t, got.Messages[0]))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		check(t, commitAcks(ctx, f, acks))
+		s.coordinator.Stop()
+		if again, err := startCoordinator(t).Pull(t.Context(), s.sub, pullTwo); err != nil || len(again.Messages) > 0 {
+			t.Errorf("acknowledged messages are delivered again: %+v, %v", again, err)
+		}
+	})
+}

@@ -1,0 +1,70 @@
+package partition
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Status is what a location knows of one partition. The home is the one location that may write the partition's document,
+// and a term is one period of ownership, which begins with a claim.
+type Status struct {
+	Partition
+	Key        string // the key of the partition's document
+	Home       clock.Origin
+	Term       string // empty if no location has claimed it
+	Checkpoint Checkpoint
+}
+
+// OwnedBy reports whether a location owns the partition.
+func (s *Status) OwnedBy(o clock.Origin) bool { return s.Home == o && s.Term != "" }
+
+// Claim is one transaction that begins new terms.
+type Claim struct{ Partitions []Status }
+
+// Transaction returns the writes of the claim. Commit waits for their outcome even after its deadline, because a term that is committed
+// after its claim has finished would fence consumers.
+func (c *Claim) Transaction(newTerm func() string) fabric.Transaction {
+	t := fabric.Transaction{Certain: true}
+	for i := range c.Partitions {
+		term := value.Object(value.Member{Name: "term", Value: value.String(newTerm())})
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, c.Partitions[i].Key, term))
+	}
+	return t
+}
+
+// Claims is the step machine that tracks the claims that one location has in flight. A new term fences all consumers of
+// the previous one, so a redundant claim would cause their messages to be delivered twice. The zero value is ready.
+type Claims struct{ inFlight map[string]*Claim }
+
+// Begin returns the claim that the runner has to commit and then pass to Finish, and the earlier claims that cover other wanted
+// partitions. started is nil if self owns or is claiming all of them. The runner reads the statuses after its last call of Finish.
+func (c *Claims) Begin(self clock.Origin, wanted []Status) (started *Claim, earlier []*Claim) {
+	for _, s := range wanted {
+		if claim := c.inFlight[s.Key]; claim != nil {
+			earlier = append(earlier, claim)
+			continue
+		}
+		if s.OwnedBy(self) {
+			continue
+		}
+		if started == nil {
+			started = &Claim{}
+		}
+		if c.inFlight == nil {
+			c.inFlight = map[string]*Claim{}
+		}
+		started.Partitions, c.inFlight[s.Key] = append(started.Partitions, s), started
+	}
+	return started, earlier
+}
+
+// Finish records that a claim was committed or has failed.
+func (c *Claims) Finish(claim *Claim) {
+	for i := range claim.Partitions {
+		delete(c.inFlight, claim.Partitions[i].Key)
+	}
+}
+
+// InFlight returns the unfinished claim of a partition, or nil. Consumers wait for it, because the home moves here before the new term is committed.
+func (c *Claims) InFlight(key string) *Claim { return c.inFlight[key] }

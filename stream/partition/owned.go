@@ -1,0 +1,87 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Owned is a partition during one term (period of ownership) of this location. It implements delivery.Stream. Read,
+// Changed and Verify may be called at any time, the other methods by one goroutine at a time.
+type Owned struct {
+	Partition
+	Log      stream.Log
+	Tracker  *Tracker              // as of the checkpoint at which this location began
+	Position subscription.Position // as committed last
+	State    []byte                // the state of a pipeline, which updates this field after each commit
+
+	sub        *Subscription
+	spec       stream.Spec // as of the last Set.Open, because a declaration can change within a term
+	self       clock.Origin
+	term       string
+	current    *Tracker // as of Position
+	checkpoint string   // the checkpoint for Position, in its stored form
+}
+
+// Verify fails with delivery.ErrStalePosition if another location is the partition's home (its only writer), or a later term has begun.
+func (o *Owned) Verify() error {
+	status, err := o.sub.ownership(o.Partition, o.self)
+	if status.Home != o.self || err == nil && status.Term != o.term {
+		return errors.Join(delivery.ErrStalePosition, err)
+	}
+	return err
+}
+
+// Read implements delivery.Stream.
+func (o *Owned) Read(from uint64, visit func(number uint64, messages []delivery.Message) bool) error {
+	if err := o.Verify(); err != nil {
+		return err
+	}
+	return o.Log.Read(from, visit)
+}
+
+// Changed implements delivery.Stream.
+func (o *Owned) Changed() <-chan struct{} { return o.Log.Changed() }
+
+// PositionWrites implements stream.PositionWriter. It returns one write, which the fabric refuses after the term has ended.
+func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.PositionWrite, committed func(), err error) {
+	v, coll, err := o.Log.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer closeView(v)
+	checkpoint, next, err := o.current.Advance(v, coll, p)
+	w := fabric.PositionWrite{Stream: o.Log.Name, Partition: &fabric.PartitionWrite{Key: o.sub.Key(o.Partition), Term: o.term, Checkpoint: checkpoint}}
+	return []fabric.PositionWrite{w}, func() { o.current, o.Position, o.checkpoint = next, *p, fabric.CheckpointText(&checkpoint) }, err
+}
+
+// Store implements delivery.Stream.
+func (o *Owned) Store(ctx context.Context, position []byte, dead []delivery.Message) error {
+	p, err := subscription.DecodePosition(position)
+	if err != nil {
+		return err
+	}
+	writes, committed, err := o.PositionWrites(&p)
+	if err != nil {
+		return err
+	}
+	if len(dead) == 0 && fabric.CheckpointText(&writes[0].Partition.Checkpoint) == o.checkpoint {
+		committed() // the position has passed only messages of other partitions
+		return nil
+	}
+	t := fabric.Transaction{Positions: writes}
+	if t.Messages, err = o.Log.DeadLetters(ctx, o.sub.Name, &o.spec, dead); err != nil {
+		return err
+	}
+	if _, err = o.Log.Fabric.Commit(ctx, t); err != nil {
+		return fmt.Errorf("storing the position of %s: %w", o.sub.Name, stream.CommitError(err))
+	}
+	committed()
+	return nil
+}

@@ -1,0 +1,180 @@
+package partition
+
+import (
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+)
+
+const (
+	// PollInterval is how often a location with consumers checks the partitions that it does not own.
+	PollInterval = 500 * time.Millisecond
+
+	stallTimeout     = 2 * time.Second // how long a partition with a backlog may make no progress before another location claims it
+	claimTimeout     = 5 * time.Second // how long a claim waits for the partition's home (its only writer) to answer
+	maxClaimInterval = time.Minute
+)
+
+// Assignment restricts the partitions of a subscription to some locations.
+type Assignment struct {
+	Homes   map[string]clock.Origin // the preferred owner of each partition, by name
+	Allowed []clock.Origin          // the locations that may own a partition in place of the preferred owner
+}
+
+// Scheduler is the step machine that decides when a location with consumers claims partitions of one subscription. The zero value is ready.
+//
+// Whenever PollDue says so, the runner calls Observe and then Select. It claims what Select returns, and then calls ClaimFinished.
+type Scheduler struct {
+	Watch
+	Assignment *Assignment // nil if every location may own partitions
+
+	lastPoll time.Duration
+	claiming bool // the partitions of the last Select are being claimed
+	askedOwn bool // ClaimAtOnce has returned true
+}
+
+// PollDue reports whether the runner has to poll now, and counts that poll.
+func (m *Scheduler) PollDue(now time.Duration) bool {
+	if m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval {
+		return false
+	}
+	m.lastPoll = now
+	return true
+}
+
+// Select returns the partitions to claim now: one that has stalled, or those that are misplaced. They have the same home, so one
+// unreachable location does not hold up the partitions of another.
+func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (wanted []Partition) {
+	var home clock.Origin
+	for i := range all {
+		s := &all[i]
+		if s.OwnedBy(self) {
+			m.Forget(s.Partition)
+			continue
+		}
+		misplaced := m.misplaced(s, self)
+		if len(wanted) > 0 && (s.Home != home || !misplaced) {
+			continue
+		}
+		if !m.due(s.Partition, s.Checkpoint, now, m.Preferred(s.Partition) == self, misplaced) {
+			continue
+		}
+		if wanted, home = append(wanted, s.Partition), s.Home; !misplaced {
+			break
+		}
+	}
+	m.claiming = len(wanted) > 0
+	return wanted
+}
+
+// ClaimFinished records that the claim of what Select returned was committed or has failed.
+func (m *Scheduler) ClaimFinished() { m.claiming = false }
+
+// ClaimAtOnce reports whether a consumer claims an unowned partition without waiting for a poll. Only the first consumer does, and only
+// for the partition of its location, so that its first pull returns what was published there.
+func (m *Scheduler) ClaimAtOnce(p Partition, self clock.Origin) bool {
+	if p.Origin != self || m.askedOwn {
+		return false
+	}
+	m.askedOwn = true
+	return true
+}
+
+// Preferred returns the location that owns a partition whenever it can, or 0 if there is none. Without an Assignment it is
+// the origin of the partition's messages, that is, the location that published them.
+func (m *Scheduler) Preferred(p Partition) clock.Origin {
+	if m.Assignment != nil {
+		return m.Assignment.Homes[p.Name]
+	}
+	return p.Origin
+}
+
+// misplaced reports whether self should claim a partition even without a backlog. That holds for its own partition, which
+// it may have missed while it was disconnected, and for a claimed partition whose owner violates the Assignment.
+func (m *Scheduler) misplaced(s *Status, self clock.Origin) bool {
+	if m.Assignment == nil {
+		return s.Origin == self
+	}
+	return s.Term != "" && (m.Assignment.Homes[s.Name] == self || !slices.Contains(m.Assignment.Allowed, s.Home))
+}
+
+// Watch detects partitions of one stream that other locations own and whose checkpoints stall although messages wait. The zero value is ready.
+type Watch struct {
+	core   *fabric.Core // the core whose batch numbers next refers to
+	next   uint64       // the first batch that newest does not include
+	newest clock.Vector // the last message of each origin
+	remote map[string]*remotePartition
+}
+
+// remotePartition is a partition that this location may have to claim.
+type remotePartition struct {
+	checkpoint string        // as last seen; progress restarts the timeout
+	claimAt    time.Duration // monotonic
+	claims     int           // claims attempted since the last progress
+}
+
+// Observe takes in the messages that have arrived since the last call.
+func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Core) error {
+	if w.core != core {
+		_, next, err := v.Bounds(coll)
+		if err == nil {
+			w.newest = nil
+			err = v.EachStamp(coll, func(s clock.Stamp, _ uint64) bool { w.newest = w.newest.With(s.Origin, s.Time); return true })
+		}
+		w.core, w.next = core, next
+		return err
+	}
+	return v.Batches(coll, w.next, func(b fabric.Batch) bool {
+		w.newest, w.next = w.newest.With(b.Stamp.Origin, b.Stamp.Time), b.Number+1
+		return true
+	})
+}
+
+// Due reports whether it is time to claim a partition with a backlog: at once for its preferred location, after stallTimeout without progress
+// for others, and then again with backoff.
+func (w *Watch) Due(p Partition, c Checkpoint, now time.Duration, preferred bool) bool {
+	return w.due(p, c, now, preferred, false)
+}
+
+func (w *Watch) due(p Partition, c Checkpoint, now time.Duration, preferred, evenIfIdle bool) bool {
+	if !evenIfIdle && !w.hasBacklog(p, &c) {
+		w.Forget(p)
+		return false
+	}
+	text := fabric.CheckpointText(&c)
+	r := w.remote[p.Name]
+	if r == nil || r.checkpoint != text {
+		if r = (&remotePartition{checkpoint: text, claimAt: now}); !preferred {
+			r.claimAt += stallTimeout
+		}
+		if w.remote == nil {
+			w.remote = map[string]*remotePartition{}
+		}
+		w.remote[p.Name] = r
+	}
+	if now < r.claimAt {
+		return false
+	}
+	r.claims++
+	r.claimAt = now + backoff.Policy{Min: claimTimeout, Max: maxClaimInterval}.Delay(r.claims)
+	return true
+}
+
+func (w *Watch) hasBacklog(p Partition, c *Checkpoint) bool {
+	switch {
+	case len(c.Pending) > 0:
+		return true
+	case p.Origin != 0:
+		return c.Done.At(p.Origin) < w.newest.At(p.Origin)
+	}
+	return !c.Done.Dominates(w.newest)
+}
+
+// Forget stops watching a partition, because this location owns it or it has no backlog.
+func (w *Watch) Forget(p Partition) { delete(w.remote, p.Name) }
+
+// Waiting reports whether some partition may become due, so that the runner has to keep polling.
+func (w *Watch) Waiting() bool { return len(w.remote) > 0 }

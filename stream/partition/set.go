@@ -1,0 +1,178 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Set is a location's handle of the partitions of one subscription. It runs their Scheduler, and is safe for concurrent use.
+type Set struct {
+	coordinator *Coordinator
+	sub         *Subscription
+	*setState
+}
+
+// setState is shared by all Sets of a subscription, and outlives the requests of its consumers.
+type setState struct {
+	requesting atomic.Bool // the claim of a Request is in flight
+
+	mu        sync.Mutex
+	scheduler Scheduler
+	owned     map[string]*Owned // by name; an entry is stale after its term has ended
+}
+
+// ClaimAll makes this location the first owner of a new subscription, unless it has one partition per origin (publishing
+// location). It ignores a failure, because the first location with consumers claims the partitions then.
+func (s *Set) ClaimAll(ctx context.Context) {
+	if s.sub.Count > 0 {
+		_ = s.coordinator.claim(ctx, s.sub, 0, s.sub.Partitions()...)
+	}
+}
+
+// Owns reports whether consumers at this location may start on a partition. It waits for a claim that is about to make that true.
+func (s *Set) Owns(ctx context.Context, p Partition) (bool, error) {
+	self := s.sub.self()
+	status, err := s.sub.ownership(p, self)
+	if err != nil {
+		return false, stream.Translate(err)
+	}
+	if status.OwnedBy(self) {
+		return s.coordinator.awaitClaim(ctx, status.Key) == nil, nil
+	}
+	s.mu.Lock()
+	atOnce := s.scheduler.ClaimAtOnce(p, self)
+	s.mu.Unlock()
+	return atOnce && s.coordinator.claim(ctx, s.sub, joinGrace, p) == nil, nil // Poll repeats a failed claim
+}
+
+// Poll claims in the background what the Scheduler selects, and signals ready when that claim has finished.
+func (s *Set) Poll(ready chan<- struct{}) error {
+	now := s.coordinator.cfg.Clock.Monotonic()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.scheduler.PollDue(now) {
+		return nil
+	}
+	v, coll, err := s.sub.Log.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	if err := s.scheduler.Observe(v, coll, s.sub.Log.Core); err != nil {
+		return err
+	}
+	var statuses []Status
+	for _, p := range s.sub.Partitions() {
+		status, err := s.sub.Status(v, p)
+		if err != nil {
+			return err
+		}
+		statuses = append(statuses, status)
+	}
+	if wanted := s.scheduler.Select(now, s.sub.self(), statuses); len(wanted) > 0 {
+		s.claimInBackground(wanted, ready, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.scheduler.ClaimFinished()
+		})
+	}
+	return nil
+}
+
+// Request claims a partition in the background, and signals ready, which may be nil, when the claim has finished. It does nothing while
+// an earlier Request is in flight.
+func (s *Set) Request(p Partition, ready chan<- struct{}) {
+	if s.requesting.CompareAndSwap(false, true) {
+		s.claimInBackground([]Partition{p}, ready, func() { s.requesting.Store(false) })
+	}
+}
+
+func (s *Set) claimInBackground(wanted []Partition, ready chan<- struct{}, finished func()) {
+	s.coordinator.spawn(claimTimeout, func(ctx context.Context) {
+		_ = s.coordinator.claim(ctx, s.sub, joinGrace, wanted...) // a later poll repeats a failed claim
+		finished()
+		signal(ready)
+	})
+}
+
+func signal(ready chan<- struct{}) {
+	select {
+	case ready <- struct{}{}:
+	default:
+	}
+}
+
+// Waiting reports whether a later Poll may claim a partition even if no message arrives.
+func (s *Set) Waiting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.scheduler.Waiting()
+}
+
+// Assign sets which locations own the partitions; nil allows all.
+func (s *Set) Assign(a *Assignment) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.scheduler.Assignment = a
+}
+
+// Preferred returns the location that owns a partition whenever it can, or 0 if there is none.
+func (s *Set) Preferred(p Partition) clock.Origin {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.scheduler.Preferred(p)
+}
+
+// Idle tells the fabric that a busy callback passed to Open has become false, so that the fabric answers the locations that wait for those partitions.
+func (s *Set) Idle() { s.sub.Log.Core.Promises().RecheckPins() }
+
+// Open returns a partition that this location owns, or fails with delivery.ErrStalePosition. It returns the same Owned until another location or
+// term has advanced the partition. While busy is true, only the preferred location can take the partition away; busy must not wait for a commit.
+func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
+	o, _, err := s.open(p, busy)
+	return o, err
+}
+
+// open is Open that also returns the failed attempts of the messages after the position, if it has read them from the checkpoint.
+func (s *Set) open(p Partition, busy func() bool) (o *Owned, failed map[subscription.ID]uint16, err error) {
+	self := s.sub.self()
+	home, homeErr := s.sub.Home(p) // read before the view opens, so that the view has all commits of the previous owner
+	v, coll, err := s.sub.Log.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer closeView(v)
+	r, doc, err := s.sub.header(v, p)
+	if err != nil || homeErr != nil || home != self || r.Term == "" {
+		return nil, nil, errors.Join(delivery.ErrStalePosition, err, homeErr)
+	}
+	s.mu.Lock()
+	preferred, o := s.scheduler.Preferred(p), s.owned[p.Name]
+	s.mu.Unlock()
+	s.sub.Log.Core.Promises().PinHome(fabric.PartitionsCollection, s.sub.Key(p), preferred, busy)
+	// The checkpoint is compared too, because the home (the right to write the partition) can leave and return without a new term.
+	stored, _ := doc.Get("reached")
+	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
+		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
+		if o.Tracker, o.Position, failed, err = Begin(v, coll, p, r.Checkpoint); err != nil {
+			return nil, nil, err
+		}
+		if o.State, err = fabric.StateIn(doc); err != nil {
+			return nil, nil, err
+		}
+		o.current = o.Tracker
+		s.mu.Lock()
+		s.owned[p.Name] = o
+		s.mu.Unlock()
+	}
+	o.spec = s.sub.Spec
+	return o, failed, nil
+}

@@ -1,0 +1,35 @@
+package partition
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// RecordDeadLetterSources records the sources of the dead-letter streams of all local and global subscriptions. Earlier versions stored none.
+func RecordDeadLetterSources(ctx context.Context, f *fabric.Fabric) (err error) {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	for _, coll := range v.Collections() {
+		if coll.Stream == nil {
+			continue
+		}
+		var deadLetters []string
+		err = errors.Join(err, v.Positions(&coll, func(p fabric.Position) bool {
+			if record, unreadable := stream.DecodeRecord(p.Data); unreadable == nil {
+				deadLetters = append(deadLetters, record.Spec.DeadLetter)
+			}
+			return true
+		}))
+		err = errors.Join(err, Each(stream.NewLog(f, coll.Name, coll.ID()), func(s *Subscription) error {
+			deadLetters = append(deadLetters, s.Spec.DeadLetter)
+			return nil
+		}))
+		for _, name := range deadLetters {
+			err = errors.Join(err, stream.AddSources(ctx, f, name, coll.Name))
+		}
+	}
+	return err
+}

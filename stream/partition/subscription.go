@@ -1,0 +1,243 @@
+package partition
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Subscription is the declaration of a global subscription. fabric.PartitionsCollection describes how it and its partitions are stored.
+type Subscription struct {
+	Log   stream.Log
+	Name  string
+	ID    string // changes when the subscription is moved or created again, which gives it new partitions
+	Spec  stream.Spec
+	Count int // the number of partitions; 0 for one per origin (incarnation of a location)
+	Start Checkpoint
+
+	key string // of the declaration
+	rev string // of the declaration; empty if it is not stored yet
+}
+
+// NewID returns a random identifier, such as that of a subscription or a term.
+func NewID(r env.Rand) string {
+	return strconv.FormatUint(r.Uint64(), 36) + strconv.FormatUint(r.Uint64(), 36)
+}
+
+func closeView(v *fabric.View) { _ = v.Close() }
+
+// Lookup returns the global subscription with a name, or nil if there is none.
+func Lookup(l stream.Log, name string) (*Subscription, error) {
+	v, coll, err := l.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(v)
+	if _, exists := v.Collection(fabric.PartitionsCollection); !exists {
+		return nil, nil
+	}
+	d, found, err := v.Get(fabric.PartitionsCollection, fabric.SubscriptionKey(coll, name))
+	if err != nil || !found {
+		return nil, err
+	}
+	return decodeSubscription(l, name, &d)
+}
+
+// Each visits the global subscriptions of a stream.
+func Each(l stream.Log, visit func(*Subscription) error) error {
+	return eachDeclaration(l, func(d *fabric.Document) error {
+		name, _ := value.Lazy(d.Text).Get("name")
+		s, err := decodeSubscription(l, strings.Clone(name.Str()), d)
+		if err != nil {
+			return err
+		}
+		return visit(s)
+	})
+}
+
+// CountSubscriptions returns the number of global subscriptions of a stream, without decoding them.
+func CountSubscriptions(l stream.Log) (n int, err error) {
+	err = eachDeclaration(l, func(*fabric.Document) error { n++; return nil })
+	return n, err
+}
+
+func eachDeclaration(l stream.Log, visit func(*fabric.Document) error) error {
+	v, coll, err := l.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	if _, exists := v.Collection(fabric.PartitionsCollection); !exists {
+		return nil
+	}
+	prefix := fabric.SubscriptionKey(coll, "")
+	var visitErr error
+	err = v.Each(fabric.PartitionsCollection, prefix, false, func(d fabric.Document) bool {
+		if !strings.HasPrefix(d.Key, prefix) {
+			return false
+		}
+		visitErr = visit(&d)
+		return visitErr == nil
+	})
+	return errors.Join(err, visitErr)
+}
+
+func decodeSubscription(l stream.Log, name string, d *fabric.Document) (*Subscription, error) {
+	doc, err := d.Value()
+	if err != nil {
+		return nil, err
+	}
+	id, _ := doc.Get("id")
+	n, _ := doc.Get("slices")
+	spec, _ := doc.Get("spec")
+	count, _ := n.Int64()
+	s := &Subscription{Log: l, Name: name, ID: id.Str(), Count: int(count), key: d.Key, rev: d.Rev()}
+	if s.Start, _, err = fabric.CheckpointIn(doc, "start"); err == nil {
+		err = json.Unmarshal(value.AppendJSON(nil, spec), &s.Spec)
+	}
+	return s, err
+}
+
+// Stored reports whether the declaration was read from the store.
+func (s *Subscription) Stored() bool { return s.rev != "" }
+
+// Seek gives the subscription a new ID and moves its start to a place that stream.Seek accepts. Write stores the change.
+func (s *Subscription) Seek(v *fabric.View, coll *fabric.Collection, from string, r env.Rand) (err error) {
+	if s.Start, err = StartAt(v, coll, from); err != nil {
+		return err
+	}
+	s.key, s.ID = fabric.SubscriptionKey(coll, s.Name), NewID(r)
+	return nil
+}
+
+// Write returns the write that stores the declaration. It conflicts with any change since the declaration was read.
+func (s *Subscription) Write() (fabric.Write, error) {
+	text, err := json.Marshal(&s.Spec)
+	if err != nil {
+		return fabric.Write{}, err
+	}
+	spec, err := value.Parse(text, value.DefaultLimits)
+	doc := value.Object(value.Member{Name: "id", Value: value.String(s.ID)}, value.Member{Name: "name", Value: value.String(s.Name)},
+		value.Member{Name: "slices", Value: value.Int(int64(s.Count))}, value.Member{Name: "spec", Value: spec},
+		value.Member{Name: "start", Value: value.String(fabric.CheckpointText(&s.Start))})
+	w := fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, s.key, doc)
+	if s.Stored() {
+		w.Op, w.IfRev = fabric.Replace, s.rev
+	}
+	return w, err
+}
+
+// removal returns the transaction that removes a declaration or the document of a partition.
+func removal(key string) fabric.Transaction {
+	w := fabric.NewWrite(fabric.Remove, fabric.PartitionsCollection, key, value.Value{})
+	w.IgnoreAbsent = true
+	return fabric.Transaction{Writes: []fabric.Write{w}}
+}
+
+// Verify fails with delivery.ErrRepositioned if the subscription was removed or moved since it was read.
+func (s *Subscription) Verify() error {
+	current, err := Lookup(s.Log, s.Name)
+	if err == nil && (current == nil || current.ID != s.ID) {
+		return delivery.ErrRepositioned
+	}
+	return err
+}
+
+// Partitions lists the partitions. Origins that have left the fabric keep theirs, because their messages may not all be handled.
+func (s *Subscription) Partitions() []Partition {
+	_, members := s.Log.Fabric.Membership()
+	var origins []clock.Origin
+	for _, m := range members.Members() {
+		origins = append(origins, m.Origin)
+	}
+	return All(s.Count, origins)
+}
+
+// Key returns the key of a partition's document, which is also its name in delivery.Subscriptions.
+func (s *Subscription) Key(p Partition) string { return fabric.PartitionKey(s.ID, p.Name) }
+
+// Home returns the location that alone may write the document of a partition, as far as this location knows.
+func (s *Subscription) Home(p Partition) (clock.Origin, error) {
+	return s.Log.Core.Promises().Home(fabric.PartitionsCollection, s.Key(p))
+}
+
+// Record is the stored state of a partition.
+type Record struct {
+	Term       string     // empty if no location has claimed the partition
+	Checkpoint Checkpoint // the start of the subscription if none is stored
+	State      []byte     // what a pipeline stores along with the checkpoint
+	Final      bool       // the pipeline's next incarnation continues from State
+}
+
+// Record reads the stored state of a partition.
+func (s *Subscription) Record(v *fabric.View, p Partition) (Record, error) {
+	r, doc, err := s.header(v, p)
+	if err != nil {
+		return r, err
+	}
+	r.Final = fabric.PartitionIsFinal(doc)
+	r.State, err = fabric.StateIn(doc)
+	return r, err
+}
+
+// header reads the term and the checkpoint of a partition, and leaves the state, which can be large, in doc.
+func (s *Subscription) header(v *fabric.View, p Partition) (r Record, doc value.Value, err error) {
+	if r.Term, doc, err = s.term(v, p); err != nil {
+		return r, doc, err
+	}
+	var found bool
+	if r.Checkpoint, found, err = fabric.CheckpointIn(doc, "reached"); !found {
+		r.Checkpoint = s.Start
+	}
+	return r, doc, err
+}
+
+// term reads the term of a partition. doc is valid until the view is closed.
+func (s *Subscription) term(v *fabric.View, p Partition) (term string, doc value.Value, err error) {
+	d, found, err := v.Get(fabric.PartitionsCollection, s.Key(p))
+	if err != nil || !found {
+		return "", value.Null(), err
+	}
+	doc = value.Lazy(d.Text)
+	member, _ := doc.Get("term")
+	return strings.Clone(member.Str()), doc, nil
+}
+
+// Status reads what the step machines need to know of a partition.
+func (s *Subscription) Status(v *fabric.View, p Partition) (Status, error) {
+	home, err := s.Home(p)
+	if err != nil {
+		return Status{}, err
+	}
+	r, _, err := s.header(v, p)
+	return Status{Partition: p, Key: s.Key(p), Home: home, Term: r.Term, Checkpoint: r.Checkpoint}, err
+}
+
+// ownership is like Status, but omits the checkpoint and reads the term only if self is the home. It reads the home before
+// it opens a view, so that the view has the last term of the previous home.
+func (s *Subscription) ownership(p Partition, self clock.Origin) (status Status, err error) {
+	status = Status{Partition: p, Key: s.Key(p)}
+	if status.Home, err = s.Home(p); err != nil || status.Home != self {
+		return status, err
+	}
+	v, _, err := s.Log.Open()
+	if err != nil {
+		return status, err
+	}
+	defer closeView(v)
+	status.Term, _, err = s.term(v, p)
+	return status, err
+}
+
+func (s *Subscription) self() clock.Origin {
+	self, _ := s.Log.Fabric.Membership()
+	return self
+}

@@ -1,0 +1,151 @@
+package partition
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Tracker converts between the checkpoints of a partition and positions at this location. It is immutable.
+type Tracker struct {
+	Partition
+	start Checkpoint   // the checkpoint at which this location began
+	done  clock.Vector // the last message of each origin (publishing location) before batch number next
+	next  uint64
+	ahead []numberedRun // the runs of start.Pending that the position has not reached
+}
+
+type numberedRun struct {
+	number uint64
+	run    fabric.MessageRun
+}
+
+// Begin returns the position at which this location continues from a checkpoint, and the failed attempts of the messages after it.
+func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoint) (*Tracker, subscription.Position, map[subscription.ID]uint16, error) {
+	t := &Tracker{Partition: p, start: start, done: start.Done}
+	_, next, err := v.Bounds(coll)
+	if t.next = next; err == nil {
+		err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
+			if number < t.next && p.spans(stamp.Origin) && !start.HasAll(stamp) {
+				t.next = number
+			}
+			return true
+		})
+	}
+	if err != nil {
+		return nil, subscription.Position{}, nil, err
+	}
+	failed := map[subscription.ID]uint16{}
+	for _, run := range start.Pending {
+		number, found, err := v.BatchOf(coll, run.Stamp)
+		if err != nil {
+			return nil, subscription.Position{}, nil, err
+		}
+		if !found {
+			continue
+		}
+		t.ahead = append(t.ahead, numberedRun{number, run})
+		for i := uint64(run.First); run.Failed > 0 && i <= uint64(run.Last); i++ {
+			failed[subscription.ID{Number: number, Index: uint32(i)}] = run.Failed
+		}
+	}
+	return t, subscription.Position{Upto: subscription.Before(t.next)}, failed, nil
+}
+
+// Wanted reports whether a message belongs to the partition and was not handled when the tracker began.
+func (t *Tracker) Wanted(stamp clock.Stamp, index uint32, key []byte) bool {
+	if !t.Holds(stamp.Origin, key) {
+		return false
+	}
+	done, _ := t.start.Has(stamp, index)
+	return !done
+}
+
+// Advance returns the checkpoint for a position, and the tracker to use once that checkpoint is committed.
+func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscription.Position) (Checkpoint, *Tracker, error) {
+	advanced := *t
+	var last fabric.Batch // the batch that the position has reached
+	end := uint64(0)      // the index after its last message
+	err := v.Batches(coll, min(t.next, p.Upto.Number), func(b fabric.Batch) bool {
+		if b.Number > p.Upto.Number {
+			return false
+		}
+		if t.spans(b.Stamp.Origin) {
+			advanced.done = advanced.done.With(b.Stamp.Origin, max(b.Stamp.Time, advanced.done.At(b.Stamp.Origin)))
+		}
+		if advanced.next = b.Number + 1; b.Number == p.Upto.Number {
+			last, end = b, max(end, uint64(b.End()))
+		}
+		return true
+	})
+	if err != nil {
+		return Checkpoint{}, nil, err
+	}
+	var pending []fabric.MessageRun
+	for _, l := range p.Left {
+		stamp, found, err := stampOf(v, coll, l.ID.Number)
+		if err != nil {
+			return Checkpoint{}, nil, err
+		}
+		if found {
+			pending = append(pending, fabric.MessageRun{Stamp: stamp, First: l.ID.Index, Last: l.ID.Index, Failed: l.Failed})
+		}
+	}
+	for i := uint64(p.Upto.Index) + 1; i < end && t.spans(last.Stamp.Origin); i++ {
+		if done, failed := t.start.Has(last.Stamp, uint32(i)); !done {
+			pending = append(pending, fabric.MessageRun{Stamp: last.Stamp, First: uint32(i), Last: uint32(i), Failed: failed})
+		}
+	}
+	advanced.ahead = slices.DeleteFunc(slices.Clone(t.ahead), func(a numberedRun) bool { return a.number <= p.Upto.Number })
+	for _, a := range advanced.ahead {
+		pending = append(pending, a.run)
+	}
+	return Checkpoint{Done: advanced.done, Pending: mergeRuns(pending)}, &advanced, nil
+}
+
+// At returns the checkpoint that covers all messages up to an offset.
+func At(v *fabric.View, coll *fabric.Collection, after subscription.ID) (Checkpoint, error) {
+	t := Tracker{}
+	c, _, err := t.Advance(v, coll, &subscription.Position{Upto: after})
+	return c, err
+}
+
+// StartAt returns the checkpoint of a place that stream.Seek accepts.
+func StartAt(v *fabric.View, coll *fabric.Collection, from string) (Checkpoint, error) {
+	after, err := stream.Seek(v, coll, from)
+	if err != nil {
+		return Checkpoint{}, err
+	}
+	c, err := At(v, coll, after)
+	if from == stream.FromLatest { // other locations may still have messages that this one has deleted
+		c.Done = c.Done.Max(v.Vector())
+	}
+	return c, err
+}
+
+func stampOf(v *fabric.View, coll *fabric.Collection, number uint64) (stamp clock.Stamp, found bool, err error) {
+	err = v.Batches(coll, number, func(b fabric.Batch) bool {
+		stamp, found = b.Stamp, b.Number == number
+		return false
+	})
+	return stamp, found, err
+}
+
+// mergeRuns sorts runs and merges adjacent ones.
+func mergeRuns(runs []fabric.MessageRun) (out []fabric.MessageRun) {
+	slices.SortFunc(runs, func(a, b fabric.MessageRun) int {
+		return cmp.Or(a.Stamp.Compare(b.Stamp), cmp.Compare(a.First, b.First))
+	})
+	for _, r := range runs {
+		if n := len(out) - 1; n >= 0 && out[n].Stamp == r.Stamp && out[n].Failed == r.Failed && out[n].Last+1 == r.First {
+			out[n].Last = r.Last
+			continue
+		}
+		out = append(out, r)
+	}
+	return out
+}

@@ -1,0 +1,206 @@
+package partition_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// pair is a fabric at two locations, which hear of each other when the test says so.
+type pair struct {
+	t          *testing.T
+	at         [2]*fabric.Fabric
+	self       [2]clock.Origin
+	replicated [2]clock.Time // up to which entry the other location has the log
+}
+
+func newPair(t *testing.T) *pair {
+	p := &pair{t: t}
+	for i := range p.at {
+		f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		p.at[i] = f
+	}
+	p.self[0] = 1
+	p.must(p.at[0].Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
+	_, err := p.at[0].CreateCollection(t.Context(), fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil)
+	p.must(err)
+	p.self[1] = p.at[0].Core().Members().NextOrigin()
+	p.must(p.at[0].AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: p.self[1], Name: "b", Address: "b:1"}))
+	s, err := p.at[0].OpenSnapshot(t.Context())
+	p.must(err)
+	for i, last := 0, false; !last; i++ {
+		var data []byte
+		data, last, err = s.Chunk(i)
+		p.must(err)
+		p.must(p.at[1].InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), p.self[1]))
+	}
+	p.must(s.Close())
+	p.replicated[0] = p.at[1].Seen().At(1)
+	return p
+}
+
+func (p *pair) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// publish publishes a batch, whose messages have their index as key.
+func (p *pair) publish(i, messages int) {
+	batch := codec.AppendMessagesHead(nil, codec.Producer{}, messages)
+	for k := range messages {
+		batch = codec.AppendMessage(batch, &codec.Message{Key: []byte(strconv.Itoa(k)), Payload: []byte("m")})
+	}
+	_, err := p.at[i].Commit(p.t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+	p.must(err)
+}
+
+// replicate brings what location i has published to the other one.
+func (p *pair) replicate(i int) {
+	from, to := p.at[i], p.at[1-i]
+	after := p.replicated[i]
+	data, _, err := from.ReadLog(p.self[i], after, 1<<20)
+	p.must(err)
+	if len(data) == 0 {
+		return
+	}
+	past, err := from.Past(p.self[i], after)
+	p.must(err)
+	batch, err := codec.DecodeBatch(data, past)
+	p.must(err)
+	refused, err := to.ApplyRemote(batch.Entries)
+	if p.must(err); len(refused) > 0 {
+		p.t.Fatal(refused)
+	}
+	p.replicated[i] = batch.Entries[len(batch.Entries)-1].Stamp.Time
+}
+
+// message is one of the stream, as the location that was asked numbers it.
+type message struct {
+	stamp clock.Stamp
+	id    subscription.ID
+	key   []byte
+}
+
+func (m *message) name() string { return fmt.Sprint(m.stamp, "-", m.id.Index) }
+
+func messages(v *fabric.View, in *fabric.Collection) (out []message) {
+	_ = v.Batches(in, 0, func(b fabric.Batch) bool {
+		r, m := codec.ReadMessages(append([]byte(nil), b.Data...)), codec.Message{}
+		for i := uint32(0); r.Next(&m); i++ {
+			out = append(out, message{b.Stamp, subscription.ID{Number: b.Number, Index: i}, m.Key})
+		}
+		return true
+	})
+	return out
+}
+
+// TestPartitionsMove lets two locations take turns in handling a partition, while messages come to them in different orders. Each finds what the other
+// one has done, and nothing else.
+func TestPartitionsMove(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			p, chance := newPair(t), rand.New(rand.NewPCG(seed, 2))
+			all := partition.All([]int{1, 0, partition.KeyGroups}[seed%3], p.self[:])
+			one := all[chance.IntN(len(all))]
+			attempts := map[string]uint16{} // of messages that are not done
+			done := map[string]bool{}
+			var checkpoint partition.Checkpoint
+			for range 12 {
+				here := chance.IntN(2)
+				p.replicate(1 - here) // the home comes with all that was done there
+				checkpoint = p.handle(chance, here, one, checkpoint, done, attempts)
+			}
+		})
+	}
+}
+
+// handle has a location handle a partition for a while.
+func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r partition.Checkpoint, done map[string]bool, attempts map[string]uint16) partition.Checkpoint {
+	f := p.at[here]
+	in, _ := f.Collection("s")
+	v := f.View()
+	tracker, position, failed, err := partition.Begin(v, in, one, r)
+	p.must(err)
+	for _, m := range messages(v, in) {
+		if want := one.Holds(m.stamp.Origin, m.key) && !done[m.name()]; tracker.Wanted(m.stamp, m.id.Index, m.key) != want {
+			p.t.Fatalf("%s is wanted: %v", m.name(), !want)
+		}
+		if !done[m.name()] && failed[m.id] != attempts[m.name()] {
+			p.t.Fatalf("%s has %d failed attempts, want %d", m.name(), failed[m.id], attempts[m.name()])
+		}
+		if tracker.Wanted(m.stamp, m.id.Index, m.key) && !position.Upto.Less(m.id) {
+			p.t.Fatalf("%s comes before the position %v", m.name(), position)
+		}
+	}
+	p.must(v.Close())
+	current := tracker
+	for range 4 {
+		p.publish(chance.IntN(2), 1+chance.IntN(4))
+		if chance.IntN(2) == 0 {
+			p.replicate(1 - here)
+		}
+		v := f.View()
+		var ahead []message
+		for _, m := range messages(v, in) {
+			if position.Upto.Less(m.id) {
+				ahead = append(ahead, m)
+			}
+		}
+		for _, m := range messages(v, in) { // some of those that were passed over
+			i := slices.IndexFunc(position.Left, func(l subscription.Left) bool { return l.ID == m.id })
+			if i >= 0 && chance.IntN(3) == 0 {
+				done[m.name()] = true
+				position.Left = slices.Delete(position.Left, i, i+1)
+			}
+		}
+		if len(ahead) > 0 {
+			upto := chance.IntN(len(ahead))
+			for _, m := range ahead[:upto+1] {
+				switch position.Upto = m.id; {
+				case !tracker.Wanted(m.stamp, m.id.Index, m.key):
+				case chance.IntN(3) == 0:
+					attempts[m.name()] += uint16(chance.IntN(2))
+					position.Left = append(position.Left, subscription.Left{ID: m.id, Failed: attempts[m.name()]})
+				default:
+					done[m.name()] = true
+				}
+			}
+		}
+		r, current, err = current.Advance(v, in, &position)
+		p.must(err)
+		for _, m := range messages(v, in) {
+			if !one.Holds(m.stamp.Origin, m.key) {
+				continue
+			}
+			if got, tries := r.Has(m.stamp, m.id.Index); got != done[m.name()] || !got && tries != attempts[m.name()] {
+				p.t.Fatalf("%s is done: %v, after %d attempts; want %v, %d", m.name(), got, tries, done[m.name()], attempts[m.name()])
+			}
+		}
+		p.must(v.Close())
+	}
+	data := codec.AppendCheckpoint(nil, &r)
+	if r, err = codec.DecodeCheckpoint(data); err != nil {
+		p.t.Fatal(err)
+	}
+	return r
+}

@@ -1,0 +1,195 @@
+// Package retained stores the last message of each key of a stream. Retained messages are documents of the collection STREAM-retained, which
+// replicate as other documents do, can be queried and do not expire. The package checks no rights.
+package retained
+
+import (
+	"context"
+	"encoding/base64"
+	"hash/fnv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Message is a retained message.
+type Message struct {
+	Key        string
+	Properties value.Value // an object of strings, or null
+	Payload    []byte
+	JSON       bool        // Payload is JSON text
+	Stamp      clock.Stamp // of the write that stored it; set by Page and Get
+	Tag        delivery.Tag
+}
+
+// retains reports whether a collection was made for retained messages. A user's collection of that name has rights of its own.
+func retains(coll *fabric.Collection) bool {
+	return coll != nil && coll.Extra[stream.RetainsOption] != ""
+}
+
+// Ensure creates the collection for the retained messages of a stream, unless it exists.
+func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
+	name := streamName + stream.RetainedSuffix
+	if _, ok := f.Collection(name); !ok {
+		coll, ok := f.Collection(streamName)
+		if !ok {
+			return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(streamName))
+		}
+		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: coll.Local, Extra: map[string]string{stream.RetainsOption: "true"}}
+		if _, err := f.CreateCollection(ctx, spec, nil); err != nil && errcode.From(err).Code != errcode.CollectionExists {
+			return err
+		}
+	}
+	if coll, _ := f.Collection(name); !retains(coll) {
+		return errcode.Fail(errcode.CollectionType, "%s cannot hold the retained messages of the stream: a collection of that name was made for something else", errcode.Quote(name))
+	}
+	return nil
+}
+
+// Write returns the write that retains a message. An empty payload deletes the retained message of the key.
+func Write(streamName string, m *Message) fabric.Write {
+	name := streamName + stream.RetainedSuffix
+	if len(m.Payload) == 0 {
+		w := fabric.NewWrite(fabric.Remove, name, documentKey(m.Key), value.Null())
+		w.IgnoreAbsent = true
+		return w
+	}
+	members := []value.Member{{Name: "key", Value: value.String(m.Key)}}
+	exact := false
+	if m.JSON {
+		if v, err := value.Parse(m.Payload, value.DefaultLimits); err == nil {
+			members = append(members, value.Member{Name: "value", Value: v})
+			exact = string(value.AppendJSON(nil, v)) == string(m.Payload)
+		}
+	} else if utf8.Valid(m.Payload) {
+		members = append(members, value.Member{Name: "value", Value: value.String(string(m.Payload))}) // for queries
+	}
+	if !exact { // spaces and the like are part of the message
+		members = append(members, value.Member{Name: "payload", Value: value.String(base64.StdEncoding.EncodeToString(m.Payload))})
+	}
+	if !m.Properties.IsNull() {
+		members = append(members, value.Member{Name: "properties", Value: m.Properties})
+	}
+	if m.Tag.MQTT {
+		tag := stream.Producer([]delivery.Tag{m.Tag}).Name
+		members = append(members, value.Member{Name: "tag", Value: value.String(base64.StdEncoding.EncodeToString([]byte(tag)))})
+	}
+	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), value.Object(members...))
+}
+
+// documentKey returns the key of the document for the key of a message. It keeps prefixes, and shortens a long key with a hash.
+func documentKey(key string) string {
+	const hex, maxBytes = "0123456789ABCDEF", 200
+	var out strings.Builder
+	for _, c := range []byte(key) {
+		switch {
+		case c == '/':
+			out.WriteByte(':')
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == '-', c == '.':
+			out.WriteByte(c)
+		default:
+			out.Write([]byte{'=', hex[c>>4], hex[c&15]})
+		}
+	}
+	if out.Len() == 0 {
+		return "=" // a message without a key
+	}
+	if out.Len() <= maxBytes {
+		return out.String()
+	}
+	h := fnv.New128a()
+	_, _ = h.Write([]byte(key))
+	return out.String()[:maxBytes] + "==" + base64.RawURLEncoding.EncodeToString(h.Sum(nil))
+}
+
+// Get returns the retained message of a key.
+func Get(v *fabric.View, streamName, key string) (m Message, found bool, err error) {
+	name := streamName + stream.RetainedSuffix
+	if in, _ := v.Collection(name); !retains(in) {
+		return m, false, nil
+	}
+	d, found, err := v.Get(name, documentKey(key))
+	if err != nil || !found {
+		return m, false, err
+	}
+	return decode(&d), true, nil
+}
+
+// RemoveEarlier returns the write that deletes the message that stream.TopicsStream has retained for a topic before the topic got a stream of
+// its own. It returns no write if there is no such message.
+func RemoveEarlier(f *fabric.Fabric, streamName, key string) ([]fabric.Write, error) {
+	if streamName == stream.TopicsStream {
+		return nil, nil
+	}
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	topic := stream.TopicOf(streamName, key)
+	if _, found, err := Get(v, stream.TopicsStream, topic); err != nil || !found {
+		return nil, err
+	}
+	return []fabric.Write{Write(stream.TopicsStream, &Message{Key: topic})}, nil
+}
+
+// pageSize is the number of documents that Page scans.
+const pageSize = 100
+
+// Page returns retained messages whose keys begin with a prefix. next is the after of the following page, and empty after the last.
+func Page(v *fabric.View, streamName, prefix, after string) (out []Message, next string, err error) {
+	name := streamName + stream.RetainedSuffix
+	if coll, _ := v.Collection(name); !retains(coll) {
+		return nil, "", nil
+	}
+	keyPrefix := ""
+	if prefix != "" {
+		keyPrefix, _, _ = strings.Cut(documentKey(prefix), "==")
+	}
+	if after == "" && keyPrefix != "" {
+		d, found, err := v.Get(name, keyPrefix)
+		if err != nil {
+			return nil, "", err
+		}
+		if after = keyPrefix; found {
+			out = append(out, decode(&d))
+		}
+	}
+	n := 0
+	err = v.Each(name, after, false, func(d fabric.Document) bool {
+		if !strings.HasPrefix(d.Key, keyPrefix) {
+			next = ""
+			return false
+		}
+		if n == pageSize {
+			return false
+		}
+		n++
+		if next = ""; n == pageSize {
+			next = d.Key
+		}
+		out = append(out, decode(&d))
+		return true
+	})
+	return out, next, err
+}
+
+func decode(d *fabric.Document) Message {
+	doc, _ := d.Value() // it was stored as an object
+	key, _ := doc.Get("key")
+	m := Message{Key: key.Str(), Stamp: d.Stamp}
+	m.Properties, _ = doc.Get("properties")
+	if text, ok := doc.Get("tag"); ok {
+		tag, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no tag
+		m.Tag = stream.TagAt(string(tag), 0)
+	}
+	if payload, ok := doc.Get("payload"); ok {
+		m.Payload, _ = base64.StdEncoding.DecodeString(payload.Str())
+		return m
+	}
+	v, _ := doc.Get("value")
+	m.Payload, m.JSON = value.AppendJSON(nil, v), true
+	return m
+}

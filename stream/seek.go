@@ -1,0 +1,105 @@
+package stream
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// The named places in a stream.
+const (
+	FromEarliest = "earliest"
+	FromLatest   = "latest"
+
+	latestPrefix = FromLatest + "-" // a number of messages follows
+)
+
+// MaxCountedBatches bounds the work of counting a backlog.
+const MaxCountedBatches = 100_000
+
+// Seek returns the offset of the last message before a place. The place is FromEarliest (or empty), FromLatest, latest-N for the last N
+// messages, a time of arrival at this location, or the id of a message, which names the place after that message.
+func Seek(v *fabric.View, coll *fabric.Collection, from string) (subscription.ID, error) {
+	after, err := seek(v, coll, from)
+	if err != nil {
+		return after, errcode.From(err)
+	}
+	return after, nil
+}
+
+func seek(v *fabric.View, coll *fabric.Collection, from string) (after subscription.ID, err error) {
+	switch from {
+	case "", FromEarliest:
+		return after, nil
+	case FromLatest:
+		return beforeLast(v, coll, 0)
+	}
+	if text, ok := strings.CutPrefix(from, latestPrefix); ok {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil || n > MaxCountedBatches {
+			return after, errcode.Fail(errcode.BadParameter, "%s is not a position in a stream: latest-N is from latest-0 to latest-%d", errcode.Quote(from), MaxCountedBatches)
+		}
+		return beforeLast(v, coll, int64(n))
+	}
+	if at, err := time.Parse(time.RFC3339Nano, from); err == nil {
+		number, err := v.ArrivedAt(coll, at.UnixMilli())
+		return subscription.Before(number), err
+	}
+	stamp, index, err := ParseMessageID(from)
+	if err != nil {
+		return after, errcode.Fail(errcode.BadParameter, "%s is not a position in a stream: want earliest, latest, latest-N for the last N messages, a time as in 2026-01-31T12:00:00Z, or the id of a message", errcode.Quote(from))
+	}
+	number, found, err := v.BatchOf(coll, stamp)
+	if err == nil && !found {
+		number, err = v.ResumeAfter(coll, stamp)
+		return subscription.Before(number), err
+	}
+	return subscription.ID{Number: number, Index: index}, err
+}
+
+// beforeLast returns the offset just before the last n messages, or the beginning of the stream if it has fewer.
+func beforeLast(v *fabric.View, coll *fabric.Collection, n int64) (after subscription.ID, err error) {
+	first, next, err := v.Bounds(coll)
+	if err != nil || n == 0 {
+		return subscription.Before(next), err
+	}
+	begin, skip := next, -n
+	for back := uint64(1); skip < 0 && begin > first; back *= 2 { // each batch has at least one message
+		begin = max(first, next-min(back, next))
+		count, err := CountAfter(v, coll, subscription.Before(begin))
+		if err != nil {
+			return after, err
+		}
+		skip = count - n
+	}
+	after = subscription.Before(begin)
+	err = v.Batches(coll, begin, func(b fabric.Batch) bool {
+		count := int64(codec.ReadMessages(b.Data).Messages)
+		if skip > 0 {
+			after = subscription.ID{Number: b.Number, Index: b.First + uint32(min(skip, count)) - 1}
+		}
+		skip -= count
+		return skip > 0
+	})
+	return after, err
+}
+
+// CountAfter counts the messages after an offset, in at most MaxCountedBatches batches.
+func CountAfter(v *fabric.View, coll *fabric.Collection, after subscription.ID) (n int64, err error) {
+	left := MaxCountedBatches
+	err = v.Batches(coll, after.Number, func(b fabric.Batch) bool {
+		first, end := int64(b.First), int64(b.End())
+		if b.Number == after.Number {
+			first = min(max(first, int64(after.Index)+1), end)
+		}
+		n += end - first
+		left--
+		return left > 0
+	})
+	return n, err
+}

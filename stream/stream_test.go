@@ -1,0 +1,106 @@
+package stream
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// logWith returns a stream s with one batch for each text, and one message for each letter.
+func logWith(t *testing.T, batches ...string) Log {
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	check(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	check(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}))
+	check(t, Ensure(t.Context(), f, "s", false))
+	for _, letters := range batches {
+		batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(letters))
+		for i := range letters {
+			batch = codec.AppendMessage(batch, &codec.Message{Payload: []byte{letters[i]}})
+		}
+		_, err := f.Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+		check(t, err)
+	}
+	l, err := OpenLog(f, "s")
+	check(t, err)
+	return l
+}
+
+// readFrom returns the payloads after a place, and the name that NewReader gives that place.
+func readFrom(t *testing.T, l Log, from string) (payloads, start string) {
+	v, in, err := l.Open()
+	check(t, err)
+	defer closeView(v)
+	r, start, err := NewReader(l, v, in, from)
+	check(t, err)
+	for {
+		m, err := r.TryNext()
+		if check(t, err); m == nil {
+			return payloads, start
+		}
+		payloads += string(m.Payload)
+	}
+}
+
+func TestSeek(t *testing.T) {
+	t.Parallel()
+	l := logWith(t, "abc", "d", "ef")
+	for from, want := range map[string]string{FromEarliest: "abcdef", FromLatest: "", "latest-1": "f", "latest-2": "ef", "latest-4": "cdef", "latest-9": "abcdef",
+		"2000-01-01T00:00:00Z": "abcdef"} {
+		got, start := readFrom(t, l, from)
+		if again, _ := readFrom(t, l, start); got != want || again != want {
+			t.Errorf("from %s it reads %q, and from %s %q, want %q", from, got, start, again, want)
+		}
+	}
+}
+
+// TestLeasesOfALocalSubscription acknowledges one message twice, and lets the lease of another one expire on its only attempt.
+func TestLeasesOfALocalSubscription(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := logWith(t, "ab")
+		subscriptions := delivery.NewSubscriptions(env.Real().Clock)
+		defer subscriptions.Close()
+		c := l.Cursor("mail")
+		c.Spec = Spec{Type: "shared", Attempts: 1, DeadLetter: "dead"}
+		declare, err := c.Transaction()
+		check(t, err)
+		_, err = l.Fabric.Commit(t.Context(), declare)
+		check(t, err)
+		got, err := c.Pull(t.Context(), subscriptions, PullRequest{Max: 2, MaxBytes: 100, Lease: time.Minute}, c.LoadExisting)
+		if err != nil || len(got.Messages) != 2 {
+			t.Fatalf("pulled %+v, %v", got, err)
+		}
+		acknowledge := func(id string) error {
+			return l.Cursor("mail").AcknowledgeLease(t.Context(), subscriptions, got.Lease, []Acknowledgement{{ID: id}})
+		}
+		a, b := MessageID(&got.Messages[0].Message), MessageID(&got.Messages[1].Message)
+		check(t, acknowledge(a))
+		<-time.After(2 * time.Minute)
+		check(t, acknowledge(a))
+		if err := acknowledge(strings.TrimSuffix(b, "1") + "x"); err == nil || errcode.From(err).Code != errcode.BadParameter {
+			t.Errorf("a malformed id gives %v", err)
+		}
+		dead, err := OpenLog(l.Fabric, "dead")
+		check(t, err)
+		if payloads, _ := readFrom(t, dead, FromEarliest); payloads != "b" {
+			t.Errorf("the dead letters are %q, want b", payloads)
+		}
+	})
+}

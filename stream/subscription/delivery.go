@@ -1,0 +1,360 @@
+package subscription
+
+import (
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/backoff"
+)
+
+// Join adds a consumer that takes up to limit messages at once.
+func (m *Machine) Join(number uint64, limit int) error {
+	if m.Mode == Exclusive && len(m.consumers) > 0 {
+		return ErrTaken
+	}
+	m.consumers = append(m.consumers, &consumer{number: number, limit: limit})
+	return nil
+}
+
+// Allow changes how many messages a consumer takes at once. A limit of 0 stops further deliveries.
+func (m *Machine) Allow(number uint64, limit int) {
+	if c := m.consumer(number); c != nil {
+		c.limit = limit
+		m.unqueue(c)
+	}
+}
+
+// Renew restarts the timeout for the messages that a consumer has.
+func (m *Machine) Renew(number uint64) {
+	c := m.consumer(number)
+	for i := range m.items {
+		if it := &m.items[i]; c != nil && it.consumer == c {
+			it.until = m.now + m.Timeout
+		}
+	}
+}
+
+// Has returns how many messages a consumer was sent and has not acknowledged.
+func (m *Machine) Has(number uint64) int {
+	if c := m.consumer(number); c != nil {
+		return c.inFlight
+	}
+	return 0
+}
+
+// Holder returns the consumer to which a message was last delivered, or 0 for none. open is false if the message is done
+// or was never offered.
+func (m *Machine) Holder(id ID) (consumer uint64, open bool) {
+	number, ok := m.find(id)
+	if !ok || m.at(number).state == done {
+		return 0, false
+	}
+	return m.at(number).last, true
+}
+
+// Holds reports whether a consumer has a message.
+func (m *Machine) Holds(consumer uint64, id ID) bool {
+	number, ok := m.find(id)
+	return ok && m.at(number).state == sent && m.at(number).last == consumer
+}
+
+// Release returns a message that its consumer has not begun to handle. That does not count as a failed attempt.
+func (m *Machine) Release(id ID) {
+	if number, ok := m.find(id); ok && m.at(number).state == sent {
+		it := m.at(number)
+		m.release(it)
+		it.state, it.last = ready, 0
+		m.repeat(number)
+	}
+}
+
+func (m *Machine) consumer(number uint64) *consumer {
+	for _, c := range m.consumers {
+		if c.number == number {
+			return c
+		}
+	}
+	return nil
+}
+
+// Leave removes a consumer, whose messages go to other consumers. After a clean exit they go at once. If the consumer
+// vanished, each counts a failed attempt, since one of them may have caused the crash.
+func (m *Machine) Leave(number uint64, vanished bool) {
+	c := m.consumer(number)
+	if c == nil {
+		return
+	}
+	m.consumers = slices.DeleteFunc(m.consumers, func(other *consumer) bool { return other == c })
+	c.queue = nil // the queued messages are also in the window, where the loop below finds them
+	for i := range m.items {
+		it, number := &m.items[i], m.first+uint64(i)
+		switch {
+		case it.consumer != c:
+		case it.state == committing:
+			m.release(it)
+		case it.state == sent && vanished:
+			m.fail(number, 0)
+		default:
+			m.release(it)
+			it.state = ready
+			m.repeat(number)
+		}
+	}
+}
+
+// Next returns the next delivery, or false if nothing can be delivered at the moment.
+func (m *Machine) Next() (d Delivery, ok bool) {
+	for len(m.dead) > 0 {
+		number := m.dead[0]
+		m.dead = m.dead[1:]
+		if number >= m.first && m.at(number).state == deadLettering {
+			it := m.at(number)
+			return Delivery{ID: it.id, Failed: it.failed, Dead: true}, true
+		}
+	}
+	for {
+		number, repeated, ok := m.candidate()
+		if !ok {
+			return Delivery{}, false
+		}
+		it := m.at(number)
+		var c *consumer
+		parked := m.blocked.park(it.key, number)
+		if !parked {
+			if c = m.choose(it); c == nil {
+				return Delivery{}, false
+			}
+		}
+		if repeated {
+			m.redeliver = m.redeliver[1:]
+		} else {
+			m.unexamined++
+		}
+		if parked {
+			m.unbind(number)
+			continue
+		}
+		if c.inFlight >= c.limit { // with KeyShared, the message must wait for this consumer
+			at, _ := slices.BinarySearch(c.queue, number)
+			c.queue = slices.Insert(c.queue, at, number)
+			continue
+		}
+		it.state, it.consumer, it.delivered, it.last = sent, c, true, c.number
+		c.inFlight++
+		if m.Timeout > 0 {
+			it.until = m.now + m.Timeout
+			m.wake = min(m.wake, it.until)
+		}
+		return Delivery{Consumer: c.number, ID: it.id, Failed: it.failed}, true
+	}
+}
+
+// candidate finds the first message that can be delivered.
+func (m *Machine) candidate() (number uint64, repeated, ok bool) {
+	if m.unsorted {
+		slices.Sort(m.redeliver)
+		m.redeliver, m.unsorted = slices.Compact(m.redeliver), false
+	}
+	for ; len(m.redeliver) > 0; m.redeliver = m.redeliver[1:] {
+		if number = m.redeliver[0]; number >= m.first && m.at(number).state == ready {
+			return number, true, true
+		}
+	}
+	for ; m.unexamined < m.first+uint64(len(m.items)); m.unexamined++ {
+		if m.at(m.unexamined).state == ready {
+			return m.unexamined, false, true
+		}
+	}
+	return 0, false, false
+}
+
+// choose returns the consumer that should receive a message, or nil if none can at the moment.
+func (m *Machine) choose(it *item) *consumer {
+	switch {
+	case len(m.consumers) == 0:
+		return nil
+	case m.Mode == KeyShared && it.key != 0:
+		return m.ownerOf(it)
+	case m.Mode == Shared || m.Mode == KeyShared:
+		for range m.consumers {
+			m.turn = (m.turn + 1) % len(m.consumers)
+			if c := m.consumers[m.turn]; c.inFlight < c.limit {
+				return c
+			}
+		}
+		return nil
+	}
+	if c := m.consumers[0]; c.inFlight < c.limit {
+		return c
+	}
+	return nil
+}
+
+// ownerOf binds a message to the consumer that owns its key. A key without an owner is assigned by rendezvous hashing, so
+// that most keys stay with their consumer when others come and go.
+func (m *Machine) ownerOf(it *item) *consumer {
+	if it.consumer != nil {
+		return it.consumer
+	}
+	o := m.owners[it.key]
+	if o == nil {
+		o = &owner{}
+		highest := uint64(0)
+		for _, c := range m.consumers {
+			if h := mix(it.key ^ mix(c.number)); o.consumer == nil || h > highest {
+				o.consumer, highest = c, h
+			}
+		}
+		m.owners[it.key] = o
+	}
+	o.messages++
+	it.consumer = o.consumer
+	return o.consumer
+}
+
+// mix is the finalizer of splitmix64.
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// unqueue hands as many of a consumer's queued messages back to Next as the consumer has room for.
+func (m *Machine) unqueue(c *consumer) {
+	n := min(len(c.queue), max(0, c.limit-c.inFlight))
+	m.repeat(c.queue[:n]...)
+	c.queue = c.queue[n:]
+}
+
+// repeat queues messages for Next to examine again, ahead of those that it has not examined yet.
+func (m *Machine) repeat(numbers ...uint64) {
+	for _, number := range numbers {
+		m.unsorted = m.unsorted || len(m.redeliver) > 0 && m.redeliver[len(m.redeliver)-1] >= number
+		m.redeliver = append(m.redeliver, number)
+	}
+}
+
+// unbind detaches a waiting message from the consumer of its key. The next message in the consumer's queue takes its place.
+func (m *Machine) unbind(number uint64) {
+	it := m.at(number)
+	c := it.consumer
+	if c == nil || it.state != ready {
+		return
+	}
+	if at, found := slices.BinarySearch(c.queue, number); found {
+		c.queue = slices.Delete(c.queue, at, at+1)
+	}
+	m.release(it)
+	m.unqueue(c)
+}
+
+// release takes a message from its consumer.
+func (m *Machine) release(it *item) {
+	c := it.consumer
+	if c == nil {
+		return
+	}
+	it.consumer = nil
+	if o := m.owners[it.key]; o != nil && m.Mode == KeyShared {
+		if o.messages--; o.messages == 0 {
+			delete(m.owners, it.key)
+		}
+	}
+	if it.state == sent || it.state == committing {
+		c.inFlight--
+		m.unqueue(c)
+	}
+}
+
+// Done acknowledges one message. It is idempotent.
+func (m *Machine) Done(id ID) error {
+	number, ok := m.find(id)
+	switch {
+	case !ok && m.lastOffered.Less(id):
+		return ErrUndelivered
+	case !ok:
+		return nil
+	}
+	it := m.at(number)
+	if !it.delivered && it.state != deadLettering {
+		return ErrUndelivered
+	}
+	m.finish(it)
+	m.trim()
+	return nil
+}
+
+// DoneUpTo acknowledges a message and all that were delivered before it.
+func (m *Machine) DoneUpTo(id ID) error {
+	if m.Mode != Exclusive && m.Mode != Failover {
+		return ErrCumulative
+	}
+	if number, ok := m.find(id); m.lastOffered.Less(id) || ok && !m.at(number).delivered {
+		return ErrUndelivered
+	}
+	for i := range m.items {
+		it := &m.items[i]
+		if id.Less(it.id) {
+			break
+		}
+		if it.delivered {
+			m.finish(it)
+		}
+	}
+	m.trim()
+	return nil
+}
+
+func (m *Machine) finish(it *item) {
+	if it.state != done {
+		if m.Mode == KeyShared {
+			number, _ := m.find(it.id)
+			m.unbind(number)
+			m.repeat(m.blocked.unblock(it.key, number)...)
+		}
+		m.release(it)
+		it.state = done
+		m.changes++
+	}
+}
+
+// Fail is a negative acknowledgement: the message is delivered again, after this delay at least.
+func (m *Machine) Fail(id ID, delay time.Duration) error {
+	number, ok := m.find(id)
+	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered {
+		return ErrUndelivered
+	}
+	if ok && (m.at(number).state == sent || m.at(number).state == deadLettering) {
+		m.fail(number, delay)
+	}
+	return nil
+}
+
+func (m *Machine) fail(number uint64, delay time.Duration) {
+	it := m.at(number)
+	m.release(it)
+	if it.failed < 1<<16-1 {
+		it.failed++
+	}
+	m.changes++
+	it.state, it.change = failedUnstored, m.changes
+	it.until = m.now + max(delay, backoff.Policy{Min: m.Backoff, Max: m.MaxBackoff}.Delay(int(it.failed)))
+	m.unstored = append(m.unstored, number)
+	m.blocked.block(it.key, number)
+}
+
+// resume continues with a message whose failed attempt is stored.
+func (m *Machine) resume(number uint64, it *item) {
+	switch {
+	case m.Attempts > 0 && it.failed >= m.Attempts:
+		it.state = deadLettering
+		m.dead = append(m.dead, number)
+	case it.until > m.now:
+		it.state = delayed
+		m.wake = min(m.wake, it.until)
+	default:
+		it.state = ready
+		m.repeat(m.blocked.unblock(it.key, number)...)
+		m.repeat(number)
+	}
+}

@@ -1,0 +1,56 @@
+package subscription
+
+import "slices"
+
+// blockedKeys holds the keys of a KeyShared subscription that have a message awaiting a retry. In other modes it is nil and blocks nothing.
+type blockedKeys map[uint64]*blockedKey
+
+type blockedKey struct {
+	awaiting []uint64 // failed messages that cannot be delivered yet, in order
+	parked   []uint64 // later messages, which Next has set aside
+}
+
+// block records that a message awaits a retry.
+func (b blockedKeys) block(key, number uint64) {
+	if b == nil || key == 0 {
+		return
+	}
+	k := b[key]
+	if k == nil {
+		k = &blockedKey{}
+		b[key] = k
+	}
+	if at, found := slices.BinarySearch(k.awaiting, number); !found {
+		k.awaiting = slices.Insert(k.awaiting, at, number)
+	}
+}
+
+// unblock records that a message is done or can be delivered. If it was the first of its key that awaited a retry, unblock
+// returns the parked messages. Next parks them again if they follow another message that awaits a retry.
+func (b blockedKeys) unblock(key, number uint64) (parked []uint64) {
+	k := b[key]
+	if k == nil {
+		return nil
+	}
+	at, found := slices.BinarySearch(k.awaiting, number)
+	if !found {
+		return nil
+	}
+	if k.awaiting = slices.Delete(k.awaiting, at, at+1); len(k.awaiting) == 0 {
+		delete(b, key)
+	}
+	if at == 0 {
+		parked, k.parked = k.parked, nil
+	}
+	return parked
+}
+
+// park sets a message aside if an earlier one of its key awaits a retry, and reports whether it did.
+func (b blockedKeys) park(key, number uint64) bool {
+	k := b[key]
+	if k == nil || k.awaiting[0] >= number {
+		return false
+	}
+	k.parked = append(k.parked, number)
+	return true
+}

@@ -1,0 +1,288 @@
+// Package subscription decides which consumer of a stream receives which message, and tracks which messages are done.
+//
+// A Machine is a local subscription, or one partition of a global one. It is a step machine without goroutine, clock or disk. Its runner
+//
+//   - feeds it messages in the order of the stream: Wanted says which, Offer takes them;
+//   - tells it of consumers, of acknowledgements and of the time: Join, Allow, Leave, Done, Fail, Tick;
+//   - sends what Next returns, and stores what Position returns, followed by Stored.
+//
+// # Guarantees
+//
+//   - A message is delivered until a consumer acknowledges it or it has used up its attempts. Then Next returns it once more, for
+//     the dead-letter stream.
+//   - While a consumer has a message, no other consumer receives it, unless the timeout for acknowledgements has passed.
+//   - The number of failed attempts is stored before the next delivery, so a message that kills its location still runs out
+//     of attempts.
+//   - A Machine that starts from a stored position delivers every message that was not done at that time, and no message that was.
+//   - Exclusive, Failover: one consumer receives all messages, in order. KeyShared: one consumer at a time has the messages of
+//     a key, and receives them in order. While a message awaits a retry, later messages of its key are not delivered.
+//
+// # Not guaranteed
+//
+//   - Order after a failed attempt: later messages may already be in flight. Only KeyShared holds back the others.
+//   - That a message is handled once: an acknowledgement that was not stored before a crash is lost. For that, the caller stores
+//     the position in the transaction that holds the results: PrepareAck, Position, then FinishAck.
+//
+// A Machine belongs to one goroutine.
+package subscription
+
+import (
+	"errors"
+	"maps"
+	"time"
+)
+
+// Mode specifies how consumers share the messages.
+type Mode uint8
+
+// The modes.
+const (
+	Exclusive Mode = iota // one consumer; others are refused
+	Failover              // one consumer at a time; the next takes over when it leaves
+	Shared                // each message goes to one consumer that has room for it
+	KeyShared             // each key belongs to one consumer while it has messages in flight
+)
+
+// Config is what a subscription declares.
+type Config struct {
+	Mode       Mode
+	Timeout    time.Duration // a message that is not acknowledged within this time is delivered again; 0 for no timeout
+	Backoff    time.Duration // the wait before the second delivery; doubles with each failed attempt
+	MaxBackoff time.Duration
+	Attempts   uint16 // deliveries before a message goes to the dead-letter stream; 0 for any number
+	Window     int    // messages in memory: delivered, delayed, or waiting
+}
+
+// Message is what the machine needs to know of a message.
+type Message struct {
+	ID    ID
+	Key   uint64        // hash of its key; 0 for none
+	Delay time.Duration // before its first delivery
+	Done  bool          // no consumer wants this message, nor the earlier ones that were not offered
+}
+
+// Delivery is a message for a consumer, or for the dead-letter stream.
+type Delivery struct {
+	Consumer uint64
+	ID       ID
+	Failed   uint16 // earlier attempts
+	Dead     bool   // no consumer: the message goes to the dead-letter stream, then the runner calls Done
+}
+
+// The reasons for a refusal.
+var (
+	ErrTaken       = errors.New("the subscription is exclusive and has a consumer")
+	ErrUndelivered = errors.New("the message was not delivered since the location started: it will be delivered again")
+	ErrCumulative  = errors.New("cumulative acknowledgements need an exclusive or failover subscription")
+)
+
+type state uint8
+
+const (
+	ready          state = iota
+	delayed              // until item.until
+	sent                 // to item.consumer, until item.until if there is a timeout
+	failedUnstored       // the failed attempt is not stored yet
+	deadLettering        // on its way to the dead-letter stream
+	committing           // a transaction that acknowledges it is being committed
+	done
+)
+
+// item is a message of the window.
+type item struct {
+	id        ID
+	key       uint64
+	until     time.Duration
+	consumer  *consumer // the consumer that holds the message or that it waits for; nil for none
+	change    uint64    // in state failedUnstored, the change that must be stored before the message proceeds
+	failed    uint16
+	state     state
+	delivered bool   // at least once
+	last      uint64 // the consumer that it was delivered to last
+}
+
+type consumer struct {
+	number   uint64
+	limit    int      // messages that it takes at once
+	inFlight int      // messages that it was sent and has not acknowledged
+	queue    []uint64 // with KeyShared, the messages of its keys that wait until it has room, in order
+}
+
+// owner is the consumer that a key is bound to, for as long as the consumer has messages with that key.
+type owner struct {
+	consumer *consumer
+	messages int
+}
+
+const never = time.Duration(1<<63 - 1)
+
+// Machine is the state of a subscription or partition. Messages are numbered in the order in which they were offered.
+type Machine struct {
+	Config
+	now       time.Duration
+	consumers []*consumer // in the order of joining
+	turn      int         // Shared: the consumer that is asked first
+	owners    map[uint64]*owner
+	blocked   blockedKeys
+
+	items      []item        // the window, in order; the first is not done
+	first      uint64        // number of items[0]
+	unexamined uint64        // number of the first message that Next has not examined
+	redeliver  []uint64      // messages before unexamined that can be delivered
+	unsorted   bool          // redeliver is not sorted
+	dead       []uint64      // messages in state deadLettering that Next has not returned
+	wake       time.Duration // no item is due before this time
+
+	pendingAttempts map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
+	laterAttempts   map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
+	retries         Retries       // when the failed messages may be delivered again
+	lastOffered     ID            // the last message that was offered
+	doneUpTo        ID            // all messages up to this one are done, except those in pendingAttempts and in the window
+	changes         uint64        // counts the changes of the position
+	stored          uint64        // the last change that is stored
+	unstored        []uint64      // items in state failedUnstored, in the order of their changes
+}
+
+// Retries says when failed messages may be delivered again. Positions do not store these times, because they refer to the runner's monotonic clock.
+type Retries map[ID]time.Duration
+
+// New starts a machine at a stored position. The zero Position is the beginning of the stream.
+func New(c Config, p Position) *Machine {
+	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, lastOffered: p.Upto, doneUpTo: p.Upto}
+	if c.Mode == KeyShared {
+		m.blocked = blockedKeys{}
+	}
+	if len(p.Left) > 0 {
+		m.pendingAttempts = make(map[ID]uint16, len(p.Left))
+		for _, l := range p.Left {
+			m.pendingAttempts[l.ID] = l.Failed
+		}
+	}
+	return m
+}
+
+// Wanted says which messages the machine can take next. If the stored position left messages unacknowledged, it lists them
+// in pending. Otherwise the machine takes up to limit messages that follow the ID after.
+func (m *Machine) Wanted() (pending []ID, after ID, limit int) {
+	for id := range m.pendingAttempts {
+		pending = append(pending, id)
+	}
+	sortIDs(pending)
+	return pending, m.lastOffered, max(0, m.Window-len(m.items))
+}
+
+// Offer takes the messages that Wanted asked for, in order. Those that the stream has deleted are left out.
+func (m *Machine) Offer(messages []Message) {
+	if len(m.pendingAttempts) > len(messages) {
+		m.changes++ // messages that the stream has deleted drop out of the position
+	}
+	for _, msg := range messages {
+		it := item{id: msg.ID, key: msg.Key, failed: max(m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		delete(m.laterAttempts, msg.ID)
+		switch {
+		case msg.Done:
+			it.state = done
+			m.changes++
+		case m.Attempts > 0 && it.failed >= m.Attempts:
+			it.state = deadLettering
+			m.dead = append(m.dead, m.first+uint64(len(m.items)))
+		case msg.Delay > 0 && it.failed == 0:
+			it.state = delayed
+			it.until = m.now + msg.Delay
+			m.wake = min(m.wake, it.until)
+		case it.failed > 0 && m.retries[msg.ID] > m.now:
+			it.state, it.until = delayed, m.retries[msg.ID]
+			m.wake = min(m.wake, it.until)
+			m.blocked.block(it.key, m.first+uint64(len(m.items)))
+		}
+		m.items = append(m.items, it)
+		if m.lastOffered.Less(msg.ID) {
+			m.lastOffered = msg.ID
+		}
+	}
+	m.pendingAttempts, m.retries = nil, nil
+	m.trim()
+}
+
+// Delay takes the Retries of the machine that stored the position. It has to be called before Offer.
+func (m *Machine) Delay(retries Retries) { m.retries = retries }
+
+// Tried sets the failed attempts of messages after the position. The machine keeps the map.
+func (m *Machine) Tried(attempts map[ID]uint16) { m.laterAttempts = attempts }
+
+// Retries returns the failed messages that wait for another delivery.
+func (m *Machine) Retries() Retries {
+	out := maps.Clone(m.retries)
+	for i := range m.items {
+		if it := &m.items[i]; it.failed > 0 && (it.state == delayed || it.state == failedUnstored) {
+			if out == nil {
+				out = Retries{}
+			}
+			out[it.id] = it.until
+		}
+	}
+	return out
+}
+
+func (m *Machine) at(number uint64) *item { return &m.items[number-m.first] }
+
+// find returns the number of a message in the window.
+func (m *Machine) find(id ID) (number uint64, ok bool) {
+	low, high := 0, len(m.items)
+	for low < high {
+		if mid := (low + high) / 2; m.items[mid].id.Less(id) {
+			low = mid + 1
+		} else {
+			high = mid
+		}
+	}
+	return m.first + uint64(low), low < len(m.items) && m.items[low].id == id
+}
+
+// trim drops the leading messages of the window that are done.
+func (m *Machine) trim() {
+	n := 0
+	for ; n < len(m.items) && m.items[n].state == done; n++ {
+		if m.doneUpTo.Less(m.items[n].id) {
+			m.doneUpTo = m.items[n].id
+		}
+	}
+	m.items = m.items[n:]
+	m.first += uint64(n)
+	m.unexamined = max(m.unexamined, m.first)
+	if len(m.items) == 0 && len(m.pendingAttempts) == 0 {
+		m.doneUpTo = m.lastOffered
+	}
+}
+
+// Tick advances the time. Messages whose delay or timeout has ended can be delivered again.
+func (m *Machine) Tick(now time.Duration) {
+	m.now = max(m.now, now)
+	// One long delay must not stop the messages that follow a window later. The other modes hold numbers of messages in further queues.
+	if m.Mode == Shared && len(m.items) >= max(m.Window, 1) && m.items[0].state == delayed {
+		m.items = compact(m.items, m.first, &m.unexamined, &m.redeliver, &m.dead, &m.unstored)
+	}
+	if m.now < m.wake {
+		return
+	}
+	m.wake = never
+	for i := range m.items {
+		it := &m.items[i]
+		number := m.first + uint64(i)
+		switch {
+		case it.state == delayed && it.until <= m.now:
+			it.state = ready
+			m.repeat(m.blocked.unblock(it.key, number)...)
+			if number < m.unexamined {
+				m.repeat(number)
+			}
+		case it.state == sent && m.Timeout > 0 && it.until <= m.now:
+			m.fail(number, 0)
+		case it.state == delayed, it.state == sent && m.Timeout > 0:
+			m.wake = min(m.wake, it.until)
+		}
+	}
+}
+
+// Wake returns when Tick next has work to do, unless something else happens first.
+func (m *Machine) Wake() (at time.Duration, ok bool) { return m.wake, m.wake != never }

@@ -1,0 +1,533 @@
+package subscription
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// expected is what the test knows of a message.
+type expected struct {
+	message  Message
+	holders  []uint64 // consumers that have it and did not lose it by a timeout or failure
+	failed   uint16
+	done     bool
+	delivers int
+}
+
+// snapshot is a position, and the messages as they were then.
+type snapshot struct {
+	position Position
+	change   uint64
+	messages []expected
+}
+
+// runner drives a machine, and keeps its own account of what should be.
+type runner struct {
+	t          *rapid.T
+	m          *Machine
+	messages   []*expected // the stream
+	consumers  map[uint64]int
+	next       uint64 // consumer
+	now        time.Duration
+	written    snapshot  // not durable yet
+	committing *expected // a transaction that acknowledges it is being committed
+	pending    snapshot  // what the transaction stores
+	disk       snapshot
+	troubled   bool // a message failed, so order is not promised any more
+	last       ID   // delivered by an exclusive subscription
+}
+
+func (r *runner) find(id ID) *expected {
+	at, ok := slices.BinarySearchFunc(r.messages, id, func(m *expected, id ID) int { return m.message.ID.compare(id) })
+	if !ok {
+		r.t.Fatalf("no message %v", id)
+	}
+	return r.messages[at]
+}
+
+func (r *runner) publish(t *rapid.T) {
+	id := ID{1, 0}
+	if n := len(r.messages); n > 0 {
+		id = r.messages[n-1].message.ID
+		if rapid.Bool().Draw(t, "same transaction") {
+			id.Index++
+		} else {
+			id = ID{id.Number + rapid.Uint64Range(1, 3).Draw(t, "gap"), 0}
+		}
+	}
+	delay := max(0, rapid.IntRange(-40, 10).Draw(t, "delay"))
+	r.messages = append(r.messages, &expected{message: Message{id, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), false}})
+}
+
+// read offers what the machine wants.
+func (r *runner) read(*rapid.T) {
+	these, after, most := r.m.Wanted()
+	var give []Message
+	for _, id := range these {
+		give = append(give, r.find(id).message)
+	}
+	if len(these) == 0 {
+		for _, m := range r.messages {
+			if after.Less(m.message.ID) && len(give) < most {
+				give = append(give, m.message)
+			}
+		}
+	}
+	r.m.Offer(give)
+}
+
+func (r *runner) join(t *rapid.T) {
+	r.next++
+	most := rapid.IntRange(0, 4).Draw(t, "most")
+	err := r.m.Join(r.next, most)
+	if taken := r.m.Mode == Exclusive && len(r.consumers) > 0; taken != errors.Is(err, ErrTaken) {
+		t.Fatalf("join: %v with %d consumers", err, len(r.consumers))
+	}
+	if err == nil {
+		r.consumers[r.next] = most
+	}
+}
+
+// someone gives a consumer; 0 if there is none.
+func (r *runner) someone(t *rapid.T) uint64 {
+	if len(r.consumers) == 0 {
+		return 0
+	}
+	return rapid.SampledFrom(slices.Sorted(maps.Keys(r.consumers))).Draw(t, "consumer")
+}
+
+func (r *runner) leave(t *rapid.T) {
+	who, vanished := r.someone(t), rapid.Bool().Draw(t, "vanished")
+	r.m.Leave(who, vanished)
+	delete(r.consumers, who)
+	r.troubled, r.last = r.troubled || vanished && who != 0, ID{}
+	for _, m := range r.messages {
+		if slices.Contains(m.holders, who) {
+			m.holders = nil
+			if vanished && m != r.committing {
+				m.failed++
+			}
+		}
+	}
+}
+
+func (r *runner) allow(t *rapid.T) {
+	who, most := r.someone(t), rapid.IntRange(0, 6).Draw(t, "most")
+	if who != 0 {
+		r.consumers[who] = most
+	}
+	r.m.Allow(who, most)
+}
+
+func (r *runner) deliver(t *rapid.T) {
+	for {
+		d, ok := r.m.Next()
+		if !ok {
+			return
+		}
+		m := r.find(d.ID)
+		m.delivers++
+		if m.done || m == r.committing || len(m.holders) > 0 || d.Failed != m.failed {
+			t.Fatalf("delivered %+v: done %v, with %v, failed %d times", d, m.done, m.holders, m.failed)
+		}
+		if dead := r.m.Attempts > 0 && m.failed >= r.m.Attempts; dead != d.Dead {
+			t.Fatalf("%+v after %d failed attempts", d, m.failed)
+		}
+		if d.Failed > 0 && r.disk.messages[slices.Index(r.messages, m)].failed != d.Failed {
+			t.Fatalf("%+v, and its failed attempts are not stored", d)
+		}
+		if d.Dead {
+			r.done(t, m)
+			continue
+		}
+		m.holders = []uint64{d.Consumer}
+		r.check(t, d, m)
+	}
+}
+
+// check holds a delivery to the promises of its mode.
+func (r *runner) check(t *rapid.T, d Delivery, m *expected) {
+	most, there := r.consumers[d.Consumer]
+	has := 0
+	for _, other := range r.messages {
+		if slices.Contains(other.holders, d.Consumer) {
+			has++
+		}
+		sameKey := r.m.Mode == KeyShared && m.message.Key != 0 && other.message.Key == m.message.Key
+		if sameKey && len(other.holders) > 0 && other.holders[0] != d.Consumer {
+			t.Fatalf("key %d is with the consumers %d and %d", m.message.Key, other.holders[0], d.Consumer)
+		}
+		// An earlier message of the key is done or with the consumer, unless it is not due yet or a transaction acknowledges it.
+		pending := !other.done && len(other.holders) == 0 && other != r.committing
+		if sameKey && pending && other.message.ID.Less(d.ID) && (other.message.Delay == 0 || other.failed > 0) {
+			t.Fatalf("%v was delivered before %v of the same key", d.ID, other.message.ID)
+		}
+	}
+	if !there || has > most || has != r.m.Has(d.Consumer) {
+		t.Fatalf("consumer %d (there: %v) has %d messages and takes %d; the machine says %d", d.Consumer, there, has, most, r.m.Has(d.Consumer))
+	}
+	if r.m.Mode <= Failover && !r.troubled && m.message.Delay == 0 {
+		if !r.last.Less(d.ID) {
+			t.Fatalf("%v was delivered after %v", d.ID, r.last)
+		}
+		r.last = d.ID
+	}
+}
+
+func (r *runner) done(t *rapid.T, m *expected) {
+	if err := r.m.Done(m.message.ID); err != nil {
+		t.Fatal(err)
+	}
+	m.done, m.holders = true, nil
+}
+
+// held gives a message that a consumer has; nil if there is none.
+func (r *runner) held(t *rapid.T) *expected {
+	var held []*expected
+	for _, m := range r.messages {
+		if len(m.holders) > 0 && m != r.committing {
+			held = append(held, m)
+		}
+	}
+	if len(held) == 0 {
+		return nil
+	}
+	return held[rapid.IntRange(0, len(held)-1).Draw(t, "held")]
+}
+
+func (r *runner) acknowledge(t *rapid.T) {
+	m := r.held(t)
+	if m == nil {
+		return
+	}
+	if r.m.Mode > Failover || rapid.Bool().Draw(t, "one") {
+		r.done(t, m)
+		return
+	}
+	if err := r.m.DoneUpTo(m.message.ID); err != nil {
+		t.Fatal(err)
+	}
+	for _, other := range r.messages {
+		if number, ok := r.m.find(other.message.ID); !m.message.ID.Less(other.message.ID) && (!ok || r.m.at(number).state == done) {
+			other.done, other.holders = true, nil
+		}
+	}
+}
+
+func (r *runner) fail(t *rapid.T) {
+	m := r.held(t)
+	if m == nil {
+		return
+	}
+	if err := r.m.Fail(m.message.ID, time.Duration(rapid.IntRange(0, 5).Draw(t, "delay"))); err != nil {
+		t.Fatal(err)
+	}
+	m.failed, m.holders, r.troubled = m.failed+1, nil, true
+}
+
+func (r *runner) tick(t *rapid.T) {
+	r.now += time.Duration(rapid.IntRange(1, 20).Draw(t, "time"))
+	before := map[*expected]bool{}
+	for _, m := range r.messages {
+		before[m] = len(m.holders) > 0
+	}
+	r.m.Tick(r.now)
+	for _, m := range r.messages {
+		if !before[m] || m == r.committing {
+			continue
+		}
+		if number, ok := r.m.find(m.message.ID); ok && r.m.at(number).state != sent {
+			if r.m.Timeout == 0 {
+				t.Fatalf("%v timed out without a timeout", m.message.ID)
+			}
+			m.failed, m.holders, r.troubled = m.failed+1, nil, true
+		}
+	}
+}
+
+// prepareAck begins a transaction that acknowledges a message: its position has the message as done.
+func (r *runner) prepareAck(t *rapid.T) {
+	m := r.held(t)
+	if m == nil || r.committing != nil {
+		return
+	}
+	if r.m.PrepareAck(m.holders[0]+1, m.message.ID) || !r.m.PrepareAck(m.holders[0], m.message.ID) || r.m.PrepareAck(m.holders[0], m.message.ID) {
+		t.Fatalf("%v is with %v, and cannot be pending once by it alone", m.message.ID, m.holders)
+	}
+	before := r.written
+	m.done = true
+	r.write(t)
+	r.pending, r.written, r.committing, m.done = r.written, before, m, false
+}
+
+// end ends the transaction.
+func (r *runner) end(t *rapid.T) {
+	if r.committing == nil {
+		return
+	}
+	m, committed := r.committing, rapid.Bool().Draw(t, "committed")
+	r.committing = nil
+	r.m.FinishAck(m.message.ID, committed)
+	if committed {
+		m.done, m.holders = true, nil
+		r.m.Stored(r.pending.change)
+		r.disk, r.written = r.pending, r.pending
+	} else {
+		r.troubled = true // another one may have the next message
+	}
+}
+
+// write takes the position, which has to be exactly what was acknowledged. While a transaction stores one no other is taken.
+func (r *runner) write(t *rapid.T) {
+	if r.committing != nil {
+		return
+	}
+	p, change := r.m.Position()
+	read, err := DecodePosition(p.Append(nil))
+	if err != nil || !reflect.DeepEqual(read, p) {
+		t.Fatalf("%+v was read as %+v, %v", p, read, err)
+	}
+	r.written = snapshot{position: p, change: change}
+	for _, m := range r.messages {
+		at, left := slices.BinarySearchFunc(p.Left, m.message.ID, func(l Left, id ID) int { return l.ID.compare(id) })
+		if done := !p.Upto.Less(m.message.ID) && !left; done != m.done || left && p.Left[at].Failed != m.failed {
+			t.Fatalf("%v: done %v, failed %d times; the position is %+v", m.message.ID, m.done, m.failed, p)
+		}
+		r.written.messages = append(r.written.messages, *m)
+	}
+}
+
+// sync makes the position durable that was written last.
+func (r *runner) sync(*rapid.T) {
+	if r.committing != nil {
+		return
+	}
+	r.disk = r.written
+	r.m.Stored(r.disk.change)
+}
+
+// crash restarts from the disk.
+func (r *runner) crash(t *rapid.T) {
+	if r.committing != nil && rapid.Bool().Draw(t, "committed") {
+		r.disk = r.pending
+	}
+	r.committing = nil
+	r.m = New(r.m.Config, r.disk.position)
+	r.m.Tick(r.now)
+	clear(r.consumers)
+	r.disk.change, r.last = 0, ID{}
+	r.written = r.disk
+	for i, m := range r.messages {
+		if m.done, m.failed, m.holders = false, 0, nil; i < len(r.disk.messages) {
+			m.done, m.failed = r.disk.messages[i].done, r.disk.messages[i].failed
+		}
+	}
+}
+
+// finish lets one consumer take everything: nothing may be left behind.
+func (r *runner) finish(t *rapid.T) {
+	r.end(t)
+	for who := range r.consumers {
+		r.m.Leave(who, false)
+	}
+	clear(r.consumers)
+	for _, m := range r.messages {
+		m.holders = nil
+	}
+	r.troubled = true
+	if err := r.m.Join(1<<40, 3); err != nil {
+		t.Fatal(err)
+	}
+	r.consumers[1<<40] = 3
+	for round := 0; slices.ContainsFunc(r.messages, func(m *expected) bool { return !m.done }); round++ {
+		if round > 10*len(r.messages)+100 {
+			t.Fatalf("messages are left behind: %+v", r.m.items)
+		}
+		r.write(t)
+		r.sync(t)
+		r.now += 50
+		r.m.Tick(r.now)
+		r.read(t)
+		r.deliver(t)
+		for _, m := range r.messages {
+			if len(m.holders) > 0 {
+				r.done(t, m)
+			}
+		}
+	}
+}
+
+func TestMachine(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		c := Config{
+			Mode: Mode(rapid.IntRange(0, 3).Draw(t, "mode")), Timeout: time.Duration(rapid.SampledFrom([]int{0, 0, 15, 40}).Draw(t, "timeout")),
+			Backoff: 2, MaxBackoff: 30, Attempts: uint16(rapid.IntRange(0, 3).Draw(t, "attempts")), Window: rapid.IntRange(1, 12).Draw(t, "window"),
+		}
+		r := &runner{t: t, m: New(c, Position{}), consumers: map[uint64]int{}}
+		t.Repeat(map[string]func(*rapid.T){
+			"publish": r.publish, "publish more": r.publish, "read": r.read, "read more": r.read, "join": r.join, "leave": r.leave, "allow": r.allow,
+			"deliver": r.deliver, "deliver more": r.deliver, "acknowledge": r.acknowledge, "acknowledge more": r.acknowledge,
+			"fail": r.fail, "tick": r.tick, "write": r.write, "sync": r.sync, "prepareAck": r.prepareAck, "end": r.end, "crash": r.crash,
+		})
+		r.finish(t)
+	})
+}
+
+// take gives who gets which message, until there is nothing to deliver.
+func take(m *Machine) map[uint64][]uint64 {
+	got := map[uint64][]uint64{}
+	for d, ok := m.Next(); ok; d, ok = m.Next() {
+		got[d.Consumer] = append(got[d.Consumer], d.ID.Number)
+	}
+	return got
+}
+
+func offer(m *Machine, keys ...uint64) {
+	_, after, _ := m.Wanted()
+	var list []Message
+	for i, key := range keys {
+		list = append(list, Message{ID: ID{Number: after.Number + uint64(i) + 1}, Key: key})
+	}
+	m.Offer(list)
+}
+
+func TestSharing(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: Shared, Window: 10}, Position{})
+	for c := range uint64(3) {
+		if err := m.Join(c, 2); err != nil {
+			t.Fatal(err)
+		}
+	}
+	offer(m, 0, 0, 0, 0, 0, 0, 0)
+	if got := take(m); len(got[0]) != 2 || len(got[1]) != 2 || len(got[2]) != 2 {
+		t.Errorf("delivered %v", got)
+	}
+}
+
+func TestTakeoverKeepsOrder(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: Failover, Window: 10}, Position{})
+	offer(m, 0, 0, 0, 0, 0)
+	for c, want := range [][]uint64{{1, 2, 3, 4, 5}, {1, 2}, {1, 2, 3, 4, 5}} {
+		if err := m.Join(uint64(c), len(want)); err != nil {
+			t.Fatal(err)
+		}
+		if got := take(m); !slices.Equal(got[uint64(c)], want) {
+			t.Errorf("consumer %d received %v", c, got)
+		}
+		m.Leave(uint64(c), false)
+	}
+}
+
+// A key stays with its consumer as long as messages of it are under way, whoever joins.
+func TestKeyStays(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: KeyShared, Window: 100}, Position{})
+	if err := m.Join(1, 50); err != nil {
+		t.Fatal(err)
+	}
+	keys := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
+	offer(m, append(keys, keys...)...)
+	take(m)
+	if err := m.Join(2, 50); err != nil {
+		t.Fatal(err)
+	}
+	for i := range uint64(8) {
+		if err := m.Done(ID{Number: i + 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	offer(m, keys...)
+	if got := take(m); len(got[1]) != 8 {
+		t.Errorf("while a message of each key is with consumer 1: %v", got)
+	}
+	for i := range uint64(16) {
+		if err := m.Done(ID{Number: i + 9}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	offer(m, keys...)
+	if got := take(m); len(got[1]) == 0 || len(got[2]) == 0 {
+		t.Errorf("afterwards: %v", got)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: Shared, Window: 10}, Position{})
+	m.Offer([]Message{{ID: ID{1, 0}}, {ID: ID{1, 1}}})
+	if err := m.Join(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	if d, ok := m.Next(); !ok || d.ID != (ID{1, 0}) {
+		t.Fatalf("delivered %+v, %v", d, ok)
+	}
+	for what, err := range map[string]error{
+		"a message that waits":   m.Done(ID{1, 1}),
+		"a message that is none": m.Done(ID{9, 0}),
+		"a failure of the same":  m.Fail(ID{1, 1}, 0),
+	} {
+		if !errors.Is(err, ErrUndelivered) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	if err := m.DoneUpTo(ID{1, 0}); !errors.Is(err, ErrCumulative) {
+		t.Errorf("cumulative: %v", err)
+	}
+	if err := cmp.Or(m.Done(ID{1, 0}), m.Done(ID{1, 0})); err != nil {
+		t.Errorf("a repeated acknowledgement: %v", err)
+	}
+}
+
+func FuzzPosition(f *testing.F) {
+	p := Position{Upto: ID{9, 2}, Left: []Left{{ID{3, 0}, 1}, {ID{3, 4}, 0}, {ID{9, 0}, 700}}}
+	f.Add(p.Append(nil))
+	f.Add([]byte{positionVersion, 0, 0, 0})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		p, err := DecodePosition(b)
+		if err != nil {
+			return
+		}
+		if again, err := DecodePosition(p.Append(nil)); err != nil || !reflect.DeepEqual(again, p) {
+			t.Errorf("%x: %+v, again %+v, %v", b, p, again, err)
+		}
+		if len(p.Left) > len(b) || bytes.Equal(b, nil) {
+			t.Errorf("%x: %d messages left", b, len(p.Left))
+		}
+	})
+}
+
+// BenchmarkShared delivers and acknowledges messages of a busy subscription.
+func BenchmarkShared(b *testing.B) {
+	m := New(Config{Mode: Shared, Timeout: time.Second, Window: 10_000}, Position{})
+	for c := range uint64(10) {
+		if err := m.Join(c, 100); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportAllocs()
+	next, batch := uint64(0), make([]Message, 0, 10_000)
+	for i := 0; i < b.N; {
+		_, _, most := m.Wanted()
+		for batch = batch[:0]; len(batch) < most; next++ {
+			batch = append(batch, Message{ID: ID{Number: next + 1}})
+		}
+		m.Offer(batch)
+		for d, ok := m.Next(); ok; d, ok = m.Next() {
+			if err := m.Done(d.ID); err != nil {
+				b.Fatal(err)
+			}
+			i++
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package stream
+
+import "strings"
+
+// TopicsStream holds the MQTT topics that have no stream of their own.
+const TopicsStream = "mqtt"
+
+// SplitTopic splits an MQTT topic or filter into its stream and its key in that stream. exists reports whether there is a stream with a given name.
+func SplitTopic(topic string, exists func(stream string) bool) (stream, key string) {
+	first, rest, _ := strings.Cut(topic, "/")
+	if first != TopicsStream && first != "" && !strings.ContainsAny(first, "+#$") && exists(first) {
+		return first, rest
+	}
+	return TopicsStream, topic
+}
+
+// TopicOf returns the MQTT topic of a message with a key in a stream.
+func TopicOf(stream, key string) string {
+	switch {
+	case key == "":
+		return stream
+	case stream == TopicsStream:
+		return key
+	}
+	return stream + "/" + key
+}
