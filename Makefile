@@ -1,4 +1,4 @@
-# Needs Go, git and make only; `make ci` also Node.js, Chromium and a C compiler,
+# Needs Go, git, make and bash only; `make ci` also Node.js, Chromium and a C compiler,
 # which .ci/run installs.
 GO        ?= go
 BIN       := bin/selvedge
@@ -6,19 +6,30 @@ FUZZTIME  ?= 10s
 SEEDS     ?= 200
 LOCATIONS ?= 25
 QUERIES   ?= 100000
+COUNT     ?= 20
+LOAD      ?= $(shell getconf _NPROCESSORS_ONLN)
 PREFIX    ?= /usr/local
 PLATFORMS ?= linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64
 # The race detector looks at packages that have goroutines or locks; others cannot race.
-RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' store internal/env fabric mesh replication api client query/*.go query/exec compute gateway | xargs -n1 dirname | sort -u | sed 's|^|./|')
+RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' access store internal/env fabric mesh replication api client query/*.go query/exec stream compute gateway | xargs -n1 dirname | sort -u | sed 's|^|./|')
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 export CGO_ENABLED ?= 0
+# Every go command gets the same flags, also those that tests and scripts start, so a package is compiled once, and once more for the race detector.
+# Nothing here reads DWARF. The compiler, the linker and vet collect garbage less often.
+export GOFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400' $(GOFLAGS)
 
-.PHONY: build install dist packages test lint vet static race ci jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills fleet differ fuzz clean
+# An npm tree is installed when it is missing or older than its lock file.
+INSTALLED := node_modules/.package-lock.json
+%/$(INSTALLED): %/package.json %/package-lock.json
+	cd $* && npm ci --no-audit --no-fund
+
+.PHONY: build install dist packages packages-tools vet format lint static test test-full test-units test-planets test-models race race-units race-node race-build stress ci ci-packages
+.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
 build:
-	$(GO) build -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o $(BIN) ./cmd/selvedge
+	$(GO) build -ldflags '-s -w -X main.version=$(VERSION)' -o $(BIN) ./cmd/selvedge
 
 $(BIN):
 	$(MAKE) build
@@ -40,56 +51,129 @@ dist:
 packages: build
 	GO='$(GO)' packaging/check.sh
 
+packages-tools:
+	$(GO) tool -C packaging/tools -n nfpm
+
 vet:
 	$(GO) vet ./...
 
-# Uncached, because the rules depend on files that the test cache does not see.
-lint: vet
+format:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo 'gofmt these files:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
+
+# Uncached, because the rules depend on files that the test cache does not see.
+lint: vet format
 	$(GO) test -count=1 ./internal/lint
 
 # New files only: those of older.txt were written before this check. A finding from the cache may name a file by the path that it had in another checkout.
 static:
 	@$(GO) tool staticcheck -version
-	@found=$$($(GO) tool staticcheck ./...) || [ $$? -eq 1 ] && printf '%s\n' "$$found" | \
+	@found=$$(GOGC=400 GOMEMLIMIT=3GiB $(GO) tool staticcheck ./...) || [ $$? -eq 1 ] && printf '%s\n' "$$found" | \
 		awk -F: 'NR == FNR { older[$$1]; next } { file = $$1; sub("^([.][.]/)+", "/", file); while (file ~ "^/" && !(substr(file, 2) in older) && sub("^/[^/]*", "", file)); sub("^/", "", file) } $$1 && !(file in older) { print; bad = 1 } END { exit bad }' internal/lint/testdata/older.txt -
 
-# Without vet, which lint has run over everything.
-test: lint
-	$(GO) test -vet=off -count=1 -timeout 15m ./...
+# Random tests run fewer seeds when it is short, and all when it is full (internal/testsize).
+TEST_SIZE ?= short
+# Tests, and the servers that they start, have small heaps and much garbage, so they collect it less often.
+TESTENV = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE)
+# Without vet, which is a stage of its own.
+GOTEST  = $(TESTENV) SELVEDGE_BINARY='$(CURDIR)/$(BIN)' $(GO) test -vet=off -count=1
+# The locations of these stages share one cache of the compiled JavaScript engine, instead of one in each new data folder.
+test-planets stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
+# These packages start planets and mostly wait for them, so more of their tests run at once than there are cores.
+PLANETS = ./apptest ./node ./cmd/selvedge ./docs
+# These packages saturate the processor and read no real clock, except for the tests that CLOCKED matches.
+MODELS  = ./sim ./codec ./crdt ./geo
+CLOCKED = ^TestSessions
+
+test:
+	@MAKE='$(MAKE)' .ci/stages 'format test-units test-planets' 'test-models & vet'
+
+# The same, with all seeds of the random tests.
+test-full:
+	$(MAKE) test TEST_SIZE=full
+
+# This package takes longest. It is named first, so that it does not run alone at the end.
+LONGEST = ./gateway/http
+
+# All other packages, with the house rules of internal/lint.
+test-units: build
+	all=$$($(GO) list ./...) && $(GOTEST) -timeout 15m $(LONGEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS))")
+	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' $(MODELS)
+
+# These stories of apptest take the most processor time. They run in CI and in test-full.
+LONG_STORIES = ^Test(Fleet|QueriesOverFlights)$$
+test-planets: build
+	$(GOTEST) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
+
+# The timeout allows for the low priority that .ci/stages gives this target. The simulator's mutants run in CI and in test-full.
+test-models:
+	$(GOTEST) -timeout 40m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' $(MODELS)
+
+# Repeats the tests RUN of the packages PKG, COUNT times, beside LOAD busy loops.
+stress: build
+	@test -n '$(PKG)' || { echo 'name a package: make stress PKG=./node RUN=TestLeaving'; exit 2; }
+	$(GO) list -export -test $(PKG) >/dev/null
+	@trap 'kill $$loops' EXIT; trap 'exit 130' INT TERM; loops=; \
+		for i in $$(seq $(LOAD)); do while :; do :; done & loops="$$loops $$!"; done; \
+		$(GOTEST) -count=$(COUNT) -failfast -timeout 2h -parallel 8 -run '$(value RUN)' $(PKG)
 
 # Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
 # ask one request after the other, measure memory, or compare random runs with a model.
 UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReferencesTellNothingOfOthers|ContentIsHidden \
+	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|QueriesSeeWhatIsAllowed|ReferencesTellNothingOfOthers|ContentIsHidden \
 	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
+	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
+	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
+	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
 	|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
-race:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$' $(RACE)
+# The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
+RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
+# By default the detector makes every process sleep for a second before it exits.
+RACETEST   = $(TESTENV) GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -vet=off -count=1 -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
+race: race-units race-node
 
-# The longer run: CI makes a test that would skip fail instead. CI runs `packages` as well (.ci/run); that one installs and removes a service, which a
-# developer may not want on the own machine.
+race-units:
+	$(RACETEST) $(LONGEST) $(RACE)
+
+race-node:
+	$(RACETEST) -parallel 4 ./node
+
+# Only compiles what `make race` runs.
+race-build:
+	CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) ./node >/dev/null
+
+# These stages mostly use one core, so `packages` runs beside them. They run in turn because some share an npm tree.
+ONE_CORE = console-check quickjs-check console-lint jsc8 arangojs openapi client-js
+
+# The longer run: CI makes a test that would skip fail instead. The background stages have no deadlines (.ci/stages).
+# Stages that saturate the processor come last, when the background has little work left to fill waits with.
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
-ci: build static console-check quickjs-check console-lint test race jsc8 arangojs openapi client-js console
+ci:
+	@MAKE='$(MAKE)' .ci/stages \
+		'format test-units test-planets; $(ONE_CORE) & $(CI_FOREGROUND); race-node race-units console' \
+		'$(CI_BACKGROUND) race-build vet static & test-models'
+
+# What .ci/run makes. `packages` installs and removes a service, which developers may not want on their own machines.
+ci-packages: CI_FOREGROUND := packages
+ci-packages: CI_BACKGROUND := packages-tools
+ci-packages: ci
 
 # Published JavaScript clients, and a public validator of OpenAPI documents, against the real binary.
-jsc8 arangojs openapi: build
-	cd apptest/$@ && npm ci --no-audit --no-fund && npm test
+jsc8 arangojs openapi: %: build apptest/%/$(INSTALLED)
+	cd apptest/$@ && npm test
 
 # The JavaScript client in Node.js and in a browser, which the tests of the console bring along.
-client-js: build
-	[ -d apptest/console/node_modules ] || (cd apptest/console && npm ci --no-audit --no-fund)
-	cd client/js && npm ci --no-audit --no-fund && npm run build && npm run lint && npm test
+client-js: build apptest/console/$(INSTALLED) client/js/$(INSTALLED)
+	cd client/js && npm run build && npm run lint && npm test
 
 # The example of the JavaScript client: a task board at two locations.
-board: build
-	cd client/js && npm ci --no-audit --no-fund && npm run build
+board: build client/js/$(INSTALLED)
+	cd client/js && npm run build
 	cd examples/board && npm install --no-package-lock --no-audit --no-fund && npm start
 
 # The console in a browser (Debian's Chromium, or $CHROMIUM); PAGES="planet data" runs only these.
-console: build
-	cd apptest/console && npm ci --no-audit --no-fund && node run.mjs $(PAGES)
+console: build apptest/console/$(INSTALLED)
+	cd apptest/console && node run.mjs $(PAGES)
 
 # The Planet page and its story in a browser, on a dev planet of 200 locations; `make console` has 40.
 planet-200: export PLANET_LOCATIONS := 200
@@ -101,8 +185,8 @@ screenshots: export SHOTS := 1
 screenshots: console
 
 # eslint and tsc over the console's new files.
-console-lint:
-	cd apptest/console && npm ci --no-audit --no-fund && npm run lint
+console-lint: apptest/console/$(INSTALLED)
+	cd apptest/console && npm run lint
 
 # Bundles the libraries of the console anew, in a folder of their own, and compares with what is committed.
 console-check:
@@ -116,7 +200,7 @@ quickjs-check:
 		npm ci --no-audit --no-fund --ignore-scripts && node build.mjs && cd '$(CURDIR)' && \
 		diff -rq -x node_modules "$$dir" compute/quickjs/vendor && echo 'compute/quickjs/vendor is what its lock file gives'
 
-# All figures of docs/benchmarks.md; a quarter of an hour on a quiet machine.
+# All figures of docs/benchmarks.md; about an hour on a quiet machine.
 bench:
 	GO='$(GO)' bench/run.sh
 
