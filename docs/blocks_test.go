@@ -19,7 +19,7 @@ var tested = map[string]string{
 	"guides/ten-locations.md":    "sh",      // apptest
 	"guides/promises.md":         "sh",      // apptest
 	"guides/permissions.md":      "sh",      // apptest
-	"guides/mqtt.md":             "sh",      // apptest
+	"guides/mqtt.md":             "sh ini",  // apptest
 	"guides/change-feeds.md":     "http js", // the script: apptest/console
 	"guides/live-queries.md":     "http js", // likewise
 	"guides/presence.md":         "http js", // likewise
@@ -27,6 +27,8 @@ var tested = map[string]string{
 	"guides/events.md":           "sh go c8ql",
 	"guides/fleet.md":            "sh sql go c8ql", // apptest
 	"guides/command-line.md":     "sh",
+	"guides/exporting.md":        "sh",
+	"guides/devices.md":          "sh sql js ini yaml",
 	"guides/demos.md":            "sh c8ql",
 	"guides/go-client.md":        "sh go text",
 	"guides/javascript.md":       "sh js jsx text", // client/js
@@ -39,8 +41,9 @@ var tested = map[string]string{
 	"operate/links.md":           "sh http",
 	"operate/limits.md":          "http sh",
 	"operate/placement.md":       "sh csv",
-	"operate/tenants.md":         "http yaml", // node
-	"operate/sign-in.md":         "yaml",      // node
+	"operate/tenants.md":         "http yaml",          // node
+	"operate/sign-in.md":         "yaml",               // node
+	"operate/proxies.md":         "yaml nginx haproxy", // apptest
 	"operate/monitoring.md":      "yaml",
 	"operate/security.md":        "sh",
 	"operate/troubleshooting.md": "sh",

@@ -91,6 +91,9 @@ type reader struct {
 	http http.Client
 }
 
+// fixture spares the planets of the pages the costly steps of a start.
+var fixture = node.NewFixture()
+
 // startReader starts three locations without delays between them.
 func startReader(t *testing.T) *reader {
 	t.Helper()
@@ -102,7 +105,7 @@ func startReader(t *testing.T) *reader {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	planet, err := node.StartDev(ctx, node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: apiKey,
-		RootPassword: &password, Data: t.TempDir(), Limits: node.DefaultConfig().Limits})
+		RootPassword: &password, Data: t.TempDir(), Limits: node.DefaultConfig().Limits, Fixture: fixture})
 	if err != nil {
 		t.Fatal(err)
 	}

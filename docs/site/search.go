@@ -12,7 +12,8 @@ const (
 	inTitle     = 12 // of a section
 	inPageTitle = 4
 	inText      = 1
-	mostInText  = 3 // a word that a section repeats counts no more than this
+	mostInText  = 3   // a word that a section repeats counts no more than this
+	longSection = 500 // words; a longer section, usually a table, repeats a word without being about it
 	excerpt     = 150
 )
 
@@ -65,7 +66,7 @@ func indexOf(b *book) searchIndex {
 					}
 				}
 			}
-			add(body, inText, mostInText, false)
+			add(body, inText, textLimit(body), false)
 			add(p.title, inPageTitle, mostInText+inPageTitle, true)
 			add(s.title, inTitle, inTitle+inPageTitle+mostInText, true)
 			if i == 0 {
@@ -81,6 +82,14 @@ func indexOf(b *book) searchIndex {
 		out.Places = append(out.Places, pairs(counts[w]))
 	}
 	return out
+}
+
+// textLimit returns the highest weight that a word can get from the text of a section.
+func textLimit(body string) int {
+	if len(strings.Fields(body)) > longSection {
+		return inText
+	}
+	return mostInText
 }
 
 // pairs writes where a word stands as differences and weights.

@@ -8,15 +8,19 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
 	"github.com/selvedge-db/selvedge/docs"
 )
 
+// buildOnce builds the site for all tests, which only read it.
+var buildOnce = sync.OnceValues(func() (*site, error) { return build(docs.Files()) })
+
 func built(t *testing.T) *site {
 	t.Helper()
-	s, err := build(docs.Files())
+	s, err := buildOnce()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,21 @@
+package docs_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestImportGuide runs the commands of the guide and looks for the output that it shows.
+func TestImportGuide(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 1)
+	for _, b := range blocks(t, "guides/importing.md") {
+		switch b.kind {
+		case "sh server":
+			s.serve(t, strings.Fields(b.text))
+		case "sh":
+			s.script(t, b)
+		}
+	}
+	s.enough(t, 9, 10)
+}
