@@ -91,7 +91,7 @@ func (l *Log) Record(fn *function.Function, now int64, r *quickjs.Result, err er
 func (l *Log) count(name string, took time.Duration, failed bool) {
 	n, known := l.counts[name]
 	if !known && (l.counts == nil || len(l.counts) > 2*function.MaxFunctions) { // with this many entries, most belong to dropped functions
-		l.counts = map[string]Counts{}
+		l.counts, l.publishedCounts = map[string]Counts{}, map[string]Counts{}
 	}
 	if n.Failing = failed; failed {
 		n.Failed++
@@ -147,16 +147,16 @@ func (l *Log) pendingLines(limit int) (out []LogLine, done func()) {
 func (l *Log) pendingCounts() (growth map[string]Counts, done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	counts := maps.Clone(l.counts)
+	counts, published := maps.Clone(l.counts), l.publishedCounts
 	growth = map[string]Counts{}
 	for name, n := range counts {
-		if before := l.publishedCounts[name]; n.Calls > before.Calls {
+		if before := published[name]; n.Calls > before.Calls {
 			growth[name] = Counts{Calls: n.Calls - before.Calls, Failed: n.Failed - before.Failed, Time: n.Time - before.Time}
 		}
 	}
 	return growth, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.publishedCounts = counts
+		maps.Copy(published, counts) // this has no effect if the counts were reset meanwhile
 	}
 }
