@@ -24,6 +24,7 @@ type subscriptionRun struct {
 
 	nextAssign time.Duration // the earliest time of the next assign
 	nextPoll   time.Duration // the earliest time of the next pollInputs
+	pollOwed   bool          // the last pollInputs came too early
 }
 
 func (r *pipelineRun) openSubscription() (*subscriptionRun, error) {
@@ -82,14 +83,14 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	return delay, nil
 }
 
-// waiting reports whether a partition at another location has a backlog, so that this location may have to take it over.
+// waiting reports whether a partition at another location may have a backlog that this location has to take over.
 func (s *subscriptionRun) waiting() bool {
 	for _, w := range s.watches {
 		if w.Waiting() {
 			return true
 		}
 	}
-	return s.set.Waiting()
+	return s.pollOwed || s.set.Waiting()
 }
 
 // stepPartition does a step of a partition if this location owns it.
@@ -127,7 +128,10 @@ func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partitio
 // triggers need even without messages, or it has a backlog in an input without a subscription.
 func (s *subscriptionRun) pollInputs() error {
 	now := s.Clock.Monotonic()
-	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 || now < s.nextPoll {
+	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 {
+		return nil
+	}
+	if s.pollOwed = now < s.nextPoll; s.pollOwed {
 		return nil
 	}
 	s.nextPoll = now + partition.PollInterval

@@ -59,3 +59,17 @@ func TestWhenPartitionsAreClaimed(t *testing.T) {
 		}
 	}
 }
+
+// A message may have arrived since the last poll, and no other one need follow to wake the runner.
+func TestEarlyPollIsRepeated(t *testing.T) {
+	t.Parallel()
+	var m Scheduler
+	for _, c := range []struct {
+		at  time.Duration
+		due bool
+	}{{time.Second, true}, {time.Second + PollInterval/2, false}, {time.Second + PollInterval, true}} {
+		if due := m.PollDue(c.at); due != c.due || m.Waiting() == due {
+			t.Errorf("at %v: due %v and waiting %v, want %v and %v", c.at, due, m.Waiting(), c.due, !c.due)
+		}
+	}
+}

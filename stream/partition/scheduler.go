@@ -32,18 +32,22 @@ type Scheduler struct {
 	Assignment *Assignment // nil if every location may own partitions
 
 	lastPoll time.Duration
+	pollOwed bool // the last PollDue returned false, so messages may have arrived unobserved
 	claiming bool // the partitions of the last Select are being claimed
 	askedOwn bool // ClaimAtOnce has returned true
 }
 
 // PollDue reports whether the runner has to poll now, and counts that poll.
 func (m *Scheduler) PollDue(now time.Duration) bool {
-	if m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval {
+	if m.pollOwed = m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval; m.pollOwed {
 		return false
 	}
 	m.lastPoll = now
 	return true
 }
+
+// Waiting reports whether the runner has to poll again even if no further message arrives.
+func (m *Scheduler) Waiting() bool { return m.pollOwed || m.Watch.Waiting() }
 
 // Select returns the partitions to claim now: one that has stalled, or those that are misplaced. They have the same home, so one
 // unreachable location does not hold up the partitions of another.
