@@ -86,6 +86,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, AsError(err)
 	}
 	c.committed(&receipt)
+	d.DeclareOutbox(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil)) // declaring consumes nothing
 	if err := p.unsubscribe(ctx, c, r.Name, abandoned); err != nil {
 		return PipelineInfo{}, err
 	}

@@ -78,6 +78,19 @@ func (d *Definition) Grant() (grant outbox.Grant) {
 // created again does not send the requests of the old one.
 func (d *Definition) outboxSubscription() string { return SubscriptionPrefix + d.Name + ":" + d.id }
 
+// DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds,
+// and from the time of the latest deployment, so it would skip the rows of one that was replaced before. It remains the fallback, because
+// a location that is cut off may still replace a program.
+func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
+	if !d.HasOutbox() {
+		return
+	}
+	from := time.UnixMilli(d.DeployedAt).UTC().Format(time.RFC3339Nano)
+	if err := env.DB.Subscribe(ctx, d.Name+OutboxSuffix, d.outboxSubscription(), from); err != nil {
+		env.Log.Warn("the outbox of a pipeline has no subscription yet; its sender tries again", "pipeline", d.Name, "error", err)
+	}
+}
+
 // Deliveries returns the latest attempts of this location to send the requests of the pipeline, the newest first.
 func (d *Definition) Deliveries(env compute.Env) []requests.Delivery {
 	return env.Deliveries.List(d.outboxSubscription())

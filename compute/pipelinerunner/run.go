@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
@@ -18,6 +19,7 @@ const idleInterval = 10 * time.Second
 type pipelineRun struct {
 	*Config
 	program *Program
+	core    *fabric.Core  // the core whose batch numbers the processors hold
 	wake    chan struct{} // holds one element when the next step should not wait
 }
 
@@ -27,7 +29,7 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()
 	if err != nil {
 		return err
 	}
-	r := &pipelineRun{Config: cfg, program: program, wake: make(chan struct{}, 1)}
+	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
 	switch err = r.run(ctx, healthy); {
 	case errors.Is(err, delivery.ErrClosed):
 		return nil
@@ -90,6 +92,17 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 		}
 	}
 	return ctx.Err()
+}
+
+// inputView opens a view in which the positions of the processors are valid. It fails after a snapshot has renumbered the batches, and the
+// next run starts from the stored checkpoints.
+func (r *pipelineRun) inputView() (*fabric.View, error) {
+	v := r.Fabric.View()
+	if r.Fabric.Core() != r.core {
+		closeView(v)
+		return nil, delivery.ErrRepositioned
+	}
+	return v, nil
 }
 
 // sleep waits until the delay has passed, the run is woken or the context ends.

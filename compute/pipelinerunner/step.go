@@ -75,7 +75,10 @@ func (r *partitionRun) read(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stream.DurableTimeout)
 	defer cancel()
-	v := r.Fabric.View()
+	v, err := r.inputView()
+	if err != nil {
+		return err
+	}
 	defer closeView(v)
 	return r.processor.Read(v, upto, func(coll *fabric.Collection) (uint64, error) {
 		end, err := r.Fabric.Streams().DurableEnd(ctx, v, coll)
@@ -158,7 +161,10 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 			return stream.CommitError(err)
 		}
 	}
-	v := r.Fabric.View()
+	v, err := r.inputView()
+	if err != nil {
+		return err
+	}
 	checkpoint, err := r.processor.Checkpoint(v)
 	if closeView(v); err != nil {
 		return err

@@ -1,0 +1,58 @@
+package pipelinerunner_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// TestSecondDeploymentKeepsTheOutbox deploys again right after the first row has reached the outbox.
+func TestSecondDeploymentKeepsTheOutbox(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.createStream("done")
+		l.saveQuery("add", `INSERT {v: @v} INTO done`)
+		l.deploy(querySink)
+		l.publish("s", `{"v":"a"}`)
+		l.pass(time.Second)
+		l.deploy(querySink)
+		l.publish("s", `{"v":"b"}`)
+		l.pass(10 * time.Second)
+		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
+	})
+}
+
+// TestSnapshotRenumbersTheInput installs a copy in which a new message has the batch number of one that the pipeline has read.
+func TestSnapshotRenumbersTheInput(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(`@App:placement('everywhere') CREATE STREAM s (x LONG); CREATE STREAM LOCAL out (x LONG); INSERT INTO out SELECT x FROM s;`)
+		l.pass(time.Second)
+		other := l.call()
+		other.Fabric = openFabric(l.t)
+		l.check(other.Fabric.Reset())
+		l.copyFabric(l.fabric, other.Fabric)
+		l.publish("s", `{"x":1}`)
+		l.pass(time.Minute)
+		_, err := api.StreamsOf(l.service).Publish(l.t.Context(), other, "s", []api.StreamMessage{{Payload: []byte(`{"x":2}`), JSON: true}})
+		l.check(err)
+		l.copyFabric(other.Fabric, l.fabric)
+		l.pass(time.Minute)
+		l.wantMessages("out", `{"x":1} {"x":2}`)
+	})
+}
+
+func (l *location) copyFabric(from, to *fabric.Fabric) {
+	l.t.Helper()
+	s, err := from.OpenSnapshot(l.t.Context())
+	l.check(err)
+	defer func() { _ = s.Close() }()
+	for i, last := 0, false; !last; i++ {
+		var data []byte
+		data, last, err = s.Chunk(i)
+		l.check(err)
+		l.check(to.InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), 1))
+	}
+}
