@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// claimTenantName makes this location the home of a tenant name, and returns the writes that repeat the claim in a later commit.
-// It claims nothing while a member is too old for strong documents, whose system collections would damage that member's store.
-func claimTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
+// reserveTenantName makes this location the home of a tenant name, and returns the writes that repeat the reservation in a later commit.
+// It reserves nothing while a member is too old for strong documents, whose system collections would damage that member's store.
+func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
 	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for members that have not been heard
 	switch {
 	case feature.Lacks(system.FeatureLevel(), feature.Promises):
@@ -22,7 +22,7 @@ func claimTenantName(ctx context.Context, system *fabric.Fabric, name string, no
 	case err != nil:
 		return nil, err
 	}
-	claim := []fabric.Write{fabric.NewWrite(fabric.Upsert, namesCollection, name, value.Object(field("at", value.Int(nowMs))))}
-	_, err = system.Commit(ctx, fabric.Transaction{Writes: claim})
-	return claim, err
+	reservation := []fabric.Write{fabric.NewWrite(fabric.Upsert, namesCollection, name, value.Object(field("at", value.Int(nowMs))))}
+	_, err = system.Commit(ctx, fabric.Transaction{Writes: reservation})
+	return reservation, err
 }

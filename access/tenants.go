@@ -202,8 +202,8 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	if err := a.collections(ctx, tenantsCollection); err != nil {
 		return err
 	}
-	// The claim precedes the lock, because it waits for the network, and provision, which drops the fabrics of that name.
-	claim, err := claimTenantName(ctx, a.system, t.Name, a.clock.WallMs())
+	// The reservation precedes the lock, because it waits for the network, and provision, which drops the fabrics of that name.
+	reservation, err := reserveTenantName(ctx, a.system, t.Name, a.clock.WallMs())
 	if err != nil {
 		return err
 	}
@@ -227,7 +227,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	}
 	// The commit ignores the caller's deadline, because an unknown outcome could leave
 	// resources without a tenant.
-	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: append(claim,
+	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: append(reservation,
 		fabric.NewWrite(fabric.Insert, tenantsCollection, t.Name, t.document()),
 		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash)))})
 	if fabric.CodeOf(err) == fabric.KeyExists {

@@ -54,7 +54,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 	}
 	tx := &runnerTx{service: s, call: c, batched: len(options.Acks) > 1}
 	if options.As == nil {
-		_, err := step(ctx, s, c, acks, func() error { return do(ctx, tx) })
+		_, err := runTx(ctx, s, c, acks, func() error { return do(ctx, tx) })
 		return err
 	}
 	_, err := FunctionsOf(s).transact(ctx, c, options.As, acks, func(host *functionHost) error {

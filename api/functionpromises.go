@@ -9,16 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// functionStep is step (one transaction, with retries) for code that can catch errors. Promises (the
+// runFunctionTx is runTx for code that can catch errors. Promises (the
 // constraints of collections) are checked at the commit, so that a transaction
 // need only be valid at its end. When the commit is refused, the code runs
 // again, and the write that breaks the promise throws. If the code does not
-// catch that error, the step fails with the refusal of the commit.
-func functionStep(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
+// catch that error, it fails with the refusal of the commit.
+func runFunctionTx(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	var refusals fabric.Refusals
 	for {
 		var codeErr error
-		revise, err = step(ctx, s, c, acks, func() error {
+		revise, err = runTx(ctx, s, c, acks, func() error {
 			refusals.CheckIn(c.joined.state.Tx())
 			codeErr = do()
 			return codeErr

@@ -112,7 +112,7 @@ func (f Functions) transact(ctx context.Context, c *Call, fn *Deployment, acks s
 		return nil, AsError(err)
 	}
 	defer restore()
-	revise, err = functionStep(ctx, f.service, c, acks, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
+	revise, err = runFunctionTx(ctx, f.service, c, acks, func() error { return do(&functionHost{ctx: ctx, service: f.service, call: c, function: fn}) })
 	if err == nil {
 		return revise, nil
 	}

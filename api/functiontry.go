@@ -83,7 +83,7 @@ func (f Functions) Try(ctx context.Context, c *Call, d DeployRequest, event []by
 				t.Logs = append(t.Logs, FunctionLog{Level: line.Level, Text: line.Text})
 			}
 			if err == nil {
-				err = tx.CheckWrites() // in place of the commit, as in functionStep
+				err = tx.CheckWrites() // in place of the commit, as in runFunctionTx
 				repeat = refusals.Add(err)
 			}
 			if succeeded = err == nil; succeeded {

@@ -114,7 +114,7 @@ func blockedReason(state *MeshState, home *member.Member) string {
 	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == home.Name && l.Incarnation == home.Incarnation })
 	switch {
 	case i < 0:
-		return fmt.Sprintf("%s has left the fabric, and its heir is not named yet", name)
+		return fmt.Sprintf("%s has left the fabric, and its successor is not named yet", name)
 	case state.Locations[i].Local || state.Locations[i].State == "up":
 		return ""
 	case state.Locations[i].State == "evicting":

@@ -47,7 +47,7 @@ func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, e
 		}
 	}
 	var r quickjs.Result
-	revise, err := functionStep(ctx, f.service, c, stream.Acks{}, func() error {
+	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.find(c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}

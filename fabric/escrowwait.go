@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// requireEscrow is the prerequisite that this location has enough escrow for the transaction. A change that exceeds the
+// requireEscrow is the prerequisite that this location has enough escrow for the transaction. Escrow is the amount by which a
+// location may change a bounded counter alone; errors and the manual call it "rights". A change that exceeds the
 // counter's bounds is refused only after this location has applied what the others had committed, because they may have made
 // room.
 func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFunc {
@@ -136,20 +137,20 @@ func (s *escrowShortage) unreachable(core *Core) *Error {
 	for _, h := range s.holders {
 		at = append(at, nameOf(members, h.at))
 	}
-	return failure(RightsUnreachable, "nothing was written: %s has room, but the rights to change it so are at %s, and did not come in time", s.path, joinLocations(at)).
+	return failure(RightsUnreachable, "nothing was written: %s has room, but the rights for this change are at %s, and did not arrive in time", s.path, joinLocations(at)).
 		in(s.doc.collection.Name, s.doc.key)
 }
 
 // hasLocalRequest reports whether another waiting commit of this location has requested the escrow that t needs.
 func (o *ownershipTable) hasLocalRequest(t *Prepared) bool {
-	for _, a := range o.openRequests() {
-		if a.at != t.seen.self || !o.isLive(a.key) {
+	for _, request := range o.openRequests() {
+		if request.at != t.seen.self || !o.isLive(request.key) {
 			continue
 		}
 		for i := range t.needs.shortages {
 			s := &t.needs.shortages[i]
-			w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side}
-			if slices.ContainsFunc(a.escrow, func(o escrowRequest) bool { return o.sameCounter(&w) }) {
+			needed := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side}
+			if slices.ContainsFunc(request.escrow, func(r escrowRequest) bool { return r.sameCounter(&needed) }) {
 				return true
 			}
 		}

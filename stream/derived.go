@@ -90,7 +90,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, name string, local bool) erro
 	}
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: local, Stream: &fabric.StreamSpec{}}
 	if _, err := f.CreateCollection(ctx, spec, nil); err != nil && errcode.From(err).Code != errcode.CollectionExists {
-		return fmt.Errorf("creating the dead-letter stream: %w", err)
+		return fmt.Errorf("creating the stream %s: %w", name, err)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@
 //     is stored until the link is used.
 //   - An address gets at most PerAddress mails an hour, and a caller causes at most PerCaller.
 //   - The only user input in the headers of a mail is an address that Plausible has checked.
-//   - Mails use TLS if the server offers it. The password for the server is never sent without TLS.
+//   - Mails use TLS if the server offers it. The password for the server is sent without TLS only to a server on localhost.
 //
 // # Not guaranteed
 //
@@ -44,10 +44,10 @@ const (
 
 // Config specifies how mails are sent.
 type Config struct {
-	Server         string // HOST:PORT of the mail server
-	User, Password string // for the mail server; an empty user skips authentication
-	From           string // address of the sender
-	Domains        []string
+	Server         string   // HOST:PORT of the mail server
+	User, Password string   // for the mail server; an empty user skips authentication
+	From           string   // address of the sender
+	Domains        []string // of the addresses that may sign up; empty for all
 	// Link returns the URL for the mail, or "" if the person already has an account.
 	Link func(email string) (string, error)
 	// SignIn is the URL at which people with an account sign in.
@@ -113,7 +113,7 @@ func (m *Mailer) Request(email, caller string) {
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, sendTimeout)
 		defer cancel()
-		if err := m.write(ctx, email); err != nil {
+		if err := m.sendLink(ctx, email); err != nil {
 			m.failed(err)
 		}
 	})
@@ -146,7 +146,7 @@ func (m *Mailer) count(address, caller string) bool {
 	return true
 }
 
-func (m *Mailer) write(ctx context.Context, email string) error {
+func (m *Mailer) sendLink(ctx context.Context, email string) error {
 	link, err := m.cfg.Link(email)
 	if err != nil {
 		return err
@@ -171,11 +171,12 @@ func (m *Mailer) send(ctx context.Context, to string, mail []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	conn, err := m.cfg.Env.Net.Dial(ctx, "tcp", m.cfg.Server)
+	socket, err := m.cfg.Env.Net.Dial(ctx, "tcp", m.cfg.Server)
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // interrupts a wait for the server
+	defer context.AfterFunc(ctx, func() { _ = socket.Close() })() // interrupts a wait for the server
+	conn := socket
 	tlsConfig := &tls.Config{}
 	if m.cfg.TLS != nil {
 		tlsConfig = m.cfg.TLS.Clone()
@@ -195,7 +196,7 @@ func (m *Mailer) send(ctx context.Context, to string, mail []byte) (err error) {
 		}
 	}
 	if m.cfg.User != "" {
-		if err := c.Auth(smtp.PlainAuth("", m.cfg.User, m.cfg.Password, host)); err != nil { // PlainAuth refuses a connection without TLS
+		if err := c.Auth(smtp.PlainAuth("", m.cfg.User, m.cfg.Password, host)); err != nil { // PlainAuth refuses a connection without TLS, except to localhost
 			return err
 		}
 	}

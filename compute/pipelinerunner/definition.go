@@ -140,7 +140,7 @@ func Find(f *fabric.Fabric, name string) (*Definition, error) {
 }
 
 func find(v *fabric.View, name string) (*Definition, error) {
-	all, err := list(v) // View.Get would refuse a name that is not a valid key
+	all, err := list(v)
 	if i := slices.IndexFunc(all, func(d Definition) bool { return d.Name == name }); i >= 0 && err == nil {
 		return &all[i], nil
 	}

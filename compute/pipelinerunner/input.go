@@ -44,7 +44,7 @@ type input struct {
 func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 	coll, ok := v.Collection(name)
 	if !ok || coll.Stream == nil {
-		return nil, errcode.Fail(errcode.CollectionNotFound, "the stream %s, which the pipeline reads, is not there", errcode.Quote(name))
+		return nil, errcode.Fail(errcode.CollectionNotFound, "the stream %s, which the pipeline reads, does not exist", errcode.Quote(name))
 	}
 	return coll, nil
 }

@@ -70,7 +70,7 @@ type callState struct {
 	used    time.Duration // compute time so far
 	since   timeReading   // used is counted up to here
 	aliveAt time.Duration // time of the last Alive
-	asks    int
+	asks    int           // host calls so far
 	stopped bool
 	logs    Log
 }
@@ -191,7 +191,7 @@ func (i *Instance) put(parts ...[]byte) error {
 			return err
 		}
 		if address == 0 {
-			return &Error{Reason: Memory, Message: "there is no memory for what the function is given"}
+			return &Error{Reason: Memory, Message: "out of memory while passing data to the function"}
 		}
 		i.buffer, i.capacity = address, capacity
 	}

@@ -29,7 +29,7 @@ const lockAllAfter = 4
 
 // Queue holds the locks of one fabric. The zero value is ready.
 type Queue struct {
-	running atomic.Int32 // granted locks, which commits must check
+	granted atomic.Int32 // granted locks, which commits must check
 	mu      sync.Mutex
 	age     uint64  // the last age assigned
 	list    []*Lock // sorted by age
@@ -38,9 +38,9 @@ type Queue struct {
 // Lock is the range lock of one transaction, waiting or granted.
 type Lock struct {
 	age     uint64
-	tries   int                                 // attempts that lost
+	losses  int                                 // attempts that lost
 	reads   atomic.Pointer[[]sequencer.Scanned] // the ranges that these attempts read
-	running bool                                // guarded by Queue.mu
+	granted bool                                // guarded by Queue.mu
 	ended   chan struct{}
 }
 
@@ -54,35 +54,35 @@ func (q *Queue) Age() uint64 {
 
 // Enter adds an empty lock at the end of the queue.
 func (q *Queue) Enter() *Lock {
-	c := &Lock{ended: make(chan struct{})}
-	c.reads.Store(&[]sequencer.Scanned{})
+	l := &Lock{ended: make(chan struct{})}
+	l.reads.Store(&[]sequencer.Scanned{})
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.age++
-	c.age = q.age
-	q.list = append(q.list, c)
-	return c
+	l.age = q.age
+	q.list = append(q.list, l)
+	return l
 }
 
 // Age returns the lock's position in the order; lower is older.
-func (c *Lock) Age() uint64 { return c.age }
+func (l *Lock) Age() uint64 { return l.age }
 
 // Ended returns a channel that is closed when the lock is released.
-func (c *Lock) Ended() <-chan struct{} { return c.ended }
+func (l *Lock) Ended() <-chan struct{} { return l.ended }
 
 // Await adds the reads of the last attempt to the lock, and waits until no older lock overlaps it. The lock is then held
 // until End. Await returns the context's error if that ends first.
-func (q *Queue) Await(ctx context.Context, c *Lock, read []sequencer.Scanned) error {
-	reads := append(slices.Clone(*c.reads.Load()), read...)
-	if c.tries++; c.tries >= lockAllAfter {
+func (q *Queue) Await(ctx context.Context, l *Lock, read []sequencer.Scanned) error {
+	reads := append(slices.Clone(*l.reads.Load()), read...)
+	if l.losses++; l.losses >= lockAllAfter {
 		reads = []sequencer.Scanned{{Ranges: []sequencer.Range{{}}}}
 	}
-	c.reads.Store(&reads)
+	l.reads.Store(&reads)
 	for {
-		older := q.older(c)
+		older := q.older(l)
 		at := slices.IndexFunc(older, func(o *Lock) bool { return overlap(*o.reads.Load(), reads) })
 		if at < 0 {
-			q.run(c)
+			q.grant(l)
 			return nil
 		}
 		select {
@@ -93,18 +93,18 @@ func (q *Queue) Await(ctx context.Context, c *Lock, read []sequencer.Scanned) er
 	}
 }
 
-func (q *Queue) older(c *Lock) []*Lock {
+func (q *Queue) older(l *Lock) []*Lock {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return slices.Clone(q.list[:slices.Index(q.list, c)])
+	return slices.Clone(q.list[:slices.Index(q.list, l)])
 }
 
-func (q *Queue) run(c *Lock) {
+func (q *Queue) grant(l *Lock) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !c.running {
-		c.running = true
-		q.running.Add(1)
+	if !l.granted {
+		l.granted = true
+		q.granted.Add(1)
 	}
 }
 
@@ -126,21 +126,21 @@ func overlap(some, others []sequencer.Scanned) bool {
 // Blocking returns the oldest granted lock that is older than a commit and covers one of its writes, or nil. A commit with
 // age 0 has no age yet, and is younger than all locks.
 func (q *Queue) Blocking(p *sequencer.Prepared, age uint64) *Lock {
-	if q.running.Load() == 0 {
+	if q.granted.Load() == 0 {
 		return nil
 	}
 	q.mu.Lock()
-	var running []*Lock
-	for _, c := range q.list {
-		if c.running && (age == 0 || c.age < age) {
-			running = append(running, c)
+	var granted []*Lock
+	for _, l := range q.list {
+		if l.granted && (age == 0 || l.age < age) {
+			granted = append(granted, l)
 		}
 	}
 	q.mu.Unlock()
-	for _, c := range running {
-		for _, read := range *c.reads.Load() {
+	for _, l := range granted {
+		for _, read := range *l.reads.Load() {
 			if read.Concerns(p) {
-				return c
+				return l
 			}
 		}
 	}
@@ -148,16 +148,16 @@ func (q *Queue) Blocking(p *sequencer.Prepared, age uint64) *Lock {
 }
 
 // End releases the lock and wakes its waiters. It is idempotent.
-func (q *Queue) End(c *Lock) {
+func (q *Queue) End(l *Lock) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	at := slices.Index(q.list, c)
+	at := slices.Index(q.list, l)
 	if at < 0 {
 		return
 	}
 	q.list = slices.Delete(q.list, at, at+1)
-	if c.running {
-		q.running.Add(-1)
+	if l.granted {
+		q.granted.Add(-1)
 	}
-	close(c.ended)
+	close(l.ended)
 }

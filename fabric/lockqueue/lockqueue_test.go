@@ -28,7 +28,7 @@ func writing(key string) *sequencer.Prepared {
 	return &sequencer.Prepared{Puts: []sequencer.Put{{Key: document(key)}}}
 }
 
-func TestClaimsRunInOrderOfAge(t *testing.T) {
+func TestLocksRunInOrderOfAge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var q lockqueue.Queue
@@ -52,19 +52,19 @@ func TestClaimsRunInOrderOfAge(t *testing.T) {
 			synctest.Wait()
 			q.End(c)
 			if want := []int{0, 3, 1, 2}[:min(4, i+3)]; !slices.Equal(order, want) {
-				t.Errorf("%v ran after claim %d had ended, want %v", order, i, want)
+				t.Errorf("%v ran after lock %d had ended, want %v", order, i, want)
 			}
 		}
 	})
 }
 
-func TestCommitsWaitForOlderClaims(t *testing.T) {
+func TestCommitsWaitForOlderLocks(t *testing.T) {
 	t.Parallel()
 	var q lockqueue.Queue
 	age := q.Age()
 	c := q.Enter()
 	if q.Blocking(writing("a"), 0) != nil {
-		t.Error("a claim blocks before it runs")
+		t.Error("a lock blocks before it runs")
 	}
 	if err := q.Await(t.Context(), c, reading("a")); err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestCommitsWaitForOlderClaims(t *testing.T) {
 		t.Error("an older commit waits")
 	}
 	if q.Blocking(writing("b"), 0) != nil {
-		t.Error("a commit waits for a claim on something else")
+		t.Error("a commit waits for a lock on something else")
 	}
 	for range 3 { // reads something else each time
 		if err := q.Await(t.Context(), c, reading("c")); err != nil {
@@ -84,11 +84,11 @@ func TestCommitsWaitForOlderClaims(t *testing.T) {
 		}
 	}
 	if q.Blocking(writing("b"), 0) != c {
-		t.Error("after four attempts not everything is claimed")
+		t.Error("after four attempts not everything is locked")
 	}
 	q.End(c)
 	if q.Blocking(writing("a"), 0) != nil {
-		t.Error("a claim blocks after its end")
+		t.Error("a lock blocks after its end")
 	}
 }
 

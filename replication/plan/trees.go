@@ -10,7 +10,7 @@ const (
 	hopCost       = 1_000      // of each relay
 	overloadCost  = 30_000     // of a relay whose load is far above the mean
 	leafCost      = 10_000_000 // of a member that should not relay
-	backtrackCost = 200_000
+	backtrackCost = 200_000    // of a path that leads back through the root
 	unreachable   = math.MaxInt32 / 4
 )
 
@@ -18,64 +18,65 @@ const (
 type treeBuilder struct {
 	*Plan
 	load      []int64 // children of each member in the trees so far
-	trees     int64
+	trees     int64   // built so far
 	price     []int64 // cost of each member as a relay in the next tree
 	distances []int32 // n x n: shortest distances over the links
 	heap      candidateHeap
-	dist      []int64
+	dist      []int64 // from the root of the last call of paths
 }
 
-// buildTrees computes the tree of every log, in the order of origins.
+// buildTrees computes the tree along which each member's log is relayed. A tree lists the parent (feeder) of each member. The parameter
+// limits the children of the root.
 func (p *Plan) buildTrees(children int) {
 	n := len(p.members)
-	g := &treeBuilder{Plan: p, load: make([]int64, n), price: make([]int64, n), distances: make([]int32, n*n), dist: make([]int64, n)}
+	t := &treeBuilder{Plan: p, load: make([]int64, n), price: make([]int64, n), distances: make([]int32, n*n), dist: make([]int64, n)}
 	p.feeders = make([]uint16, n*n)
 	from := make([]uint16, n)
 	for a := range n {
-		g.paths(a, p.links[a], from)
-		for b, d := range g.dist {
-			g.distances[a*n+b] = int32(min(d, unreachable))
+		t.paths(a, p.links[a], from)
+		for b, d := range t.dist {
+			t.distances[a*n+b] = int32(min(d, unreachable))
 		}
 	}
 	for log := range n {
-		g.setPrices()
+		t.setPrices()
 		tree := p.feeders[log*n : (log+1)*n]
-		g.buildTree(log, children, tree)
-		g.trees++
-		for at, feeder := range tree {
+		t.buildTree(log, children, tree)
+		t.trees++
+		for at, parent := range tree {
 			if at != log {
-				g.load[feeder]++
+				t.load[parent]++
 			}
 		}
 	}
 }
 
 // setPrices makes busy relays expensive. The price is the square of the children per tree,
-// in milliseconds, plus a penalty far above the mean.
-func (g *treeBuilder) setPrices() {
-	if g.trees == 0 {
+// in milliseconds, plus a penalty above 1.7 children per tree (the mean is 1).
+func (t *treeBuilder) setPrices() {
+	if t.trees == 0 {
 		return
 	}
-	for i, l := range g.load {
-		g.price[i] = hopCost * l * l / (g.trees * g.trees)
-		if 10*l > 17*g.trees {
-			g.price[i] += overloadCost
+	for i, l := range t.load {
+		t.price[i] = hopCost * l * l / (t.trees * t.trees)
+		if 10*l > 17*t.trees {
+			t.price[i] += overloadCost
 		}
 	}
 }
 
 // buildTree computes the tree of one log. If the chosen children do not reach all members,
 // it replaces some of them.
-func (g *treeBuilder) buildTree(log, children int, tree []uint16) {
-	chosen := g.children(log, children)
+func (t *treeBuilder) buildTree(log, children int, tree []uint16) {
+	chosen := t.children(log, children)
 	var forced []uint16
 	for {
-		g.paths(log, chosen, tree)
-		missing := slices.IndexFunc(g.links[log], func(i uint16) bool { return g.dist[i] == math.MaxInt64 })
+		t.paths(log, chosen, tree)
+		missing := slices.IndexFunc(t.links[log], func(i uint16) bool { return t.dist[i] == math.MaxInt64 })
 		if missing < 0 {
 			return
 		}
-		forced = append(forced, g.links[log][missing])
+		forced = append(forced, t.links[log][missing])
 		rest := slices.DeleteFunc(slices.Clone(chosen), func(i uint16) bool { return slices.Contains(forced, i) })
 		chosen = append(slices.Clone(forced), rest[:min(len(rest), max(children-len(forced), 0))]...)
 	}
@@ -83,22 +84,22 @@ func (g *treeBuilder) buildTree(log, children int, tree []uint16) {
 
 // children greedily picks the members that the origin (author) of a log feeds directly, to minimise the sum of
 // distances to all members.
-func (g *treeBuilder) children(log, limit int) []uint16 {
-	n := len(g.members)
+func (t *treeBuilder) children(log, limit int) []uint16 {
+	n := len(t.members)
 	best := make([]int64, n)
 	for i := range best {
 		best[i] = unreachable
 	}
 	var chosen []uint16
-	for len(chosen) < min(limit, len(g.links[log])) {
+	for len(chosen) < min(limit, len(t.links[log])) {
 		bestSum, next := int64(math.MaxInt64), uint16(0)
-		for _, c := range g.links[log] {
+		for _, c := range t.links[log] {
 			if slices.Contains(chosen, c) {
 				continue
 			}
 			sum := int64(0)
 			for to := range n {
-				sum += min(best[to], g.via(log, int(c), to))
+				sum += min(best[to], t.via(log, int(c), to))
 			}
 			if sum < bestSum {
 				bestSum, next = sum, c
@@ -106,51 +107,51 @@ func (g *treeBuilder) children(log, limit int) []uint16 {
 		}
 		chosen = append(chosen, next)
 		for to := range n {
-			best[to] = min(best[to], g.via(log, int(next), to))
+			best[to] = min(best[to], t.via(log, int(next), to))
 		}
 	}
 	return chosen
 }
 
 // via estimates how long a log takes to reach a member through a child of its origin.
-func (g *treeBuilder) via(log, child, to int) int64 {
+func (t *treeBuilder) via(log, child, to int) int64 {
 	if to == log {
 		return 0
 	}
-	n := len(g.members)
-	first, rest := g.delay(log, child)+hopCost, int64(g.distances[child*n+to])
+	n := len(t.members)
+	first, rest := t.delay(log, child)+hopCost, int64(t.distances[child*n+to])
 	if to == child {
 		return first
 	}
-	if int64(g.distances[child*n+log])+int64(g.distances[log*n+to]) <= rest {
+	if int64(t.distances[child*n+log])+int64(t.distances[log*n+to]) <= rest {
 		rest += backtrackCost // that path leads back through the origin
 	}
-	return first + g.price[child] + rest
+	return first + t.price[child] + rest
 }
 
 // paths runs Dijkstra's algorithm from root, with the first hop restricted to first.
-func (g *treeBuilder) paths(root int, first, from []uint16) {
-	for i := range g.dist {
-		g.dist[i] = math.MaxInt64
+func (t *treeBuilder) paths(root int, first, from []uint16) {
+	for i := range t.dist {
+		t.dist[i] = math.MaxInt64
 	}
-	g.dist[root], from[root] = 0, uint16(root)
-	g.heap = append(g.heap[:0], candidate{0, uint16(root)})
-	for len(g.heap) > 0 {
-		w := g.heap.pop()
-		at := int(w.to)
-		if w.cost > g.dist[at] {
+	t.dist[root], from[root] = 0, uint16(root)
+	t.heap = append(t.heap[:0], candidate{0, uint16(root)})
+	for len(t.heap) > 0 {
+		c := t.heap.pop()
+		at := int(c.to)
+		if c.cost > t.dist[at] {
 			continue // a shorter path was found since
 		}
-		next, price := g.links[at], g.price[at]
+		next, price := t.links[at], t.price[at]
 		if at == root {
 			next, price = first, 0
-		} else if g.members[at].Leaf {
+		} else if t.members[at].Leaf {
 			price += leafCost // a leaf relays only if there is no other path
 		}
 		for _, to := range next {
-			if cost := w.cost + g.delay(at, int(to)) + hopCost + price; cost < g.dist[to] {
-				g.dist[to], from[to] = cost, uint16(at)
-				g.heap.push(candidate{cost, to})
+			if cost := c.cost + t.delay(at, int(to)) + hopCost + price; cost < t.dist[to] {
+				t.dist[to], from[to] = cost, uint16(at)
+				t.heap.push(candidate{cost, to})
 			}
 		}
 	}
@@ -169,8 +170,8 @@ func (h candidateHeap) less(i, j int) bool {
 	return h[i].cost < h[j].cost || h[i].cost == h[j].cost && h[i].to < h[j].to
 }
 
-func (h *candidateHeap) push(w candidate) {
-	*h = append(*h, w)
+func (h *candidateHeap) push(c candidate) {
+	*h = append(*h, c)
 	s := *h
 	for i := len(s) - 1; i > 0; {
 		parent := (i - 1) / 2

@@ -11,11 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// step runs do in a transaction that the call joins, and whose commit
+// runTx runs do in a transaction that the call joins, and whose commit
 // acknowledges messages. It runs do again after a write conflict, and when the
 // sandbox process was lost. revise puts the committed revisions into JSON that
 // contains documents of the transaction.
-func step(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
+func runTx(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, lost := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
@@ -27,7 +27,7 @@ func step(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() 
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
 		if err == nil {
-			err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error { return commitStep(ctx, c, t, positions) })
+			err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error { return commitWithPositions(ctx, c, t, positions) })
 		}
 		if err == nil {
 			_ = state.Close() // closing only releases memory
@@ -49,7 +49,7 @@ func step(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func() 
 	return nil, err
 }
 
-// maxSandboxLosses is how often a step is repeated because the sandbox process of its function was lost.
+// maxSandboxLosses is how often a transaction is repeated because the sandbox process of its function was lost.
 const maxSandboxLosses = 3
 
 // isRetryable reports whether another transaction may succeed.
@@ -57,8 +57,8 @@ func isRetryable(err error) bool {
 	return errors.Is(err, sandbox.ErrLost) || AsError(err).Code == WriteConflict
 }
 
-// commitStep commits the transaction with the positions of subscriptions.
-func commitStep(ctx context.Context, c *Call, t *transaction, positions []fabric.PositionWrite) error {
+// commitWithPositions commits the transaction with the positions of subscriptions.
+func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions []fabric.PositionWrite) error {
 	for _, p := range positions {
 		t.state.Tx().Position(p)
 	}
