@@ -60,6 +60,10 @@ func TestHeaders(t *testing.T) {
 		{name: "one name", in: "id,,\n1,x,y\n", rows: "!", says: "line 1 names only one of 3 columns; want --skip-lines 1"},
 		{name: "one name, surely", in: "id,,\n1,x,\n", options: "skip-lines=0", rows: `{"id":1,"column2":"x"}`, says: "column 2 has values but no name"},
 		{name: "a title above too few names", in: "Members\nname,city\nIda,Bonn\n", rows: "2! 3!", says: "want --skip-lines"},
+		{name: "a title below sep=", in: "sep=,\nSales,,\n" + table, rows: rows, says: "--skip-lines 0 takes them from line 2"},
+		{name: "groups below sep=", in: "sep=,\nPerson,,Values\n" + table, rows: rows, says: "--skip-lines 0 takes the names from line 2"},
+		{name: "one name below sep=", in: "sep=,\nid,,\n1,x,y\n", rows: "!", says: "--skip-lines 1 if it is a title, and --skip-lines 0 if"},
+		{name: "two keys", in: "_key,id\na,1\n", options: "key=id", rows: "!", says: "a column _key already"},
 		{name: "no header", in: "1,Ana\n2,Bob\n", rows: `{"1":2,"Ana":"Bob"}`, says: "--columns"},
 		{name: "a column without a name", in: "id,name,\n1,Ana,VIP\n2,Bob,\n", rows: `{"id":1,"name":"Ana","column3":"VIP"} {"id":2,"name":"Bob"}`, says: "column 3 has values but no name"},
 		{name: "an index without a name", in: ",a,b\nr1,x,n/a\nr2,y,2\n", rows: `{"column1":"r1","a":"x","b":"n/a"} {"column1":"r2","a":"y","b":2}`, says: "column 1 has values"},
@@ -69,6 +73,17 @@ func TestHeaders(t *testing.T) {
 		{name: "no rows", in: "a,b\n", says: "no rows"},
 		{name: "mongoexport", in: "_id,n\nObjectId(65f1),1\n", rows: `{"_key":"65f1","n":1}`},
 	})
+}
+
+func TestLinesAboveRowsSkipExactlyTheHeader(t *testing.T) {
+	t.Parallel()
+	for _, header := range []string{"id,name,n", "sep=,\nid,name,n", "sep=,\nSales,,\nid,name,n", "Person,,Values\nid,name,n", "id,\"first\nname\",n"} {
+		in := fileOf("", header+"\n1,Ana,5\n")
+		above := outcomeOf(in, Options{}).detected.LinesAboveRows
+		if got := outcomeOf(in, Options{Above: &above, Columns: []string{"a", "b", "c"}}); got.rows != `{"a":1,"b":"Ana","c":5}` {
+			t.Errorf("%q without %d lines: %s", header, above, got.rows)
+		}
+	}
 }
 
 func TestColumnTypes(t *testing.T) {

@@ -26,8 +26,9 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	if delimiter := skipSeparatorLine(in.window); o.Delimiter == 0 {
 		s.o.Delimiter = delimiter
 	}
+	top := in.line
 	if o.Above != nil {
-		in.skipTo(in.line + *o.Above)
+		in.skipTo(top + *o.Above)
 	}
 	size := dialectSample
 	if !in.rereadable {
@@ -50,6 +51,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	if found.header.rows > 0 {
 		firstLine = found.records[found.header.above+found.header.rows-1].lastLine + 1
 		r.detected.HeaderLine = found.records[found.header.above].line
+		r.detected.LinesAboveHeader, r.detected.LinesAboveRows = r.detected.HeaderLine-top, firstLine-top
 	}
 	if !endsWithReturn(text) {
 		found.width = len(names)
@@ -136,6 +138,9 @@ func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err 
 		}
 	} else if !taken["_key"] {
 		s.id = slices.Index(names, "_id")
+	}
+	if s.key >= 0 && s.o.Key != "_key" && taken["_key"] {
+		return nil, fmt.Errorf("there is a column _key already, so column %q can't be the key", s.o.Key)
 	}
 	return names, checkTypes(s.o, final)
 }

@@ -28,9 +28,9 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	line, names := r.detected.HeaderLine, h.names
 	switch bodyCells := found.cells[h.above+h.rows:]; {
 	case h.rows == 2:
-		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, line-1)
+		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, r.detected.LinesAboveHeader)
 	case h.above > 0:
-		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-1, found.records[0].line)
+		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-found.top, found.records[0].line)
 	case slices.ContainsFunc(names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
 		r.warnf("line %d is taken for the names of the columns, though it has numbers; if it is a row, name the columns with --columns", line)
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):

@@ -13,6 +13,7 @@ import (
 // sample is the beginning of an input, read in one dialect.
 type sample struct {
 	dialect
+	top     int // the line in which the text begins
 	records []record
 	cells   [][]string // the fields of the records, unquoted ones trimmed
 	header  header
@@ -23,7 +24,7 @@ type sample struct {
 // readSample reads the first records of a text that begins in the given line.
 // truncated means that the input continues after the text.
 func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sample {
-	s := &sample{dialect: d}
+	s := &sample{dialect: d, top: line}
 	for in := newRecordReader(windowOf(text, line), d, nil); len(s.records) < headerRecords; {
 		rec, err := in.next()
 		if err != nil || truncated && !rec.terminated && len(s.records) > 0 {
@@ -65,7 +66,7 @@ func (s *sample) findHeader(useFirstRecord bool) {
 		s.header, s.err = findHeader(s.cells)
 	}
 	if rec := s.records[s.header.above]; s.err != nil {
-		s.err = oneNameError(rec.line, rec.lastLine, len(rec.fields))
+		s.err = oneNameError(s.top, rec.line, rec.lastLine, len(rec.fields))
 	} else if rec.problem != nil {
 		s.err = fmt.Errorf("line %d: names of the columns: %w", rec.line, rec.problem)
 	}

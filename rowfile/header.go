@@ -57,14 +57,15 @@ func findHeader(records [][]string) (header, error) {
 	}
 	h := header{above: first, rows: 1, names: records[first]}
 	if len(h.names) > 2 && filled(h.names) == 1 && maxFilled > 1 {
-		return h, oneNameError(first+1, first+1, len(h.names))
+		return h, oneNameError(1, first+1, first+1, len(h.names))
 	}
 	return h, nil
 }
 
-func oneNameError(line, lastLine, width int) error {
+// oneNameError counts the lines to skip from the line top.
+func oneNameError(top, line, lastLine, width int) error {
 	return fmt.Errorf("line %d names only one of %d columns; want --skip-lines %d if it is a title, and --skip-lines %d if it is the header",
-		line, width, lastLine, line-1)
+		line, width, lastLine+1-top, line-top)
 }
 
 // filled counts the cells that are not blank.

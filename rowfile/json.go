@@ -113,6 +113,8 @@ func (j *jsonRows) warnOnce(topic, format string, args ...any) {
 	}
 }
 
+const oddLine = "line %d has %s; they are kept, so a query has to spell them"
+
 // row makes a row from a text. valid is true if its syntax was already checked.
 func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 	j.rows++
@@ -126,7 +128,7 @@ func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 		row.Err = errNoObject
 	default:
 		if oddity := oddityOf(text); oddity != "" { // an invisible feature, such as no-break spaces
-			j.warnOnce(oddity, "line %d has %s; they are kept, so a query has to spell them", line, oddity)
+			j.warnOnce(oddity, oddLine, line, oddity)
 		}
 		if text, row.Err = j.fromMongo(text, line); row.Err == nil {
 			row.Document, row.Err = withKeyFrom(text, j.key)

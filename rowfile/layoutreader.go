@@ -45,6 +45,7 @@ func (r *Reader) openLayout(in Input, o Options) error {
 	}
 	r.source = s
 	r.detected.Format, r.detected.Encoding, r.detected.Delimiter, r.detected.HeaderLine = CSV, UTF8, o.Layout.Delimiter, 1
+	r.detected.LinesAboveRows = s.records.record.lastLine
 	for _, column := range s.columns {
 		r.detected.Columns = append(r.detected.Columns, Column{Name: column.Name, Type: column.Type})
 	}

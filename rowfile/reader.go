@@ -130,6 +130,9 @@ type Detected struct {
 	HeaderLine  int      `json:"headerLine,omitempty"`
 	Sheet       string   `json:"sheet,omitempty"`
 	Columns     []Column `json:"columns,omitempty"`
+	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.Above, they do not count a line sep=.
+	LinesAboveHeader int `json:"linesAboveHeader,omitempty"`
+	LinesAboveRows   int `json:"linesAboveRows,omitempty"`
 }
 
 // Column is a column of a table and the type of its values.

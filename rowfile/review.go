@@ -1,6 +1,9 @@
 package rowfile
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // These bounds keep a Review within a few MiB. What lies beyond them is not reviewed.
 const (
@@ -17,6 +20,7 @@ type Review struct {
 	warnings int
 	isJSON   bool // the readers of other formats warn of types themselves
 	known    knownFields
+	oddities []string // those that AddRaw has warned of
 
 	root   reviewedField
 	fields []*reviewedField
@@ -50,6 +54,15 @@ func NewReview(format string, fields []string, warn func(string)) *Review {
 func (r *Review) Add(document []byte, line int) {
 	r.line, r.rows = line, r.rows+1
 	r.value(&r.root, document, 0)
+}
+
+// AddRaw is Add for a row that no Reader has seen. It also warns of invisible characters, as a Reader would.
+func (r *Review) AddRaw(row []byte, line int) {
+	if oddity := oddityOf(trimBlanks(row)); oddity != "" && !slices.Contains(r.oddities, oddity) {
+		r.oddities = append(r.oddities, oddity)
+		r.warnf(oddLine, line, oddity)
+	}
+	r.Add(row, line)
 }
 
 // value consumes the value with which the text begins, and returns the rest.

@@ -206,7 +206,7 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 		if h, err = findHeader(records); errors.Is(err, errNoHeader) {
 			return nil, 0, err
 		} else if err != nil { // the line numbers in err are not the sheet's row numbers
-			return nil, 0, oneNameError(first+h.above, first+h.above, len(h.names))
+			return nil, 0, oneNameError(1, first+h.above, first+h.above, len(h.names))
 		}
 		// Merged cells can reveal a two-row header that the texts alone do not.
 		for upper := max(h.above-1, 0); h.rows == 1 && upper <= h.above && upper+1 < len(records); upper++ {
@@ -216,6 +216,7 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 		}
 	}
 	top := first + h.above
+	s.reader.detected.LinesAboveHeader, s.reader.detected.LinesAboveRows = top-1, top+h.rows-1
 	switch s.reader.detected.HeaderLine = top; {
 	case h.rows == 2:
 		s.reader.warnf("rows %d and %d are read as one header; --skip-lines %d takes the names from row %[1]d alone", top, top+1, top-1)

@@ -49,6 +49,14 @@ test('files as people have them become the right documents', async ({ page, open
   }
   await id(page, 'data-import-file').setInputFiles(file('unnamed.csv', 'n,town,\n1,Ulm,old\n2,Hof,\n'))
   await id(page, 'data-import').getByText(/column 3/).first().waitFor()
+
+  await id(page, 'data-import-file').setInputFiles(file('renamed.csv', 'sep=;\nn;town\n1;Aue\n2;Hof\n'))
+  await id(page, 'data-import-preview').getByText('Aue').waitFor()
+  await page.getByText('Change how the file is read').click()
+  await id(page, 'data-import-columns').fill('rank,city')
+  await id(page, 'data-import-columns').blur()
+  await id(page, 'data-import-type-city').waitFor()
+  assert.equal(await id(page, 'data-import-preview').getByText('Aue').count(), 1, 'new names replace the header, not the first row')
 })
 
 test('what was detected can be overridden', async ({ page, open, axe }) => {

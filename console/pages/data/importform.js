@@ -35,7 +35,7 @@ export class ImportForm {
   /** @type {Map<string, string>} the types that the user has chosen, by column */
   types = new Map()
   // Of the header that was detected last. Given column names make the location look for none.
-  headerLine = 1
+  linesAboveRows = 1
   columnCount = 0
   keyChosen = false
   detectedFormat = ''
@@ -101,7 +101,7 @@ export class ImportForm {
     if (types.length > 0) query.types = list(types)
     if (!this.applies('columns')) return query
     if (!this.header.box.checked) query.columns ??= Array.from({ length: this.columnCount }, (_, i) => `column${i + 1}`).join(',')
-    else if (query.columns) query.skipLines = String(query.skipLines ? Number(query.skipLines) + 1 : this.headerLine) // given names replace those of the file
+    else if (query.columns) query.skipLines = String(query.skipLines ? Number(query.skipLines) + 1 : this.linesAboveRows) // given names replace those of the file
     return query
   }
 
@@ -126,12 +126,12 @@ export class ImportForm {
     this.showEdgeNotes()
     if (!preview) return
     const { detected } = preview
-    if (detected.headerLine) Object.assign(this, { headerLine: detected.headerLine, columnCount: detected.columns?.length ?? 0 })
+    if (detected.headerLine) Object.assign(this, { linesAboveRows: detected.linesAboveRows, columnCount: detected.columns?.length ?? 0 })
     for (const name of /** @type {(keyof typeof CHOICES)[]} */ (Object.keys(CHOICES))) {
       const { control } = this.reading[name]
       if (control.value === '') control.firstChild.textContent = detected[name] ? `detected: ${choiceTitle(name, detected[name])}` : 'detect'
     }
-    this.reading.skipLines.control.placeholder = detected.headerLine ? `detected: ${detected.headerLine - 1}` : ''
+    this.reading.skipLines.control.placeholder = detected.headerLine ? `detected: ${detected.linesAboveHeader ?? 0}` : ''
     this.reading.sheet.control.placeholder = detected.sheet ?? ''
     this.offerKeys(columnNames(preview))
   }
