@@ -1,6 +1,7 @@
 package http
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -82,6 +83,10 @@ func (s query) fileOptions() (o fileOptions, err error) {
 			return "", false
 		}
 		text := get(parameter)
+		if parameter == "null" && slices.Contains(strings.Split(string(s), "&"), "null=") { // empty fields are null
+			o.given = parameter
+			return text, true
+		}
 		return text, text != ""
 	})
 	if err != nil {
@@ -98,6 +103,8 @@ type fileRows struct {
 	limits      value.Limits
 	emptyValues string
 	prefixed    []string // the fields among _from and _to that hold bare keys and get a prefix
+	primaryKey  string
+	lostKeyLine int // of the first row whose own key primaryKey replaces
 }
 
 // openFile receives the whole body first, so that column types are inferred
@@ -119,6 +126,7 @@ func (q *request) openFile(o fileOptions) (*fileRows, error) {
 		return nil, file.explain(err)
 	}
 	rows := &fileRows{file: file, reader: reader, limits: value.Limits{Bytes: int(limits.BodyBytes)}, emptyValues: o.emptyValues}
+	rows.primaryKey = q.query.get("primaryKey")
 	for _, end := range []string{"from", "to"} {
 		if q.query.get(end+"Prefix") != "" {
 			rows.prefixed = append(rows.prefixed, "_"+end)
@@ -157,7 +165,22 @@ func (s *fileRows) next() (importRow, error) {
 			row.document = row.document.With(end, value.String(key.Digits()))
 		}
 	}
+	s.reconcileKey(&row)
 	return row, nil
+}
+
+// reconcileKey handles a row that has a _key, which the reader may have made of an _id, although primaryKey names another member.
+func (s *fileRows) reconcileKey(row *importRow) {
+	if s.primaryKey == "" || s.primaryKey == "_key" {
+		return
+	}
+	own, hasOwn := row.document.Get("_key")
+	switch chosen, found := row.document.Get(s.primaryKey); {
+	case hasOwn && !found && s.primaryKey == "_id":
+		row.document = row.document.With("_id", own)
+	case hasOwn && found && s.lostKeyLine == 0 && own.Str() != chosen.Str() && own.Str() != chosen.String():
+		s.lostKeyLine = row.line
+	}
 }
 
 // withoutEmptyValues replaces members that are empty strings with null. With
@@ -179,6 +202,9 @@ func (s *fileRows) summary() sourceSummary {
 	warnings := s.reader.Warnings()
 	for i := range warnings {
 		warnings[i] = rowfile.Respell(warnings[i], parameterOf)
+	}
+	if s.lostKeyLine > 0 {
+		warnings = append(warnings, fmt.Sprintf("line %d: primaryKey gives the keys, so the _key or _id of these rows is not stored; rename it to keep it", s.lostKeyLine))
 	}
 	return sourceSummary{detected: s.reader.Detected(), warnings: warnings}
 }

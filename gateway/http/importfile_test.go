@@ -74,6 +74,10 @@ func TestImportReadsFilesAsPeopleHaveThem(t *testing.T) {
 		"gzip":           {gzipped("n,town\n1,Ulm\n2,Hof\n"), two},
 		"german":         {"Ort;PLZ;Preis\nGörlitz;02826;7,50\nUlm;89073;12\n", `[{"Ort":"Görlitz","PLZ":"02826","Preis":7.50},{"Ort":"Ulm","PLZ":"89073","Preis":12}]`},
 		"windows":        {"n,town\n1,Z\xfcrich\n", `[{"n":1,"town":"Zürich"}]`},
+		"windowsLines":   {"{\"town\":\"Z\xfcrich\"}\n", `[{"town":"Zürich"}]`},
+		"windowsArray":   {"[{\"town\":\"Z\xfcrich\"}]", `[{"town":"Zürich"}]`},
+		"utf16Array":     {strings.ReplaceAll(two, "", "\x00")[1:], two},
+		"longWithReturn": {"{\"n\":1,\"town\":\"Ulm\"}\r{\"n\":2," + strings.Repeat(" ", sniffBytes) + "\"town\":\"Hof\"}\r", two},
 		"mongo":          {"{\"_id\":\"p1\",\"n\":1}\n{\"_id\":\"p2\",\"n\":2}\n", `[{"_key":"p1","n":1},{"_key":"p2","n":2}]`},
 		"mongoArray":     {`[{"_id":{"$oid":"65a1b2c3d4e5f60718293a4b"},"n":1}]`, `[{"_key":"65a1b2c3d4e5f60718293a4b","n":1}]`},
 		"carriageReturn": {"n,town\r1,Ulm\r2,Hof\r", two},
@@ -128,6 +132,30 @@ func TestImportMakesKeysAndHandlesOfColumns(t *testing.T) {
 	w.good(200, "GET", base+"/document/e/k", "")
 }
 
+func TestImportOfAFileWithIDsAndAPrimaryKey(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const path = base + "/import?collection=c&dryRun=true&fileName=rows&primaryKey="
+	for _, body := range []string{"_id,sku\np1,A7\n", `{"_id":"p1","sku":"A7"}`} {
+		wantMembers(t, w.good(200, "POST", path+"_id", body), map[string]string{"preview": `"_key":"p1"`, "warnings": "[]"})
+		wantMembers(t, w.good(200, "POST", path+"sku", body), map[string]string{"preview": `"_key":"A7"`, "warnings": "_id of these rows is not stored"})
+	}
+}
+
+func TestImportOfPlainJSONWarnsOfInvisibleCharacters(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, body := range []string{"{}\n{\"a\":\"Zoe\u0308\"}", "[{},\n {\"a\":\"Zoe\u0308\"}]"} {
+		wantMembers(t, w.good(200, "POST", base+"/import?collection=c&dryRun=true", body), map[string]string{"warnings": `["line 2 has accents`})
+	}
+}
+
+func TestImportTakesAnEmptyNullText(t *testing.T) {
+	t.Parallel()
+	reply := newWorld(t).good(200, "POST", base+"/import?collection=c&null=&dryRun=true", "a,b,c\n1,,\"\"\n")
+	wantMembers(t, reply, map[string]string{"preview": `[{"a":1,"b":null,"c":""}]`})
+}
+
 func TestImportOfAFileNeverSucceedsWithNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -142,6 +170,7 @@ func TestImportOfAFileNeverSucceedsWithNothing(t *testing.T) {
 		{"&overwrite=true", "a,b\n", 400, 30083, "no rows"},
 		{"&overwrite=true&types=a%3Dnumber", "a,b\nx,1\n", 400, 1227, "line 2"},
 		{"&overwrite=true&type=documents", "a,b\n1,2\n", 400, 600, "leave type out"},
+		{"&overwrite=true&primaryKey=ID", "id,b\n1,2\n", 400, 1221, "line 2"},
 		{"&overwrite=true", "%PDF-1.7\n", 400, 30083, "PDF"},
 		{"", "_key,n\nk,2\n", 409, 1210, "no row of 1 was imported; line 2"},
 		{"&skipLines=x", "a\n1\n", 400, 10, "skipLines"},

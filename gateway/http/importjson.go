@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/textinput"
@@ -31,7 +32,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 		return nil, nil
 	}
 	if kind == "documents" || detect && !bytes.HasPrefix(text, []byte("[")) {
-		if detect && !isJSONLines(text, whole) || kind == "" && isConverted(text) {
+		if detect && !isJSONLines(text, whole) || kind == "" && (isConverted(text) || needsDecoding(text)) {
 			return nil, nil
 		}
 		return newJSONLines(body, head, limits), nil
@@ -47,7 +48,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 		lines := newJSONLines(body, head, limits)
 		lines.table = true
 		return lines, nil
-	case detect && (!whole || isBracketedName(text)) || kind == "" && isConverted(text[:min(sniffed, len(text))]):
+	case detect && (!whole || isBracketedName(text)) || kind == "" && (isConverted(text[:min(sniffed, len(text))]) || needsDecoding(text)):
 		return nil, nil
 	case !whole:
 		return nil, api.Fail(api.BodyTooLarge, "an array has at most %d bytes; send JSON Lines, or leave type out", limit)
@@ -79,9 +80,16 @@ func isJSONLines(text []byte, whole bool) bool {
 		}
 	}
 	if lines == 1 && text[0] == '{' { // the only line is too long for the sample, or is broken
-		return !whole || !bytes.ContainsRune(text, '\r')
+		first, _, hasReturn := bytes.Cut(text, []byte{'\r'})
+		return !hasReturn || !whole && !json.Valid(first)
 	}
 	return objects*2 >= lines
+}
+
+// needsDecoding recognizes the beginning of JSON in Windows-1252, or in UTF-16 without a byte order mark.
+func needsDecoding(text []byte) bool {
+	complete := bytes.TrimRightFunc(text, func(r rune) bool { return r == utf8.RuneError }) // the text may end inside a character
+	return !utf8.Valid(complete) || len(text) > 1 && text[1] == 0
 }
 
 // isBracketedName recognizes a table whose first column has a name such as [id], as some databases write it.

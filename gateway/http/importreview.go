@@ -27,7 +27,7 @@ func (s *reviewedRows) next() (importRow, error) {
 	case err == io.EOF:
 		s.review.End()
 	case err == nil && row.err == nil && len(row.text) > 0 && row.text[0] == '{':
-		s.review.Add(row.text, row.line)
+		s.review.AddRaw(row.text[:min(row.size, len(row.text))], row.line)
 	}
 	row.text = nil // a pending row must not keep a long line in memory
 	return row, err

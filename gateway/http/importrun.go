@@ -258,6 +258,8 @@ func (r *importRun) write(batch []importRow, longDeadline bool) error {
 		documents, reply = api.PreviewImport(&r.request)
 		r.report.addPreview(documents)
 	case len(parsed) == 0 && (r.report.fromFile || r.report.rows+len(batch) > 1 && r.isNotJSON()): // overwrite must not empty the collection for a batch without valid rows
+	case r.report.fromFile && r.request.Overwrite && r.hasNoDocuments(): // nor for a misspelt primaryKey
+		_, reply = api.PreviewImport(&r.request)
 	default:
 		if reply, err = q.server.service.Import(q.ctx, &q.call, r.request); err != nil {
 			if e := api.AsError(err); r.request.Complete && e.Index >= 0 && e.Index < len(parsed) {
@@ -270,6 +272,12 @@ func (r *importRun) write(batch []importRow, longDeadline bool) error {
 	r.request.Batch++
 	r.report.add(batch, parsed, &reply)
 	return nil
+}
+
+// hasNoDocuments reports whether all rows of the batch are refused before they reach the collection.
+func (r *importRun) hasNoDocuments() bool {
+	documents, _ := api.PreviewImport(&r.request)
+	return len(documents) == 0
 }
 
 // renewDeadline starts a new deadline for the next step of an import, and
