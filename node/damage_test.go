@@ -51,21 +51,24 @@ func fillShop(s *served, documents int) (texts []string) {
 	return texts
 }
 
-// damageText changes the first occurrence of a text in the tables of a data folder, and returns the name of the table.
-func damageText(t *testing.T, folder, text string) string {
+// damageText changes one of some texts in the tables of a data folder, and returns the name of the table. It takes the first that it finds,
+// because compression now and then replaces a part of a random text.
+func damageText(t *testing.T, folder string, texts []string) string {
 	t.Helper()
 	tables, _ := filepath.Glob(filepath.Join(folder, "*.sst"))
-	for _, table := range tables {
-		data, err := os.ReadFile(table)
-		if at := bytes.Index(data, []byte(text[8:20])); err == nil && at >= 0 {
-			data[at] ^= 1
-			if err := os.WriteFile(table, data, 0o600); err != nil {
-				t.Fatal(err)
+	for _, text := range texts {
+		for _, table := range tables {
+			data, err := os.ReadFile(table)
+			if at := bytes.Index(data, []byte(text[8:20])); err == nil && at >= 0 {
+				data[at] ^= 1
+				if err := os.WriteFile(table, data, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				return filepath.Base(table)
 			}
-			return filepath.Base(table)
 		}
 	}
-	t.Fatalf("none of %v has %s", tables, text)
+	t.Fatalf("no table of %v has one of %q", tables, texts)
 	return ""
 }
 
@@ -105,7 +108,7 @@ func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
 	s.stop("fra")
 	s.start("fra") // this turns the log into a table
 	s.stop("fra")
-	table := damageText(t, s.config("fra").Data, texts[500])
+	table := damageText(t, s.config("fra").Data, texts[500:510])
 	data := filepath.Join(t.TempDir(), "data")
 	if err := node.Restore(within(t), s.config("fra").Data, data, true, node.EncryptionConfig{}); !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("restore of a damaged folder: %v", err)

@@ -48,6 +48,7 @@ func TestErrorsDuringACut(t *testing.T) {
 	fra.wants(200, "", "PUT", "role/clerk", `{"fabric":["read","write"],"fields":{"shows":{"hide":["cost"]}}}`)
 	clerk, _ := fra.wants(201, "", "POST", "ticket", `{"roles":["clerk"]}`)
 	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 	syd.wants(409, "out-of-bounds", "POST", "functions/book/call", "{}")
 	cutOff(t, d)
 
@@ -67,7 +68,7 @@ func TestErrorsDuringACut(t *testing.T) {
 	id := syd.begin(`{"collections":{"write":["c"]}}`, "Selvedge-Durability", "2")
 	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, id)
 	for range 2 {
-		text, _ := syd.wants(504, "repeat the commit", "PUT", "transaction/"+id, "", "Selvedge-Deadline", "200ms")
+		text := syd.timesOut(504, "repeat the commit", "PUT", "transaction/"+id, "")
 		if strings.Contains(text, "Idempotency-Key") {
 			t.Errorf("the commit gets %s", text)
 		}

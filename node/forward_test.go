@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
@@ -28,12 +30,18 @@ func (c caller) wants(status int, has, method, path, body string, headers ...str
 	if !strings.HasPrefix(path, "/") {
 		path = "/_fabric/shop/_api/" + path
 	}
-	r, err := http.NewRequestWithContext(within(c.t), method, c.to.URL()+path, strings.NewReader(body))
+	deadline := 20 * time.Second
+	if method == http.MethodPut && strings.Contains(path, "/functions/") {
+		deadline = 2 * time.Minute // the first deployment compiles the JavaScript engine
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), deadline+patience)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, method, c.to.URL()+path, strings.NewReader(body))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	r.Header.Set("Authorization", "apikey "+key)
-	r.Header.Set("Selvedge-Deadline", "20s")
+	r.Header.Set("Selvedge-Deadline", deadline.String())
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
@@ -158,6 +166,15 @@ func TestForwardingGoesOnToTheNextHolder(t *testing.T) {
 	_, first := tok.wants(201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
 	cursor := field(t, tok.from(first, 201, "id", "POST", "cursor", `{"query":"FOR d IN c RETURN 1","batchSize":1}`), "id")
 	same(t, s.at("fra", "shop"), s.at("syd", "shop"))
+	c, err := client.New(client.Config{URL: tok.to.URL(), APIKey: key, Fabric: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.CloseIdle()
+	eventually(t, "tok knows that both holders have their copies", func() bool {
+		list, _ := c.Nearest(within(t), nil)
+		return len(slices.DeleteFunc(list, func(l client.NearLocation) bool { return l.Copying })) == 2
+	})
 	s.stop(first)
 	second := map[string]string{"fra": "syd", "syd": "fra"}[first]
 	tok.from(second, 200, "new", "GET", "document/c/new", "")

@@ -349,6 +349,8 @@ func TestEvictedLocationIsRefusedAndComesBackAsNew(t *testing.T) {
 	makeCollection(t, fra, "c")
 	eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
 	put(t, syd, "c", "before", 1)
+	// An eviction keeps only what has reached another member.
+	eventually(t, "the write at tok", func() bool { return has(t, at(t, d, "tok", "_system"), "c", "before") })
 	before := syd.Status().Self
 	if err := d.Node("tok").Evict(within(t), "demo", "", "syd"); err != nil {
 		t.Fatal(err)

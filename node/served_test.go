@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,7 +38,20 @@ func newServed(t *testing.T, n int, names ...string) *served {
 	for _, name := range names[:n] {
 		s.start(name)
 	}
+	s.awaitContact()
 	return s
+}
+
+// awaitContact waits until the running locations know each other as members, and hear each other.
+func (s *served) awaitContact() {
+	s.t.Helper()
+	for name, n := range s.nodes {
+		for other := range s.nodes {
+			eventually(s.t, name+" hears "+other, func() bool {
+				return slices.ContainsFunc(n.AllLocations(), func(l api.Location) bool { return l.Name == other && l.State == "up" })
+			})
+		}
+	}
 }
 
 // config is the configuration of a location; it may join through any other.
@@ -120,7 +134,7 @@ func TestAnchorMovesAndIsTakenOver(t *testing.T) {
 	}
 	makeCollection(t, s.at("fra", "shop"), "c")
 	shop := s.at("syd", "shop")
-	s.at("tok", "shop")
+	same(t, s.at("fra", "shop"), shop, s.at("tok", "shop")) // each knows that the others have joined
 
 	// There and back, asked at a location that is neither.
 	for _, to := range []string{"syd", "fra"} {
@@ -164,6 +178,7 @@ func TestAnchorMovesAndIsTakenOver(t *testing.T) {
 	}
 
 	s.start("sao")
+	s.awaitContact()
 	if err := tok.SetFabricLocations(within(t), "demo", "shop", []string{"syd", "tok", "sao"}, false); err != nil {
 		t.Fatal(err)
 	}

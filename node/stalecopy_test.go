@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -60,6 +61,22 @@ func (c caller) exchange(method, path, body string, headers ...string) string {
 		return err.Error()
 	}
 	return fmt.Sprint(reply.StatusCode, " ", string(data))
+}
+
+// timesOut sends a request that waits for another location until its deadline, checks the status and a text of the reply, and returns it.
+// A short deadline can also pass during the local work before that wait. The request is then repeated with a longer one.
+func (c caller) timesOut(status int, has, method, path, body string, headers ...string) string {
+	c.t.Helper()
+	for deadline := 100 * time.Millisecond; ; deadline *= 2 {
+		got := c.exchange(method, path, body, append([]string{"Selvedge-Deadline", deadline.String()}, headers...)...)
+		if strings.HasPrefix(got, fmt.Sprint(status)) && strings.Contains(got, has) {
+			return got
+		}
+		if early := strings.Contains(got, `"errorNum":30004`) || strings.Contains(got, "transaction-busy"); !early || deadline > patience/4 {
+			c.t.Errorf("%s %s within %s: %s; want %d with %s", method, path, deadline, got, status, has)
+			return got
+		}
+	}
 }
 
 // cutOff cuts syd from fra once both have the same state.
@@ -188,7 +205,7 @@ func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 	}
 	syd.wants(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
 	syd.wants(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
-	syd.wants(503, "fra", "PUT", "collection/empty/truncate", "", "Selvedge-Deadline", "100ms")
+	syd.timesOut(503, "fra", "PUT", "collection/empty/truncate", "")
 	d.Links().HealAll()
 
 	const conflict = `"errorNum":1200`
@@ -235,15 +252,13 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 	var all sync.WaitGroup
 	for _, r := range requests {
 		all.Go(func() {
-			for attempt := range 2 {
-				if got := syd.exchange(r[0], r[1], r[2], append([]string{"Selvedge-Deadline", "300ms"}, r[3:]...)...); !strings.HasPrefix(got, "504") {
-					t.Errorf("attempt %d of %s %s: %.300s; want 504", attempt+1, r[0], r[1], got)
-				}
+			for range 2 {
+				syd.timesOut(504, "waited for fra", r[0], r[1], r[2], r[3:]...)
 			}
 		})
 	}
 	all.Wait()
-	syd.wants(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2", "Selvedge-Deadline", "100ms")
+	syd.timesOut(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
 	d.Links().HealAll()
 	for _, r := range requests {
 		if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
@@ -264,7 +279,7 @@ func TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats(t *testing.T) {
 	}
 	fra.wants(202, "", "POST", "document/c", `{"_key":"k"}`)
 	eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
-	syd.wants(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3", "Selvedge-Deadline", "300ms")
+	syd.timesOut(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
 	d.Links().HealAll()
 	syd.wants(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
 }

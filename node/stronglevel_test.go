@@ -32,7 +32,7 @@ func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
 	// Without its home a transaction begins, and cannot read.
 	isolated := syd.begin(`{"collections":{"read":["lamp"]}}`, consistency, "strong")
 	syd.wants(503, "home-unreachable", "GET", "document/lamp/a", "", inTransaction, isolated, "Selvedge-Deadline", "")
-	syd.wants(504, "fra", "POST", "cursor", `{"query":"RETURN DOCUMENT('lamp/a').on"}`, consistency, "strong", "Selvedge-Deadline", "100ms")
+	syd.timesOut(504, "fra", "POST", "cursor", `{"query":"RETURN DOCUMENT('lamp/a').on"}`, consistency, "strong")
 	const script = `{"action":"function () { return require('@arangodb').db.lamp.document('a').on }"}`
 	d.Links().HealAll()
 	syd.wants(200, `"result":false`, "POST", "transaction", script, consistency, "strong")
@@ -75,10 +75,10 @@ func TestRestartedLocationDoesNotActAsAHomeUntilItIsAnswered(t *testing.T) {
 	fra.setLamp("k", `{"on":true}`)
 	s.stop("fra")
 	syd = caller{t, s.start("syd")}
-	syd.wants(503, "since its start", "GET", "document/lamp/k", "", "Selvedge-Deadline", "200ms")
+	syd.timesOut(503, "since its start", "GET", "document/lamp/k", "")
 	syd.wants(200, `"on":false`, "GET", "document/lamp/k", "", consistency, "session")
 	s.at("syd", "shop")
-	syd.wants(503, "since its start", "PATCH", "document/lamp/k", `{"on":false}`, "Selvedge-Deadline", "200ms")
+	syd.timesOut(503, "since its start", "PATCH", "document/lamp/k", `{"on":false}`)
 }
 
 // inSession sends a request about a fabric with a session token, and returns the status and the next token.

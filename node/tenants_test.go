@@ -67,6 +67,8 @@ func TestTenantIsEverywhere(t *testing.T) {
 	if code, got := said(t, d, "syd", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"syd"}}`, "bearer "+login(t, d, "syd", tenant, "hay")); code != 201 {
 		t.Fatalf("%d %v", code, got)
 	}
+	// fra can drop only the fabrics that it has heard of.
+	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
 	token := login(t, d, "tok", tenant, "hay")
 	works := func(location string) bool {
 		code, _ := said(t, d, location, "GET", "/_fabric/_system/_api/collection", "", "bearer "+token)
