@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/operation"
@@ -34,45 +35,47 @@ func (w *world) entries(query string, header ...string) []string {
 
 func TestAuditLog(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
-	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
-	w.good(202, "POST", base+"/document/orders", `{"_key":"o"}`)
-	w.good(200, "GET", base+"/collection/orders", "")
-	w.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["a"]}`)
-	w.bad(409, 1702, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
-	for range 3 {
-		w.good(200, "POST", "/_open/auth", `{"username":"ann","password":"secret of ann"}`, "Authorization", "")
-		w.bad(401, 11, "POST", "/_open/auth", `{"username":"ann","password":"wrong"}`, "Authorization", "")
-		w.bad(401, 11, "GET", base+"/collection", "", "Authorization", "apikey demo.root.wrong")
-	}
-	w.bad(401, 11, "POST", "/_open/auth", `{"username":"a password in the wrong field","password":""}`, "Authorization", "")
-	w.good(200, "DELETE", base+"/collection/orders", "")
-	got := strings.Join(w.entries(""), "\n")
-	want := strings.Join([]string{"demo root root createUser done ann", "demo root root createCollection done orders", "demo root root createIndex done orders",
-		"demo root root createUser failed ann", "demo ann signIn done x3", "demo ann signIn refused x3", "listCollections refused x3", "signIn refused",
-		"demo root root dropCollection done orders"}, "\n")
-	if got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-	whole := w.good(200, "GET", base+"/audit", "")
-	for _, secret := range []string{"secret", "wrong"} {
-		if strings.Contains(whole.String(), secret) {
-			t.Errorf("the log has %q", secret)
+	synctest.Test(t, func(t *testing.T) { // repeats are counted per minute, so no minute may end here
+		w := newWorld(t)
+		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
+		w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
+		w.good(202, "POST", base+"/document/orders", `{"_key":"o"}`)
+		w.good(200, "GET", base+"/collection/orders", "")
+		w.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["a"]}`)
+		w.bad(409, 1702, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
+		for range 3 {
+			w.good(200, "POST", "/_open/auth", `{"username":"ann","password":"secret of ann"}`, "Authorization", "")
+			w.bad(401, 11, "POST", "/_open/auth", `{"username":"ann","password":"wrong"}`, "Authorization", "")
+			w.bad(401, 11, "GET", base+"/collection", "", "Authorization", "apikey demo.root.wrong")
 		}
-	}
-	if got := w.entries("user=ann&operation=signIn&limit=1"); len(got) != 1 || got[0] != "demo ann signIn refused x3" {
-		t.Errorf("chosen: %q", got)
-	}
-	all := field(t, whole, "result").Items()
-	key, _ := all[2].Get("_key")
-	if got := w.entries("since=1h&until=" + url.QueryEscape(key.Str())); len(got) != 2 {
-		t.Errorf("before the third: %q", got)
-	}
-	if got := w.entries("until=2001-01-01T00:00:00Z"); len(got) != 0 {
-		t.Errorf("long ago: %q", got)
-	}
-	w.bad(400, 10, "GET", base+"/audit?since=whenever", "")
+		w.bad(401, 11, "POST", "/_open/auth", `{"username":"a password in the wrong field","password":""}`, "Authorization", "")
+		w.good(200, "DELETE", base+"/collection/orders", "")
+		got := strings.Join(w.entries(""), "\n")
+		want := strings.Join([]string{"demo root root createUser done ann", "demo root root createCollection done orders", "demo root root createIndex done orders",
+			"demo root root createUser failed ann", "demo ann signIn done x3", "demo ann signIn refused x3", "listCollections refused x3", "signIn refused",
+			"demo root root dropCollection done orders"}, "\n")
+		if got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+		whole := w.good(200, "GET", base+"/audit", "")
+		for _, secret := range []string{"secret", "wrong"} {
+			if strings.Contains(whole.String(), secret) {
+				t.Errorf("the log has %q", secret)
+			}
+		}
+		if got := w.entries("user=ann&operation=signIn&limit=1"); len(got) != 1 || got[0] != "demo ann signIn refused x3" {
+			t.Errorf("chosen: %q", got)
+		}
+		all := field(t, whole, "result").Items()
+		key, _ := all[2].Get("_key")
+		if got := w.entries("since=1h&until=" + url.QueryEscape(key.Str())); len(got) != 2 {
+			t.Errorf("before the third: %q", got)
+		}
+		if got := w.entries("until=1999-01-01T00:00:00Z"); len(got) != 0 {
+			t.Errorf("long ago: %q", got)
+		}
+		w.bad(400, 10, "GET", base+"/audit?since=whenever", "")
+	})
 }
 
 // Nobody changes the log, and only who administers _system reads it.

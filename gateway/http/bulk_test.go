@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/value"
@@ -48,37 +49,39 @@ func (w *world) count(collection, want string) {
 // that many documents take.
 func TestBulkCallsThatRanIntoTheirDeadline(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	for _, c := range []string{"many", "all", "lines", "data"} {
-		w.good(200, "POST", base+"/collection", `{"name":"`+c+`"}`)
-	}
-	w.good(200, "POST", base+"/kv/pairs", "")
-	w.good(200, "POST", base+"/collection", `{"name":"one"}`)
-	for _, test := range []struct {
-		method, path, body string
-		status             int    // at the deadline
-		says, then         string // parts of the answers
-		collection, count  string
-	}{
-		{"POST", "/document/many", `[{"n":1},{"n":2},{"n":3}]`, 202, `"errorNum":30004`, `"_key"`, "many", "3"},
-		{"POST", "/document/all?transaction=all", `[{"n":1},{"n":2}]`, 504, `"errorNum":30004`, `"_key"`, "all", "2"},
-		{"POST", "/document/one", `{"n":1}`, 504, `"errorNum":30004`, `"_key"`, "one", "1"},
-		{"PUT", "/kv/pairs/value", `[{"_key":"a","value":1},{"_key":"b","value":2},{"_key":"c"}]`, 504, `"result":[{"error":true,"errorNum":30004`, `"_key":"b"`, "pairs", "2"},
-		{"POST", "/import?collection=lines", "{\"n\":1}\nno\n{\"n\":2}", 201, `"undecided":2`, `"created":2,"empty":0,"error":false,"errors":1,`, "lines", "2"},
-		{"POST", "/import/data", `{"data":[{"n":1},7,{"n":2}]}`, 200, `"undecided":2`, `"created":2,"errors":1,`, "data", "2"},
-	} {
-		late := w.stalled(test.method, base+test.path, test.body, test.path)
-		if late.status != test.status || !strings.Contains(late.body, test.says) {
-			t.Errorf("%s at the deadline: %d %s", test.path, late.status, late.body)
+	synctest.Test(t, func(t *testing.T) { // a deadline passes only when the call waits for the disk
+		w := newWorld(t)
+		for _, c := range []string{"many", "all", "lines", "data"} {
+			w.good(200, "POST", base+"/collection", `{"name":"`+c+`"}`)
 		}
-		for range 2 {
-			again := w.call(test.method, base+test.path, test.body, "Idempotency-Key", test.path)
-			if again.status >= 300 || !strings.Contains(again.body, test.then) || strings.Contains(again.body, "undecided") || strings.Contains(again.body, "30004") {
-				t.Errorf("%s again: %d %s", test.path, again.status, again.body)
+		w.good(200, "POST", base+"/kv/pairs", "")
+		w.good(200, "POST", base+"/collection", `{"name":"one"}`)
+		for _, test := range []struct {
+			method, path, body string
+			status             int    // at the deadline
+			says, then         string // parts of the answers
+			collection, count  string
+		}{
+			{"POST", "/document/many", `[{"n":1},{"n":2},{"n":3}]`, 202, `"errorNum":30004`, `"_key"`, "many", "3"},
+			{"POST", "/document/all?transaction=all", `[{"n":1},{"n":2}]`, 504, `"errorNum":30004`, `"_key"`, "all", "2"},
+			{"POST", "/document/one", `{"n":1}`, 504, `"errorNum":30004`, `"_key"`, "one", "1"},
+			{"PUT", "/kv/pairs/value", `[{"_key":"a","value":1},{"_key":"b","value":2},{"_key":"c"}]`, 504, `"result":[{"error":true,"errorNum":30004`, `"_key":"b"`, "pairs", "2"},
+			{"POST", "/import?collection=lines", "{\"n\":1}\nno\n{\"n\":2}", 201, `"undecided":2`, `"created":2,"empty":0,"error":false,"errors":1,`, "lines", "2"},
+			{"POST", "/import/data", `{"data":[{"n":1},7,{"n":2}]}`, 200, `"undecided":2`, `"created":2,"errors":1,`, "data", "2"},
+		} {
+			late := w.stalled(test.method, base+test.path, test.body, test.path)
+			if late.status != test.status || !strings.Contains(late.body, test.says) {
+				t.Errorf("%s at the deadline: %d %s", test.path, late.status, late.body)
 			}
+			for range 2 {
+				again := w.call(test.method, base+test.path, test.body, "Idempotency-Key", test.path)
+				if again.status >= 300 || !strings.Contains(again.body, test.then) || strings.Contains(again.body, "undecided") || strings.Contains(again.body, "30004") {
+					t.Errorf("%s again: %d %s", test.path, again.status, again.body)
+				}
+			}
+			w.count(test.collection, test.count)
 		}
-		w.count(test.collection, test.count)
-	}
+	})
 }
 
 // A call of which nothing was written does not look like one that wrote. The items stand beside the error.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -58,18 +59,20 @@ func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 
 func TestLimitsOfTenants(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"things"}`)
-	w.good(202, "POST", base+"/document/things", `{"_key":"a","text":"some text"}`)
-	w.server.service.MeasureTenants()
-	w.most.Store(&api.TenantLimits{StoredBytes: 10})
-	w.bad(429, 30046, "POST", base+"/document/things", `{}`)
-	w.bad(429, 30046, "POST", base+"/cursor", `{"query":"INSERT {} INTO things"}`)
-	w.good(200, "GET", base+"/document/things/a", "")
-	w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN things REMOVE d IN things"}`)
-	w.most.Store(&api.TenantLimits{RequestsPerMinute: 1})
-	reply := w.call("GET", base+"/document/things/a", "")
-	if after, err := strconv.Atoi(reply.header.Get("Retry-After")); reply.status != 429 || err != nil || after < 1 || after > 60 {
-		t.Errorf("%d, Retry-After: %s", reply.status, reply.header.Get("Retry-After"))
-	}
+	synctest.Test(t, func(t *testing.T) { // requests are counted per minute, so no minute may end here
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
+		w.good(202, "POST", base+"/document/things", `{"_key":"a","text":"some text"}`)
+		w.server.service.MeasureTenants()
+		w.most.Store(&api.TenantLimits{StoredBytes: 10})
+		w.bad(429, 30046, "POST", base+"/document/things", `{}`)
+		w.bad(429, 30046, "POST", base+"/cursor", `{"query":"INSERT {} INTO things"}`)
+		w.good(200, "GET", base+"/document/things/a", "")
+		w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN things REMOVE d IN things"}`)
+		w.most.Store(&api.TenantLimits{RequestsPerMinute: 1})
+		reply := w.call("GET", base+"/document/things/a", "")
+		if after, err := strconv.Atoi(reply.header.Get("Retry-After")); reply.status != 429 || err != nil || after < 1 || after > 60 {
+			t.Errorf("%d, Retry-After: %s", reply.status, reply.header.Get("Retry-After"))
+		}
+	})
 }
