@@ -86,9 +86,11 @@ func TestConcepts(t *testing.T) {
 
 // reader does what a page says, on a planet of its own.
 type reader struct {
-	urls map[string]string
-	kept map[string]string // values that replies gave, by name
-	http http.Client
+	urls  map[string]string
+	kept  map[string]string // values that replies gave, by name
+	http  http.Client
+	last  string // the location of the latest request that may have written
+	apart bool   // links are cut
 }
 
 // fixture spares the planets of the pages the costly steps of a start.
@@ -186,6 +188,9 @@ func (r *reader) example(t *testing.T, b block, location string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	e := r.parse(t, b.text)
+	if e.method != http.MethodGet && !strings.HasPrefix(e.path, "/_api/mesh/links") {
+		r.moveTo(t, b, location)
+	}
 	last := ""
 	for {
 		wrong := r.ask(ctx, t, location, e)
@@ -204,6 +209,23 @@ func (r *reader) example(t *testing.T, b block, location string) {
 		case <-time.After(pause):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// moveTo precedes a request that is sent only once. A person takes a moment to go to another location: its clock has then advanced, and it has
+// the earlier writes unless links are cut. A request with a session token must do that waiting itself.
+func (r *reader) moveTo(t *testing.T, b block, location string) {
+	t.Helper()
+	moved := r.last != "" && r.last != location
+	if r.last = location; !moved {
+		return
+	}
+	<-time.After(2 * time.Millisecond) // stamps count whole milliseconds
+	if r.apart || strings.Contains(b.text, "Selvedge-Session") {
+		return
+	}
+	for name := range r.urls {
+		r.example(t, block{text: "GET /_api/collection\nSelvedge-Consistency: stable\n--> 200\n", line: b.line}, name)
 	}
 }
 
@@ -360,8 +382,10 @@ func (r *reader) commands(t *testing.T, b block) {
 		words := strings.Fields(strings.TrimSpace(line))
 		switch {
 		case strings.HasPrefix(line, "selvedge link heal --all"):
+			r.apart = false
 			r.example(t, block{text: "DELETE " + links + "\n--> 200\n", line: b.line}, "")
 		case strings.HasPrefix(line, "selvedge link cut ") && len(words) == 4:
+			r.apart = true
 			for other := range r.urls {
 				if other != words[3] {
 					r.cut(t, b, words[3], other)

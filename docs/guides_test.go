@@ -83,6 +83,7 @@ func (r *reader) query(t *testing.T, b block, location string) {
 	if location == "" {
 		location = "fra"
 	}
+	r.moveTo(t, b, location)
 	c, err := client.New(client.Config{URL: r.urls[location], APIKey: apiKey})
 	if err != nil {
 		t.Fatal(err)
