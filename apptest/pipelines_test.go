@@ -48,8 +48,8 @@ INSERT INTO both SELECT shop, sum FROM others; INSERT INTO both SELECT shop, pie
 INSERT INTO beside SELECT shop, count() AS n, sum(sum) AS sum FROM both WINDOW TUMBLING_TIME(200 ms) GROUP BY shop;`)
 	must(t, err)
 	for i := range m.names {
-		until(t, "the stream is at "+m.names[i], func() string {
-			if _, err := at(t, m.port+i).Stream("sales").Subscriptions(t.Context()); err != nil {
+		until(t, "the last pipeline is at "+m.names[i], func() string {
+			if _, err := at(t, m.port+i).Pipeline(t.Context(), "beside"); err != nil {
 				return err.Error()
 			}
 			return ""

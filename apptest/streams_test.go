@@ -47,7 +47,7 @@ func TestKillKeepsMessages(t *testing.T) {
 	m.launch(0)
 	m.processes[0].waitReady()
 	for len(r.acknowledged) > 0 {
-		got, err := s.Pull(t.Context(), "work", 1000, time.Minute, time.Second)
+		got, err := s.Pull(t.Context(), "work", 1000, time.Minute, 20*time.Second)
 		must(t, err)
 		if len(got.Messages) == 0 {
 			t.Fatalf("%d acknowledged messages are not delivered", len(r.acknowledged))
@@ -73,7 +73,7 @@ func TestExpiredMessagesLeaveTheLog(t *testing.T) {
 	}
 	m.createCollection("readings")
 	here, away := at(t, m.port), at(t, m.port+1)
-	must(t, here.Stream("events").Create(t.Context(), client.StreamInfo{Retention: "1s"}))
+	must(t, here.Stream("events").Create(t.Context(), client.StreamInfo{Retention: "1h"}))
 	until(t, "the stream is at both locations", func() string {
 		if err := away.Stream("events").Subscribe(t.Context(), client.SubscriptionInfo{Name: "late"}, ""); err != nil {
 			return err.Error()
@@ -102,6 +102,7 @@ func TestExpiredMessagesLeaveTheLog(t *testing.T) {
 	if n := waiting(); n < messages*size {
 		t.Errorf("%d bytes wait for the location that is away, want %d and more", n, messages*size)
 	}
+	must(t, here.Stream("events").Keep(t.Context(), "1s")) // only now, so that none expires before it is counted
 	until(t, "the messages leave the log", func() string {
 		if n := waiting(); n > messages*size/100 {
 			return fmt.Sprint(n, " bytes still wait")

@@ -240,7 +240,7 @@ func (m *writeMatrix) eachLimited(atOnce int, step func(*matrixCell)) {
 func (m *writeMatrix) converge(t *testing.T) {
 	for _, location := range []restClient{m.fra, m.syd} {
 		until(t, "replication", func() string {
-			if r := location.with("Selvedge-Consistency", "bounded=1ms").send("GET", "/collection/results/count", nil); !r.ok() {
+			if r := location.with("Selvedge-Consistency", "stable").send("GET", "/collection/results/count", nil); !r.ok() {
 				return r.String()
 			}
 			return ""

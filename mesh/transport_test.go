@@ -72,6 +72,12 @@ func TestFramesArriveInOrder(t *testing.T) {
 			}
 		}
 	}
+	// A frame is counted after it is written, so the arrival of one more shows that all before it are counted.
+	for _, name := range names[1:] {
+		p.send("fra", name, numbered(Entries, n, 8))
+		r := p.record[name]
+		r.await("one more frame at "+name, func() bool { return len(r.frames["fra"]) > 2*n })
+	}
 	for _, s := range p.nodes["fra"].Peers() {
 		if s.State != "up" || s.SentFrames < 2*n || s.SentBytes == 0 || s.LastFailure != "" {
 			t.Errorf("status %+v", s)
