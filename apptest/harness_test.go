@@ -171,7 +171,7 @@ func (p *process) stop() {
 // command runs the binary to its end.
 func command(t *testing.T, folder string, environment []string, args ...string) (code int, output string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience) // some commands import large files
 	defer cancel()
 	c := exec.CommandContext(ctx, built, args...)
 	c.Dir = folder

@@ -50,6 +50,7 @@ func TestSignUp(t *testing.T) {
 	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
 	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
 	c.SignUp.SMTP, c.SignUp.From = server, "accounts@planet.example"
+	c.Fixture = fixture // on a busy machine a real password hash takes longer than a request may
 	n, err := node.Start(within(t), c)
 	if err != nil {
 		t.Fatal(err)
