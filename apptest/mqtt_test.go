@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -90,43 +91,58 @@ func TestKillKeepsMQTT(t *testing.T) {
 	if code, out := mosquitto(t, m.port+1, "mosquitto_sub", "", append(session, "-E")...); code != 0 {
 		t.Fatalf("subscribing ends with %d: %s", code, out)
 	}
-	var lines strings.Builder
-	for n := 1; n <= 60_000; n++ {
-		fmt.Fprintln(&lines, n)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var log bytes.Buffer
-	publisher := mosquittoCommand(ctx, m.port, "mosquitto_pub", "-q", "1", "-t", "numbers/all", "-l", "-d")
-	publisher.Stdin, publisher.Stdout, publisher.Stderr = strings.NewReader(lines.String()), &log, &log
-	must(t, publisher.Start())
-	wait(700 * time.Millisecond)
-	m.processes[0].kill()
-	m.processes[1].kill()
-	stop()
-	_ = publisher.Wait()              // it was told to end
-	acknowledged := map[string]bool{} // the first message has the id 1, and so on
-	for _, found := range regexp.MustCompile(`received PUBACK \(Mid: (\d+), RC:0\)`).FindAllStringSubmatch(log.String(), -1) {
-		acknowledged[found[1]] = true
-	}
-	if len(acknowledged) == 0 || len(acknowledged) == 60_000 {
-		t.Fatalf("%d messages were acknowledged: the location was not killed in the middle", len(acknowledged))
-	}
+	acknowledged := publishUntilKill(t, m)
 	t.Logf("%d messages were acknowledged", len(acknowledged))
 	for i := range m.files {
 		m.launch(i)
 		m.processes[i].waitReady()
 	}
-	for len(acknowledged) > 0 {
-		before := len(acknowledged)
-		_, out := mosquitto(t, m.port+1, "mosquitto_sub", "", append(session, "-W", "5")...)
-		for line := range strings.Lines(out) {
+	subscriber := startCommand(t, mosquittoCommand(t.Context(), m.port+1, "mosquitto_sub", session...))
+	until(t, "all acknowledged messages are delivered", func() string {
+		for line := range strings.Lines(subscriber.text()) {
 			delete(acknowledged, strings.TrimSpace(line))
 		}
-		if len(acknowledged) == before {
-			t.Fatalf("%d acknowledged messages are not delivered", before)
+		if len(acknowledged) > 0 {
+			return fmt.Sprint(len(acknowledged), " are missing")
+		}
+		return ""
+	})
+}
+
+// publishUntilKill publishes numbers at the first location, kills all locations on the way, and returns the numbers that were acknowledged. The
+// publisher blocks while its log is unread, so it cannot finish before the kill.
+func publishUntilKill(t *testing.T, m *planetOfProcesses) (acknowledged map[string]bool) {
+	t.Helper()
+	const messages, beforeKill = 60_000, 2000
+	var lines strings.Builder
+	for n := 1; n <= messages; n++ {
+		fmt.Fprintln(&lines, n)
+	}
+	ctx, stop := context.WithTimeout(t.Context(), patience)
+	defer stop()
+	publisher := mosquittoCommand(ctx, m.port, "mosquitto_pub", "-q", "1", "-t", "numbers/all", "-l", "-d")
+	publisher.Stdin = strings.NewReader(lines.String())
+	out, err := publisher.StdoutPipe()
+	must(t, err)
+	must(t, publisher.Start())
+	acknowledged = map[string]bool{}
+	puback := regexp.MustCompile(`received PUBACK \(Mid: (\d+), RC:0\)`) // the first message has the id 1, and so on
+	for log := bufio.NewScanner(out); log.Scan(); {
+		found := puback.FindStringSubmatch(log.Text())
+		if found == nil {
+			continue
+		}
+		if acknowledged[found[1]] = true; len(acknowledged) == beforeKill {
+			for _, p := range m.processes {
+				p.kill()
+			}
+			stop()
 		}
 	}
+	if err := publisher.Wait(); len(acknowledged) < beforeKill || len(acknowledged) == messages {
+		t.Fatalf("%d messages were acknowledged (%v): the location was not killed in the middle", len(acknowledged), err)
+	}
+	return acknowledged
 }
 
 // TestMQTTRefuses gives devices a reason for what they may not do, or cannot.
