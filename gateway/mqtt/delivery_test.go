@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
@@ -195,6 +196,7 @@ func TestPingsAreAnsweredUnderARateLimit(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T, b *broker) {
 		p := b.greet(hello{level: 4, client: "a", key: b.key("sensor", "write"), keepAlive: 3}, "CONNACK 00")
+		synctest.Wait() // the server still uses the limits after it has written CONNACK
 		b.tenant.RequestsPerMinute = 1
 		<-time.After(time.Second)
 		p.publish(0, "news/a=1")
