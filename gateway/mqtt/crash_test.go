@@ -131,6 +131,34 @@ func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
 	})
 }
 
+// A session stores packet ids ahead of its window, and after a crash it cannot tell which of them it has sent.
+func TestFirstDeliveryMayHaveDupAfterACrash(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		p := b.greet(oneAtATime("a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		b.publish("sent", "unsent")
+		p.expect("news/a=sent q1", "nothing")
+		b.crash(p)
+		p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+		p.answer(packets.Puback, p.expect("news/a=sent q1 dup"))
+		p.expect("news/a=unsent q1 dup")
+	})
+}
+
+func TestReplacedRetainedMessageIsNotSentAgain(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
+		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		writer.publish(flagQoS1|flagRetain, "news/a=old")
+		p.subscribe("news/#", 1)
+		p.expect("news/a=old q1 retain")
+		p.cut()
+		writer.publish(flagQoS1|flagRetain, "news/a=new")
+		b.greet(lastingHello(level, "a"), "CONNACK 00 present").expect("news/a=new q1", "nothing")
+	})
+}
+
 func TestExpiryCountsFromTheStartAfterACrash(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(_ *testing.T, b *broker) {
