@@ -9,6 +9,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
 // oneAtATime resumes a session with a Receive Maximum of 1.
@@ -84,6 +85,34 @@ func TestOwnStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
 		if at := slices.Index(got, "news/a=urgent q1"); at < 0 || at == total-1 {
 			t.Errorf("the message of news has the index %d of %d", at, total)
 		}
+	})
+}
+
+// An earlier filter gets all of a stream that is created in the middle of SUBSCRIBE. The feeds of other streams still begin at their ends.
+func TestStreamIsCreatedDuringSubscribe(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.publish("before")
+		p := b.newPeer(5, "a")
+		p.subscribe("alarms/a", 0)
+		sender := b.sessionOf("a").sender
+		func() {
+			sender.lock <- struct{}{} // no step can refresh the sources
+			defer func() { <-sender.lock }()
+			b.createStream("alarms")
+			b.publishByHTTP("alarms", api.StreamMessage{Key: "a", Payload: []byte("1")})
+			s := &sender.sources
+			for name, want := range map[string]bool{"news": true, "alarms": false} {
+				sub := newSubscription(mqttstore.Subscription{Filter: name + "/b", Stream: name})
+				s.subscriptions = append(s.subscriptions, sub)
+				must(t, s.attach(t.Context(), sub, true))
+				stream, _ := s.store.Stream(name)
+				if beginning := stream.Beginning(); beginning.Before(&s.feedOf(stream.ID).Position) != want {
+					t.Errorf("the feed of %s skips earlier messages: %v, want %v", name, !want, want)
+				}
+			}
+		}()
+		p.expect("alarms/a=1", "nothing")
 	})
 }
 

@@ -201,7 +201,7 @@ func (s *sources) read(ctx context.Context, sub *subscription, stream mqttstore.
 	if f == nil {
 		f = s.addFeed(stream, mqttstore.Cursor{Stream: stream.ID, Position: stream.Beginning()})
 	}
-	if f.tail == nil && isNew && !s.outdated() {
+	if f.tail == nil && isNew && !s.awaitsRefresh(stream) {
 		f.Position = end
 	}
 	if !allowed {
@@ -220,6 +220,14 @@ func (s *sources) read(ctx context.Context, sub *subscription, stream mqttstore.
 	f.tail.setFilter(f, sub.filter, true)
 	f.readUpTo(end)
 	return nil
+}
+
+// awaitsRefresh reports whether a stream was created since the last refresh, and an earlier subscription has yet to read it from its beginning.
+func (s *sources) awaitsRefresh(stream mqttstore.Stream) bool {
+	same := func(other mqttstore.Stream) bool { return other.ID == stream.ID }
+	return s.outdated() && slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool {
+		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.store.Covered(sub.filter), same)
+	})
 }
 
 // prune ends the reading of streams for subscriptions that have ended or do not cover them any more.
