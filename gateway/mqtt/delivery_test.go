@@ -61,6 +61,7 @@ func TestFiltersFollowTheirTopics(t *testing.T) {
 		b.createStream("alarms")
 		publish("alarms/a=2")
 		resume("alarms/a=1", "alarms/a=2")
+		synctest.Wait() // the groups store their positions in the background
 		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "alarms"))
 		publish("alarms/a=3")
 		b.createStream("alarms")
