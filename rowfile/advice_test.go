@@ -17,3 +17,23 @@ func TestAdviceForFilesOfOtherPrograms(t *testing.T) {
 			rows: `{"a":"x","b":"\\N"} {"a":"y","b":"3"} {"a":"z","b":"4"}`, says: `--null '\N' makes it null`},
 	})
 }
+
+func TestAdviceFitsTheResult(t *testing.T) {
+	t.Parallel()
+	const commas, gaps = "a;b\n1;-18,5\n2;k.A.\n3;8\n", "a;b\n1;\n2;k.A.\n3;8\n"
+	rows := func(first, second string) string {
+		return `{"a":1,"b":` + first + `} {"a":2,"b":` + second + `} {"a":3,"b":8}`
+	}
+	checkCases(t, []readCase{
+		{name: "commas among words", in: commas, rows: rows(`"-18,5"`, `"k.A."`), says: `numbers (1) and texts (2)|"-18,5" in line 2 stay text|--decimal comma`},
+		{name: "with the sign", in: commas, options: "decimal=comma", rows: rows("-18.5", `"k.A."`), says: "numbers (2) and texts (1)"},
+		{name: "with the placeholder", in: commas, options: "null=k.A.", rows: rows("-18.5", "null")},
+		{name: "thousands among words", in: "a;b\n1;1,234.5\n2;x\n3;8\n", rows: rows(`"1,234.5"`, `"x"`), says: "numbers (1) and texts (2)|--decimal point"},
+		{name: "thousands with the sign", in: "a;b\n1;1,234\n2;x\n3;8\n", options: "decimal=point", rows: rows("1234", `"x"`), says: "numbers (2) and texts (1)"},
+		{name: "gaps remain", in: gaps, options: "null=k.A.", rows: rows(`""`, "null"), says: "empty texts; --types auto makes"},
+		{name: "a placeholder remains", in: gaps, options: "null=", rows: rows("null", `"k.A."`), says: "--null 'k.A.' with --types auto, in place of"},
+		{name: "another placeholder", in: gaps, options: "null=NA", rows: rows(`""`, `"k.A."`), says: "--null takes one text"},
+		{name: "both are null", in: gaps, options: "null=k.A.&types=auto", rows: rows("null", "null")},
+		{name: "booleans", in: "a\nja\n", options: "types=a=boolean&decimal=comma", rows: "2!", says: "is not a boolean|true, True, TRUE"},
+	})
+}

@@ -89,7 +89,7 @@ func (b *bodyReader) skip(rec *record) bool {
 	}
 	switch {
 	case len(rec.fields) < len(b.names): // it is a bad row, which has its own message
-	case b.rows > 0 && (isTotal(rec.fields[first:]) || (b.gap || b.footer.count > 0) && isNote(rec.fields)):
+	case b.rows > 0 && (isTotal(rec.fields[first:]) || isLabeledNote(rec.fields) || (b.gap || b.footer.count > 0) && isNote(rec.fields)):
 		b.footer.add(rec.line)
 	default:
 		b.footer = lineRun{}
@@ -135,10 +135,7 @@ func (b *bodyReader) repeatsHeader(fields []field) bool {
 
 // isTotal reports whether fields are a word like Total, followed only by numbers and empty fields.
 func isTotal(fields []field) bool {
-	label := bytes.TrimSuffix(trimBlanks(fields[0].text), []byte(":"))
-	if len(label) < 3 || len(label) > 14 || isDigit(label[0]) || !slices.ContainsFunc(totalLabels, func(word string) bool {
-		return len(word) == len(label) && strings.EqualFold(word, string(label))
-	}) {
+	if label, _, _ := bytes.Cut(trimBlanks(fields[0].text), []byte(":")); !isTotalLabel(label) {
 		return false
 	}
 	numbers := 0
@@ -153,6 +150,12 @@ func isTotal(fields []field) bool {
 	return numbers > 0
 }
 
+func isTotalLabel(label []byte) bool {
+	return len(label) >= 3 && len(label) <= 14 && !isDigit(label[0]) && slices.ContainsFunc(totalLabels, func(word string) bool {
+		return len(word) == len(label) && strings.EqualFold(word, string(label))
+	})
+}
+
 var totalLabels = []string{"total", "totals", "grand total", "sum", "summe", "gesamt", "gesamtsumme", "gesamtergebnis", "insgesamt",
 	"totale", "totaal", "somme", "suma", "summa", "razem", "итого", "合计", "合計"}
 
@@ -161,4 +164,13 @@ func isNote(fields []field) bool {
 	text := trimBlanks(fields[0].text)
 	return bytes.ContainsAny(text, " :") && classify(text) == word &&
 		!slices.ContainsFunc(fields[1:], func(f field) bool { return !isEmptyField(f) })
+}
+
+// isLabeledNote recognizes a note that stands out without an empty line above it, as "Source: census" or "Total 2 rows".
+func isLabeledNote(fields []field) bool {
+	if !isEmptyField(fields[len(fields)-1]) || !isNote(fields) {
+		return false
+	}
+	text := trimBlanks(fields[0].text)
+	return bytes.Contains(text, []byte(": ")) || isTotalLabel(text[:bytes.IndexAny(text, " :")])
 }

@@ -82,7 +82,9 @@ func (s *csvSource) appendValue(out []byte, c *column, f field) ([]byte, error) 
 
 func (c *column) typeError(text []byte) error {
 	what, advice := "a "+c.kind.name, fmt.Sprintf("--types '%s=text' takes the column as text", c.name)
-	if c.kind.decimal == ',' {
+	if c.kind.name == Boolean {
+		advice += "; " + booleanSpellings
+	} else if c.kind.decimal == ',' {
 		what = "a number with a decimal comma"
 	} else if kind := classify(text); c.kind.name == Number && (needsComma | 1<<commaOrGroup).has(kind) {
 		advice = fmt.Sprintf("--types '%s=decimal-comma' takes the column as numbers with a decimal comma", c.name)

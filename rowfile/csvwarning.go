@@ -88,7 +88,7 @@ func (b *bodyReader) warnOfSkipped(r *Reader) {
 		r.warnf("%s like a total or a note; such lines are read as rows, so remove those that are none", run.phrase("looks", "look"))
 	}
 	if b.rows == 0 {
-		r.warnf(noRows)
+		r.warnf(NoRowsWarning)
 	}
 }
 

@@ -152,7 +152,7 @@ func (inf inference) chooseNumber(name string, p profile) choice {
 	case inf.o.AutoTypes:
 		return c
 	}
-	return c.withNumberAdvice(name, p)
+	return c.withNumberAdvice(name, p, inf.o)
 }
 
 var (
@@ -161,14 +161,14 @@ var (
 )
 
 // withNumberAdvice warns of numbers that may not be meant as numbers, and of the gaps between them.
-func (c choice) withNumberAdvice(name string, p profile) choice {
+func (c choice) withNumberAdvice(name string, p profile, o Options) choice {
 	switch first := p.first(numberKinds); {
 	case p.only(1<<integer) && codeName.MatchString(name):
 		return c.warnf("column %q is read as numbers, since no value begins with 0; --types '%s=text' keeps codes as text", name, name)
 	case dateName.MatchString(name) && skipDigits(first.text, 0) == 5:
 		return c.warnf("column %q has numbers like %s, which may be dates as a spreadsheet counts them; if so, format the column as dates and save it again", name, first)
 	case p.empty > 0:
-		return c.warnf("column %q has numbers and empty fields, which become empty texts; --null '' or --types auto makes them null", name)
+		return c.warnf("column %q has numbers and empty fields, which become empty texts; %s makes them null", name, o.emptyAdvice())
 	}
 	return c
 }
@@ -182,16 +182,26 @@ func (inf inference) chooseUntyped(name string, p profile) choice {
 	kinds := plainKinds | 1<<pointGrouped
 	if inf.option == ',' || inf.option == 0 && signOf(p.kinds, surePoint, sureComma) == ',' {
 		kinds = numberKinds &^ needsPoint
+	} else if inf.option == '.' {
+		kinds = numberKinds &^ needsComma
 	}
 	numbers, _ := p.count(kinds)
 	others, stray := p.count(^kinds)
 	switch {
 	case c.kind.name == Text && numbers > others && others > 0 && !p.any(1<<code):
-		return c.withStrays(name, others, p.total, stray)
+		return c.withStrays(name, others, p.total, stray, inf.o)
 	case c.kind.name == Mixed && numbers > 0 && others > 0 && (p.any(plainKinds) || numbers >= others):
 		advice := "--types auto gives each column one type"
 		if slices.Contains(placeholders, strings.ToLower(stray.text)) {
-			advice = "--null '" + stray.text + "' makes it null, and " + advice
+			advice = inf.o.nullAdvice(stray.text) + ", and " + advice
+		}
+		if local, first := p.count(kinds &^ plainKinds); local > 0 && inf.option == 0 {
+			sign := "point"
+			if kinds.has(commaDecimal) {
+				sign = "comma"
+			}
+			numbers, others = numbers-local, others+local
+			advice += fmt.Sprintf(". Values like %s stay text, too; --decimal %s reads them as numbers", first, sign)
 		}
 		return c.warnf("column %q mixes numbers (%d) and texts (%d), as %s, so it gets no type; %s", name, numbers, others, stray, advice)
 	case p.only(1 << truthValue):
@@ -210,15 +220,34 @@ func (inf inference) chooseUntyped(name string, p profile) choice {
 }
 
 // withStrays adds the warning for a column that is text although most of its values are numbers.
-func (c choice) withStrays(name string, strays, total int, first example) choice {
+func (c choice) withStrays(name string, strays, total int, first example, o Options) choice {
 	values := fmt.Sprintf("%d of %d values are not numbers, the first", strays, total)
 	if strays == 1 {
 		values = fmt.Sprintf("1 of %d values is not a number, the one", total)
 	}
 	advice := "correct it in the file"
 	if first.text == `\N` || !strings.ContainsAny(first.text, "0123456789'") && strconv.Quote(first.text) == `"`+first.text+`"` {
-		advice = "--null '" + first.text + "' makes it null"
+		advice = o.nullAdvice(first.text)
 	}
 	return c.warnf("column %q becomes text: %s in line %d, %q. To get numbers, %s; --types 'auto,%s=number' reports such rows as bad",
 		name, values, first.line, first.text, advice, name)
+}
+
+// nullAdvice says how a placeholder becomes null. It never suggests a second --null, which would replace the first.
+func (o Options) nullAdvice(placeholder string) string {
+	switch {
+	case o.Null == nil:
+		return "--null '" + placeholder + "' makes it null"
+	case *o.Null == "":
+		return "--null '" + placeholder + "' with --types auto, in place of --null '', makes it and the empty fields among numbers null"
+	}
+	return fmt.Sprintf("replace it with an unquoted %q in the file, since --null takes one text", *o.Null)
+}
+
+// emptyAdvice names the options that make the empty fields among numbers null.
+func (o Options) emptyAdvice() string {
+	if o.Null != nil {
+		return "--types auto"
+	}
+	return "--null '' or --types auto"
 }

@@ -46,7 +46,9 @@ func (r *Reader) openJSON(in *textInput, lines bool, key string) error {
 	} else if value, complete, followed := in.peekValue(); hasLines(value, complete, followed, lines) {
 		return nil
 	} else if values.geoJSON = !followed && isFeatureCollection(value); complete && !followed && !values.geoJSON {
-		rows.warnOfWrapper(value)
+		if warning := WrapperWarning(value); warning != "" {
+			r.warnf("%s", warning)
+		}
 	}
 	if r.source, r.detected.Format = values, JSON; values.geoJSON {
 		r.detected.Format = GeoJSON
@@ -92,18 +94,18 @@ func hasLines(value []byte, complete, followed, linesRequested bool) bool {
 	return linesRequested && len(skipSpace(value[1:end])) > 0 || len(following) > 0 && following[0] == '{'
 }
 
-// warnOfWrapper warns if the input is a single object that contains the rows,
-// as the reply of an API often is.
-func (j *jsonRows) warnOfWrapper(object []byte) {
+// WrapperWarning returns the warning about an input that is this single object, if the object seems to contain the rows,
+// as the reply of an API often does. Otherwise it returns "".
+func WrapperWarning(object []byte) string {
 	for m := range members(object) {
 		if m.name == "_key" || m.name == "_id" {
-			return
+			break
 		}
 		if m.value[0] == '[' && bytes.HasPrefix(skipSpace(m.value[1:]), []byte{'{'}) {
-			j.r.warnf("the input is one object and becomes one document; if the objects in its member %.40q are the rows, import that array alone", m.name)
-			return
+			return fmt.Sprintf("the input is one object and becomes one document; if the objects in its member %.40q are the rows, import that array alone", m.name)
 		}
 	}
+	return ""
 }
 
 func (j *jsonRows) warnOnce(topic, format string, args ...any) {
@@ -139,7 +141,7 @@ func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 
 func (j *jsonRows) end(err error) (Row, error) {
 	if errors.Is(err, io.EOF) && j.rows == 0 {
-		j.warnOnce(noRows, noRows)
+		j.warnOnce(NoRowsWarning, NoRowsWarning)
 	}
 	return Row{}, err
 }

@@ -12,6 +12,10 @@ func TestRowsThatResembleFooters(t *testing.T) {
 	checkCases(t, []readCase{
 		{name: "a last customer named Total", in: table + "Total,,3\n", rows: rows + ` {"name":"Total","note":"","n":3}`, says: "line 4 looks like a total or a note"},
 		{name: "a name alone", in: table + "\nAna Lima,,\n", rows: rows + ` {"name":"Ana Lima","note":"","n":""}`, says: "line 5 looks like a total or a note"},
+		{name: "a count", in: table + "Summe: 2,,\n", rows: rows + ` {"name":"Summe: 2","note":"","n":""}`, says: "line 4 looks like a total"},
+		{name: "a count and a sum", in: table + "Summe: 2,,3\n", rows: rows + ` {"name":"Summe: 2","note":"","n":3}`, says: "line 4 looks like a total"},
+		{name: "a count in words", in: table + "Total 2 rows,,\n", rows: rows + ` {"name":"Total 2 rows","note":"","n":""}`, says: "line 4 looks like a total"},
+		{name: "a sparse last row", in: table + "Ana Lima,,\n", options: "null=", rows: rows + ` {"name":"Ana Lima","note":null,"n":null}`},
 		{name: "a short last row", in: table + "\nAna Lima\n", rows: rows + " 5!", says: "1 fields, want 3; remove it if it is a note"},
 		{name: "Total between rows", in: table + "Total,,3\nBP,c,4\n", rows: rows + ` {"name":"Total","note":"","n":3} {"name":"BP","note":"c","n":4}`},
 	})

@@ -24,6 +24,8 @@ func TestReviewNamesWhatMayBeMeantAlike(t *testing.T) {
 		{"First Name,n\na,1\n", "n,first_name", `field "First Name" is not the collection's field "first_name"`},
 		{"Key,n\na,1\n", "n", `field "Key" is new to the collection and is not the _key`},
 
+		{"Ser.Nr,n\na,1\n", "Ser,Ser.Nr", "with backticks"},
+		{"Ser.Nr,n.\na,1\n", "n", ""},
 		{"Key,n\na,1\n", "", ""},
 		{"id,Name,name,more\n1,a,b,c\n", "_id,Name,name", ""},
 		{`{"e":1}` + "\n" + `{"E":1,"e":2}`, "", ""},

@@ -64,7 +64,11 @@ func (r *Review) warnf(format string, args ...any) {
 
 // warnOfName warns at once, because a schema may stop the import at the first row.
 func (r *Review) warnOfName(f *reviewedField) {
+	parent, member, _ := strings.Cut(f.path, ".")
 	switch folded := foldName(f.path); {
+	case member != "" && r.known.exact[parent]:
+		r.warnf("field %q is not nested in the collection's field %q; a unique key or an index covers it only if declared with backticks, as %q",
+			f.path, parent, "`"+f.path+"`")
 	case r.known.exact[f.path]:
 	case folded != f.path && slices.Contains([]string{"_key", "_from", "_to"}, folded):
 		r.warnf("field %q is not %s, which has small letters; rename it in the file", f.path, folded)

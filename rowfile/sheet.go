@@ -214,7 +214,7 @@ func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row
 		return append(out, "null"...), nil
 	case cell.Text == "":
 		if c.typ == "" && differInJSON(c.first, xlsx.Text) {
-			s.note(c, cell, row, "is empty and becomes an empty text; --null '' or --types auto makes it null")
+			s.note(c, cell, row, "is empty and becomes an empty text; "+s.options.emptyAdvice()+" makes it null")
 		}
 	case cell.Kind == xlsx.Formula:
 		return nil, fmt.Errorf("has the formula %.80q, but no result; open the workbook in a spreadsheet program and save it again", cell.Text)
@@ -227,6 +227,9 @@ func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row
 	}
 	if out, ok := s.appendTyped(out, c, cell); ok {
 		return out, nil
+	}
+	if c.typ == Boolean {
+		return nil, fmt.Errorf("holds %.80q, which is not a boolean; %s", cell.Text, booleanSpellings)
 	}
 	return nil, fmt.Errorf("holds %.80q, which is not a %s", cell.Text, c.typ)
 }

@@ -11,7 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-const noRows = "the input has no rows"
+// NoRowsWarning is the warning about an input without rows.
+const NoRowsWarning = "the input has no rows"
 
 // textInput is an input that holds text.
 type textInput struct {

@@ -195,6 +195,8 @@ func groupSeparator(text []byte, decimal byte) string {
 	return ""
 }
 
+const booleanSpellings = "booleans are true, True, TRUE, false, False and FALSE"
+
 // boolean returns the JSON for the common spellings of true and false, and ""
 // for other texts.
 func boolean(text []byte) string {

@@ -59,6 +59,9 @@ func (a *app) importCommand() *cobra.Command {
 			if err := o.parse(cmd, args[0]); err != nil {
 				return err
 			}
+			if null, ok := cmd.Flag("null").Value.(*countedString); ok && null.count > 1 {
+				fmt.Fprintf(a.err, "warning: only the last --null counts, %q; --null TEXT --types auto makes TEXT and the empty fields among numbers null\n", null.text)
+			}
 			if err := a.loadDefinition(args[0], &o); err != nil {
 				return err
 			}
@@ -93,6 +96,20 @@ func adviseExpansion(err error) error {
 	return err
 }
 
+// countedString is a string flag that knows how often it was given.
+type countedString struct {
+	text  string
+	count int
+}
+
+func (s *countedString) String() string { return s.text }
+func (s *countedString) Type() string   { return "string" }
+
+func (s *countedString) Set(text string) error {
+	s.text, s.count = text, s.count+1
+	return nil
+}
+
 // addReadingFlags adds a flag for each of rowfile.OptionNames.
 func addReadingFlags(c *cobra.Command) {
 	f := c.Flags()
@@ -105,7 +122,7 @@ func addReadingFlags(c *cobra.Command) {
 	f.StringSlice("columns", nil, "names of the columns of a file without a header; an empty name leaves its column out")
 	f.StringSlice("types", nil, "types of columns: NAME=text, number, boolean, decimal-comma, date or mixed; auto gives each other column one type")
 	f.String("key", "", "field whose value becomes the _key")
-	f.String("null", "", "unquoted CSV text that means null, for example '\\N'")
+	f.Var(new(countedString), "null", "unquoted CSV text that means null, for example '\\N'; if repeated, only the last counts")
 	f.String("escape", "", "CSV escape character, for example '\\'")
 	f.String("from-prefix", "", "prefix for the _from values in CSV, for example airports/")
 	f.String("to-prefix", "", "prefix for the _to values in CSV")

@@ -99,3 +99,9 @@ func TestImportOfForeignFiles(t *testing.T) {
 		t.Error("a collection was made for nothing")
 	}
 }
+
+func TestImportWarnsOfRepeatedNull(t *testing.T) {
+	t.Parallel()
+	newFakeLocation(t).command(t, "import", write(t, "a.csv", "a,b\nNA,\n"), "--dry-run", "--null", "NA", "--null", "").
+		want(t, exitDone, "only the last --null counts", `{"a":"NA","b":null}`)
+}

@@ -49,7 +49,7 @@ func (s query) checkOptionSpelling() error {
 // maxIgnoredParameters bounds the warnings about a query string.
 const maxIgnoredParameters = 10
 
-// ignoredParameters names the parameters that the operation does not have. Refusing them would break programs that send them.
+// ignoredParameters names the parameters that the operation does not have, and a repeated null. Refusing them would break programs that send them.
 func (r *importRun) ignoredParameters() (warnings []string) {
 	known, _ := r.q.operation.Parameters() // tests parse all operations
 	for pair := range strings.SplitSeq(string(r.q.query), "&") {
@@ -58,6 +58,9 @@ func (r *importRun) ignoredParameters() (warnings []string) {
 			known[name] = true
 			warnings = append(warnings, "there is no parameter "+quote(name)+", so it was ignored")
 		}
+	}
+	if strings.Count("&"+string(r.q.query), "&null=") > 1 {
+		warnings = append(warnings, "null takes one text, so only "+quote(r.q.query.get("null"))+" counts; emptyValues=null makes empty fields null as well")
 	}
 	return warnings
 }

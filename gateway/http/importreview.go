@@ -11,10 +11,12 @@ type reviewedRows struct {
 	rowSource
 	review   *rowfile.Review
 	warnings []string
+	rows     int
+	atEnd    string // the warning that is due if no further row comes
 }
 
 func newReviewedRows(source rowSource, fields []string) *reviewedRows {
-	s := &reviewedRows{rowSource: source}
+	s := &reviewedRows{rowSource: source, atEnd: rowfile.NoRowsWarning}
 	s.review = rowfile.NewReview(rowfile.JSON, fields, func(warning string) {
 		s.warnings = append(s.warnings, rowfile.Respell(warning, parameterOf))
 	})
@@ -23,11 +25,20 @@ func newReviewedRows(source rowSource, fields []string) *reviewedRows {
 
 func (s *reviewedRows) next() (importRow, error) {
 	row, err := s.rowSource.next()
+	if err == nil {
+		s.rows, s.atEnd = s.rows+1, ""
+	}
 	switch {
 	case err == io.EOF:
+		if s.atEnd != "" {
+			s.warnings, s.atEnd = append(s.warnings, s.atEnd), ""
+		}
 		s.review.End()
 	case err == nil && row.err == nil && len(row.text) > 0 && row.text[0] == '{':
 		s.review.AddRaw(row.text[:min(row.size, len(row.text))], row.line)
+		if _, isLines := s.rowSource.(*jsonLines); isLines && s.rows == 1 {
+			s.atEnd = rowfile.WrapperWarning(row.text)
+		}
 	}
 	row.text = nil // a pending row must not keep a long line in memory
 	return row, err

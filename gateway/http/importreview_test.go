@@ -15,7 +15,7 @@ import (
 func TestImportWarnsOfNearMisses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"c","schema":{"rule":{"properties":{"town":{}}}}}`)
+	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["Ser.Nr"]]},"schema":{"rule":{"properties":{"town":{}}}}}`)
 	w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["tags[*]"]}`)
 	w.good(202, "POST", base+"/document/c", `{"first_name":"Ida"}`)
 	for _, c := range []struct{ parameters, body, says string }{
@@ -27,6 +27,14 @@ func TestImportWarnsOfNearMisses(t *testing.T) {
 		{"&type=documents&createCollection=true", `{"n":1}`, `no parameter \"createCollection\"`},
 		{"&type=documents&waitForSync=undefined&consistency=session&details=true", `{"n":"1"}`, ""},
 		{"", `{"n":1}`, ""},
+		{"", "Ser.Nr;n\nA;1\n", "with backticks"},
+		{"&null=NA&null=", "n\n1\n", `only \"NA\" counts`},
+		{"", "", `"warnings":["the input has no rows"]`},
+		{"", "[]", "the input has no rows"},
+		{"&type=documents", "", ""},
+		{"", `{"data":[{"n":1}]}`, `its member \"data\" are the rows`},
+		{"", `[{"data":[{"n":1}]}]`, ""},
+		{"", `{"data":[{"n":1}]}` + "\n{}", ""},
 	} {
 		status, reply := w.upload("collection=c"+c.parameters, strings.NewReader(c.body))
 		text := string(value.AppendJSON(nil, reply))
