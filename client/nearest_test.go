@@ -35,8 +35,8 @@ func TestNearest(t *testing.T) {
 	t.Cleanup(asked.CloseIdle)
 	melbourne := client.Position{Latitude: -37.8, Longitude: 145}
 	list, err := asked.Nearest(ctx, &melbourne)
-	// Until tok has heard of the fabric, and syd has copied it.
-	for client.NumOf(err) == client.NumFabricNotFound || slices.ContainsFunc(list, func(l client.NearLocation) bool { return l.Copying }) {
+	// The test waits until tok has heard of the fabric and of both holders, and syd has copied it.
+	for client.NumOf(err) == client.NumFabricNotFound || err == nil && len(list) < 2 || slices.ContainsFunc(list, func(l client.NearLocation) bool { return l.Copying }) {
 		list, err = asked.Nearest(ctx, &melbourne)
 	}
 	must(t, err)

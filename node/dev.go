@@ -69,6 +69,9 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 	if err := d.startAll(ctx); err != nil {
 		return nil, err
 	}
+	if err := d.awaitContact(ctx); err != nil {
+		return nil, err
+	}
 	first := d.Node(cfg.Places[0].ID)
 	if d.made = first.made.Password; cfg.RootPassword != nil {
 		d.made = ""
