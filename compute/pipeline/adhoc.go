@@ -95,7 +95,7 @@ func (p *parser) rowCount() string {
 // c8ql translates the query to C8QL.
 func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
 	plain := func(e ast.Expr) string {
-		return ast.String(ast.Rewrite(r.plain(e), func(e ast.Expr) ast.Expr {
+		return Text(ast.Rewrite(r.plain(e), func(e ast.Expr) ast.Expr {
 			if x, ok := e.(*ast.Ref); ok {
 				return &ast.Attribute{Pos: x.Pos, Of: &ast.Ref{Pos: x.Pos, Name: "d"}, Name: x.Name}
 			}

@@ -256,7 +256,9 @@ func (c *checker) query(s *statement) {
 	case s.each != nil:
 		r.each(s)
 	case s.join != nil || s.alias.text != "":
-		r.join(s)
+		if r.join(s); c.err == nil && q.Join != nil {
+			q.Join.On = q.From.guardKeys(q.Join.On) // r.join also serves UPDATE, which must find the nulls that it has inserted
+		}
 	default:
 		q.From = c.input(s.from)
 	}

@@ -18,7 +18,7 @@ type Function struct {
 	Params string // comma-separated names; [x] is optional and defaults to null, x... is variadic
 	Doc    string
 	// Definition defines the function in C8QL. Parameters appear there as @name, and a variadic one as an array whose alternate elements are
-	// @even and @odd. A bare name is a C8QL function with the same arguments.
+	// @even and @odd. A bare name is a C8QL function with the same arguments. Lookup says what the functions do with null.
 	Definition string
 	// Example is a call, and Result its result as JSON.
 	Example, Result string

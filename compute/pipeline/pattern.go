@@ -46,6 +46,7 @@ func (r *resolver) pattern(s *statement) {
 			return
 		}
 		resolved.findJoinKey(match, resolved.Filter)
+		resolved.Filter = match.guardKeys(resolved.Filter)
 	}
 	r.stage = ""
 }

@@ -48,6 +48,7 @@ func (r *resolver) joinStreams(s *statement) {
 	r.stage, s.filters = "", nil
 	if m.On = r.plain(j.on); r.err == nil {
 		m.findJoinKey(m.On)
+		m.On = row.guardKeys(m.On)
 	}
 }
 

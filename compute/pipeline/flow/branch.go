@@ -248,6 +248,9 @@ func (state *branchState) add(r *Run, q *query, c *branchMatch) bool {
 	if q.common != nil {
 		key = string(value.AppendJSON(nil, c.row[q.common.ID]))
 	}
+	if key == nullKey && slices.ContainsFunc(q.Pattern.Stages[1:], needsRow) { // the match would wait forever
+		return false
+	}
 	if r.size+c.size+len(key) > MaxStateBytes {
 		r.fail(errStateFull)
 		return false
@@ -255,6 +258,9 @@ func (state *branchState) add(r *Run, q *query, c *branchMatch) bool {
 	state.insert(r, key, c)
 	return true
 }
+
+// needsRow reports whether a stage is neither negated nor optional.
+func needsRow(s pipeline.Stage) bool { return s.Absent == 0 && !s.Never && (s.Max == 0 || s.Min > 0) }
 
 func (state *branchState) insert(r *Run, key string, c *branchMatch) {
 	if state.open == nil {

@@ -397,7 +397,7 @@ func TestRowsGetTheFieldsOfDocuments(t *testing.T) {
 	program := `CREATE STREAM s (machine STRING, v DOUBLE);
 CREATE TABLE machines (_key STRING, most DOUBLE);
 INSERT INTO hot SELECT r.machine AS machine, v - m.most AS above FROM s AS r %s JOIN machines AS m ON r.machine == m._key AND v > m.most;`
-	for how, want := range map[string][]string{"": {`hot{"above":2,"machine":"a"}`}, "LEFT": {`hot{"above":2,"machine":"a"}`, `hot{"above":1,"machine":"a"}`, `hot{"above":9,"machine":"b"}`}} {
+	for how, want := range map[string][]string{"": {`hot{"above":2,"machine":"a"}`}, "LEFT": {`hot{"above":2,"machine":"a"}`, `hot{"above":null,"machine":"a"}`, `hot{"above":null,"machine":"b"}`}} {
 		out := compile(t, fmt.Sprintf(program, how)).New().Do(&flow.Step{
 			Events: []flow.Event{event(1, `{"machine": "a", "v": 12}`), event(2, `{"machine": "a", "v": 1}`), event(3, `{"machine": "b", "v": 9}`)},
 			Find:   findIn(map[string]value.Value{"a": parsed(t, `{"_key": "a", "most": 10}`)})})

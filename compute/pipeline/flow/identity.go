@@ -25,7 +25,7 @@ func identify(q *pipeline.Query) identity {
 	var role, columns, filters strings.Builder
 	note := func(filter ast.Expr) {
 		if filters.WriteByte(';'); filter != nil {
-			filters.WriteString(ast.String(filter))
+			filters.WriteString(pipeline.Text(filter))
 		}
 	}
 	reads := []*pipeline.Stream{q.From}
@@ -57,7 +57,7 @@ func identify(q *pipeline.Query) identity {
 	}
 	hashQuery(&role, 0, q)
 	for _, column := range q.Select {
-		fmt.Fprintf(&columns, "%q %q ", column.Name, ast.String(column.Expr))
+		fmt.Fprintf(&columns, "%q %q ", column.Name, pipeline.Text(column.Expr))
 	}
 	return identity{role.String(), columns.String(), filters.String()}
 }

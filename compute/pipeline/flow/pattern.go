@@ -63,7 +63,7 @@ func (r *Run) offerToStage(number, stage int, row []value.Value, m eventMeta) {
 		key = string(value.AppendJSON(nil, row[s.JoinField.ID-s.First]))
 	}
 	list := state.waiting[stage][key]
-	if len(list) == 0 {
+	if len(list) == 0 || key == nullKey {
 		return
 	}
 	r.work += len(list)
@@ -145,6 +145,10 @@ func (r *Run) advanceMatch(number, stage int, p *partialMatch) {
 	key := ""
 	if s.EarlierField != nil {
 		key = string(value.AppendJSON(nil, p.row[s.EarlierField.ID]))
+	}
+	if key == nullKey && s.Absent == 0 { // the match would wait forever
+		r.current(q).matches.begun = false
+		return
 	}
 	if r.size+p.size+len(key) > MaxStateBytes {
 		r.fail(errStateFull)

@@ -140,12 +140,12 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 	}
 	fmt.Fprintf(h, "\n%s %d", q.Window.Kind, q.Window.Size)
 	for _, key := range q.Window.Keys {
-		fmt.Fprintf(h, " %q", ast.String(key))
+		fmt.Fprintf(h, " %q", pipeline.Text(key))
 	}
 	for _, t := range q.Window.Aggregates {
 		fmt.Fprintf(h, " %s", t.Kind)
 		if t.Arg != nil {
-			fmt.Fprintf(h, " %q", ast.String(t.Arg))
+			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
 		}
 	}
 }
@@ -154,7 +154,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 	for _, part := range q.Parts {
 		if fmt.Fprintf(h, "\npart of %d", number); part.Key != nil {
-			fmt.Fprintf(h, " %q", ast.String(part.Key))
+			fmt.Fprintf(h, " %q", pipeline.Text(part.Key))
 		}
 	}
 	if q.Rate != nil {
@@ -231,7 +231,7 @@ func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) 
 }
 
 func compilerFor(shape *closure.Shape, row []*ast.Variable) *closure.Compiler {
-	return &closure.Compiler{Shape: shape, Slot: func(v *ast.Variable) int { return slices.Index(row, v) }}
+	return &closure.Compiler{Shape: shape, StrictNulls: true, Lookup: pipeline.Lookup, Slot: func(v *ast.Variable) int { return slices.Index(row, v) }}
 }
 
 func (q *query) compile(shape *closure.Shape, source *pipeline.Query) (err error) {

@@ -20,6 +20,9 @@ type joinBuffer struct {
 	order []string                 // the keys of all rows in order of arrival, if the side's window counts rows
 }
 
+// nullKey is the join key of a row that lacks the field. It matches nothing.
+const nullKey = "null"
+
 // maxJoinMatches limits the results of one row.
 const maxJoinMatches = 10_000
 
@@ -44,6 +47,9 @@ func joinStreams(r *Run, number, role int, row []value.Value, m eventMeta) {
 	}
 	var found []bufferedRow
 	candidates := state.sides[1-side].rows[key]
+	if key == nullKey {
+		candidates = nil
+	}
 	r.work += len(candidates)
 	for _, buffered := range candidates {
 		if !inJoinWindow(own, other, m.Time, buffered.Time) {

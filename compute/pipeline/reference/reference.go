@@ -51,7 +51,7 @@ func Page() []byte {
 This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../guides/pipelines.md) says how
 programs use them.
 
-Names may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. An argument of a wrong type gives null.
+Names may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../guides/pipelines.md#missing-values) says what null gives.
 
 `)
 	declarations(&b)

@@ -224,7 +224,11 @@ func (c *Compiler) span(x *ast.Range) (Eval, error) {
 
 // call compiles a call. Arguments are put on a stack of the Env, which functions do not keep.
 func (c *Compiler) call(x *ast.Call) (Eval, error) {
-	f, ok := fn.Lookup(x.Name)
+	lookup := c.Lookup
+	if lookup == nil {
+		lookup = fn.Lookup
+	}
+	f, ok := lookup(x.Name)
 	if !ok {
 		return nil, &Error{Pos: x.Pos, Text: "unknown function '" + x.Name + "()'"}
 	}

@@ -137,6 +137,11 @@ type Compiler struct {
 	Slot func(v *ast.Variable) int
 	// Subquery compiles a block within an expression; nil when there can be none.
 	Subquery func(s *ast.Subquery, c *Compiler) (Eval, error)
+	// StrictNulls makes arithmetic with null give null, and <, <=, >, >= and LIKE with null give false. C8QL takes null
+	// for 0, and for the least value.
+	StrictNulls bool
+	// Lookup replaces fn.Lookup for a language with functions of its own. It may be nil.
+	Lookup func(name string) (*fn.Function, bool)
 
 	scratch map[*ast.Variable]int
 }

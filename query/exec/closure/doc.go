@@ -5,6 +5,8 @@
 // building them) differ in speed alone. Operands are computed from left to right, and those that a logical operator
 // does not need are not. Compiled expressions do not change and may be used by many goroutines, each with its own Env.
 //
+// Compiler.StrictNulls and Compiler.Lookup change these results for the language of pipelines.
+//
 // Not guaranteed: how often an expression of parameters and constants alone is computed: once per Env is enough, so a
 // warning that it gives comes once.
 //

@@ -16,9 +16,15 @@ func (c *Compiler) unary(x *ast.Unary) (Eval, error) {
 	if err != nil {
 		return nil, err
 	}
-	op := x.Op
+	op, strict := x.Op, c.StrictNulls
 	c.Shape.Functions = true
-	slow := func(e *Env, row []value.Value) value.Value { return operator.Unary(e.Context, op, eval(e, row)) }
+	slow := func(e *Env, row []value.Value) value.Value {
+		v := eval(e, row)
+		if strict && v.IsNull() {
+			return v
+		}
+		return operator.Unary(e.Context, op, v)
+	}
 	return c.withNumber(x, slow)
 }
 
@@ -35,9 +41,16 @@ func (c *Compiler) binary(x *ast.Binary) (Eval, error) {
 	}
 	l, r, op := sides[0], sides[1], x.Op
 	c.Shape.Functions = true
+	strict, ofNull := c.StrictNulls, value.Bool(false)
+	if isArithmetic(x) {
+		ofNull = value.Null()
+	}
 	slow := func(e *Env, row []value.Value) value.Value {
-		v := l(e, row)
-		return operator.Binary(e.Context, op, v, r(e, row))
+		a, b := l(e, row), r(e, row)
+		if strict && (a.IsNull() || b.IsNull()) {
+			return ofNull
+		}
+		return operator.Binary(e.Context, op, a, b)
 	}
 	return c.withNumber(x, slow)
 }
@@ -271,9 +284,14 @@ func signsOf(op ast.Op) signs {
 	return 6
 }
 
+// falseForNull reports whether a comparison is false when an operand is null.
+func (c *Compiler) falseForNull(op ast.Op) bool {
+	return c.StrictNulls && op != ast.OpEqual && op != ast.OpNotEqual
+}
+
 func (c *Compiler) comparison(x *ast.Binary) (Test, error) {
 	want := signsOf(x.Op)
-	if isArithmetic(x.L) || isArithmetic(x.R) {
+	if isArithmetic(x.L) || isArithmetic(x.R) || c.falseForNull(x.Op) {
 		return c.compareNumbers(x, want)
 	}
 	l, r := x.L, x.R
@@ -359,16 +377,19 @@ func sign(greater bool) int {
 	return -1
 }
 
-// compareNumbers compares where a side is arithmetic, whose result needs no text for that.
+// compareNumbers compares where a side is arithmetic, whose result needs no text for that, or where null gives false.
 func (c *Compiler) compareNumbers(x *ast.Binary, want signs) (Test, error) {
 	sides, err := c.Evals([]ast.Expr{x.L, x.R})
 	if err != nil {
 		return nil, err
 	}
-	left, right := sides[0], sides[1]
+	left, right, strict := sides[0], sides[1], c.falseForNull(x.Op)
 	slow := func(e *Env, row []value.Value) bool {
-		v := left(e, row)
-		return want.has(value.Compare(v, right(e, row)))
+		a, b := left(e, row), right(e, row)
+		if strict && (a.IsNull() || b.IsNull()) {
+			return false
+		}
+		return want.has(value.Compare(a, b))
 	}
 	l, r := c.comparedNumber(x.L), c.comparedNumber(x.R)
 	if l == nil || r == nil {
@@ -395,7 +416,7 @@ func (c *Compiler) compareNumbers(x *ast.Binary, want signs) (Test, error) {
 
 // comparedNumber is the number of an expression where null must not become one; nil when there is no short cut.
 func (c *Compiler) comparedNumber(x ast.Expr) Num {
-	if isArithmetic(x) {
+	if v, ok := constant(x); isArithmetic(x) || ok && v.Kind() == value.KindNumber {
 		return c.number(x)
 	}
 	if !cheap(x) {

@@ -62,8 +62,9 @@ func (c *Compiler) Num(x ast.Expr) Num {
 
 // number compiles the number that an expression is as an operand of arithmetic.
 func (c *Compiler) number(x ast.Expr) Num {
+	strict := c.StrictNulls
 	if v, ok := constant(x); ok {
-		return constantNumber(v)
+		return constantNumber(v, strict)
 	}
 	switch x := x.(type) {
 	case *ast.Unary:
@@ -80,22 +81,22 @@ func (c *Compiler) number(x ast.Expr) Num {
 	if err != nil {
 		return nil
 	}
-	return func(e *Env, row []value.Value) (float64, bool) { return plainNumber(eval(e, row)) }
+	return func(e *Env, row []value.Value) (float64, bool) { return plainNumber(eval(e, row), strict) }
 }
 
-func constantNumber(v value.Value) Num {
-	f, ok := plainNumber(v)
+func constantNumber(v value.Value, strictNulls bool) Num {
+	f, ok := plainNumber(v, strictNulls)
 	return func(*Env, []value.Value) (float64, bool) { return f, ok }
 }
 
 // plainNumber is the number of what needs no thought: numbers that doubles hold, null and bools.
-func plainNumber(v value.Value) (float64, bool) {
+func plainNumber(v value.Value, strictNulls bool) (float64, bool) {
 	switch v.Kind() {
 	case value.KindNumber:
 		f := v.Float64()
 		return f, operator.Exact(f)
 	case value.KindNull:
-		return 0, true
+		return 0, !strictNulls
 	case value.KindBool:
 		if v.Bool() {
 			return 1, true

@@ -1,0 +1,122 @@
+package pipeline
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// C8QL takes null for 0 or for the empty text, which would turn a missing reading into a value. Pipelines differ in how
+// their expressions are evaluated, and not in how they are written, because stored state is identified by their text.
+
+// nullGuard names a function that gives its first argument, or null if any other is null. Text leaves it out.
+const nullGuard = "NULL_GUARD"
+
+// strictFunctions are the functions of C8QL that give null in a pipeline if an argument is null.
+var strictFunctions = []string{
+	"ABS", "ACOS", "ASIN", "ATAN", "ATAN2", "CEIL", "COS", "DEGREES", "EXP", "FLOOR", "LOG", "LOG10", "LOG2", "POW", "RADIANS", "ROUND", "SIN", "SQRT", "TAN",
+	"CHAR_LENGTH", "CONTAINS", "LEFT", "LOWER", "REGEX_MATCHES", "REGEX_REPLACE", "REGEX_TEST", "REPEAT", "SPLIT", "STARTS_WITH", "SUBSTITUTE", "TO_HEX", "TO_STRING", "TRIM", "UPPER",
+	"DATE_ADD", "DATE_FORMAT", "DATE_SUBTRACT",
+}
+
+// evalFunc is the type of fn.Function.Eval.
+type evalFunc = func(*fn.Context, []value.Value) value.Value
+
+// Lookup finds a function that the expressions of a Program call. It is fn.Lookup with the rules of pipelines for nulls and casts.
+func Lookup(name string) (*fn.Function, bool) {
+	if name == nullGuard {
+		first := func(_ *fn.Context, args []value.Value) value.Value { return args[0] }
+		return &fn.Function{Name: name, Eval: unlessNull(first, value.Null())}, true
+	}
+	original, ok := fn.Lookup(name)
+	if !ok {
+		return nil, false
+	}
+	f := *original
+	switch {
+	case name == "TO_BOOL":
+		f.Eval = castToBool
+	case name == "TO_NUMBER":
+		f.Eval = castToNumber(f.Eval)
+	case name == "IN_RANGE":
+		f.Eval = unlessNull(f.Eval, value.Bool(false))
+	case name == "SUBSTRING": // a length of null stands for the rest of the text
+		f.Eval = func(c *fn.Context, args []value.Value) value.Value {
+			if args[0].IsNull() || args[1].IsNull() {
+				return value.Null()
+			}
+			return original.Eval(c, args)
+		}
+	case slices.Contains(strictFunctions, name):
+		f.Eval = unlessNull(f.Eval, value.Null())
+	}
+	return &f, true
+}
+
+// unlessNull returns a function that gives ofNull if an argument is null, and otherwise calls eval.
+func unlessNull(eval evalFunc, ofNull value.Value) evalFunc {
+	return func(c *fn.Context, args []value.Value) value.Value {
+		if slices.ContainsFunc(args, value.Value.IsNull) {
+			return ofNull
+		}
+		return eval(c, args)
+	}
+}
+
+// Text returns an expression of a Program as C8QL. Stored state is identified by it, so it must not change between versions.
+func Text(e ast.Expr) string { return ast.String(withoutGuards(e)) }
+
+func withoutGuards(e ast.Expr) ast.Expr {
+	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
+		if call, ok := e.(*ast.Call); ok && call.Name == nullGuard {
+			return call.Args[0]
+		}
+		return e
+	})
+}
+
+// guardKeys makes the equalities between different rows of a join or pattern fail for null. Otherwise all rows that lack
+// a key would match each other. The stream is that of the joined rows.
+func (s *Stream) guardKeys(condition ast.Expr) ast.Expr {
+	b, ok := condition.(*ast.Binary)
+	if !ok {
+		return condition
+	}
+	switch b.Op {
+	case ast.OpAnd, ast.OpOr:
+		return &ast.Binary{Pos: b.Pos, Op: b.Op, L: s.guardKeys(b.L), R: s.guardKeys(b.R)}
+	case ast.OpEqual:
+		if len(s.owners(b.L)) > 0 && len(s.owners(b.R)) > 0 && len(s.owners(b)) > 1 {
+			return &ast.Call{Pos: b.Pos, Name: nullGuard, Args: []ast.Expr{b, b.L}}
+		}
+	}
+	return condition
+}
+
+// owners returns the stages or join sides whose fields an expression reads.
+func (s *Stream) owners(e ast.Expr) map[string]bool {
+	owners := map[string]bool{}
+	ast.Walk(e, func(e ast.Expr) bool {
+		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var.ID < len(s.Fields) {
+			owners[s.Fields[x.Var.ID].owner] = true
+		}
+		return true
+	})
+	return owners
+}
+
+// nullTermsAsZero makes + and - take null for 0, in an expression that is not resolved yet. SET needs that to start a total
+// in a document that lacks the field, and to keep the total when one event lacks its amount.
+func nullTermsAsZero(e ast.Expr) ast.Expr {
+	orZero := func(term ast.Expr) ast.Expr {
+		return &ast.Call{Pos: term.At(), Name: "coalesce", Args: []ast.Expr{term, &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}
+	}
+	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
+		if b, ok := e.(*ast.Binary); ok && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
+			return &ast.Binary{Pos: b.Pos, Op: b.Op, L: orZero(b.L), R: orZero(b.R)}
+		}
+		return e
+	})
+}
