@@ -81,7 +81,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		}
 		p := &parser{src: text, tokens: tokens}
 		p.next()
-		if c.Lateness = p.duration(); p.err != nil || p.current.kind != endOfText {
+		if c.Lateness, _ = p.duration(); p.err != nil || p.current.kind != endOfText {
 			return "write a time such as '5 sec'"
 		}
 	case "late":
@@ -250,19 +250,7 @@ func (c *checker) query(s *statement) {
 	if q.Into != nil && q.Into.form == formSource {
 		c.fail(s.into.at, s.into.text+" is a source, which is only read", "declare another one with CREATE STREAM or CREATE SINK")
 	}
-	switch {
-	case len(s.stages) > 0:
-		r.pattern(s)
-	case s.each != nil:
-		r.each(s)
-	case s.join != nil || s.alias.text != "":
-		if r.join(s); c.err == nil && q.Join != nil {
-			q.Join.On = q.From.guardKeys(q.Join.On) // r.join also serves UPDATE, which must find the nulls that it has inserted
-		}
-	default:
-		q.From = c.input(s.from)
-	}
-	if c.err == nil {
+	if r.from(s); c.err == nil {
 		r.parts(s)
 	}
 	if c.err != nil {
@@ -310,6 +298,23 @@ func (c *checker) query(s *statement) {
 	c.orderColumns(s, q)
 	q.Into.written = true
 	c.Queries = append(c.Queries, q)
+}
+
+// from builds the input of a query.
+func (r *resolver) from(s *statement) {
+	q := r.query
+	switch {
+	case len(s.stages) > 0:
+		r.pattern(s)
+	case s.each != nil:
+		r.each(s)
+	case s.join != nil || s.alias.text != "":
+		if r.join(s); r.err == nil && q.Join != nil {
+			q.Join.On = q.From.guardKeys(q.Join.On) // r.join also serves UPDATE, which must find the nulls that it has inserted
+		}
+	default:
+		q.From = r.input(s.from)
+	}
 }
 
 // input finds a stream that a query reads.

@@ -303,19 +303,28 @@ var units = map[string]int64{"ms": 1, "millisec": 1, "millisecond": 1, "millisec
 // maxDuration is the longest time that a program can name: 10 years.
 const maxDuration = 3650 * 86_400_000
 
-// duration reads a time such as 1 min 30 sec, in milliseconds.
-func (p *parser) duration() (ms int64) {
-	begin := p.current.at
+// monthsIn maps the units of the calendar to their number of months.
+var monthsIn = map[string]int64{"month": 1, "months": 1, "year": 12, "years": 12}
+
+// duration reads a time such as 1 min 30 sec, in milliseconds. months is its length by the calendar, or 0 if it has a unit below a month.
+func (p *parser) duration() (ms, months int64) {
+	begin, calendar := p.current.at, true
 	for p.current.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
 		n, err := strconv.ParseInt(p.current.text, 10, 64)
 		p.next()
-		unit := units[strings.ToLower(p.current.text)]
+		name := strings.ToLower(p.current.text)
+		unit := units[name]
 		p.next()
 		if err != nil || n > maxDuration/unit || ms+n*unit > maxDuration {
 			p.fail(begin, "the time is not a whole number of units, or longer than 10 years", "write a time such as 90 sec or 1 min 30 sec")
-			return 0
+			return 0, 0
 		}
 		ms += n * unit
+		months += n * monthsIn[name]
+		calendar = calendar && monthsIn[name] > 0
 	}
-	return ms
+	if !calendar {
+		return ms, 0
+	}
+	return ms, months
 }

@@ -88,9 +88,10 @@ type windowCall struct {
 
 // argument is an argument of a window: a duration or an expression.
 type argument struct {
-	at   int
-	ms   int64 // the length of a duration in milliseconds
-	expr ast.Expr
+	at     int
+	ms     int64 // the length of a duration in milliseconds
+	months int64 // its length by the calendar, if it has only months and years
+	expr   ast.Expr
 }
 
 func (p *parser) next() {
@@ -424,7 +425,7 @@ func (p *parser) inputClauses(s *statement) {
 // expectDuration reads a time above zero.
 func (p *parser) expectDuration() int64 {
 	begin := p.current.at
-	ms := p.duration()
+	ms, _ := p.duration()
 	if ms == 0 {
 		p.fail(begin, "a time is missing", "write one such as 5 sec")
 	}
@@ -493,7 +494,7 @@ func (p *parser) window() *windowCall {
 	for p.err == nil && !p.accept(")") {
 		a := argument{at: p.current.at}
 		if p.current.kind == number && units[strings.ToLower(p.tokens[0].text)] > 0 {
-			a.ms = p.duration()
+			a.ms, a.months = p.duration()
 		} else {
 			a.expr = p.expr()
 		}

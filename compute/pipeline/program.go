@@ -244,6 +244,7 @@ const (
 type Window struct {
 	Kind       WindowKind
 	Size       int64      // milliseconds, or rows
+	Months     int64      // of a tumbling window that follows the calendar, whose Size is then approximate; otherwise 0
 	Keys       []ast.Expr // the grouping expressions
 	Aggregates []AggregateCall
 

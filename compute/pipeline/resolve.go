@@ -56,6 +56,9 @@ func (r *resolver) window(s *statement) {
 		r.fail(s.window.at, "the window needs its size", "write "+windows[i].Form)
 		return
 	}
+	if w.Kind == Tumbling {
+		w.Months = s.window.args[0].months
+	}
 	r.group(s, w)
 }
 

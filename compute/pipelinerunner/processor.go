@@ -93,9 +93,19 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	return nil
 }
 
-// merge orders the messages of several inputs by their stamps. It stops when an input with unread messages runs out, because those may come first.
+// merge interleaves the messages of several inputs, and keeps the order within each. If the program uses event time, the input that
+// is furthest behind comes next, so that the backlog of one stream does not make that of another late. Otherwise stamps decide.
+// It stops when an input with unread messages runs out, because those may come first.
 func (p *Processor) merge() {
-	next := make([]int, len(p.inputs))
+	next, times, timed := make([]int, len(p.inputs)), make([]int64, len(p.inputs)), p.program.plan.UsesEventTime()
+	peek := func(i int) {
+		if events := p.inputs[i].events; timed && next[i] < len(events) {
+			times[i] = p.program.plan.MergeTime(&events[next[i]])
+		}
+	}
+	for i := range p.inputs {
+		peek(i)
+	}
 	for {
 		first := -1
 		for i, in := range p.inputs {
@@ -106,7 +116,7 @@ func (p *Processor) merge() {
 				}
 				continue
 			}
-			if first < 0 || in.messages[next[i]].Stamp.Less(p.inputs[first].messages[next[first]].Stamp) {
+			if first < 0 || times[i] < times[first] || times[i] == times[first] && in.messages[next[i]].Stamp.Less(p.inputs[first].messages[next[first]].Stamp) {
 				first = i
 			}
 		}
@@ -116,6 +126,7 @@ func (p *Processor) merge() {
 		in := p.inputs[first]
 		p.events, p.messages = append(p.events, in.events[next[first]]), append(p.messages, in.messages[next[first]])
 		next[first]++
+		peek(first)
 	}
 	for i, in := range p.inputs {
 		if next[i] < len(in.messages) { // the next read repeats the rest

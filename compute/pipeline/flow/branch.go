@@ -66,6 +66,20 @@ func (c *branchMatch) canTake(stages []pipeline.Stage, stage int) bool {
 	return false
 }
 
+// tooEarly reports whether a row would make the match run backwards in time. The second row of an AND pair may precede
+// the first, but not the stage before the pair. A match knows the time of that stage only if it is the single first row.
+func (c *branchMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
+	if p.Stages[c.stage].Pair == pipeline.Both && c.taken > 0 {
+		switch {
+		case c.stage == 0:
+			return p.Within > 0 && c.Time-at > p.Within
+		case c.stage == 1 && p.Stages[0].Max == 0:
+			return at < c.first
+		}
+	}
+	return at < c.Time
+}
+
 // advance records that the match has a row of a stage, and reports whether it is complete.
 func (c *branchMatch) advance(stages []pipeline.Stage, stage int) bool {
 	s, first := &stages[stage], stage
@@ -129,6 +143,7 @@ func (c *branchMatch) put(r *Run, q *query, stage int, row []value.Value, m even
 		return false
 	}
 	c.size += growth
+	c.first = min(c.first, m.Time)
 	c.Time, c.Depth, c.latest = max(c.Time, m.Time), max(c.Depth, m.Depth), r.current(q).branches.rows
 	return true
 }
@@ -185,7 +200,7 @@ func (state *branchState) offer(r *Run, q *query, stage int, row []value.Value, 
 			return true
 		case q.tooLate(&c.partialMatch, m.Time):
 			return false
-		case s.Absent > 0 && (m.Time < c.Time || m.Time >= c.Time+s.Absent) || !c.put(r, q, stage, row, m):
+		case c.tooEarly(q.Pattern, m.Time) || s.Absent > 0 && m.Time >= c.Time+s.Absent || !c.put(r, q, stage, row, m):
 			return true
 		case s.Absent > 0 || s.Never:
 			return false

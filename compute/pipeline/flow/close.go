@@ -94,6 +94,10 @@ func closeQuery(r *Run, q *query, h *keyState) {
 }
 
 func closeWindows(r *Run, q *query, state *windowState) {
+	if q.Window.Kind == pipeline.Tumbling {
+		state.closeTumbling(r, q)
+		return
+	}
 	interval := q.closeInterval()
 	state.closedUpto = floor(r.clocks.mark-q.lag, interval)
 	switch q.Window.Kind {
@@ -101,12 +105,6 @@ func closeWindows(r *Run, q *query, state *windowState) {
 		r.closeSessions(q.number, state)
 	case pipeline.Sliding:
 		r.evict(state, state.closedUpto-q.Window.Size)
-	default:
-		for len(state.open) > 0 && state.open[0].start+q.Window.Size <= state.closedUpto {
-			if !r.closeFirst(q, state, state.open[0].start+q.Window.Size-1) {
-				return
-			}
-		}
 	}
 	r.nextClose = min(r.nextClose, state.closedUpto+interval+q.lag)
 }
@@ -149,7 +147,7 @@ func (h *keyState) deadline(q *query) int64 {
 	}
 	switch state := &h.windows; {
 	case q.Window.Kind == pipeline.Tumbling && len(state.open) > 0:
-		earliest = min(earliest, state.open[0].start+q.Window.Size+q.lag)
+		earliest = min(earliest, state.open[0].end(q)+q.lag)
 	case q.Window.Kind == pipeline.Batch && len(state.open) > 1:
 		earliest = min(earliest, state.open[0].last)
 	case q.Window.Kind == pipeline.Session && len(state.sessions) > 0:

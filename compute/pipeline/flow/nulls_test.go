@@ -74,7 +74,7 @@ func TestMissingFieldsInQueries(t *testing.T) {
 	t.Parallel()
 	const sides = " FROM s[n < 3] WINDOW SLIDING_TIME(1 min) AS a LEFT JOIN s[n >= 3] WINDOW SLIDING_TIME(1 min) AS b ON "
 	for query, want := range map[string]string{
-		"n AS y FROM s[c < -30]": ``,
+		"n AS y FROM s[c < -30]":                                                    ``,
 		"avg(c * 1.8 + 32) AS y FROM s WINDOW TUMBLING_LENGTH(3)":                   `o{"y":68}`,
 		"b.n AS y" + sides + "a.c == b.c":                                           `o{"y":null} o{"y":null} o{"y":4}`,
 		"b.n AS y" + sides + "a.k == b.k AND a.c == b.c":                            `o{"y":null} o{"y":null} o{"y":4}`,

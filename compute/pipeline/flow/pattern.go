@@ -73,7 +73,7 @@ func (r *Run) offerToStage(number, stage int, row []value.Value, m eventMeta) {
 		switch {
 		case q.cannotComplete(p, stage, m.Time):
 			r.dropMatch(q, p)
-		case s.Absent > 0 && (m.Time < p.Time || m.Time >= p.Time+s.Absent):
+		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent:
 			kept = append(kept, p)
 		case r.failed == nil && r.extendMatch(q, p, stage, row, m):
 			if s.Absent > 0 {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -177,16 +176,7 @@ func (r *Run) fail(err error) {
 
 // consume processes one event. It returns false when the windows that end before the event have already filled the step.
 func (r *Run) consume(e *Event) bool {
-	at := e.Time
-	if at == 0 {
-		at = e.At
-	}
-	input, row := r.plan.Inputs[e.Input], r.rows[e.Input]
-	hasRow, err := r.decode(e, at)
-	if input.Time >= 0 && err == nil && hasRow {
-		at, err = eventTime(row[input.Time], at)
-		row[len(row)-1] = value.Int(at)
-	}
+	at, hasRow, err := e.decode(r.plan.Inputs[e.Input], r.rows[e.Input])
 	if err != nil {
 		r.fail(err)
 	}
@@ -196,23 +186,8 @@ func (r *Run) consume(e *Event) bool {
 	if r.clocks.observe(e.Origin, e.Input, e.At, at); closeDue(r) && (!r.close() || r.full()) {
 		return false
 	}
-	r.fanOut(r.plan.inputReaders[e.Input], row, eventMeta{at, e.Depth})
+	r.fanOut(r.plan.inputReaders[e.Input], r.rows[e.Input], eventMeta{at, e.Depth})
 	return true
-}
-
-// eventTime reads a time field, in Unix milliseconds. For null it returns the fallback.
-func eventTime(v value.Value, fallback int64) (int64, error) {
-	if v.IsNull() {
-		return fallback, nil
-	}
-	if ms, isInteger := v.Int64(); isInteger && v.Kind() == value.KindNumber {
-		return ms, nil
-	}
-	at, err := time.Parse(time.RFC3339, v.Str())
-	if err != nil {
-		return fallback, fmt.Errorf("the time of the event is %s, want Unix milliseconds or a text such as 2026-01-31T14:05:00Z", abbreviate(v))
-	}
-	return at.UnixMilli(), nil
 }
 
 // fanOut passes a row to all readers of its stream. A reader that fails does not affect the others.
@@ -226,64 +201,6 @@ func (r *Run) fanOut(readers []streamReader, row []value.Value, m eventMeta) {
 		}
 	}
 	r.failed = firstErr
-}
-
-// decode turns a message into a row. The removal of a document has no row, nor has a topic that the stream does not want.
-func (r *Run) decode(e *Event, at int64) (hasRow bool, err error) {
-	input, row := r.plan.Inputs[e.Input], r.rows[e.Input]
-	if input.Topic != nil && !input.Topic.Match(e.Topic, row) {
-		return false, nil
-	}
-	v, err := value.Parse(e.Payload, value.DefaultLimits)
-	if err != nil {
-		return false, fmt.Errorf("the message is not JSON: %w", err)
-	}
-	if input.ChangesOf != "" {
-		if v, hasRow = v.Get("after"); !hasRow {
-			return false, nil
-		}
-	}
-	if v.Kind() != value.KindObject {
-		return false, fmt.Errorf("the message is %s, want an object with the fields of %s", v.Kind(), input.Name)
-	}
-	for i, f := range input.Fields {
-		if input.Topic.Sets(i) {
-			continue
-		}
-		x, _ := v.Get(f.Name)
-		if !hasType(x, f.Type) {
-			return false, fmt.Errorf("the field %s is %s, want %s", f.Name, abbreviate(x), f.Type)
-		}
-		row[i] = x
-	}
-	row[len(row)-1] = value.Int(at)
-	return true, nil
-}
-
-func hasType(v value.Value, t pipeline.Type) bool {
-	if v.IsNull() {
-		return true
-	}
-	switch t {
-	case pipeline.String:
-		return v.Kind() == value.KindString
-	case pipeline.Int, pipeline.Long:
-		_, isInteger := v.Int64()
-		return isInteger && v.Kind() == value.KindNumber
-	case pipeline.Double, pipeline.Float:
-		return v.Kind() == value.KindNumber
-	case pipeline.Bool:
-		return v.Kind() == value.KindBool
-	}
-	return true
-}
-
-func abbreviate(v value.Value) string {
-	const maxLen = 40
-	if s := v.String(); len(s) <= maxLen {
-		return s
-	}
-	return "a long " + v.Kind().String()
 }
 
 // deliver passes a row to one reader of its stream.

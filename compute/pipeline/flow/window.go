@@ -19,7 +19,9 @@ type windowState struct {
 
 // window is one open window with all of its groups.
 type window struct {
-	start, last int64             // if the window counts rows, the times of its first and last row
+	// start and last are the times of the first and last row if the window counts rows. Otherwise they are its first and
+	// last millisecond, and last is 0 if the window has the Size of its query.
+	start, last int64
 	groups      map[string]*group // by their keys as JSON, with a comma after each
 	size        int
 }
@@ -43,16 +45,20 @@ func (r *Run) addToWindow(number int, row []value.Value, m eventMeta) {
 	state := &r.current(q).windows
 	switch q.Window.Kind {
 	case pipeline.Tumbling:
-		start := floor(m.Time, q.Window.Size)
-		if start+q.Window.Size <= state.closedUpto {
+		w := state.tumblingWindow(q, m.Time)
+		if w == nil {
 			r.countLate()
 			return
 		}
-		r.addToGroup(q, state.find(start), key, m)
+		r.nextClose = min(r.nextClose, w.end(q)+q.lag) // a window that was cut ends before its period
+		r.addToGroup(q, w, key, m)
 	case pipeline.Batch:
 		addToBatch(r, number, key, m)
 	case pipeline.Running:
-		w := state.find(0)
+		if len(state.open) == 0 {
+			state.open = []window{{groups: map[string]*group{}}}
+		}
+		w := &state.open[0]
 		if r.addToGroup(q, w, key, m) {
 			r.emitGroup(number, string(key), w.groups[string(key)], m.Time, m.Time)
 		}
@@ -129,19 +135,6 @@ func (r *Run) aggregate(q *query, g *group, m eventMeta) (grown int) {
 		grown += r.grow(g.aggregates[i].add(q.Window.Aggregates[i].Kind, q.args[i] == nil, v))
 	}
 	return grown
-}
-
-// find returns the window that starts at a time, and opens it if needed. Most events are for the last one.
-func (state *windowState) find(start int64) *window {
-	i := len(state.open)
-	for i > 0 && state.open[i-1].start > start {
-		i--
-	}
-	if i == 0 || state.open[i-1].start != start {
-		state.open = slices.Insert(state.open, i, window{start: start, groups: map[string]*group{}})
-		i++
-	}
-	return &state.open[i-1]
 }
 
 // addToBatch is addToWindow for tumbling windows that count rows.

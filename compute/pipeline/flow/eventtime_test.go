@@ -1,0 +1,115 @@
+package flow_test
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+)
+
+func midnight(t *testing.T, date string) int64 {
+	t.Helper()
+	at, err := time.Parse(time.DateOnly, date)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at.UnixMilli()
+}
+
+// periodProgram gives the first day, the last day and the count of each window.
+func periodProgram(size string) string {
+	return `CREATE STREAM s (v LONG); INSERT INTO o SELECT str:concat(time:date(windowStart()), ' ', time:date(eventTimestamp()), ' ', sum(math:signum(v + 1))) AS w
+		FROM s WINDOW TUMBLING_TIME(` + size + `);`
+}
+
+// runPeriods continues a state with one event on each date, with a restart after each, and then lets all windows close.
+func runPeriods(t *testing.T, size string, state []byte, dates ...string) (windows []string, late uint64) {
+	t.Helper()
+	plan := compile(t, periodProgram(size))
+	step := func(upto int64, events ...flow.Event) {
+		run, err := plan.Resume(state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows, _ := do(run, upto, events...)
+		for _, row := range rows {
+			windows = append(windows, strings.TrimSuffix(strings.TrimPrefix(row, `o{"w":"`), `"}`))
+		}
+		state, late = run.State(), run.Late
+	}
+	for _, date := range dates {
+		step(0, event(midnight(t, date), `{"v": 1}`))
+	}
+	step(midnight(t, "2040-01-01"))
+	return windows, late
+}
+
+func TestWindowsFollowTheCalendar(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		size, dates, want string
+		late              uint64
+	}{
+		{"1 month", "2026-01-02 2026-01-21 2026-01-31", "2026-01-01 2026-01-31 3", 0},
+		{"1 MONTH", "2028-02-29 2028-03-01 2028-03-02 2028-02-29 2028-04-30", "2028-02-01 2028-02-29 1, 2028-03-01 2028-03-31 2, 2028-04-01 2028-04-30 1", 1},
+		{"3 months", "1969-11-30 2026-04-01 2026-06-30", "1969-10-01 1969-12-31 1, 2026-04-01 2026-06-30 2", 0},
+		{"1 year", "2028-01-01 2028-12-31", "2028-01-01 2028-12-31 2", 0},
+		{"30 days", "2026-01-02 2026-01-21", "2025-12-08 2026-01-06 1, 2026-01-07 2026-02-05 1", 0},
+	} {
+		windows, late := runPeriods(t, c.size, nil, strings.Fields(c.dates)...)
+		if got := strings.Join(windows, ", "); got != c.want || late != c.late {
+			t.Errorf("%s over %s: %s with %d late, want %s with %d", c.size, c.dates, got, late, c.want, c.late)
+		}
+	}
+}
+
+// releasedMonth is what commit 08d337b9 stored for periodProgram("1 month") after an event on 2 January 2026.
+const releasedMonth = "01b54f7fdf825aae7801000000b08088c0ef66ffffffffffffffffff010101809088c0ef66809088c0ef6680a090b4df66000180a090b4df66ff9f90b4df660100000202000000000000"
+
+func TestStoredMonthKeepsItsBounds(t *testing.T) {
+	t.Parallel()
+	state, err := hex.DecodeString(releasedMonth)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, late := runPeriods(t, "1 month", state, "2026-01-06", "2025-12-30", "2026-01-21", "2026-01-03", "2026-02-02")
+	if want := []string{"2025-12-08 2026-01-06 3", "2026-01-07 2026-01-31 1", "2026-02-01 2026-02-28 1"}; !slices.Equal(got, want) || late != 1 {
+		t.Errorf("%q with %d late, want %q with 1", got, late, want)
+	}
+}
+
+func TestNoMatchRunsBackwards(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		pattern string
+		seconds []int64 // the event times of the rows 1, 2 and 3, which arrive in this order
+		matches int
+	}{
+		{"A -> B", []int64{9, 0}, 0},
+		{"A -> B", []int64{9, 8}, 0},
+		{"A -> B", []int64{9, 9}, 1},
+		{"A, B", []int64{9, 8}, 0},
+		{"A -> B<1:2>", []int64{9, 8}, 0},
+		{"A AND B", []int64{9, 8}, 1},
+		{"A AND B", []int64{9, 0}, 0},
+		{"A AND B -> C", []int64{9, 8, 10}, 1},
+		{"A AND B -> C", []int64{9, 8, 11}, 0},
+		{"A -> B AND C", []int64{7, 9, 8}, 1},
+		{"A -> B AND C", []int64{8, 9, 7}, 0},
+		{"A -> NOT B AND C", []int64{8, 7, 9}, 1},
+	} {
+		pattern := strings.NewReplacer("AND", "AND", "A", "a=s[n == 1]", "NOT B", "NOT s[n == 2]", "B", "b=s[n == 2]", "C", "c=s[n == 3]").Replace(c.pattern)
+		run := compile(t, "CREATE STREAM s (n LONG); INSERT INTO o SELECT a.n AS n FROM "+pattern+" WITHIN 2 sec;").New()
+		var events []flow.Event
+		for i, second := range c.seconds {
+			events = append(events, event(60_000+second*1000, fmt.Sprintf(`{"n": %d}`, i+1)))
+		}
+		if rows, faults := do(run, 0, events...); len(rows) != c.matches || len(faults) > 0 {
+			t.Errorf("%s at %v: %q %v, want %d matches", c.pattern, c.seconds, rows, faults, c.matches)
+		}
+	}
+}
