@@ -74,7 +74,11 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 		if w.text == j.Field && s.change.insert && !insert && !ast.Same(e, j.Equals) {
 			c.fail(w.at, "the field "+w.text+" says which document is meant", "leave it out of SET")
 		}
-		if q.Select = append(q.Select, Column{w.text, r.plain(nullTermsAsZero(w.expr))}); !table.Local && c.Placement == ByOrigin && !j.overStream(e) {
+		readsDocument := !j.overStream(e)
+		if readsDocument {
+			e = r.runningTotal(w.expr)
+		}
+		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {
 			c.fail(w.at, "each location adds the events that were published there to "+w.text+", and would overwrite what the others add", "write @App:placement('one') or 'key' above the program")
 		}
 	}

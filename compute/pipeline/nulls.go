@@ -14,6 +14,9 @@ import (
 // nullGuard names a function that gives its first argument, or null if any other is null. Text leaves it out.
 const nullGuard = "NULL_GUARD"
 
+// maxGuardedNodes limits an expression with its null guards, which repeat arguments.
+const maxGuardedNodes = 8 * maxExprNodes
+
 // strictFunctions are the functions of C8QL that give null in a pipeline if an argument is null.
 var strictFunctions = []string{
 	"ABS", "ACOS", "ASIN", "ATAN", "ATAN2", "CEIL", "COS", "DEGREES", "EXP", "FLOOR", "LOG", "LOG10", "LOG2", "POW", "RADIANS", "ROUND", "SIN", "SQRT", "TAN",
@@ -68,6 +71,9 @@ func unlessNull(eval evalFunc, ofNull value.Value) evalFunc {
 // Text returns an expression of a Program as C8QL. Stored state is identified by it, so it must not change between versions.
 func Text(e ast.Expr) string { return ast.String(withoutGuards(e)) }
 
+// sameText reports whether two expressions have the same Text, and so share their place in stored state.
+func sameText(a, b ast.Expr) bool { return ast.Same(withoutGuards(a), withoutGuards(b)) }
+
 func withoutGuards(e ast.Expr) ast.Expr {
 	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
 		if call, ok := e.(*ast.Call); ok && call.Name == nullGuard {
@@ -107,16 +113,16 @@ func (s *Stream) owners(e ast.Expr) map[string]bool {
 	return owners
 }
 
-// nullTermsAsZero makes + and - take null for 0, in an expression that is not resolved yet. SET needs that to start a total
-// in a document that lacks the field, and to keep the total when one event lacks its amount.
-func nullTermsAsZero(e ast.Expr) ast.Expr {
+// runningTotal resolves an expression after SET that reads the document. Its + and - take null for 0, so that a total
+// starts in a document that lacks the field, and stays when one event lacks its amount.
+func (r *resolver) runningTotal(e ast.Expr) ast.Expr {
 	orZero := func(term ast.Expr) ast.Expr {
-		return &ast.Call{Pos: term.At(), Name: "coalesce", Args: []ast.Expr{term, &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}
+		return &ast.Call{Pos: term.At(), Name: "NOT_NULL", Args: []ast.Expr{r.runningTotal(term), &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}
 	}
-	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
+	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if b, ok := e.(*ast.Binary); ok && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
-			return &ast.Binary{Pos: b.Pos, Op: b.Op, L: orZero(b.L), R: orZero(b.R)}
+			return &ast.Binary{Pos: b.Pos, Op: b.Op, L: orZero(b.L), R: orZero(b.R)}, true
 		}
-		return e
+		return nil, false
 	})
 }

@@ -200,7 +200,7 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 	}
 	if overInput := r.tryPlain(e); overInput != nil {
 		for i, key := range w.Keys {
-			if ast.Same(overInput, key) {
+			if sameText(overInput, key) {
 				return ref(e.At(), w.Row[i]), true
 			}
 		}
@@ -228,7 +228,7 @@ func ref(pos ast.Pos, v *ast.Variable) ast.Expr { return &ast.Ref{Pos: pos, Name
 func (r *resolver) aggregateVariable(pos ast.Pos, t AggregateCall) ast.Expr {
 	w := r.query.Window
 	for i, existing := range w.Aggregates {
-		if existing.Kind == t.Kind && (existing.Arg == nil) == (t.Arg == nil) && (t.Arg == nil || ast.Same(existing.Arg, t.Arg)) {
+		if existing.Kind == t.Kind && (existing.Arg == nil) == (t.Arg == nil) && (t.Arg == nil || sameText(existing.Arg, t.Arg)) {
 			return ref(pos, w.Row[len(w.Keys)+i])
 		}
 	}
@@ -354,10 +354,18 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 		r.fail(e.Pos.Offset, f.call()+"() has the wrong number of arguments", "write "+f.Signature())
 		return e
 	}
-	out, parts := f.apply(e.Pos, args), 0
-	ast.Walk(out, func(ast.Expr) bool { parts++; return parts <= maxExprNodes })
-	if parts > maxExprNodes { // an expansion can repeat its arguments, so nested calls grow exponentially
+	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards
+	// maxExprNodes, because stored programs were checked without them.
+	out := f.apply(e.Pos, args)
+	if exceeds(out, maxGuardedNodes) || exceeds(withoutGuards(out), maxExprNodes) {
 		r.fail(e.Pos.Offset, fmt.Sprintf(tooLong, maxExprNodes)+" with what "+f.call()+"() stands for", "compute a part of it in a query before")
 	}
 	return out
+}
+
+// exceeds reports whether an expression has more nodes than the limit.
+func exceeds(e ast.Expr, limit int) bool {
+	nodes := 0
+	ast.Walk(e, func(ast.Expr) bool { nodes++; return nodes <= limit })
+	return nodes > limit
 }

@@ -17,7 +17,10 @@ func TestBackfillJoinsCompletely(t *testing.T) {
 				values = append(values, fmt.Sprintf(`{"id": %d, "at": %d}`, i, (i+1)*10_000))
 			}
 			for _, name := range []string{"a", "b"} {
-				l.createStream(name)
+				if l.createStream(name); name == "b" { // events without a time, of which one ends the first read of the larger size
+					values = slices.Insert(values, 5, `{"id": -1}`, `{"id": -2}`)
+					values = slices.Insert(values, min(4999, events-5), `{"id": -3}`)
+				}
 				for batch := range slices.Chunk(values, 1000) {
 					l.publish(name, batch...)
 				}
@@ -31,4 +34,19 @@ func TestBackfillJoinsCompletely(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEventsDoNotOvertakeTableWrites(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(`CREATE STREAM prices (_key STRING, price LONG); CREATE STREAM orders (item STRING, at LONG) WITH (event.time = 'at'); CREATE TABLE t (_key STRING, price LONG);
+			INSERT INTO t SELECT _key, price FROM prices;
+			INSERT INTO out SELECT sum(price) AS sum FROM orders JOIN t ON t._key == item WINDOW TUMBLING_TIME(1 sec);`)
+		l.stop()
+		l.publish("prices", `{"_key": "lamp", "price": 7}`)
+		l.publish("orders", fmt.Sprintf(`{"item": "lamp", "at": %d}`, time.Now().UnixMilli()-50))
+		l.start()
+		l.pass(15 * time.Second)
+		l.wantMessages("out", `{"sum":7}`)
+	})
 }

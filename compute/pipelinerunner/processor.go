@@ -93,30 +93,32 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	return nil
 }
 
-// merge interleaves the messages of several inputs, and keeps the order within each. If the program uses event time, the input that
-// is furthest behind comes next, so that the backlog of one stream does not make that of another late. Otherwise stamps decide.
+// merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by their stamps, and keeps the order within each.
 // It stops when an input with unread messages runs out, because those may come first.
 func (p *Processor) merge() {
-	next, times, timed := make([]int, len(p.inputs)), make([]int64, len(p.inputs)), p.program.plan.UsesEventTime()
-	peek := func(i int) {
-		if events := p.inputs[i].events; timed && next[i] < len(events) {
-			times[i] = p.program.plan.MergeTime(&events[next[i]])
+	next, times := make([]int, len(p.inputs)), make([][]int64, len(p.inputs))
+	for i, in := range p.inputs {
+		if times[i] = p.program.plan.MergeTimes(in.events); in.more && len(in.events) > 1 {
+			times[i] = times[i][:len(in.events)-1] // the time of the last event depends on the unread one after it
 		}
 	}
-	for i := range p.inputs {
-		peek(i)
+	before := func(i, k int) bool {
+		if a, b := times[i][next[i]], times[k][next[k]]; a != b {
+			return a < b
+		}
+		return p.inputs[i].messages[next[i]].Stamp.Less(p.inputs[k].messages[next[k]].Stamp)
 	}
 	for {
 		first := -1
 		for i, in := range p.inputs {
-			if next[i] == len(in.messages) {
+			if next[i] == len(times[i]) {
 				if in.more {
 					first = -1
 					break
 				}
 				continue
 			}
-			if first < 0 || times[i] < times[first] || times[i] == times[first] && in.messages[next[i]].Stamp.Less(p.inputs[first].messages[next[first]].Stamp) {
+			if first < 0 || before(i, first) {
 				first = i
 			}
 		}
@@ -126,7 +128,6 @@ func (p *Processor) merge() {
 		in := p.inputs[first]
 		p.events, p.messages = append(p.events, in.events[next[first]]), append(p.messages, in.messages[next[first]])
 		next[first]++
-		peek(first)
 	}
 	for i, in := range p.inputs {
 		if next[i] < len(in.messages) { // the next read repeats the rest

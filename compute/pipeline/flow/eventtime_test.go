@@ -82,6 +82,23 @@ func TestStoredMonthKeepsItsBounds(t *testing.T) {
 	}
 }
 
+func TestClosedDaysOfAKeyStayClosed(t *testing.T) {
+	t.Parallel()
+	plan := func(size string) *flow.Plan {
+		return compile(t, "CREATE STREAM s (v LONG); PARTITION WITH (v OF s) BEGIN INSERT INTO o SELECT time:date(windowStart()) AS w FROM s WINDOW TUMBLING_TIME("+size+"); END;")
+	}
+	run := plan("30 days").New()
+	do(run, 0, event(midnight(t, "2026-01-02"), `{"v": 1}`))
+	run, err := plan("1 month").Resume(run.State())
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, _ := do(run, midnight(t, "2027-01-01"), event(midnight(t, "2026-01-21"), `{"v": 1}`))
+	if want := []string{`o{"w":"2025-12-08"}`, `o{"w":"2026-01-07"}`}; !slices.Equal(rows, want) {
+		t.Errorf("%q, want %q", rows, want)
+	}
+}
+
 func TestNoMatchRunsBackwards(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -71,7 +71,8 @@ func eachKey(r *Run, q *query, do func(h *keyState)) {
 	before := r.part
 	for _, part := range slices.Sorted(maps.Keys(state.parts)) {
 		r.part = part
-		if do(state.parts[part]); state.parts[part].empty(q) {
+		h := state.parts[part]
+		if do(h); h.empty(q) && h.windows.closedUpto <= state.windows.closedUpto { // a window that ended within a period must not open again
 			delete(state.parts, part)
 			r.grow(-len(part) - partSize)
 		}

@@ -99,6 +99,25 @@ func TestSetKeepsATotal(t *testing.T) {
 	}
 }
 
+func TestSetInventsNoValue(t *testing.T) {
+	t.Parallel()
+	got := runOverMissing(t, "UPDATE totals SET total = c * 1.8 + 32 ON totals._key == k SELECT k, c FROM s[n == 1]")
+	if got != `totals{"_key":"k","total":null}` {
+		t.Error(got)
+	}
+}
+
+func TestGuardsDoNotCountTowardsTheSizeLimit(t *testing.T) {
+	t.Parallel()
+	if got := evaluate(t, "str:equalsIgnoreCase(str:replaceFirst(str:replaceFirst(str:replaceFirst('aaa', 'a', 'b'), 'a', 'b'), 'a', 'b'), 'BBB')"); got != "true" {
+		t.Error(got)
+	}
+	nested := strings.Repeat("math:copySign(1, ", 28) + "n" + strings.Repeat(")", 28)
+	if _, err := pipeline.Read("CREATE STREAM s (n LONG); INSERT INTO o SELECT " + nested + " AS y FROM s;"); err == nil {
+		t.Error("guards that double at each level were accepted")
+	}
+}
+
 // runOverMissing runs a statement over four rows, of which the first and the third lack c. The table has one document, which lacks total.
 func runOverMissing(t *testing.T, statement string) string {
 	t.Helper()

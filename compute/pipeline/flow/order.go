@@ -2,12 +2,43 @@ package flow
 
 import (
 	"math"
+	"slices"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// UsesEventTime reports whether the program has a pattern, a join of streams or a window of time.
-func (p *Plan) UsesEventTime() bool {
+// MergeTimes returns a time for each waiting event of one input. The caller takes next from the input whose first time is
+// the earliest, so that the backlog of one stream does not make that of another late. All times are 0 if the program
+// needs its events in the order of publication.
+func (p *Plan) MergeTimes(events []Event) []int64 {
+	times := make([]int64, len(events))
+	if len(events) == 0 || !p.mergesByEventTime() {
+		return times
+	}
+	input := p.Inputs[events[0].Input]
+	row, following := make([]value.Value, len(input.Row)), int64(math.MaxInt64)
+	for i := len(events) - 1; i >= 0; i-- {
+		e := &events[i]
+		at, ok := e.clockTime(input, row)
+		if !ok {
+			times[i] = math.MinInt64
+			continue
+		}
+		// A single recent event, or any number without a time of their own, must not hold back the old ones behind them.
+		if times[i] = min(at, following); at < e.At {
+			following = at
+		}
+	}
+	return times
+}
+
+// mergesByEventTime reports whether the program has a pattern, a join of streams or a window of time. A program that reads
+// a table that it writes is an exception, because an event must not overtake the write that it needs.
+func (p *Plan) mergesByEventTime() bool {
+	if slices.ContainsFunc(p.Program.Streams, func(s *pipeline.Stream) bool { return s.Output && len(s.LookupFields()) > 0 }) {
+		return false
+	}
 	for i := range p.queries {
 		if q := &p.queries[i]; q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.timeless() {
 			return true
@@ -16,16 +47,11 @@ func (p *Plan) UsesEventTime() bool {
 	return false
 }
 
-// MergeTime returns the time by which a caller orders the events of different inputs: the event time, but no later than
-// the publication. A message that would move no clock gets the earliest time, so that it does not hold back its input.
-func (p *Plan) MergeTime(e *Event) int64 {
-	input := p.Inputs[e.Input]
+// clockTime returns the time to which an event would move its clock, or false for none. It overwrites row.
+func (e *Event) clockTime(input *pipeline.Stream, row []value.Value) (int64, bool) {
 	if e.Time == 0 && input.Time < 0 { // this saves decoding most messages twice
-		return e.At
+		return e.At, true
 	}
-	at, hasRow, err := e.decode(input, make([]value.Value, len(input.Row)))
-	if err != nil || !hasRow || at > e.At+maxAhead {
-		return math.MinInt64
-	}
-	return min(at, e.At)
+	at, hasRow, err := e.decode(input, row)
+	return min(at, e.At), err == nil && hasRow && at <= e.At+maxAhead
 }
