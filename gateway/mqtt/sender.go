@@ -163,10 +163,10 @@ func (s *sender) step() error {
 			return err
 		}
 	}
-	g := gathering{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
-	err := g.run()
-	if len(g.taken) > 0 {
-		err = errors.Join(err, s.take(g.taken))
+	d := dispatcher{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
+	err := d.run()
+	if len(d.taken) > 0 {
+		err = errors.Join(err, s.take(d.taken))
 	}
 	if err == nil {
 		err = s.saveIfDue()
@@ -174,7 +174,7 @@ func (s *sender) step() error {
 	if err == nil {
 		err = s.send()
 	}
-	if err == nil && g.pending() {
+	if err == nil && d.pending() {
 		signal(s.woken)
 	}
 	return err
