@@ -102,3 +102,34 @@ func TestKeepAliveHoldsBehindABlockedWrite(t *testing.T) {
 		})
 	}
 }
+
+// The group cannot join a new stream, so the session resumes its first filter and not its last.
+func TestFailedResumeLosesNoMessage(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+		for _, filter := range []string{"news/a", "$share/g/+/c", "news/b"} {
+			p.subscribe(filter, 1)
+		}
+		p.leave()
+		b.createStream("alarms")
+
+		near, far := net.Pipe()
+		defer func() { _ = near.Close() }()
+		b.serving.Go(func() { b.server.Serve(context.Background(), remoteConn{far}) })
+		_, err := io.WriteString(near, lastingHello(5, "a").raw())
+		must(t, err)
+		n := b.sessionOf("a") // it waits until CONNACK is read
+		n.work.Add(1)         // delays the closing of the session
+		b.fabric.RefuseWrites("disk", "the disk is full")
+		_, err = io.Copy(io.Discard, near)
+		must(t, err)
+		b.fabric.AllowWrites("disk")
+		writer.publish(flagQoS1, "news/b=1")
+		synctest.Wait()
+		n.work.Done()
+		<-n.done
+
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/b=1")
+	})
+}

@@ -152,6 +152,9 @@ func (s *sender) run() {
 }
 
 func (s *sender) step() error {
+	if err := s.sources.failure; err != nil {
+		return err
+	}
 	s.applyAcks()
 	if s.sources.retryDue.Swap(false) {
 		s.sources.retryPlanned, s.sources.version = false, nil

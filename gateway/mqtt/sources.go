@@ -38,6 +38,7 @@ type sources struct {
 	subscriptions []*subscription
 	changed       bool    // the subscriptions differ from the stored ones
 	version       any     // of the streams at the last refresh
+	failure       error   // of a refresh; the feeds may lack filters, so their cursors must not move any more
 	feeds         []*feed // that of the default stream is first
 	rounds        int     // rotates the feed that is read first
 	members       []*membership
@@ -94,11 +95,15 @@ func (s *sources) addFeed(stream mqttstore.Stream, cursor mqttstore.Cursor) *fee
 
 func (s *sources) outdated() bool { return s.version != s.store.Version() }
 
-// refresh makes the subscriptions read the streams that exist now.
+// refresh makes the subscriptions read the streams that exist now. A failure is final, and must end the connection.
 func (s *sources) refresh(ctx context.Context) error {
-	if !s.outdated() {
-		return nil
+	if s.failure == nil && s.outdated() {
+		s.failure = s.attachAll(ctx)
 	}
+	return s.failure
+}
+
+func (s *sources) attachAll(ctx context.Context) error {
 	s.version = s.store.Version()
 	before := slices.DeleteFunc(slices.Clone(s.feeds), func(f *feed) bool { return f.tail == nil })
 	for _, sub := range s.subscriptions {
@@ -271,6 +276,9 @@ func (s *sources) remove(sub *subscription) {
 
 // advance moves idle feeds to the positions of their tails.
 func (s *sources) advance() {
+	if s.failure != nil {
+		return
+	}
 	for _, f := range s.feeds {
 		if len(f.backlog) == 0 {
 			f.takeQueue()

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -53,8 +54,8 @@ func (n *session) handleUnsubscribe(p *packets.Packet) error {
 
 // confirm completes a change of the subscriptions, and sends its acknowledgement.
 func (s *sender) confirm(answer *packets.Packet) error {
-	if ctx := s.session.ctx; ctx.Err() != nil {
-		return context.Cause(ctx) // a refresh may have failed half-way
+	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
+		return err
 	}
 	s.applyAcks() // a group would otherwise deliver again what the client acknowledged before it left
 	s.sources.prune()
