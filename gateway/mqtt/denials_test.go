@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -41,5 +43,23 @@ func TestDeniedSubscriptionIsNotResumed(t *testing.T) {
 			t.Errorf("the device gets %+v", p)
 		}
 		b.expectAudit("consumeBySocket 403 reader _system news")
+	})
+}
+
+func TestRefusalThatClosesAConnectionIsLogged(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		var log strings.Builder
+		b.server.log = slog.New(slog.NewTextHandler(&log, nil))
+		key := b.key("reader", "read")
+		for range 2 {
+			p := b.greet(hello{level: 4, client: "site", key: key}, "CONNACK 00")
+			p.send(p.rawPublish(flagQoS1, 1, "news/a=1"))
+			p.expect("closed")
+		}
+		synctest.Wait()
+		if got := log.String(); strings.Count(got, "client=site topic=news/a") != 1 {
+			t.Errorf("want one line with the client and the topic, got %q", got)
+		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 // inboundPacket is a PUBLISH or PUBREL of a client.
 type inboundPacket struct {
 	message api.Publication
+	topic   string
 	release bool // it is a PUBREL
 	qos     byte
 	id      uint16
@@ -63,7 +64,7 @@ func (p *publisher) close() {
 }
 
 func (p *publisher) handlePublish(packet *packets.Packet) error {
-	in := inboundPacket{qos: packet.FixedHeader.Qos, id: packet.PacketID, size: packet.FixedHeader.Remaining + messageOverhead}
+	in := inboundPacket{topic: packet.TopicName, qos: packet.FixedHeader.Qos, id: packet.PacketID, size: packet.FixedHeader.Remaining + messageOverhead}
 	if in.qos == 2 {
 		h := fnv.New64a()
 		_, _ = h.Write(append([]byte(packet.TopicName), 0))
@@ -287,6 +288,7 @@ func (p *publisher) answer(list []inboundPacket, failure error) {
 			if code != packets.CodeSuccess {
 				if refused++; p.endsConnection(in, code) {
 					fatal = code
+					p.logFatalRefusal(in)
 					break
 				}
 			} else if !in.release {
@@ -306,6 +308,18 @@ func (p *publisher) answer(list []inboundPacket, failure error) {
 	}
 	if err != nil {
 		n.stop(err)
+	}
+}
+
+// logFatalRefusal tells the operator what MQTT 3 cannot tell the client. Such clients reconnect in a loop, so a server logs one line a second.
+func (p *publisher) logFatalRefusal(in *inboundPacket) {
+	n, s := p.session, p.session.server
+	if in.refusal == nil || n.version >= 5 {
+		return
+	}
+	if second := s.clock.WallMs() / 1000; s.refusalLoggedAt.Swap(second) != second {
+		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages while it sends that one again",
+			"client", n.client, "topic", in.topic[:min(len(in.topic), maxTopicBytes)], "error", in.refusal)
 	}
 }
 

@@ -44,6 +44,8 @@ type Server struct {
 	buffers     sync.Pool // of *bytes.Buffer for writes, so that an idle connection has none
 	wills       *wills
 
+	refusalLoggedAt atomic.Int64 // Unix seconds
+
 	mu          sync.Mutex
 	sessions    map[string]*session // connected clients, by session.key
 	hubs        map[any]*hub        // by fabric
