@@ -19,13 +19,23 @@ const (
 	signatureHeader = "webhook-signature"
 )
 
+// bodySignatureHeader has the HMAC-SHA-256 of the body in hexadecimal digits.
+const bodySignatureHeader = "Selvedge-Signature"
+
 // AddSignature adds the headers of Standard Webhooks. The id is a hash of the idempotency key, because it must stay the same across attempts
-// and must not contain a dot.
+// and must not contain a dot. If the request has Selvedge-Signature, that is computed again, because the secret may have changed.
 func (r *Request) AddSignature(secret, key string, nowMs int64) {
 	sum := sha256.Sum256([]byte(key))
 	id, timestamp := "msg_"+hex.EncodeToString(sum[:16]), strconv.FormatInt(nowMs/1000, 10)
 	r.Headers = append(slices.Clip(r.Headers), value.Member{Name: idHeader, Value: value.String(id)}, value.Member{Name: timestampHeader, Value: value.String(timestamp)},
 		value.Member{Name: signatureHeader, Value: value.String(Signature(secret, id, timestamp, r.Body))})
+	for i, h := range r.Headers {
+		if strings.EqualFold(h.Name, bodySignatureHeader) {
+			mac := hmac.New(sha256.New, []byte(secret))
+			mac.Write(r.Body)
+			r.Headers[i].Value = value.String(hex.EncodeToString(mac.Sum(nil)))
+		}
+	}
 }
 
 // Signature returns the symmetric signature of Standard Webhooks. A secret that consists of whsec_ and base64 stands for the decoded bytes, and
