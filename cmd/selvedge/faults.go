@@ -18,7 +18,7 @@ type faultCommands struct {
 
 func (f faultCommands) command() *cobra.Command {
 	noun, argument, example := "function", "FUNCTION", "  selvedge fn faults retry greet"
-	effect := "The function gets each event again, and each request is queued again with the same Idempotency-Key."
+	effect := "The function gets each event again, and each request is queued again with its original URL and Idempotency-Key."
 	if f.pipeline {
 		noun, argument, example = "pipeline", "PIPELINE", "  selvedge pipeline faults retry averages"
 		effect = "The requests and saved queries of its sinks are queued again. Other faults are skipped."
@@ -67,6 +67,9 @@ func (f faultCommands) retry(ctx context.Context, noun, name, since string) erro
 	}
 	err = f.app.done(map[string]any{noun: name, "retried": n.Retried, "failed": n.Failed, "skipped": n.Skipped, "unmarked": n.Unmarked},
 		"faults of %s: %d retried, %d failed again, %d skipped", name, n.Retried, n.Failed, n.Skipped)
+	if err == nil && n.Retried > 0 {
+		fmt.Fprintf(f.app.err, "note: a request counts as retried once it is queued, and keeps its original URL; if it fails again, it leaves a new fault: selvedge stream read %s-faults --after earliest\n", name)
+	}
 	if err == nil && n.Failed > 0 {
 		err = advise(fmt.Errorf("%s %s has failed again for %d of its faults", noun, name, n.Failed), "selvedge fn logs %s shows the errors", name)
 	}

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 )
@@ -18,4 +21,14 @@ func TestParseSince(t *testing.T) {
 			t.Errorf("%q is accepted", text)
 		}
 	}
+}
+
+func TestRetrySaysThatRequestsAreOnlyQueued(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"result": {"retried": 1}}`)
+	}))
+	defer server.Close()
+	environment := []string{"SELVEDGE_URL=" + server.URL, "SELVEDGE_API_KEY=demo.root.secret"}
+	runWith(t, "", environment, "fn", "faults", "retry", "hook").want(t, 0, "original URL", "stream read hook-faults")
 }
