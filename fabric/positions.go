@@ -26,6 +26,8 @@ func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
 	switch {
 	case err != nil:
 		return err
+	case w.StreamID != "" && w.StreamID != coll.ID():
+		return failure(CollectionNotFound, "stream %q was dropped and created again", w.Stream).in(w.Stream, "")
 	case w.Name == "" || len(w.Name) > c.limits.KeyBytes:
 		return failure(BadArgument, "the name of a position has 1 to %d bytes, this one has %d", c.limits.KeyBytes, len(w.Name)).in(coll.Name, "")
 	case len(w.Data) > maxPositionBytes:

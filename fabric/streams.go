@@ -77,6 +77,7 @@ type MessagesWrite struct {
 // receive it. Backups include it.
 type PositionWrite struct {
 	Stream, Name string
+	StreamID     string // unless empty, the stream must have this Collection.ID, because a later one may reuse the name
 	// Passed is the number of the first batch that the reader still needs; earlier ones may be deleted after the retention. 0
 	// is stored as 1, the first number.
 	Passed uint64

@@ -189,7 +189,7 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 	}
 	c.passed = max(c.passed, needed)
 	data, encodeErr := c.encode()
-	t.Positions = []fabric.PositionWrite{{Stream: c.Name, Name: c.Subscription, Passed: needed, Data: data}}
+	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, Passed: needed, Data: data}}
 	return t, errors.Join(err, encodeErr)
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
 // sessionOf returns the session of a connected client, once the server is idle.
@@ -66,6 +68,22 @@ func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
 		p.accept("alarms/a=2")
 		if info, err := streams.Subscription(t.Context(), b.call(rootKey), "alarms", "g:#"); err != nil || info.Scope != api.ScopeGlobal {
 			t.Errorf("the group is %+v (%v)", info, err)
+		}
+	})
+}
+
+// A group stores its position in the background, so its stream can be dropped and created again before the commit.
+func TestLatePositionDoesNotReachARecreatedStream(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		log, err := stream.OpenLog(b.fabric, "news")
+		must(t, err)
+		late, err := log.Cursor("g").Transaction()
+		must(t, err)
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "news"))
+		b.createStream("news")
+		if _, err := b.fabric.Commit(t.Context(), late); fabric.CodeOf(err) != fabric.CollectionNotFound {
+			t.Errorf("the position of the dropped stream is answered with %v", err)
 		}
 	})
 }
