@@ -316,13 +316,20 @@ func (g *guard) allow(name string) {
 	}
 }
 
-// apply closes a new fabric's gate for what holds now.
-func (g *guard) apply(f *fabric.Fabric) {
+// apply closes a new fabric's gate for what holds now, and returns the names of those refusals. It ends the earlier ones that no longer hold.
+func (g *guard) apply(f *fabric.Fabric, earlier []string) (names []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for name, text := range g.reasons {
 		f.RefuseWrites(name, text)
+		names = append(names, name)
 	}
+	for _, name := range earlier {
+		if _, holds := g.reasons[name]; !holds {
+			f.AllowWrites(name)
+		}
+	}
+	return names
 }
 
 // watch runs the checks until the context ends; checkDisk looks at the room that is left.

@@ -102,7 +102,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	if l, listed := n.listings()[reg.ID]; listed && !l.Locations[n.cfg.Location.Name] {
 		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
 	}
-	n.guard.apply(h.fabric)
+	refusals := n.guard.apply(h.fabric, nil)
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	h.refuseUntilListed(reg.Directory)
 	_, h.members = h.fabric.Known()
@@ -113,6 +113,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		n.byName[name] = h // else one of that name, which was dropped elsewhere, is still to go
 	}
 	n.mu.Unlock()
+	n.guard.apply(h.fabric, refusals) // the guard could not find the fabric until now
 	h.introduce()
 	if !joining {
 		n.go_(func(context.Context) { h.commitAgain() })
