@@ -19,6 +19,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -143,6 +144,7 @@ func (d *disk) stall() (resume func()) {
 // block makes Apply wait until the test calls resume, so readers do not see the write; stall delays only the sync. The blocked committer holds a
 // mutex, so a synctest test must not sleep before resume.
 func (d *disk) block() (resume func()) {
+	synctest.Wait() // a commit of the audit log that is still under way would wait for that mutex, and the bubble would never be idle
 	gate := make(chan struct{})
 	d.blocked.Store(&gate)
 	return func() { d.blocked.Store(nil); close(gate) }
