@@ -62,9 +62,11 @@ const (
 	Topics = 20
 	// Webhooks signs requests, lets them have their own idempotency key, and keeps the key of a request that is queued again.
 	Webhooks = 21
+	// Cells reads log entries and snapshots with the cells of state tables, and version 2 of the pipeline language.
+	Cells = 22
 
 	// Current is the level of this program.
-	Current = Webhooks
+	Current = Cells
 )
 
 // row describes a level in error messages.
@@ -97,6 +99,7 @@ var table = [Current + 1]row{
 	// As with Roles, an administrator must be able to narrow a pattern during an outage.
 	Topics:   {name: "topics in roles and pipelines", risk: "could not read the role or pipeline", ignoreUnheard: true},
 	Webhooks: {name: "signed requests, their own idempotency keys and the retry of faults", risk: "would not send such requests correctly"},
+	Cells:    {name: "state tables and the newer forms of pipelines", risk: "could not read the state or the program"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
