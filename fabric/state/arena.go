@@ -1,0 +1,31 @@
+package state
+
+// Blocks begin small, because most steps touch few cells, and double up to these sizes.
+const (
+	maxBlockBytes   = 32 << 10
+	maxBlockEntries = 256
+)
+
+// arena allocates the values and entries of a step in blocks. It never reuses a block, so what it has handed out stays valid.
+type arena struct {
+	block   []byte
+	entries []entry
+}
+
+// copy returns a copy of b that is not nil.
+func (a *arena) copy(b []byte) []byte {
+	if len(a.block)+len(b) >= cap(a.block) {
+		a.block = make([]byte, 0, max(len(b), min(2*cap(a.block)+128, maxBlockBytes)))
+	}
+	start := len(a.block)
+	a.block = append(a.block, b...)
+	return a.block[start:len(a.block):len(a.block)]
+}
+
+func (a *arena) newEntry() *entry {
+	if len(a.entries) == cap(a.entries) {
+		a.entries = make([]entry, 0, min(2*cap(a.entries)+4, maxBlockEntries))
+	}
+	a.entries = a.entries[:len(a.entries)+1]
+	return &a.entries[len(a.entries)-1]
+}

@@ -1,0 +1,69 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+)
+
+// minRangeCells is the number of cells from which a range is deleted as a range. Many small range deletions slow down all reads of the store.
+const minRangeCells = 128
+
+// DeleteRange removes the cells in [from, to). A nil to is no bound. It reads them to keep the size of the table exact,
+// but however many they are, they take little room in Changes.
+func (t *Table) DeleteRange(from, to []byte) {
+	var few [][]byte
+	t.Scan(from, to, func(key, _ []byte) bool {
+		few = append(few, t.arena.copy(key))
+		return len(few) < minRangeCells
+	})
+	if len(few) < minRangeCells {
+		for _, key := range few {
+			t.Delete(key)
+		}
+		return
+	}
+	scanned := t.scannedBytes
+	t.scannedBytes = maxScannedBytes // these cells are not worth remembering
+	t.Scan(from, to, func(key, value []byte) bool {
+		t.cache.remove(t.owner, key)
+		if e := t.entries[string(key)]; e != nil {
+			e.stored = false
+			t.set(e, nil)
+		} else {
+			t.growth -= int64(len(key) + len(value))
+		}
+		return true
+	})
+	t.scannedBytes = scanned
+	t.addRange(Range{t.arena.copy(from), bytes.Clone(to)})
+}
+
+// addRange adds a deleted range, merged with those that it overlaps.
+func (s *step) addRange(r Range) {
+	s.dirtyBytes += len(r.From) + len(r.To) + 1
+	first := s.firstRangeEndingAfter(r.From)
+	end := first
+	for ; end < len(s.ranges) && below(s.ranges[end].From, r.To); end++ {
+		other := s.ranges[end]
+		if below(other.From, r.From) {
+			r.From = other.From
+		}
+		if r.To != nil && below(r.To, other.To) {
+			r.To = other.To
+		}
+	}
+	s.ranges = slices.Replace(s.ranges, first, end, r)
+}
+
+func (s *step) firstRangeEndingAfter(key []byte) int {
+	return sort.Search(len(s.ranges), func(i int) bool { return below(key, s.ranges[i].To) })
+}
+
+// deletedRange returns the deleted range that covers a key, or nil.
+func (s *step) deletedRange(key []byte) *Range {
+	if i := s.firstRangeEndingAfter(key); i < len(s.ranges) && !below(key, s.ranges[i].From) {
+		return &s.ranges[i]
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package state
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/RaduBerinde/btreemap"
+)
+
+// maxScannedBytes limits the scanned cells that a step remembers, which saves a read when it changes or deletes them.
+const maxScannedBytes = StepBytes
+
+// Scan visits the cells in [from, to) in key order until visit returns false. A nil to is no bound. The slices are valid during the visit.
+// visit may read, scan and write the table; cells that it adds may or may not be visited.
+func (t *Table) Scan(from, to []byte, visit func(key, value []byte) bool) {
+	(&scan{table: t, visit: visit}).run(from, to)
+}
+
+// ScanReverse is Scan in descending order.
+func (t *Table) ScanReverse(from, to []byte, visit func(key, value []byte) bool) {
+	(&scan{table: t, visit: visit, reverse: true}).run(from, to)
+}
+
+// scan merges the stored cells of a range with the dirty ones.
+type scan struct {
+	table    *Table
+	visit    func(key, value []byte) bool
+	reverse  bool
+	lower    btreemap.LowerBound[string] // the bounds of the dirty cells after next
+	upper    btreemap.UpperBound[string]
+	next     *entry // the next dirty cell; nil for none
+	key      []byte // a buffer for its key
+	stopped  bool   // visit has returned false
+	skipping *Range // the deleted range at which the reader has stopped
+}
+
+func bounds(from, to []byte) (btreemap.LowerBound[string], btreemap.UpperBound[string]) {
+	if to == nil {
+		return btreemap.GE(string(from)), btreemap.Max[string]()
+	}
+	return btreemap.GE(string(from)), btreemap.LT(string(to))
+}
+
+func (s *scan) run(from, to []byte) {
+	from, to = bytes.Clone(from), bytes.Clone(to) // visit may reuse the caller's buffers
+	s.table.sortDirty()
+	s.lower, s.upper = bounds(from, to)
+	s.advance()
+	for below(from, to) {
+		s.skipping = nil
+		s.table.fail(s.table.reader.Scan(from, to, s.reverse, s.visitStored))
+		if s.skipping == nil || !s.reverse && s.skipping.To == nil {
+			break
+		}
+		if s.reverse {
+			to = s.skipping.From
+		} else {
+			from = s.skipping.To
+		}
+	}
+	for s.next != nil && !s.stopped {
+		s.visitNext()
+	}
+}
+
+func (s *step) sortDirty() {
+	if s.sorted == nil {
+		s.sorted = btreemap.New[string, *entry](treeDegree, strings.Compare)
+	}
+	for _, e := range s.unsorted {
+		if e.queued = false; e.dirty {
+			s.sorted.ReplaceOrInsert(e.key, e)
+		}
+	}
+	s.unsorted = s.unsorted[:0]
+}
+
+// advance finds the next dirty cell. It searches from the root each time, because visit may have changed the tree.
+func (s *scan) advance() {
+	s.next = nil
+	found := func(_ string, e *entry) bool { s.next = e; return false }
+	if s.reverse {
+		if s.table.sorted.DescendFunc(s.upper, s.lower, found); s.next != nil {
+			s.upper = btreemap.LT(s.next.key)
+		}
+	} else if s.table.sorted.AscendFunc(s.lower, s.upper, found); s.next != nil {
+		s.lower = btreemap.GT(s.next.key)
+	}
+}
+
+func (s *scan) visitNext() {
+	if s.next.value != nil {
+		s.key = append(s.key[:0], s.next.key...)
+		s.stopped = !s.visit(s.key, s.next.value)
+	}
+	if !s.stopped {
+		s.advance()
+	}
+}
+
+// visitStored visits the dirty cells up to a stored cell, and then that cell as the step has left it.
+func (s *scan) visitStored(key, value []byte) bool {
+	for s.next != nil {
+		same := s.next.key == string(key)
+		if !same && (s.next.key < string(key)) == s.reverse {
+			break
+		}
+		if s.visitNext(); same || s.stopped {
+			return !s.stopped
+		}
+	}
+	t := s.table
+	if s.skipping = t.deletedRange(key); s.skipping != nil {
+		return false
+	}
+	if e := t.entries[string(key)]; e != nil {
+		if value = e.value; value == nil {
+			return true
+		}
+	} else if t.scannedBytes < maxScannedBytes {
+		t.scannedBytes += t.add(key, t.arena.copy(value)).size()
+	}
+	s.stopped = !s.visit(key, value)
+	return !s.stopped
+}
