@@ -1,9 +1,9 @@
 package fn
 
 import (
-	"math"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/query/aggregate"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -42,83 +42,9 @@ func (x *extreme) Bytes() int          { return x.best.Memory() }
 // exactWhole is the largest number up to which doubles hold every whole number.
 const exactWhole = 1 << 53
 
-// sum adds whole numbers exactly, so that their order does not matter, and fractions with Neumaier's compensation.
-type sum struct {
-	whole          int64
-	more           int128 // whole numbers that whole has no room for
-	fraction, rest float64
-}
-
-// wholeMost is how far whole may come.
-const wholeMost = 1 << 62
-
-func (s *sum) add(f float64) {
-	if n := int64(f); float64(n) == f && n > -exactWhole && n < exactWhole {
-		if s.whole += n; s.whole > wholeMost || s.whole < -wholeMost {
-			s.spill()
-		}
-		return
-	}
-	s.compensate(f)
-}
-
-// addNumber adds a number with all of its digits.
-func (s *sum) addNumber(v value.Value) {
-	f := v.Float64()
-	if !exact(f) {
-		if n, ok := v.Whole(); ok {
-			s.more.add(n)
-			return
-		}
-	}
-	s.add(f)
-}
-
-func (s *sum) spill() {
-	s.more.add(value.IntegerOf(s.whole))
-	s.whole = 0
-}
-
-func (s *sum) compensate(f float64) {
-	t := s.fraction + f
-	if math.Abs(s.fraction) >= math.Abs(f) {
-		s.rest += (s.fraction - t) + f
-	} else {
-		s.rest += (f - t) + s.fraction
-	}
-	s.fraction = t
-}
-
-func (s *sum) merge(o sum) {
-	s.compensate(o.fraction)
-	s.rest += o.rest
-	s.more.join(o.more)
-	s.more.add(value.IntegerOf(o.whole))
-}
-
-// result gives the sum, as an integer where it is one.
-func (s *sum) result() value.Value {
-	if s.fraction == 0 && s.rest == 0 {
-		t := *s
-		t.spill()
-		return t.more.value()
-	}
-	return value.Float(s.total())
-}
-
-func (s *sum) total() float64 {
-	t := *s
-	t.spill()
-	t.compensate(t.more.float())
-	if math.IsInf(t.fraction, 0) {
-		return t.fraction
-	}
-	return t.fraction + t.rest
-}
-
 // adder is SUM and AVERAGE.
 type adder struct {
-	sum
+	sum               aggregate.ExactSum
 	mean, seen, wrong bool
 	count             int64
 }
@@ -129,7 +55,7 @@ func (a *adder) Add(v value.Value) {
 	case value.KindNull:
 	case value.KindNumber:
 		a.count++
-		a.addNumber(v)
+		a.sum.Add(v, 1)
 	default:
 		a.wrong = true
 	}
@@ -140,7 +66,7 @@ func (a *adder) Merge(o Accumulator) {
 	a.seen = a.seen || b.seen
 	a.wrong = a.wrong || b.wrong
 	a.count += b.count
-	a.merge(b.sum)
+	a.sum.Merge(&b.sum)
 }
 
 func (a *adder) Result() value.Value {
@@ -148,62 +74,44 @@ func (a *adder) Result() value.Value {
 	case a.wrong || !a.seen || a.mean && a.count == 0:
 		return value.Null()
 	case a.mean:
-		return value.Float(a.total() / float64(a.count))
+		return value.Float(a.sum.Float64() / float64(a.count))
 	}
-	return a.result()
+	return a.sum.Value()
 }
 
 func (a *adder) Bytes() int { return 0 }
 
-// spread is the variances and standard deviations, after Welford; parts join after Chan, Golub and LeVeque.
+// spread is the variances and standard deviations.
 type spread struct {
-	sample, root, wrong bool
-	count, mean, square float64
+	numbers aggregate.Accumulator
+	wrong   bool
+}
+
+func newSpread(kind aggregate.Kind) func() Accumulator {
+	return func() Accumulator { return &spread{numbers: aggregate.Accumulator{Kind: kind}} }
 }
 
 func (s *spread) Add(v value.Value) {
 	switch v.Kind() {
 	case value.KindNull:
 	case value.KindNumber:
-		s.add(v.Float64())
+		s.numbers.Add(v, 1)
 	default:
 		s.wrong = true
 	}
 }
 
-func (s *spread) add(f float64) {
-	s.count++
-	delta := f - s.mean
-	s.mean += delta / s.count
-	s.square += delta * (f - s.mean)
-}
-
 func (s *spread) Merge(o Accumulator) {
 	b := o.(*spread)
 	s.wrong = s.wrong || b.wrong
-	if b.count == 0 {
-		return
-	}
-	total := s.count + b.count
-	delta := b.mean - s.mean
-	s.square += b.square + delta*delta*s.count*b.count/total
-	s.mean += delta * b.count / total
-	s.count = total
+	s.numbers.Merge(&b.numbers)
 }
 
 func (s *spread) Result() value.Value {
-	divisor := s.count
-	if s.sample {
-		divisor--
-	}
-	if s.wrong || divisor <= 0 {
+	if s.wrong {
 		return value.Null()
 	}
-	variance := s.square / divisor
-	if s.root {
-		variance = math.Sqrt(variance)
-	}
-	return value.Float(variance)
+	return s.numbers.Result()
 }
 
 func (s *spread) Bytes() int { return 0 }

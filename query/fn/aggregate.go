@@ -1,6 +1,9 @@
 package fn
 
-import "github.com/selvedge-db/selvedge/value"
+import (
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
 
 // Aggregate is one aggregate of COLLECT ... AGGREGATE and of WINDOW.
 type Aggregate struct {
@@ -82,28 +85,28 @@ var aggregates = []Aggregate{
 		Params:   []Param{{Name: "value", Types: Number | Null}},
 		Doc:      "Gives the variance of numbers that are the whole population. Nulls are ignored; other values make it null.",
 		Examples: []Example{{`FOR x IN [1, 3] COLLECT AGGREGATE v = VARIANCE_POPULATION(x) RETURN v`, `[1]`}},
-		New:      func() Accumulator { return &spread{} },
+		New:      newSpread(aggregate.Variance),
 	},
 	{
 		Name: "VARIANCE_SAMPLE", Cost: 2, Returns: Number | Null,
 		Params:   []Param{{Name: "value", Types: Number | Null}},
 		Doc:      "Gives the variance of a population of which the numbers are a sample; null for fewer than two numbers.",
 		Examples: []Example{{`FOR x IN [1, 3] COLLECT AGGREGATE v = VARIANCE_SAMPLE(x) RETURN v`, `[2]`}},
-		New:      func() Accumulator { return &spread{sample: true} },
+		New:      newSpread(aggregate.SampleVariance),
 	},
 	{
 		Name: "STDDEV_POPULATION", Aliases: []string{"STDDEV"}, Cost: 2, Returns: Number | Null,
 		Params:   []Param{{Name: "value", Types: Number | Null}},
 		Doc:      "Gives the standard deviation of numbers that are the whole population. Nulls are ignored; other values make it null.",
 		Examples: []Example{{`FOR x IN [1, 3] COLLECT AGGREGATE s = STDDEV_POPULATION(x) RETURN s`, `[1]`}},
-		New:      func() Accumulator { return &spread{root: true} },
+		New:      newSpread(aggregate.StdDev),
 	},
 	{
 		Name: "STDDEV_SAMPLE", Cost: 2, Returns: Number | Null,
 		Params:   []Param{{Name: "value", Types: Number | Null}},
 		Doc:      "Gives the standard deviation of a population of which the numbers are a sample; null for fewer than two numbers.",
 		Examples: []Example{{`FOR x IN [1, 5, 3] COLLECT AGGREGATE s = STDDEV_SAMPLE(x) RETURN s`, `[2]`}},
-		New:      func() Accumulator { return &spread{root: true, sample: true} },
+		New:      newSpread(aggregate.SampleStdDev),
 	},
 	{
 		Name: "UNIQUE", Cost: 8, Returns: List,

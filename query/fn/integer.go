@@ -2,7 +2,6 @@ package fn
 
 import (
 	"math"
-	mathbits "math/bits"
 	"strconv"
 	"strings"
 
@@ -52,46 +51,6 @@ func ToWhole(v value.Value) value.Integer {
 	}
 	n, _ = value.Uint(math.MaxUint64).Whole()
 	return n
-}
-
-// int128 sums 64-bit integers without overflow, in two's complement.
-type int128 struct {
-	high int64
-	low  uint64
-}
-
-func (w *int128) add(n value.Integer) {
-	high := uint64(0)
-	if n.Negative() {
-		high = math.MaxUint64
-	}
-	w.join(int128{int64(high), n.Bits()})
-}
-
-func (w *int128) join(o int128) {
-	low, carry := mathbits.Add64(w.low, o.low, 0)
-	high, _ := mathbits.Add64(uint64(w.high), uint64(o.high), carry)
-	w.low, w.high = low, int64(high)
-}
-
-// value returns the sum as an integer if it fits 64 bits, and otherwise as a double.
-func (w int128) value() value.Value {
-	switch {
-	case w.high == 0:
-		return value.Uint(w.low)
-	case w.high == -1 && w.low >= 1<<63:
-		return value.Int(int64(w.low))
-	}
-	return value.Float(w.float())
-}
-
-func (w int128) float() float64 {
-	if w.high < 0 { // convert the magnitude, because the halves of a negative number would cancel
-		low, borrow := mathbits.Sub64(0, w.low, 0)
-		high, _ := mathbits.Sub64(0, uint64(w.high), borrow)
-		return -(math.Ldexp(float64(high), 64) + float64(low))
-	}
-	return math.Ldexp(float64(w.high), 64) + float64(w.low)
 }
 
 // wholeSteps counts the integers of a range. It returns false if an argument is not an

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/query/aggregate"
 	"github.com/selvedge-db/selvedge/query/fn/calendar"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/value"
@@ -88,15 +89,15 @@ func rateOf(points []point, unitMs int64) float64 {
 	if elapsed == 0 {
 		return math.NaN()
 	}
-	var grown sum
+	var grown aggregate.ExactSum
 	for i := 1; i < len(points); i++ {
 		if step := points[i].value - points[i-1].value; step >= 0 {
-			grown.add(step)
+			grown.AddFloat(step)
 		} else {
-			grown.add(points[i].value) // restarted from 0
+			grown.AddFloat(points[i].value) // restarted from 0
 		}
 	}
-	return grown.total() / (float64(elapsed) / float64(unitMs))
+	return grown.Float64() / (float64(elapsed) / float64(unitMs))
 }
 
 // span reads a length of time: milliseconds as a number, the name of a unit, an ISO 8601 duration without years and
@@ -150,6 +151,35 @@ func reduced(name, doc, query, result string, aliases []string, start func() Acc
 	})
 }
 
+// spreadOf declares a variance or standard deviation of an array. Unlike the rows of a group, an array has an order, so Welford's
+// method gives one result, whose last digit programs may rely on.
+func spreadOf(name, doc, query, result string, aliases []string, kind aggregate.Kind) Function {
+	return overNumbers(name, doc, query, result, aliases, func(c *Context, v value.Value) value.Value {
+		if !c.numeric(name, v) {
+			return value.Null()
+		}
+		var count, mean, deviations float64
+		for _, item := range v.Items() {
+			if f := item.Float64(); !item.IsNull() {
+				count++
+				delta := f - mean
+				mean += delta / count
+				deviations += delta * (f - mean)
+			}
+		}
+		if kind == aggregate.SampleVariance || kind == aggregate.SampleStdDev {
+			count--
+		}
+		switch {
+		case count <= 0:
+			return value.Null()
+		case kind == aggregate.StdDev || kind == aggregate.SampleStdDev:
+			return value.Float(math.Sqrt(deviations / count))
+		}
+		return value.Float(deviations / count)
+	})
+}
+
 var statisticFunctions = []Function{
 	extremeOf("MIN", "least", `RETURN MIN([5, null, -2, 9])`, `[-2]`, -1),
 	extremeOf("MAX", "greatest", `RETURN MAX([5, null, -2, 9])`, `[9]`, 1),
@@ -157,14 +187,14 @@ var statisticFunctions = []Function{
 		func() Accumulator { return &adder{seen: true} }),
 	reduced("AVERAGE", "Gives the mean of the numbers, null of none.", `RETURN AVERAGE([5, 2, 9, 2])`, `[4.5]`, []string{"AVG"},
 		func() Accumulator { return &adder{mean: true} }),
-	reduced("VARIANCE_POPULATION", "Gives the variance of numbers that are the whole population, null of none.",
-		`RETURN VARIANCE_POPULATION([1, 3])`, `[1]`, []string{"VARIANCE"}, func() Accumulator { return &spread{} }),
-	reduced("VARIANCE_SAMPLE", "Gives the variance of a population of which the numbers are a sample, null of fewer than two.",
-		`RETURN VARIANCE_SAMPLE([1, 3])`, `[2]`, nil, func() Accumulator { return &spread{sample: true} }),
-	reduced("STDDEV_POPULATION", "Gives the standard deviation of numbers that are the whole population, null of none.",
-		`RETURN STDDEV_POPULATION([1, 3, 6, 5, 2])`, `[1.854723699099141]`, []string{"STDDEV"}, func() Accumulator { return &spread{root: true} }),
-	reduced("STDDEV_SAMPLE", "Gives the standard deviation of a population of which the numbers are a sample, null of fewer than two.",
-		`RETURN STDDEV_SAMPLE([1, 3, 6, 5, 2])`, `[2.0736441353327724]`, nil, func() Accumulator { return &spread{root: true, sample: true} }),
+	spreadOf("VARIANCE_POPULATION", "Gives the variance of numbers that are the whole population, null of none.",
+		`RETURN VARIANCE_POPULATION([1, 3])`, `[1]`, []string{"VARIANCE"}, aggregate.Variance),
+	spreadOf("VARIANCE_SAMPLE", "Gives the variance of a population of which the numbers are a sample, null of fewer than two.",
+		`RETURN VARIANCE_SAMPLE([1, 3])`, `[2]`, nil, aggregate.SampleVariance),
+	spreadOf("STDDEV_POPULATION", "Gives the standard deviation of numbers that are the whole population, null of none.",
+		`RETURN STDDEV_POPULATION([1, 3, 6, 5, 2])`, `[1.854723699099141]`, []string{"STDDEV"}, aggregate.StdDev),
+	spreadOf("STDDEV_SAMPLE", "Gives the standard deviation of a population of which the numbers are a sample, null of fewer than two.",
+		`RETURN STDDEV_SAMPLE([1, 3, 6, 5, 2])`, `[2.0736441353327724]`, nil, aggregate.SampleStdDev),
 	overNumbers("MEDIAN", "Gives the number in the middle, or the mean of the two in the middle, null of none.",
 		`RETURN MEDIAN([4, 2, 3, 1])`, `[2.5]`, nil, func(c *Context, v value.Value) value.Value {
 			sorted, ok := c.sorted("MEDIAN", v)
