@@ -30,8 +30,10 @@ type Options struct {
 	Duration  time.Duration // measured
 	Warmup    time.Duration // before it
 	Writers   int
-	Documents int // to be written beforehand
-	Rate      int // requests per second of open loops; the first rate tried by the replication workload
+	Documents int    // to be written beforehand
+	Rate      int    // requests per second of open loops; the first rate tried by the replication workload
+	Keys      int    // of the keyed pipeline
+	Placement string // likewise
 	Locations int
 	WAN       string   // real, none or a round trip in milliseconds
 	Flights   string   // folder with airports.dat and routes.dat
@@ -96,6 +98,10 @@ func Workloads() []Workload {
 		{"functions-beside", "latency of short functions beside one that never ends, computes in one long operation or takes all memory", "--duration 10s --rate 200", besideOthers},
 		{"pipelines", "time from events to the committed results of a pipeline, of single events and at half of the highest rate", "--duration 10s", pipelines},
 		{"nexmark", "queries of Nexmark as pipelines: events for each second of the processor", "--duration 3s", nexmarkQueries},
+		{"nexmark-server", "queries of Nexmark from their streams to their committed results", "--documents 3000000", nexmarkThroughServer},
+		{"keyed", "pipeline that counts and sums by key, over a backlog and for single events", "--documents 3000000 --keys 1000000", keyedState},
+		{"sliding", "cost of a sliding window of 5,000 rows and of one of 10", "--documents 300000", slidingWindows},
+		{"event-files", "events of the keyed and Nexmark workloads, written to files for other systems", "--documents 3000000 --data events", eventFiles},
 		{"tenants", "latency of short requests beside another tenant at full load", "--duration 30s --writers 32 --rate 200", tenants},
 		{"replicate", "highest commit rate at which other locations see commits within 20 ms", "--locations 3 --rate 4000", replicate},
 		{"visibility", "time until other locations see a commit, at one rate", "--wan real --rate 1000", visibility},

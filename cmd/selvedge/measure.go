@@ -48,6 +48,8 @@ func (a *app) benchCommand() *cobra.Command {
 	f.IntVar(&o.Writers, "writers", 64, "callers at once in closed loops")
 	f.IntVar(&o.Documents, "documents", 100_000, "documents written beforehand")
 	f.IntVar(&o.Rate, "rate", 2000, "calls per second in open loops; where a rate is looked for, the first one tried")
+	f.IntVar(&o.Keys, "keys", 1000, "keys of the keyed pipeline")
+	f.StringVar(&o.Placement, "placement", "origin", "placement of the keyed pipeline")
 	f.IntVar(&o.Locations, "locations", 3, "how many")
 	f.StringVar(&o.WAN, "wan", "none", "delay between locations: real, none, or a round trip in milliseconds")
 	f.StringVar(&o.Flights, "flights", "", "folder with airports.dat and routes.dat of OpenFlights")

@@ -1,0 +1,80 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+const (
+	backfillBatch = 1000 // messages of one transaction
+	backfillPoll  = 50 * time.Millisecond
+	backfillStall = 2 * time.Minute // a pipeline that takes no event for so long has failed
+	// eventsBegin is the event time of the first event: a midnight in the past, in Unix milliseconds.
+	eventsBegin = 1_767_225_600_000
+)
+
+// publishAll fills a new stream, and returns the number of its messages.
+func publishAll(s *api.Service, name string, messages iter.Seq[api.StreamMessage]) (count int, err error) {
+	if err := stream(s, name); err != nil {
+		return 0, err
+	}
+	var batch []api.StreamMessage
+	for m := range messages {
+		if len(batch) == backfillBatch {
+			if err := publishTo(s, name, batch); err != nil {
+				return 0, err
+			}
+			batch = nil
+		}
+		batch, count = append(batch, m), count+1
+	}
+	return count, publishTo(s, name, batch)
+}
+
+func publishTo(s *api.Service, name string, batch []api.StreamMessage) error {
+	c, err := begin(s)
+	if err == nil {
+		_, err = api.StreamsOf(s).Publish(context.Background(), c, name, batch)
+	}
+	return err
+}
+
+// backfill deploys a pipeline over streams that hold a number of events, and returns the processor seconds until it has committed them all.
+func backfill(s *api.Service, name, program string, events int) (seconds float64, info api.PipelineInfo, err error) {
+	c, err := begin(s)
+	if err != nil {
+		return 0, info, err
+	}
+	before := cpu()
+	if _, err = api.PipelinesOf(s).Deploy(context.Background(), c, api.PipelineRequest{Name: name, Text: program, Active: true}); err == nil {
+		info, err = awaitEvents(s, name, events, backfillPoll)
+	}
+	return cpu() - before, info, err
+}
+
+// awaitEvents waits until a pipeline has committed a number of events. Faults and late events are errors, since they cost less than the job.
+func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (info api.PipelineInfo, err error) {
+	for progressed := time.Now(); ; time.Sleep(poll) {
+		c, err := begin(s)
+		taken := info.Counts.Events
+		if err == nil {
+			info, err = api.PipelinesOf(s).Get(context.Background(), c, name)
+		}
+		switch {
+		case err != nil:
+			return info, err
+		case info.Counts.Faults+info.Counts.Late > 0:
+			return info, fmt.Errorf("pipeline %s has %d faults and %d late events", name, info.Counts.Faults, info.Counts.Late)
+		case info.Counts.Events == uint64(events):
+			return info, nil
+		case info.Counts.Events > taken:
+			progressed = time.Now()
+		case time.Since(progressed) > backfillStall:
+			return info, fmt.Errorf("pipeline %s stands at %d of %d events: %s", name, taken, events, info.BlockedReason)
+		}
+	}
+}

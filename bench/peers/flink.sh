@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# The keyed job and Nexmark, in turns on Selvedge and on Flink. usage: flink.sh [ROUNDS]
+#
+# Needs a JDK 17. FLINK_LIB: the folder with Flink's jar files; without it, micromamba installs them from conda-forge.
+# BENCH_EVENTS: events of a run (3000000). Flink warms up on a quarter of them before each job.
+. "$(dirname "$0")/lib.sh"
+events=${BENCH_EVENTS:-3000000} keys=1000000
+
+if [ -z "${FLINK_LIB:-}" ]; then
+	command -v micromamba >/dev/null || { echo 'install micromamba, or set FLINK_LIB to the lib folder of Flink 2.2' >&2; exit 1; }
+	micromamba create -y -q -p "$work/flink" -c conda-forge --no-deps apache-flink-libraries=2.2.0 >&2
+	FLINK_LIB=$(dirname "$(find "$work/flink" -name 'flink-dist-*.jar')")
+fi
+
+cd "$work"
+"$program" bench event-files --data warm-up --keys $keys --documents $((events / 4)) >/dev/null
+"$program" bench event-files --data events --keys $keys --documents "$events" >/dev/null
+for _ in $(seq "${1:-3}"); do
+	"$program" bench keyed --keys $keys --documents "$events" | tee -a "$results"
+	"$program" bench nexmark-server --documents "$events" | tee -a "$results"
+	java -Xms2g -Xmx2g -XX:+UseParallelGC -Djava.io.tmpdir="$work" -cp "$FLINK_LIB/*" "$here/FlinkJobs.java" \
+		"$work/warm-up" "$work/events" keyed q7 q4 q5 q8 q0 | tee -a "$results"
+done
