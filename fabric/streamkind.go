@@ -410,6 +410,9 @@ func (k *retentionRound) loadReaders() error {
 	if k.subscriptions, err = k.core.streams.globalSubscriptions(k.coll); err != nil {
 		return err
 	}
+	if err = k.loadPipelines(); err != nil {
+		return err
+	}
 	return eachPosition(k.core.db, k.core, k.coll, func(p Position) bool {
 		k.readers, k.needed = append(k.readers, storedReader{Position: p}), min(k.needed, p.Passed)
 		return true

@@ -122,6 +122,7 @@ func (k *simPipeline) act() {
 			k.step(v, coll, p)
 		}
 	}
+	k.program.NextRound()
 	k.poll(v, coll)
 }
 

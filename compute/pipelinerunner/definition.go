@@ -20,7 +20,7 @@ import (
 const Collection = reserved.Pipelines
 
 // SubscriptionPrefix precedes the name of a pipeline in the names of its subscriptions.
-const SubscriptionPrefix = "pipeline-"
+const SubscriptionPrefix = fabric.PipelineSubscriptionPrefix
 
 // namedStates is the value of the member "states" if the fingerprints of the pipeline's states identify their queries.
 const namedStates = "named"
@@ -34,7 +34,7 @@ type Definition struct {
 
 	stream      string // the stream of the subscription, when that is not the first input
 	id          string // differs each time that the pipeline is created; empty when needsID is false
-	starts      string // the start positions in the inputs without a subscription: appendPositions in base64
+	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
 	created     string // when the name was first deployed, in Unix milliseconds; empty if an earlier version has deployed it
 	earlier     string // a JSON array of earlier programs, the latest first
 	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox

@@ -135,7 +135,7 @@ func StartFrom(plan *flow.Plan) string {
 
 // SetStarts records where the pipeline starts in the inputs without a subscription. An input of the previous definition keeps its start.
 func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.Plan) error {
-	var kept, starts []inputPosition
+	var kept, starts []fabric.InputPosition
 	if previous != nil && previous.id == d.id {
 		kept = previous.startPositions()
 	}
@@ -147,31 +147,31 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(kept, func(p inputPosition) bool { return p.streamID == start.streamID }); i >= 0 {
+		if i := slices.IndexFunc(kept, func(p fabric.InputPosition) bool { return p.StreamID == start.StreamID }); i >= 0 {
 			start = kept[i]
 		}
 		starts = append(starts, start)
 	}
-	d.starts = base64.StdEncoding.EncodeToString(appendPositions(starts, nil))
+	d.starts = base64.StdEncoding.EncodeToString(fabric.JoinInputPositions(starts, nil))
 	return nil
 }
 
-func startPosition(v *fabric.View, name, from string) (inputPosition, error) {
+func startPosition(v *fabric.View, name, from string) (fabric.InputPosition, error) {
 	coll, err := inputStream(v, name)
 	if err != nil {
-		return inputPosition{}, err
+		return fabric.InputPosition{}, err
 	}
 	checkpoint, err := partition.StartAt(v, coll, from)
-	return inputPosition{coll.ID(), checkpoint}, err
+	return fabric.InputPosition{StreamID: coll.ID(), Checkpoint: checkpoint}, err
 }
 
 // startPositions decodes what SetStarts recorded.
-func (d *Definition) startPositions() []inputPosition {
+func (d *Definition) startPositions() []fabric.InputPosition {
 	data, err := base64.StdEncoding.DecodeString(d.starts)
 	if err != nil {
 		return nil
 	}
-	starts, _, err := splitState(data)
+	starts, _, err := fabric.SplitInputPositions(data)
 	if err != nil {
 		return nil
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stepBytes is the size of the messages after which a step reads no further batch of an input.
-const stepBytes = 4 << 20
+// stepBytes is the memory of the decoded batches after which a step reads no further batch of an input.
+const stepBytes = 8 << 20
 
 // input reads one stream for one partition.
 type input struct {
@@ -35,9 +35,9 @@ type input struct {
 	stored   subscription.ID // the value of consumed that was last stored
 	end      subscription.ID // the value that consumed gets once the program has processed all of events
 
-	events   []flow.Event       // of the last read, before they are merged with those of other inputs
-	messages []delivery.Message // the message of each event
-	more     bool               // the stream has messages after them
+	events   []flow.Event        // of the last read, before they are merged with those of other inputs
+	messages []*delivery.Message // the message of each event
+	more     bool                // the stream has messages after them
 }
 
 // inputStream finds a stream that a pipeline reads.
@@ -50,7 +50,7 @@ func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 }
 
 // openInputs positions a partition in all inputs of a program, and in the subscribed stream.
-func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []inputPosition) ([]*input, error) {
+func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []fabric.InputPosition) ([]*input, error) {
 	var inputs []*input
 	for i, s := range program.plan.Inputs {
 		inputs = append(inputs, &input{name: s.Target, index: i, topics: s.Topic != nil})
@@ -77,7 +77,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 }
 
 // read reads the durable messages of the partition that follow the consumed ones.
-func (in *input) read(v *fabric.View, maxEvents int, durableEnd func(*fabric.Collection) (uint64, error)) error {
+func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.Collection) (uint64, error)) error {
 	in.events, in.messages, in.more, in.end = in.events[:0], in.messages[:0], false, in.consumed
 	c, err := inputStream(v, in.name)
 	if err != nil {
@@ -90,23 +90,10 @@ func (in *input) read(v *fabric.View, maxEvents int, durableEnd func(*fabric.Col
 	if err != nil {
 		return err
 	}
-	scan := delivery.Scan{After: in.consumed, Wanted: in.wanted, MaxMessages: maxEvents, MaxBytes: stepBytes}
-	result, err := scan.Run(func(from uint64, visit func(uint64, []delivery.Message) bool) error {
-		return stream.EachBatch(v, c, from, end, visit)
-	}, in.messages)
-	if err != nil {
+	if err := in.scan(v, c, program, end); err != nil {
 		return err
 	}
-	if result.More { // windows close only after a read that has reached the end
-		_, next, err := v.Bounds(c)
-		if err != nil {
-			return err
-		}
-		in.more = result.End.Number+1 < min(end, next)
-	}
-	in.messages, in.end = result.Messages, result.End
-	for i := range in.messages {
-		m := &in.messages[i]
+	for i, m := range in.messages {
 		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
 		if in.topics {
 			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
@@ -115,16 +102,49 @@ func (in *input) read(v *fabric.View, maxEvents int, durableEnd func(*fabric.Col
 	return nil
 }
 
-func (in *input) wanted(m *delivery.Message) bool {
-	return in.index >= 0 && in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)
+// scan collects the messages of the partition from the batches before end. Its limits count the messages of all key groups, so that
+// their partitions stop at the same batch, and share the next ones too.
+func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, end uint64) error {
+	group, groups := in.filter.KeyGroup()
+	from, messages, size := in.consumed.Number, 0, 0
+	if in.consumed == subscription.Before(from+1) {
+		from++
+	}
+	var decodeErr error
+	err := v.Batches(c, from, func(stored fabric.Batch) bool {
+		if stored.Number >= end {
+			return false
+		}
+		some, all := in.filter.WantsBatch(stored.Stamp)
+		if some && in.index >= 0 {
+			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents*int(groups) || size >= stepBytes); in.more {
+				return false
+			}
+			var b *routedBatch
+			if b, decodeErr = program.reader.decode(in.streamID, &stored, groups); decodeErr != nil {
+				return false
+			}
+			for _, m := range b.group(group) {
+				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) {
+					in.messages = append(in.messages, m)
+				}
+			}
+			if stored.Number > in.consumed.Number { // the rest of a batch may be a single message
+				messages, size = messages+len(b.messages), size+len(stored.Data)+len(b.messages)*messageBytes
+			}
+		}
+		in.end = subscription.Before(stored.Number + 1)
+		return true
+	})
+	return errors.Join(err, decodeErr)
 }
 
 // advance returns the consumed position in the form that all locations share.
-func (in *input) advance(v *fabric.View) (inputPosition, error) {
-	position := inputPosition{streamID: in.streamID}
+func (in *input) advance(v *fabric.View) (fabric.InputPosition, error) {
+	position := fabric.InputPosition{StreamID: in.streamID}
 	c, err := inputStream(v, in.name)
 	if err == nil {
-		position.checkpoint, in.nextTracker, err = in.tracker.Advance(v, c, &subscription.Position{Upto: in.consumed})
+		position.Checkpoint, in.nextTracker, err = in.tracker.Advance(v, c, &subscription.Position{Upto: in.consumed})
 	}
 	return position, err
 }

@@ -35,7 +35,7 @@ type outputBatch struct {
 }
 
 // output turns a result into writes and messages. messages are those of the step's events.
-func (p *Processor) output(v *fabric.View, r *flow.Result, messages []delivery.Message) *Output {
+func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes}
 	var properties []byte
 	depth := -1
@@ -73,11 +73,11 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []delivery.M
 			out.fault(f.Depth, f.Err.Error())
 			continue
 		}
-		out.fault(f.Depth, f.Err.Error(), eventMember(&messages[f.Event]))
+		out.fault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
 	if late := p.program.plan.Program.Late; late != "" {
 		for _, i := range r.Late {
-			out.publishLate(late, &messages[i])
+			out.publishLate(late, messages[i])
 		}
 	}
 	return out

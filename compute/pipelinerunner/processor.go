@@ -27,11 +27,11 @@ type Processor struct {
 	adopted bool   // run comes from the state of another program or incarnation, and has not been stored yet
 	inputs  []*input
 
-	events   []flow.Event       // of the last read
-	messages []delivery.Message // the message of each event
-	consumed int                // how many of the events run has taken
-	more     bool               // the inputs have messages after the events
-	upto     int64              // flow.Step.Upto for the step that takes the last event
+	events   []flow.Event        // of the last read
+	messages []*delivery.Message // the message of each event
+	consumed int                 // how many of the events run has taken
+	more     bool                // the inputs have messages after the events
+	upto     int64               // flow.Step.Upto for the step that takes the last event
 
 	committedAt time.Duration // the time of the last commit
 	notBefore   time.Duration // the earliest time of the next step
@@ -46,7 +46,7 @@ type Cursor struct {
 
 // NewProcessor resumes a partition from its stored state. The cursor is nil with the placement "everywhere".
 func NewProcessor(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, state []byte) (*Processor, error) {
-	positions, windows, err := splitState(state)
+	positions, windows, err := fabric.SplitInputPositions(state)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	}
 	p.events, p.messages, p.consumed, p.more = p.events[:0], p.messages[:0], 0, false
 	for _, in := range p.inputs { // one view serves all inputs, so that no message is seen while an earlier one is missed
-		if err := in.read(v, p.program.StepEvents, end); err != nil {
+		if err := in.read(v, p.program, end); err != nil {
 			return err
 		}
 		p.more = p.more || in.more
@@ -211,7 +211,7 @@ type Checkpoint struct {
 
 // Checkpoint returns the positions and the state after Run.
 func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
-	var positions []inputPosition
+	var positions []fabric.InputPosition
 	for _, in := range p.inputs {
 		if in.tracker == nil {
 			c.Position.Upto = in.consumed
@@ -224,7 +224,7 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 		positions = append(positions, position)
 	}
 	c.windows = p.run.State()
-	c.State = appendPositions(positions, c.windows)
+	c.State = fabric.JoinInputPositions(positions, c.windows)
 	return c, nil
 }
 

@@ -15,15 +15,16 @@ import (
 // defaultStepEvents is the default of Program.StepEvents.
 const defaultStepEvents = 5000
 
-// Program is a compiled definition. All processors of a pipeline share it.
+// Program is a compiled definition. All processors of a pipeline at one location share it, on one goroutine.
 type Program struct {
-	// StepEvents is the number of messages after which a step reads no further batch of an input.
+	// StepEvents is the number of messages of one key group, on average, after which a step reads no further batch of an input.
 	StepEvents int
 
 	def             Definition
 	plan            *flow.Plan
-	subscribed      string          // Definition.SubscribedStream
-	starts          []inputPosition // Definition.startPositions
+	subscribed      string                 // Definition.SubscribedStream
+	starts          []fabric.InputPosition // Definition.startPositions
+	reader          reader
 	maxMessageBytes int
 	log             *slog.Logger
 }
@@ -40,6 +41,9 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 	return &Program{StepEvents: defaultStepEvents, def: *d, plan: plan, subscribed: d.SubscribedStream(plan), starts: d.startPositions(),
 		maxMessageBytes: maxMessageBytes, log: log}, nil
 }
+
+// NextRound is called after each processor has had its turn. It frees the batches that they no longer read.
+func (p *Program) NextRound() { p.reader.nextRound() }
 
 // stateful reports whether the program keeps anything from one event to the next.
 func (p *Program) stateful() bool { return len(p.plan.Lost(nil)) > 0 }

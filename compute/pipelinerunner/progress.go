@@ -37,7 +37,7 @@ func (d *Definition) LocalProgress(v *fabric.View, plan *flow.Plan) (p Progress,
 
 // add counts one partition.
 func (p *Progress) add(v *fabric.View, d *Definition, plan *flow.Plan, part partition.Partition, state []byte) error {
-	positions, windows, err := splitState(state)
+	positions, windows, err := fabric.SplitInputPositions(state)
 	if err != nil {
 		return err
 	}

@@ -87,6 +87,7 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 		if err != nil {
 			return err
 		}
+		r.program.NextRound()
 		if healthy(); delay > 0 {
 			r.sleep(ctx, timer, delay)
 		}

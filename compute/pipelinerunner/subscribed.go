@@ -62,8 +62,11 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	if err := s.subscription.Verify(); err != nil {
 		return 0, err
 	}
-	delay = idleInterval
-	for _, part := range s.subscription.Partitions() {
+	parts, partial := s.round()
+	if !partial {
+		delay = idleInterval
+	}
+	for _, part := range parts {
 		next, err := s.stepPartition(ctx, part)
 		if err != nil {
 			return 0, err
@@ -81,6 +84,20 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 		delay = min(delay, partition.PollInterval)
 	}
 	return delay, nil
+}
+
+// round lists the partitions whose turn it is. Key groups read on only when all have processed what they have read, so that they share batches.
+func (s *subscriptionRun) round() (parts []partition.Partition, partial bool) {
+	all := s.subscription.Partitions()
+	for _, part := range all {
+		if run := s.owned[part.Name]; run != nil && part.Origin == 0 && run.processor.Pending() > 0 && run.processor.notBefore <= s.Clock.Monotonic() {
+			parts = append(parts, part)
+		}
+	}
+	if len(parts) == 0 {
+		return all, false
+	}
+	return parts, true
 }
 
 // waiting reports whether a partition at another location may have a backlog that this location has to take over.
@@ -179,7 +196,7 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 		if err != nil {
 			return false, err
 		}
-		positions, _, err := splitState(record.State)
+		positions, _, err := fabric.SplitInputPositions(record.State)
 		if err != nil {
 			return false, err
 		}

@@ -22,7 +22,6 @@
 package partition
 
 import (
-	"hash/fnv"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -84,9 +83,7 @@ func (p *Partition) Holds(origin clock.Origin, key []byte) bool {
 	if p.groups == 0 {
 		return p.spans(origin)
 	}
-	h := fnv.New32a()
-	_, _ = h.Write(key)
-	return h.Sum32()%p.groups == p.group
+	return KeyGroupOf(key, p.groups) == p.group
 }
 
 // spans reports whether messages of an origin can belong to the partition.

@@ -1,0 +1,134 @@
+package fabric
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A pipeline has a global subscription of at most one stream. Its positions in other inputs hold back retention too, so the fabric reads them.
+// The member "starts" of its definition has the first positions, and each of its states begins with the current ones:
+//
+//	inputPositionsTag | number of streams | for each: Collection.ID, checkpoint, each after its length | the rest of the state
+
+// These names tell where a pipeline is stored.
+const (
+	PipelinesCollection        = "_pipelines"      // the definitions
+	PipelineStatesCollection   = "_pipelinestates" // the local states of pipelines without a subscription, by the id in their definition
+	PipelineSubscriptionPrefix = "pipeline-"       // precedes the name of a pipeline in that of its subscription
+)
+
+const inputPositionsTag = 0xf0
+
+// InputPosition is the position of a pipeline's partition in an input without a subscription.
+type InputPosition struct {
+	StreamID   string // Collection.ID
+	Checkpoint Checkpoint
+}
+
+// JoinInputPositions puts positions before the rest of a state.
+func JoinInputPositions(positions []InputPosition, rest []byte) []byte {
+	if len(positions) == 0 {
+		return rest
+	}
+	state := codec.AppendUvarint([]byte{inputPositionsTag}, uint64(len(positions)))
+	for _, p := range positions {
+		state = codec.AppendBytes(codec.AppendBytes(state, []byte(p.StreamID)), codec.AppendCheckpoint(nil, &p.Checkpoint))
+	}
+	return append(state, rest...)
+}
+
+// SplitInputPositions is the inverse of JoinInputPositions.
+func SplitInputPositions(state []byte) (positions []InputPosition, rest []byte, err error) {
+	if len(state) == 0 || state[0] != inputPositionsTag {
+		return nil, state, nil
+	}
+	r := codec.NewReader("state of a pipeline", state[1:])
+	for n := r.Uvarint(); n > 0 && r.Err() == nil; n-- {
+		p := InputPosition{StreamID: string(r.Bytes())}
+		checkpoint := r.Bytes()
+		if r.Err() == nil {
+			p.Checkpoint, err = codec.DecodeCheckpoint(checkpoint)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		positions = append(positions, p)
+	}
+	return positions, state[len(state)-r.Len():], r.Err()
+}
+
+// inputCheckpoint finds the position in a stream in a member of a document. The pipeline reports a damaged one, which must not stop retention.
+func inputCheckpoint(doc value.Value, member string, stream *schema.Collection) (Checkpoint, bool) {
+	data, _ := base64.StdEncoding.DecodeString(stringIn(doc, member))
+	positions, _, _ := SplitInputPositions(data)
+	if i := slices.IndexFunc(positions, func(p InputPosition) bool { return p.StreamID == stream.ID() }); i >= 0 {
+		return positions[i].Checkpoint, true
+	}
+	return Checkpoint{}, false
+}
+
+func stringIn(doc value.Value, member string) string {
+	v, _ := doc.Get(member)
+	return v.Str()
+}
+
+// loadPipelines adds the pipelines that read the stream without a subscription to its global subscriptions.
+func (k *retentionRound) loadPipelines() error {
+	return k.eachIn(PipelinesCollection, "", func(name string, definition value.Value) (err error) {
+		start, reads := inputCheckpoint(definition, "starts", k.coll)
+		if !reads {
+			return nil
+		}
+		s := globalSubscription{id: strings.Clone(stringIn(definition, "id")), start: start, partitions: 1, checkpoints: map[string]Checkpoint{}}
+		if s.skipped, err = skipped(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
+			return err
+		}
+		collection, prefix := PipelineStatesCollection, s.id
+		err = k.eachIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
+			if spec, _ := declaration.Get("spec"); stringIn(spec, "pipeline") == name && stringIn(declaration, "name") == PipelineSubscriptionPrefix+name {
+				n, _ := declaration.Get("slices")
+				partitions, _ := n.Int64()
+				collection, prefix, s.partitions = PartitionsCollection, PartitionKey(stringIn(declaration, "id"), ""), int(partitions)
+			}
+			return nil
+		})
+		if err != nil || collection == PipelineStatesCollection && !k.runsHere(definition) {
+			return err
+		}
+		k.subscriptions = append(k.subscriptions, s)
+		return k.eachIn(collection, prefix, func(partition string, doc value.Value) error {
+			if reached, found := inputCheckpoint(doc, "state", k.coll); found {
+				s.checkpoints[partition] = reached
+			}
+			return nil
+		})
+	})
+}
+
+// runsHere reports whether the list of locations of a pipeline allows this one.
+func (k *retentionRound) runsHere(definition value.Value) bool {
+	self, _ := k.core.Members().ByOrigin(k.core.Self())
+	locations := stringIn(definition, "locations")
+	return locations == "" || slices.Contains(strings.Split(locations, ","), self.Name)
+}
+
+// eachIn is eachStored for a collection that may not exist. It parses only the members that visit reads, which are valid during the visit.
+func (k *retentionRound) eachIn(collection, prefix string, visit func(rest string, doc value.Value) error) error {
+	coll, exists := k.core.schema.Collection(collection)
+	if !exists {
+		return nil
+	}
+	space := k.core.keys.Document(nil, coll.Number, prefix)
+	return each(k.core.db, space, layout.End(space), func(key, record []byte) error {
+		if codec.RecordHidden(record) {
+			return nil
+		}
+		return visit(string(key[len(space):]), value.Lazy(codec.RecordText(record)))
+	})
+}
