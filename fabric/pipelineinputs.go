@@ -18,8 +18,8 @@ import (
 
 // These names tell where a pipeline is stored.
 const (
-	PipelinesCollection        = "_pipelines"      // the definitions
-	PipelineStatesCollection   = "_pipelinestates" // the local states of pipelines without a subscription, by the id in their definition
+	pipelinesCollection        = "_pipelines"      // the definitions
+	pipelineStatesCollection   = "_pipelinestates" // the local states of pipelines without a subscription, by the id in their definition
 	PipelineSubscriptionPrefix = "pipeline-"       // precedes the name of a pipeline in that of its subscription
 )
 
@@ -80,7 +80,7 @@ func stringIn(doc value.Value, member string) string {
 
 // loadPipelines adds the pipelines that read the stream without a subscription to its global subscriptions.
 func (k *retentionRound) loadPipelines() error {
-	return k.eachIn(PipelinesCollection, "", func(name string, definition value.Value) (err error) {
+	return k.eachIn(pipelinesCollection, "", func(name string, definition value.Value) (err error) {
 		start, reads := inputCheckpoint(definition, "starts", k.coll)
 		if !reads {
 			return nil
@@ -89,7 +89,7 @@ func (k *retentionRound) loadPipelines() error {
 		if s.skipped, err = skipped(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
 			return err
 		}
-		collection, prefix := PipelineStatesCollection, s.id
+		collection, prefix := pipelineStatesCollection, s.id
 		err = k.eachIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
 			if spec, _ := declaration.Get("spec"); stringIn(spec, "pipeline") == name && stringIn(declaration, "name") == PipelineSubscriptionPrefix+name {
 				n, _ := declaration.Get("slices")
@@ -98,7 +98,7 @@ func (k *retentionRound) loadPipelines() error {
 			}
 			return nil
 		})
-		if err != nil || collection == PipelineStatesCollection && !k.runsHere(definition) {
+		if err != nil || collection == pipelineStatesCollection && !k.runsHere(definition) {
 			return err
 		}
 		k.subscriptions = append(k.subscriptions, s)

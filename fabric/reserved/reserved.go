@@ -37,8 +37,8 @@ const (
 	Owners          = "_owners"       // homes of strong documents and unique values
 	Slices          = "_slices"       // partitions of global subscriptions
 	Materialized    = "_materialized" // definitions; it is also the prefix of the collections with their state
-	Pipelines       = fabric.PipelinesCollection
-	PipelineStates  = fabric.PipelineStatesCollection
+	Pipelines       = "_pipelines"
+	PipelineStates  = "_pipelinestates"
 	Functions       = "_functions"
 	FunctionCode    = "_functioncode"
 	FunctionReplies = "_functionreplies"
