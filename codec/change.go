@@ -32,13 +32,15 @@ const (
 	Messages
 	// Stripped is what stays of a change whose payload has left the log: see Payload.
 	Stripped
+	// Cells is what one transaction did to a state table. It has no collection.
+	Cells
 	changeKindEnd
 )
 
 // String names the kind.
 func (k ChangeKind) String() string {
 	names := [...]string{Document: "document", Schema: "schema", Member: "member",
-		Truncate: "truncate", Mark: "mark", Idempotency: "idempotency", Points: "points", Messages: "messages", Stripped: "stripped"}
+		Truncate: "truncate", Mark: "mark", Idempotency: "idempotency", Points: "points", Messages: "messages", Stripped: "stripped", Cells: "cells"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("change kind %d", uint8(k))
 	}

@@ -57,7 +57,7 @@
 //	 - - - - -+------+- - - - - - - - -+- - - - - - - - - - - - - - - - -+
 //
 //	flags: 1 whole, 2 local, 4 rows follow, 8 system follows
-//	version: 1, or 2 for a strippable entry
+//	version: 1, 2 for a strippable entry, 3 for one whose cells were stripped
 //
 // Rows are the difference of the dependencies to those of the entry before. A
 // whole record has them once more, at its end, for a reader that comes without a
@@ -132,6 +132,9 @@
 //	+------+-------------------+----------------+--------------------+
 //	| kind | uvarint: messages | uvarint: bytes | xxHash64 (8 bytes) |
 //	+------+-------------------+----------------+--------------------+
+//
+// The cells of state tables leave in the same way, but only after all locations
+// have the entry.
 //
 // The chain hash of a strippable entry covers the body as it is when all its
 // payloads have left, so it verifies whichever have. All other entries are

@@ -57,13 +57,14 @@ func mix(x uint64) uint64 {
 
 // First byte of a log record: the version above, flags below.
 const (
-	recordVersion    = 1
-	recordStrippable = 2      // the version of strippable entries
-	flagWhole        = 1 << 0 // dependencies stand at the end once more, whole
-	flagLocal        = 1 << 1
-	flagDeps         = 1 << 2 // dependencies differ from those of the entry before
-	flagSystem       = 1 << 3 // the system scalar does
-	flagBits         = 4
+	recordVersion       = 1
+	recordStrippable    = 2      // the version of strippable entries
+	recordCellsStripped = 3      // the version of strippable entries whose cells were stripped
+	flagWhole           = 1 << 0 // dependencies stand at the end once more, whole
+	flagLocal           = 1 << 1
+	flagDeps            = 1 << 2 // dependencies differ from those of the entry before
+	flagSystem          = 1 << 3 // the system scalar does
+	flagBits            = 4
 )
 
 // AppendLogRecord appends the disk form of e, but for its stamp, which is in
@@ -118,7 +119,7 @@ func RecordIsWhole(data []byte) bool {
 }
 
 func knownRecord(flags byte) bool {
-	return flags>>flagBits == recordVersion || flags>>flagBits == recordStrippable
+	return flags>>flagBits >= recordVersion && flags>>flagBits <= recordCellsStripped
 }
 
 // record is a log record taken apart, its dependencies not yet decoded.
@@ -133,7 +134,7 @@ type record struct {
 	whole  []byte
 }
 
-func (p *record) strippable() bool { return p.flags>>flagBits == recordStrippable }
+func (p *record) strippable() bool { return p.flags>>flagBits >= recordStrippable }
 
 // append puts the record together again, without a local part when that is empty.
 func (p *record) append(dst []byte, t clock.Time) []byte {
@@ -160,7 +161,7 @@ func splitRecord(t clock.Time, data []byte) (record, error) {
 	var p record
 	if p.flags = r.Byte(); !knownRecord(p.flags) {
 		if r.err == nil {
-			r.FailNewer(fmt.Sprintf("version %d, want %d or %d", p.flags>>flagBits, recordVersion, recordStrippable))
+			r.FailNewer(fmt.Sprintf("version %d, want %d to %d", p.flags>>flagBits, recordVersion, recordCellsStripped))
 		}
 		return record{}, r.err
 	}

@@ -14,20 +14,23 @@ import (
 // each payload replaced by a Payload record, which describes the payload and holds its hash. The chain hash is therefore the same
 // with all, some or none of the payloads, and still covers every remaining byte.
 //
-// Only stream messages are payloads. Stripping another kind of change would need a new feature level.
+// Only stream messages and cells are payloads. Stripping another kind of change would need a new feature level.
 
 // Payload describes a stripped payload. It is the data of a Stripped change.
 type Payload struct {
 	Kind  ChangeKind // of the change before it was stripped
-	Items int        // how many messages there were
+	Items int        // how many messages there were; 0 for cells
 	Bytes int        // their size
 	Hash  uint64     // xxHash64 of the payload
 }
 
 // payloadOf describes the data of a change whose kind has a payload.
 func payloadOf(kind ChangeKind, data []byte) Payload {
-	b := ReadMessages(data)
-	return Payload{kind, b.Messages, len(data), xxhash.Sum64(data)}
+	p := Payload{Kind: kind, Bytes: len(data), Hash: xxhash.Sum64(data)}
+	if kind == Messages {
+		p.Items = ReadMessages(data).Messages
+	}
+	return p
 }
 
 func (p Payload) append(dst []byte) []byte {
@@ -39,7 +42,7 @@ func (p Payload) append(dst []byte) []byte {
 func DecodePayload(data []byte) (Payload, error) {
 	r := NewReader("payload record", data)
 	p := Payload{Kind: ChangeKind(r.Byte())}
-	if r.err == nil && p.Kind != Messages {
+	if r.err == nil && p.Kind != Messages && p.Kind != Cells {
 		r.FailNewer(fmt.Sprintf("payload of %s", p.Kind))
 	}
 	items, size := r.Uvarint(), r.Uvarint()
@@ -52,6 +55,16 @@ func DecodePayload(data []byte) (Payload, error) {
 
 // AppendStripped appends a body without the payloads of one collection, or without any payloads if collection is empty.
 func AppendStripped(dst, body []byte, collection string, generation uint32) ([]byte, error) {
+	return appendWithout(dst, body, func(kind ChangeKind, name []byte, changeGeneration uint32) bool {
+		if collection == "" {
+			return kind == Messages || kind == Cells
+		}
+		return kind == Messages && collection == string(name) && generation == changeGeneration
+	})
+}
+
+// appendWithout appends a body without the payloads that a function selects.
+func appendWithout(dst, body []byte, strips func(kind ChangeKind, collection []byte, generation uint32) bool) ([]byte, error) {
 	r := NewReader("changes", body)
 	var name []byte
 	var changeGeneration uint32
@@ -70,7 +83,7 @@ func AppendStripped(dst, body []byte, collection string, generation uint32) ([]b
 			continue
 		}
 		data := r.Bytes()
-		if kind != Messages || r.err != nil || collection != "" && (collection != string(name) || generation != changeGeneration) {
+		if r.err != nil || !strips(kind, name, changeGeneration) {
 			dst = append(dst, body[start:r.off]...)
 			continue
 		}
@@ -146,4 +159,22 @@ func StripRecord(t clock.Time, data []byte, collection string, generation uint32
 		return data, false, nil
 	}
 	return p.append(nil, t), true, nil
+}
+
+// StripCells removes the cells from a strippable log record. No location can apply the entry afterwards, so all must have it.
+func StripCells(t clock.Time, data []byte) ([]byte, error) {
+	p, err := splitRecord(t, data)
+	if err != nil || !p.strippable() {
+		return data, err
+	}
+	if p.body, err = appendWithout(nil, p.body, func(kind ChangeKind, _ []byte, _ uint32) bool { return kind == Cells }); err != nil {
+		return nil, err
+	}
+	p.flags = recordCellsStripped<<flagBits | p.flags&(1<<flagBits-1)
+	return p.append(nil, t), nil
+}
+
+// RecordLacksCells reports whether StripCells has made a log record.
+func RecordLacksCells(data []byte) bool {
+	return len(data) > 0 && data[0]>>flagBits == recordCellsStripped
 }

@@ -38,7 +38,7 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 }
 
 // Digest computes the fingerprint of everything that locations share: the documents of replicated collections as they show at
-// the time, the schema documents, and the stored index entries. It is a sum, so it does not depend on order, on local numbers,
+// the time, the schema documents, the stored index entries and replicated cells. It is a sum, so it does not depend on order, on local numbers,
 // or on how far metadata is folded. The view must be taken on the sequencing side. A time before the last purge of expired
 // documents is refused, because other locations may still have them.
 //
@@ -55,7 +55,10 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 		return Digest{}, failure(BadArgument, "no digest at %s: what had expired by %s is deleted here, so ask for that time or a later one", at, purged)
 	}
 	v.wallMs = at.Millis()
-	var sum uint64
+	sum, err := v.core.tables.digest(ctx, v)
+	if err != nil {
+		return Digest{}, err
+	}
 	replicated, _ := v.state.schema.Collection(schema.Replicated)
 	for _, c := range append([]*schema.Collection{replicated}, v.state.schema.All()...) {
 		if c.Local {

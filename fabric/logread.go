@@ -86,6 +86,9 @@ func (c *Core) ReadLog(origin clock.Origin, after clock.Time, maxBytes int) (bat
 				return nil, 0, fmt.Errorf("origin %s after %s: %w", origin, after, ErrTrimmed)
 			}
 		}
+		if codec.RecordLacksCells(data) {
+			break // as good as trimmed
+		}
 		size += len(data)
 		records = append(records, codec.LogRecord{Time: t, Data: data})
 	}

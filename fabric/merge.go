@@ -200,6 +200,8 @@ func (m *merging) change(ch *codec.Change, number int) error {
 		return m.messages(ch)
 	case codec.Stripped:
 		return m.stripped(ch)
+	case codec.Cells:
+		return m.core.tables.merge(&m.out, ch.Data)
 	case codec.Mark:
 		return nil
 	}

@@ -18,6 +18,9 @@ type olderForm struct {
 
 // ForLevel sets the feature level of the location that installs the snapshot. Call it before the first Chunk.
 func (s *Snapshot) ForLevel(level uint32) error {
+	if s.cells && level < feature.Cells {
+		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot read state tables: upgrade it")
+	}
 	if level >= feature.Forms {
 		return nil
 	}

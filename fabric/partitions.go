@@ -305,7 +305,7 @@ func eachStored(c *Core, coll *schema.Collection, prefix string, visit func(rest
 // an eviction, so the transaction must not be recommitted.
 func advancesPartition(changes []codec.Change) bool {
 	for i := range changes {
-		if changes[i].Kind == codec.Document && changes[i].Collection == PartitionsCollection && strings.HasPrefix(changes[i].Key, "s:") {
+		if changes[i].Kind == codec.Cells || changes[i].Kind == codec.Document && changes[i].Collection == PartitionsCollection && strings.HasPrefix(changes[i].Key, "s:") {
 			return true
 		}
 	}

@@ -38,7 +38,7 @@ func (p *Prepared) position(c *Core, w *PositionWrite) *Error {
 	if w.Data == nil {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: key},
 			sequencer.Put{Key: append(positionsOf(c.keys, layout.StateSkipped, coll.Identity()), w.Name...)})
-		return nil
+		return c.tables.dropIfStored(p, PositionTable(coll, w.Name))
 	}
 	if _, exists, failed := c.db.Get(key); failed != nil {
 		return failure(Failed, "reading a position of %s failed", coll.Name).from(failed)

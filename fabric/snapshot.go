@@ -22,13 +22,17 @@ import (
 // A snapshot is the store's keys of one fabric at one vector, in key order, less what belongs to this location
 // alone (local collections, the order of its changelog, its identity), and less log entries that every member has:
 // nobody will ask for them. Numbers are those of the sender; who takes it moves them out of the way of his own local
-// collections. A chunk is pairs of (key behind the fabric's prefix, value), each with its length.
+// collections. A chunk is pairs of (key behind the fabric's prefix, value), each with its length. In a fabric that may have replicated
+// cells, the first pair is an empty key with the version, which earlier programs refuse.
 //
 // Who takes a snapshot over a state of his own keeps what nobody else has: his local collections, and that he never
 // commits at or below a time that he gave or vouched for. Entries of his own log that the snapshot lacks forbid taking it.
 
 // chunkBytes is about how much one chunk holds.
 const chunkBytes = 1 << 20
+
+// chunkVersionCells is the version of chunks that may have cells. Version 1 is not written out.
+const chunkVersionCells = 2
 
 // SnapshotMark is how far an interrupted snapshot was taken in.
 type SnapshotMark struct {
@@ -51,6 +55,7 @@ type Snapshot struct {
 	local  map[uint32]bool // numbers of local collections
 	starts [][]byte        // first key of each chunk, as far as known; nil key = end
 	older  *olderForm      // nil for a location that reads the forms of now
+	cells  bool            // its chunks have chunkVersionCells
 }
 
 // keyRange is the keys in [lower, upper).
@@ -59,7 +64,7 @@ type keyRange struct{ lower, upper []byte }
 // OpenSnapshot opens a snapshot of what is sequenced and sealed. It belongs to the sequencing side; what it shows
 // may be given away once the commit with its Number is durable. The id names it.
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
-	s := &Snapshot{core: c, id: id, reader: c.db.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}}
+	s := &Snapshot{core: c, id: id, reader: c.db.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
 	s.leave(c.keys.Space(nil, layout.Order))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))
@@ -119,11 +124,12 @@ func (s *Snapshot) leaveLog(stable clock.Row) error {
 	return it.Err()
 }
 
-// localSpaces are the beginnings of all keys of local collections, but for their notes of what is to fold, and of the positions and
-// records of readers.
+// localSpaces are the beginnings of all keys of local collections, but for their notes of what is to fold, and of the positions,
+// records and local state tables of readers.
 func localSpaces(keys layout.Keys, s *schema.Schema) [][]byte {
 	private, _ := s.Collection(schema.Private)
-	spaces := [][]byte{keys.DocumentSpace(private.Number), keys.State(layout.StatePositions), keys.State(layout.StateSkipped), keys.State(layout.StateRecords)}
+	spaces := [][]byte{keys.DocumentSpace(private.Number), keys.State(layout.StatePositions), keys.State(layout.StateSkipped), keys.State(layout.StateRecords),
+		keys.Scope(layout.Tables, layout.LocalScope), keys.Scope(layout.Cells, layout.LocalScope)}
 	for _, collection := range s.All() {
 		if !collection.Local {
 			continue
@@ -168,6 +174,9 @@ func (s *Snapshot) Chunk(index int) (data []byte, last bool, err error) {
 	}
 	defer func() { _ = it.Close() }()
 	data = make([]byte, 0, chunkBytes+chunkBytes/8)
+	if s.cells {
+		data = codec.AppendBytes(codec.AppendBytes(data, ""), []byte{chunkVersionCells})
+	}
 	var next []byte
 	for ok := s.given(it, it.Next()); ok; ok = s.given(it, it.Next()) {
 		if len(data) >= chunkBytes {
@@ -374,6 +383,11 @@ func (t *taking) clear(batch kv.Batch, prefix []byte) {
 // fill puts the pairs of a chunk in place.
 func (t *taking) fill(batch kv.Batch, prefix, data []byte) error {
 	r := codec.NewReader("snapshot chunk", data)
+	if len(data) > 0 && data[0] == 0 {
+		if _, version := r.Bytes(), r.Bytes(); !bytes.Equal(version, []byte{chunkVersionCells}) {
+			r.FailNewer(fmt.Sprintf("version %x, want 1 or %d", version, chunkVersionCells))
+		}
+	}
 	for r.Len() > 0 && r.Err() == nil {
 		key, value := r.Bytes(), r.Bytes()
 		if r.Err() == nil && len(key) == 0 {

@@ -62,6 +62,9 @@ func (m *merging) stripped(ch *codec.Change) error {
 	if err != nil {
 		return err
 	}
+	if payload.Kind == codec.Cells {
+		return errors.New("the cells of the entry have left the log of its sender")
+	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {
 		m.droppedMessages(ch, m.entry.Stamp)

@@ -84,6 +84,8 @@ type PositionWrite struct {
 	Data   []byte // nil removes the position
 	// Partition advances a partition of a global subscription instead, unless it is nil.
 	Partition *PartitionWrite
+	// Cells are committed with the position, after those of the Transaction.
+	Cells []CellsWrite
 }
 
 // Position is the stored position of a reader.
@@ -126,7 +128,7 @@ func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Erro
 	return coll, err
 }
 
-// prepareMessages adds the messages, positions and records of a transaction.
+// prepareMessages adds the messages, positions, records and cells of a transaction.
 func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	for i := range t.Messages {
 		coll, err := publishableStream(p.schema, t.Messages[i].Stream)
@@ -142,7 +144,10 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		return failure(TooLarge, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), maxPositions)
 	}
 	p.addRecords(c, t.Records)
-	unlogged := len(t.Positions)+len(t.Records) > 0
+	if err := c.tables.prepare(p, t); err != nil {
+		return err
+	}
+	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
 	if p.certain = t.Certain || unlogged; p.certain {
 		p.lasting = true // a position is acknowledged only when it is durable
 	}

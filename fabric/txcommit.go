@@ -113,7 +113,7 @@ func (t *Tx) readSet() sequencer.Scanned {
 }
 
 func (e *txEnding) nothing() bool {
-	return !e.validates && len(e.request.Writes)+len(e.request.Messages)+len(e.request.Positions) == 0
+	return !e.validates && len(e.request.Writes)+len(e.request.Messages)+len(e.request.Positions)+len(e.request.Cells) == 0
 }
 
 // Prepare is for who drives a Core himself: it gives what is to be sequenced, nil when the transaction comes to nothing. It

@@ -10,12 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// txStreams holds the messages and positions of an interactive transaction. Not even the transaction can read them before its
+// txStreams holds the messages, positions and cells of an interactive transaction. Not even the transaction can read them before its
 // commit.
 type txStreams struct {
 	published []publication
 	messages  int
 	positions []PositionWrite
+	cells     []CellsWrite
 }
 
 // publication is what a transaction publishes to one stream.
@@ -74,13 +75,13 @@ func (t *Tx) Position(w PositionWrite) { t.streams.positions = append(t.streams.
 // Stamp returns the stamp of the commit. It is zero before the commit, and if nothing was written.
 func (t *Tx) Stamp() clock.Stamp { return t.stamp }
 
-// into adds the messages and positions to the transaction that will be committed.
+// into adds the messages, positions and cells to the transaction that will be committed.
 func (s *txStreams) into(request *Transaction) {
 	for _, p := range s.published {
 		batch := append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(p.producer)}, p.messages), p.data...)
 		request.Messages = append(request.Messages, MessagesWrite{Stream: p.stream.Name, Batch: batch})
 	}
-	request.Positions = s.positions
+	request.Positions, request.Cells = s.positions, s.cells
 }
 
 // touches reports whether the transaction publishes to a collection.

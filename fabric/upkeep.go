@@ -75,7 +75,7 @@ func (c *Core) Upkeep(wallMs int64) (more bool, err error) {
 	if c.partial.ID != "" || c.broken != nil || c.readOnly {
 		return false, c.broken
 	}
-	steps := []func(int64) (bool, error){c.fill, c.trim, c.trimConflicts, c.forget}
+	steps := []func(int64) (bool, error){c.fill, c.tables.upkeep, c.trim, c.trimConflicts, c.forget}
 	for _, k := range allKinds {
 		steps = append(steps, func(wallMs int64) (bool, error) { return k.upkeep(c, wallMs) })
 	}

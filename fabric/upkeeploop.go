@@ -31,6 +31,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			core.promises.owners.notify()
 		}
 		learnStrippable(f)
+		f.Core().tables.Replicates() // the round stores a first yes
 		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%idleRenew == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)

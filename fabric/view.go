@@ -29,6 +29,8 @@ type View struct {
 	common *held.Snapshot // or one that it shares
 	closed atomic.Bool
 	tx     *Tx // whose state it is, nil for that of everybody
+	// tableReaders is the first of the readers of state tables, which Close closes.
+	tableReaders atomic.Pointer[tableReader]
 }
 
 // NewView opens a view of the state now; wallMs decides what has expired.
@@ -100,6 +102,7 @@ func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
 	}
+	v.tableReaders.Load().closeAll()
 	if v.common != nil {
 		return v.common.Close()
 	}

@@ -17,6 +17,9 @@
 //	|     |        | h | collection u32 | key                         | what was here when hidden |
 //	|     |        | y | hash 16 bytes                                | idempotency record        |
 //	|     |        | z | time u64 | hash 16 bytes                     | when it may be forgotten  |
+//	|     |        | t | scope | owner | name                         | size of a state table     |
+//	|     |        | v | scope | hash of the table 12 bytes | key     | cell of a state table     |
+//	|     |        | Q | time u64 | origin u32                        | log record that has cells |
 //	|     |        | s | letter ...                                   | state                     |
 //	+-----+--------+---+----------------------------------------------+---------------------------+
 //
@@ -47,6 +50,15 @@ const (
 	Messages    = 'm'
 	Orphans     = 'w' // as Indexes, for documents that are hidden because of what they refer to
 	Hidden      = 'h' // vector of this location after a document that others may refer to was hidden
+	Tables      = 't'
+	Cells       = 'v'
+	Stripping   = 'Q'
+)
+
+// Scopes divide the spaces Tables and Cells.
+const (
+	ReplicatedScope = 'r'
+	LocalScope      = 'l'
 )
 
 // Names of the state records.
@@ -70,6 +82,7 @@ const (
 	StateSkipped    = 'U' // likewise: how many messages went before the reader had passed them
 	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
 	StateStrippable = 'e' // there when every member reads entries whose payloads can leave the log
+	StateCells      = 'c' // there when every member reads the cells of state tables
 )
 
 // PrefixLen is the length of a fabric's prefix.
@@ -94,6 +107,9 @@ func NewKeys(fabric uint32) Keys {
 func (k Keys) Space(dst []byte, letter byte) []byte {
 	return append(append(dst, k.prefix[:]...), letter)
 }
+
+// Scope starts a key in one scope of Tables or Cells.
+func (k Keys) Scope(letter, scope byte) []byte { return append(k.Space(nil, letter), scope) }
 
 // Number appends a 32-bit number.
 func Number(dst []byte, n uint32) []byte { return binary.BigEndian.AppendUint32(dst, n) }

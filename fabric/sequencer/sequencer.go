@@ -49,17 +49,24 @@ type Count struct {
 	Delta      int64
 }
 
+// Writer adds keys to the batch of a commit that are too many for a Put each. No read set notices them. The stamp of a quiet commit is zero.
+type Writer interface {
+	Write(batch kv.Batch, stamp clock.Stamp)
+}
+
 // Prepared is a commit ready to be sequenced.
 type Prepared struct {
 	Snapshot     uint64   // number of the last commit that was visible when reading began
 	Reads        []uint64 // hashes of the keys read, present or absent
 	Puts         []Put
 	Deletes      []Put
+	Writers      []Writer
 	Counts       []Count
 	Changes      []changelog.Change // their Stamp zero: the commit's own
 	Body, Local  []byte
 	BodyHash     uint32
 	Strippable   bool         // as codec.Entry has it; BodyHash is codec.StrippedHash then
+	ShortLived   int          // bytes of Body that leave the log once it is stable, and so do not count in LogBytes
 	AliveUntil   int64        // milliseconds: something read expires then, and the stamp must lie before; 0 none
 	ExpiredSince int64        // milliseconds: something read counts as expired then, and the stamp must not lie before; 0 none
 	Remote       *codec.Entry // an entry of another location, or nil for a commit of this one
@@ -235,7 +242,7 @@ func (m *Machine) Sequence(p *Prepared, wallMs int64) (clock.Stamp, error) {
 		return clock.Stamp{}, ErrStale
 	}
 	if p.Quiet {
-		if len(p.Puts)+len(p.Deletes)+len(p.Counts) == 0 {
+		if len(p.Puts)+len(p.Deletes)+len(p.Writers)+len(p.Counts) == 0 {
 			return clock.Stamp{}, nil
 		}
 		m.number++
@@ -306,7 +313,7 @@ func (m *Machine) log(p *Prepared, stamp clock.Stamp) {
 	m.key = m.keys.LogRecord(m.key[:0], stamp.Origin, stamp.Time)
 	m.buf = codec.AppendLogRecord(m.buf[:0], &entry, head.Past, whole)
 	m.batch.Set(m.key, m.buf)
-	m.logBytes += uint64(len(m.key) + len(m.buf))
+	m.logBytes += uint64(len(m.key) + max(len(m.buf)-p.ShortLived, 0))
 	if head.Ordinal++; whole {
 		head.Ordinal = 0
 	}
@@ -377,6 +384,9 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 		if put.Guard != 0 {
 			m.recent.wrote(put.Guard, m.number)
 		}
+	}
+	for _, w := range p.Writers {
+		w.Write(m.batch, stamp)
 	}
 	for _, c := range p.Counts {
 		m.counts[c.Collection] += c.Delta

@@ -101,6 +101,16 @@ type Iterator interface {
 	Close() error
 }
 
+// Seeker is an Iterator that serves many small reads faster than a Get or Scan for each.
+type Seeker interface {
+	Iterator
+	// Find goes to exactly this key, which must be within the bounds. It is fastest for ascending keys. Unlike SeekGE it
+	// does not pass over deleted keys. Neither Next nor Prev may follow it.
+	Find(key []byte) bool
+	// SetBounds makes the iterator a new one over [lower, upper) of the same state. It copies the bounds.
+	SetBounds(lower, upper []byte)
+}
+
 // Batch collects operations for one Apply. It copies what it is given.
 // A batch must not be used again after Apply.
 type Batch interface {

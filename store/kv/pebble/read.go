@@ -133,6 +133,19 @@ func (i *iterator) SeekGE(key []byte) bool {
 	return i.move(func() bool { return i.it.SeekGE(key) })
 }
 
+// Find implements kv.Seeker. The prefix of a key is the whole key, so the Bloom filters apply.
+func (i *iterator) Find(key []byte) bool {
+	return i.move(func() bool { return i.it.SeekPrefixGE(key) })
+}
+
+// SetBounds implements kv.Seeker.
+func (i *iterator) SetBounds(lower, upper []byte) {
+	i.moved, i.on, i.empty = false, false, upper != nil && bytes.Compare(lower, upper) >= 0
+	if !i.closed && !i.empty {
+		i.it.SetBounds(lower, upper)
+	}
+}
+
 func (i *iterator) Last() bool { return i.move(i.it.Last) }
 
 func (i *iterator) Key() []byte {

@@ -1,0 +1,109 @@
+package fabric
+
+import (
+	"crypto/sha256"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+)
+
+// TableID names a state table. Its constructor decides whether the table replicates, and with which owner it is deleted.
+type TableID struct {
+	Name  string // distinguishes the tables of one owner
+	scope byte   // layout.ReplicatedScope or layout.LocalScope
+	owner tableOwner
+}
+
+// tableOwner is what a table belongs to. An owner that is gone never returns.
+type tableOwner struct {
+	kind byte
+	key  string // the key of a declaration, the identity of a collection, or the run of scratch tables
+	id   string // of a subscription
+}
+
+// The kinds of owner. The letters are stored.
+const (
+	ownedBySubscription = 's'
+	ownedByPosition     = 'p'
+	ownedByCollection   = 'c'
+	ownedByCaller       = 'n'
+	ownedByRun          = 'x' // a run lasts as long as a Core
+)
+
+// SubscriptionTable names a replicated table of the global subscription with a SubscriptionKey and an id. Any of its partitions may write the table,
+// so that one can continue with the state of another; the caller ensures that only one does at a time. The table is deleted
+// after the subscription is removed or moved, or its stream is dropped.
+func SubscriptionTable(declarationKey, id, name string) TableID {
+	return TableID{name, layout.ReplicatedScope, tableOwner{ownedBySubscription, declarationKey, id}}
+}
+
+// LocalSubscriptionTable is like SubscriptionTable, but stays at this location. An eviction or a restore can change the position
+// of a partition and leaves the table as it is, so the name should include the writer's origin.
+func LocalSubscriptionTable(declarationKey, id, name string) TableID {
+	return TableID{name, layout.LocalScope, tableOwner{ownedBySubscription, declarationKey, id}}
+}
+
+// PositionTable names the local table of a stream's reader. It is deleted with the position, or after the stream is dropped.
+func PositionTable(stream *Collection, position string) TableID {
+	return TableID{position, layout.LocalScope, tableOwner{kind: ownedByPosition, key: stream.Identity().Text()}}
+}
+
+// CollectionTable names a local table that is deleted after a collection or stream is dropped.
+func CollectionTable(coll *Collection, name string) TableID {
+	return TableID{name, layout.LocalScope, tableOwner{kind: ownedByCollection, key: coll.Identity().Text()}}
+}
+
+// LocalTable names a local table that only CellsWrite.Drop deletes.
+func LocalTable(name string) TableID {
+	return TableID{name, layout.LocalScope, tableOwner{kind: ownedByCaller}}
+}
+
+func (id TableID) replicated() bool { return id.scope == layout.ReplicatedScope }
+
+// append appends the form that the store and the log have. The name is last, so that tables can be listed by a prefix of it.
+func (id TableID) append(dst []byte) []byte {
+	dst = codec.AppendBytes(append(dst, id.scope, id.owner.kind), id.owner.key)
+	return append(codec.AppendBytes(dst, id.owner.id), id.Name...)
+}
+
+func decodeTableID(data []byte) (TableID, error) {
+	r := codec.NewReader("table id", data)
+	id := TableID{scope: r.Byte(), owner: tableOwner{r.Byte(), r.String(), r.String()}, Name: string(r.Rest())}
+	return id, r.Done()
+}
+
+// recordKey returns the key of the record that lists the table and holds its size.
+func (id TableID) recordKey(keys layout.Keys) []byte {
+	return id.append(keys.Space(nil, layout.Tables))
+}
+
+// tableHashBytes is how much of the hash of an id the key of each cell has.
+const tableHashBytes = 12
+
+// cellSpace returns the prefix of the table's cells. A hash keeps it short, and needs no lookup at other locations. It is cryptographic
+// because users choose parts of an id.
+func (id TableID) cellSpace(keys layout.Keys) []byte {
+	hash := sha256.Sum256(id.append(nil))
+	return append(keys.Scope(layout.Cells, id.scope), hash[:tableHashBytes]...)
+}
+
+// local reports whether no other location knows the owner.
+func (o tableOwner) local() bool { return o.kind == ownedByRun || strings.HasSuffix(o.key, "/local") }
+
+// streamID returns the Collection.ID in the declaration key of a subscription.
+func (o tableOwner) streamID() string {
+	id, _, _ := strings.Cut(strings.TrimPrefix(o.key, "d:"), ":")
+	return id
+}
+
+// goneError is the failure of using a table after its owner is gone.
+func (o tableOwner) goneError() *Error {
+	switch o.kind {
+	case ownedBySubscription:
+		return failure(PartitionMoved, "the subscription of the state table was removed or moved")
+	case ownedByRun:
+		return failure(Closed, "the temporary state table was deleted when the fabric was opened again")
+	}
+	return failure(CollectionNotFound, "the collection of the state table was dropped")
+}

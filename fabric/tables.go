@@ -1,0 +1,186 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Tables stores the state tables (package state) of a fabric. They are written with a Transaction and read through a View.
+//
+// A replicated table is written only together with the position of a partition, whose homes follow each other in causal order. So all
+// locations apply its changes in one order, without reads or merge metadata.
+//
+// Like Streams it belongs to one Core, so callers do not keep it.
+type Tables struct {
+	core        *Core
+	cache       *state.Cache
+	replicates  atomic.Bool   // every member reads cells
+	run         func() string // names the owner of this core's scratch tables
+	scratches   atomic.Uint64 // how many of them were named
+	collections atomic.Pointer[collectionSet]
+
+	// Only the sequencing side uses the fields below.
+
+	levelStored bool   // the store has layout.StateCells
+	unstripped  []byte // a lower bound of the keys in layout.Stripping; nil if there are none
+	sweep       tableSweep
+}
+
+// Tables returns the state tables of the core.
+func (ss *Streams) Tables() *Tables { return &ss.core.tables }
+
+func (ts *Tables) load(c *Core, o *Options) (err error) {
+	if ts.core, ts.cache = c, o.StateCache; ts.cache == nil {
+		ts.cache = state.NewCache(state.DefaultCacheBytes)
+	}
+	ts.run = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
+	ts.unstripped = c.keys.Space(nil, layout.Stripping)
+	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
+	ts.replicates.Store(ts.levelStored || !o.Mixed)
+	return err
+}
+
+// Cache returns the cache that all tables of the location share.
+func (ts *Tables) Cache() *state.Cache { return ts.cache }
+
+// MaxBytes returns the size beyond which a writer must not add cells to a table.
+func (ts *Tables) MaxBytes() int64 { return ts.core.limits.StateBytes }
+
+// Replicates reports whether replicated tables may be written, which needs a global subscription and feature.Cells at every member. It then
+// stays true, also after a restart without contact to the others, and older versions cannot join.
+func (ts *Tables) Replicates() bool {
+	if f := ts.core.streams.fabric; !ts.replicates.Load() && f != nil {
+		if _, subscribed := f.Collection(PartitionsCollection); subscribed && f.FeatureLevel() >= feature.Cells {
+			ts.replicates.Store(true)
+		}
+	}
+	return ts.replicates.Load()
+}
+
+// NewScratch names a new local table that is deleted when the fabric is opened again, or replaced by a snapshot.
+func (ts *Tables) NewScratch() TableID {
+	return TableID{strconv.FormatUint(ts.scratches.Add(1), 36), layout.LocalScope, tableOwner{kind: ownedByRun, key: ts.run()}}
+}
+
+// Open opens a table for its writer, with a reader of the view.
+func (ts *Tables) Open(v *View, id TableID) (*state.Table, error) {
+	size, err := ts.Bytes(v, id)
+	if err != nil {
+		return nil, err
+	}
+	table := state.NewTable(ts.cache, size)
+	table.Begin(ts.Reader(v, id))
+	return table, nil
+}
+
+// Bytes returns the size of a table as its writer committed it last, or 0 if it was never written.
+func (ts *Tables) Bytes(v *View, id TableID) (int64, error) {
+	data, found, err := v.Ground().Unnoted.Get(id.recordKey(ts.core.keys))
+	if err != nil || !found {
+		return 0, err
+	}
+	return decodeTableSize(data)
+}
+
+func decodeTableSize(data []byte) (int64, error) {
+	r := codec.NewReader("table size", data)
+	return int64(r.Uvarint()), r.Done()
+}
+
+// Each visits the stored tables that have the owner of prefix and a name that begins with its name, until visit returns false.
+func (ts *Tables) Each(v *View, prefix TableID, visit func(id TableID, bytes int64) bool) error {
+	space := prefix.recordKey(ts.core.keys)
+	return eachTable(v.Ground().Unnoted, space, layout.End(space), func(id TableID, size int64) (bool, error) { return visit(id, size), nil })
+}
+
+// eachTable visits the tables whose records are in [lower, upper).
+func eachTable(r kv.Reader, lower, upper []byte, visit func(id TableID, size int64) (more bool, err error)) error {
+	it, err := r.Scan(lower, upper)
+	if err != nil {
+		return err
+	}
+	for more := true; more && err == nil && it.Next(); {
+		id, badID := decodeTableID(it.Key()[layout.PrefixLen+1:])
+		size, badSize := decodeTableSize(it.Value())
+		if bad := errors.Join(badID, badSize); bad != nil {
+			return errors.Join(corrupt(it.Key(), bad), it.Close())
+		}
+		more, err = visit(id, size)
+	}
+	return errors.Join(err, it.Close())
+}
+
+// collectionSet has the names by which owners refer to the collections of a schema.
+type collectionSet struct {
+	schema     *schema.Schema
+	identities map[string]bool
+	sharedIDs  map[string]bool // of the collections that are not local
+}
+
+func (ts *Tables) collectionsOf(s *schema.Schema) *collectionSet {
+	set := ts.collections.Load()
+	if set == nil || set.schema != s {
+		set = &collectionSet{s, map[string]bool{}, map[string]bool{}}
+		for _, coll := range s.All() {
+			if set.identities[coll.Identity().Text()] = true; !coll.Local {
+				set.sharedIDs[coll.ID()] = true
+			}
+		}
+		ts.collections.Store(set)
+	}
+	return set
+}
+
+// ownerExists reports whether a state of the fabric still has an owner.
+func (ts *Tables) ownerExists(r kv.Reader, s *schema.Schema, o tableOwner) (bool, error) {
+	switch o.kind {
+	case ownedByRun:
+		return o.key == ts.run(), nil
+	case ownedByPosition, ownedByCollection:
+		return ts.collectionsOf(s).identities[o.key], nil
+	case ownedBySubscription:
+		coll, ok := s.Collection(PartitionsCollection)
+		if !ok || !ts.collectionsOf(s).sharedIDs[o.streamID()] {
+			return false, nil
+		}
+		declaration, found, err := read(r, ts.core.keys, coll, o.key, 0)
+		if err != nil || !found {
+			return false, err
+		}
+		id, _ := value.Lazy(declaration.Text).Get("id")
+		return id.Str() == o.id, nil
+	}
+	return true, nil
+}
+
+// digest hashes the replicated tables. It omits those whose owner is gone, because locations delete them at different times.
+func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
+	d := digester{ctx: ctx}
+	records := ts.core.keys.Scope(layout.Tables, layout.ReplicatedScope)
+	err := eachTable(v.reader, records, layout.End(records), func(id TableID, size int64) (bool, error) {
+		if exists, err := ts.ownerExists(v.reader, v.state.schema, id.owner); err != nil || !exists {
+			return true, err
+		}
+		d.sum += xxhash.Sum64(id.append(codec.AppendVarint(nil, size)))
+		space := id.cellSpace(ts.core.keys)
+		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
+			d.buffer = append(codec.AppendBytes(d.buffer[:0], key[layout.PrefixLen:]), cell...)
+			d.sum += xxhash.Sum64(d.buffer)
+			return d.checkContext()
+		})
+	})
+	return d.sum, err
+}

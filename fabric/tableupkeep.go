@@ -1,0 +1,125 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+const (
+	sweepEveryMs    = 1000    // between two looks for tables without an owner
+	stripRoundBytes = 8 << 20 // of log records that one round reads
+)
+
+// tableSweep is the progress of the search for tables whose owner is gone.
+type tableSweep struct {
+	cursor []byte // the record at which it continues; nil at the beginning
+	lastMs int64  // wall time of the last round
+	// gone has the missing owners that this pass has met, each with what this location had applied when it first noticed.
+	// goneBefore has those of the previous pass.
+	gone, goneBefore map[tableOwner]clock.Vector
+}
+
+// upkeep does a bounded round in the open group commit, and reports whether more is waiting.
+func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
+	c := ts.core
+	// It reads the store, which must show all that is sequenced. A fabric that awaits a snapshot has local tables, but not yet their owners.
+	if len(c.openLog) > 0 || c.cut || c.Self() == 0 {
+		return false, nil
+	}
+	if _, subscribed := c.schema.Collection(PartitionsCollection); subscribed && ts.replicates.Load() {
+		ts.storeLevel()
+	}
+	if more, err = ts.stripLog(); err != nil {
+		return false, err
+	}
+	again, err := ts.deleteOwnerless(wallMs)
+	return more || again, err
+}
+
+// stripLog removes the cells from the log entries that every member has. The history would otherwise keep each version of each cell.
+func (ts *Tables) stripLog() (more bool, err error) {
+	if ts.unstripped == nil {
+		return false, nil
+	}
+	c := ts.core
+	space := c.keys.Space(nil, layout.Stripping)
+	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1)
+	if err != nil {
+		return false, err
+	}
+	work, size := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}, 0
+	ts.unstripped = nil
+	for i, queued := range queue {
+		stamp, err := codec.DecodeStamp(queued[len(space):])
+		if err != nil {
+			return false, corrupt(queued, err)
+		}
+		if more = i == upkeepChunk || size >= stripRoundBytes; more || !c.pub.stable.Covers(stamp) {
+			ts.unstripped = queued
+			break
+		}
+		key := c.keys.LogRecord(nil, stamp.Origin, stamp.Time)
+		record, err := c.current(key)
+		if err != nil {
+			return false, err
+		}
+		work.Deletes = append(work.Deletes, sequencer.Put{Key: queued})
+		if record == nil {
+			continue // it was trimmed, or left out of a snapshot
+		}
+		size += len(record)
+		if record, err = codec.StripCells(stamp.Time, record); err != nil {
+			return false, corrupt(key, err)
+		}
+		work.Puts = append(work.Puts, sequencer.Put{Key: key, Value: record, Guard: guard(key)})
+	}
+	return more, c.quietly(&work)
+}
+
+// deleteOwnerless looks at some tables, and deletes those whose owner is gone for good.
+func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
+	c, s := ts.core, &ts.sweep
+	if wallMs >= s.lastMs && wallMs < s.lastMs+sweepEveryMs {
+		return false, nil
+	}
+	space, from := c.keys.Space(nil, layout.Tables), s.cursor
+	if from == nil {
+		from, s.gone, s.goneBefore = space, map[tableOwner]clock.Vector{}, s.gone
+	}
+	s.cursor, s.lastMs = nil, wallMs
+	work, seen := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}, 0
+	err = eachTable(c.db, from, layout.End(space), func(id TableID, _ int64) (bool, error) {
+		if seen++; seen > upkeepChunk {
+			s.cursor = id.recordKey(c.keys)
+			return false, nil
+		}
+		exists, err := ts.ownerExists(c.db, c.schema, id.owner)
+		if err == nil && !exists && ts.goneForGood(id.owner) {
+			work.Writers = append(work.Writers, ts.deletion(id))
+		}
+		return true, err
+	})
+	if err != nil {
+		return false, err
+	}
+	if more = s.cursor != nil && len(work.Writers) > 0; more {
+		s.lastMs = 0
+	}
+	return more, c.quietly(&work)
+}
+
+// goneForGood reports whether the removal of a missing owner is stable. Until then an eviction can undo it.
+func (ts *Tables) goneForGood(o tableOwner) bool {
+	if o.local() {
+		return true
+	}
+	s := &ts.sweep
+	applied, noticed := s.goneBefore[o]
+	if !noticed {
+		applied = ts.core.pub.vector
+	}
+	s.gone[o] = applied
+	return ts.core.pub.stable.Dominates(applied)
+}
