@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
@@ -19,7 +20,7 @@ import (
 // in one fabric.
 func (s *Service) RunnerEnv(tenant, name string, f *fabric.Fabric, streams *partition.Coordinator) compute.Env {
 	return compute.Env{Fabric: f, Tenant: tenant, Name: name, Location: s.Local().Name, DB: &database{service: s, tenant: tenant, name: name, fabric: f}, Streams: streams,
-		HTTP: s.functions.sender, Deliveries: &s.functions.logOf(tenant + "/" + name).Deliveries, Clock: s.clock, Rand: s.functions.random, Log: s.functions.log.With("fabric", name)}
+		HTTP: s.functions.sender, Sandbox: s.functions.runner, Deliveries: &s.functions.logOf(tenant + "/" + name).Deliveries, Clock: s.clock, Rand: s.functions.random, Log: s.functions.log.With("fabric", name)}
 }
 
 // database implements compute.Database with the verbs that clients use, so that runners meet the same checks and limits.
@@ -116,6 +117,13 @@ func (d *database) Backlog(ctx context.Context, stream, subscription string) (in
 	return info.Backlog, err
 }
 
+func (d *database) CheckStorage(ctx context.Context) error {
+	c := d.call("")
+	d.service.tenants.BeginBackground(ctx, &c.work, d.tenant)
+	defer d.service.tenants.End(&c.work)
+	return limitError(c, c.work.CheckStorage())
+}
+
 func (d *database) Turn(ctx context.Context) (rows.Turn, func(time.Duration)) {
 	return UpkeepTurn(ctx, d.service, d.tenant)
 }
@@ -144,8 +152,13 @@ func (t *runnerTx) Publish(ctx context.Context, stream string, messages []consum
 	return err
 }
 
-func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Value) error {
-	return runSinkQuery(ctx, t.service, t.call, name, &QueryRequest{Bind: bind, BatchSize: QueryBatch, TTL: QueryTTL})
+func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error) {
+	w, err := sinkQuery(ctx, t.service, t.call, name)
+	if err != nil {
+		return nil, false, err
+	}
+	b, err := runSaved(ctx, t.service, t.call, &w, &QueryRequest{Bind: bind, BatchSize: pipeline.MaxMappedEvents, TTL: QueryTTL})
+	return b.Rows, b.More, err
 }
 
 // CallFunction does not log a failure in a batch, because the consumer runs that message again alone.

@@ -45,8 +45,8 @@ func checkHosts(c *Call, d *DeployRequest) error {
 // secrets, and is sent with their values. The outboxes of pipelines and the
 // timers of functions have their own rules.
 func mayRequest(c *Call, stream string) error {
-	if name, ok := strings.CutSuffix(stream, pipelinerunner.OutboxSuffix); ok {
-		return mayCallSinks(c, name)
+	if name, ok := pipelinerunner.OwnerOf(stream); ok {
+		return mayCallSinks(c, name, stream)
 	}
 	if name, ok := strings.CutSuffix(stream, trigger.TimersSuffix); ok {
 		return mayFireTimers(c, name)

@@ -86,8 +86,9 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, AsError(err)
 	}
 	c.committed(&receipt)
-	d.DeclareOutbox(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil)) // declaring consumes nothing
-	if err := p.unsubscribe(ctx, c, r.Name, abandoned); err != nil {
+	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // declaring consumes nothing
+	d.DeclareOutbox(ctx, env)
+	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandoned), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return PipelineInfo{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
@@ -213,11 +214,16 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d *pipelinerunner.Def
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil {
 		return AsError(err)
 	}
+	for _, s := range pipelinerunner.KafkaStreams(d.Text) {
+		if _, err := StreamsOf(p.service).Subscribe(ctx, c, s.Target, d.LinkSubscription(), stream.FromLatest, SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name}); err != nil {
+			return err
+		}
+	}
 	subscribed := d.SubscribedStream(plan)
 	if subscribed == "" {
 		return orNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
-	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, pipelinerunner.SubscriptionPrefix+d.Name, pipelinerunner.StartFrom(plan),
+	_, err := StreamsOf(p.service).Subscribe(ctx, c, subscribed, pipelinerunner.SubscriptionPrefix+d.Name, pipelinerunner.StartFrom(plan, subscribed),
 		SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name})
 	return err
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -206,7 +207,7 @@ func (p Pipelines) Drop(ctx context.Context, c *Call, name string) error {
 	if plan.Program.Placement == pipeline.Everywhere {
 		return orNil(d.DeleteLocalState(ctx, c.Fabric))
 	}
-	return p.unsubscribe(ctx, c, name, d.SubscribedStream(plan))
+	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, d, nil))
 }
 
 // unsubscribe removes a pipeline's subscription to a stream, if it has one.

@@ -44,11 +44,10 @@ func sinkQuery(ctx context.Context, s *Service, c *Call, name string) (QueryWork
 // A query that does not exist yet can only be saved by an administrator.
 func (p Pipelines) checkSinkQueries(ctx context.Context, c *Call, program string) error {
 	d := pipelinerunner.Definition{Text: program}
-	grant := d.Grant()
-	if err := checkSecrets(ctx, c, &DeployRequest{Secrets: grant.Secrets}); err != nil {
+	if err := checkSecrets(ctx, c, &DeployRequest{Secrets: d.Secrets()}); err != nil {
 		return err
 	}
-	for _, name := range grant.Queries {
+	for _, name := range d.Grant().Queries {
 		if _, err := sinkQuery(ctx, p.service, c, name); err != nil && AsError(err).Code != QueryWorkerNotFound {
 			return err
 		}
@@ -56,18 +55,9 @@ func (p Pipelines) checkSinkQueries(ctx context.Context, c *Call, program string
 	return nil
 }
 
-// runSinkQuery runs a saved query for a row of a pipeline.
-func runSinkQuery(ctx context.Context, s *Service, c *Call, name string, r *QueryRequest) error {
-	w, err := sinkQuery(ctx, s, c, name)
-	if err == nil {
-		_, err = runSaved(ctx, s, c, &w, r)
-	}
-	return err
-}
-
 // mayCallSinks refuses a caller who publishes to the outbox of a pipeline and does not administer the fabric. A message there runs a saved query with
-// all rights, or is sent with any method to any path of a sink's host.
-func mayCallSinks(c *Call, name string) error {
+// all rights, or is sent with any method to any path of a sink's host. The same holds for the streams of its replies and of Kafka.
+func mayCallSinks(c *Call, name, stream string) error {
 	if administers(c) == nil {
 		return nil
 	}
@@ -75,9 +65,9 @@ func mayCallSinks(c *Call, name string) error {
 	if err != nil {
 		return AsError(err)
 	}
-	if d != nil && d.HasOutbox() {
+	if d != nil && d.Trusts(stream) {
 		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: to publish one takes the right to admin the fabric %s",
-			quote(name), quote(name+pipelinerunner.OutboxSuffix), quote(c.FabricName))
+			quote(name), quote(stream), quote(c.FabricName))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -30,6 +31,8 @@ type Database interface {
 	Unsubscribe(ctx context.Context, stream, subscription string) error
 	// Backlog counts the unacknowledged messages of a subscription.
 	Backlog(ctx context.Context, stream, subscription string) (int64, error)
+	// CheckStorage fails while the tenant has used up its storage.
+	CheckStorage(ctx context.Context) error
 	// Turn waits for the tenant's share of the processor, for work outside of Transact. When it is done, the caller passes to
 	// end the time that it has already charged through the turn.
 	Turn(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
@@ -47,8 +50,9 @@ type Tx interface {
 	Storage() *fabric.Tx
 	// Publish publishes messages with the commit.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
-	// RunSinkQuery runs a saved query. It refuses one that a caller with limited rights has changed.
-	RunSinkQuery(ctx context.Context, name string, bind value.Value) error
+	// RunSinkQuery runs a saved query. It refuses one that a caller with limited rights has changed. result has the first rows, separated
+	// by commas, and more reports that there are others.
+	RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error)
 	// CallFunction calls the function TxOptions.As, and records the call in its log.
 	CallFunction(ctx context.Context, call Invocation) error
 }
@@ -69,6 +73,7 @@ type Env struct {
 	DB         Database
 	Streams    *partition.Coordinator
 	HTTP       *requests.Sender
+	Sandbox    program.Runner
 	Deliveries *requests.History // of this fabric
 	Clock      env.Clock
 	Rand       env.Rand

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -82,6 +83,19 @@ func (s *Supervisor) Status(name string) error {
 		}
 	}
 	return nil
+}
+
+// FirstStatus returns the error of the first task by name that has a prefix and does not work, or nil.
+func (s *Supervisor) FirstStatus(prefix string) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := ""
+	for name, t := range s.running {
+		if failure := t.failure.Load(); failure != nil && strings.HasPrefix(name, prefix) && (err == nil || name < first) {
+			first, err = name, *failure
+		}
+	}
+	return err
 }
 
 // Run supervises until the context ends, and returns when all tasks have ended.

@@ -32,6 +32,8 @@ var tested = map[string]string{
 	"guides/demos.md":            "sh c8ql",
 	"guides/go-client.md":        "sh go text",
 	"guides/javascript.md":       "sh js jsx text", // client/js
+	"guides/kafka.md":            "sql",
+	"guides/pipeline-calls.md":   "sql",
 	"guides/console.md":          "",
 	"guides/pipelines.md":        "http sql",
 	"operate/mesh.md":            "yaml", // apptest

@@ -6,6 +6,7 @@
 //   - A request is sent until the receiver answers, at least once. Each repeat has the same idempotency key.
 //   - The wait that a receiver asks for with Retry-After is stored, and delays only that request.
 //   - A saved query runs exactly once: its transaction acknowledges the message.
+//   - The reply to a sink is published once, by the transaction that acknowledges the message.
 //   - The current grant decides where a request may go, not the grant at the time of publishing.
 //   - What cannot be sent goes to the dead-letter stream.
 package outbox
@@ -18,6 +19,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/stream"
@@ -44,6 +46,11 @@ type Sender struct {
 	Consumer consumer.Consumer
 	Grant    func(context.Context) (Grant, error) // called for each message
 	Unsent   func(*function.Function, error)      // unless nil, called for each request of a function that was not accepted
+
+	// Only a pipeline has these.
+	Inputs []*pipeline.Stream // its sources, some of which may take replies
+	// AddSources records who may read the replies. It runs before each, because a user may have created their stream again.
+	AddSources func(context.Context) error
 }
 
 // Run sends one request at a time, until the context ends or an error occurs that no request has caused.
@@ -62,18 +69,23 @@ func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 	}
 	var effect func(context.Context, compute.Tx) error
 	if _, isQuery := content.Get("worker"); isQuery && grant.Function == nil {
-		effect, err = queryEffect(&grant, m, content)
+		effect, err = s.queryEffect(&grant, m, content)
 	} else {
 		effect, err = s.send(ctx, &grant, m, content)
 	}
 	if err != nil {
 		return err
 	}
+	if _, replies := content.Get(CallMember); replies && s.AddSources != nil {
+		if err := s.AddSources(ctx); err != nil {
+			return errors.Join(consumer.ErrUnavailable, err)
+		}
+	}
 	return consumer.MarkUnavailable(s.Env.DB.Transact(ctx, compute.TxOptions{As: grant.Function, Acks: messages}, effect))
 }
 
 // queryEffect returns the work of the transaction that runs a saved query.
-func queryEffect(grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
+func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
 	name, _ := content.Get("worker")
 	if !slices.Contains(grant.Queries, name.Str()) {
 		return nil, errcode.Fail(errcode.Forbidden, "no sink of the pipeline runs the query %s", errcode.Quote(name.Str()))
@@ -81,13 +93,21 @@ func queryEffect(grant *Grant, m *stream.LeasedMessage, content value.Value) (fu
 	parameters, _ := content.Get("parameters")
 	return func(ctx context.Context, tx compute.Tx) error {
 		tx.Storage().CausedBy(consumer.Depth(&m.Message)) // that depth already includes the pipeline
-		return tx.RunSinkQuery(ctx, name.Str(), parameters)
+		reply := s.replyTo(content, 0)
+		result, more, err := tx.RunSinkQuery(ctx, name.Str(), parameters)
+		switch {
+		case err != nil || len(reply.sources) == 0:
+			return err
+		case more:
+			return errcode.Fail(errcode.ResourceLimit, "the result of %s is too large for a reply, which has at most %d rows: add a LIMIT", errcode.Quote(name.Str()), pipeline.MaxMappedEvents)
+		}
+		return s.publishReply(ctx, tx, m, &reply, slices.Concat([]byte("["), result, []byte("]")))
 	}, nil
 }
 
 // send sends a request. It returns the work of the transaction that acknowledges it, which publishes the answer if a function asks for that.
 func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
-	r, redactor, err := s.request(ctx, grant, content)
+	r, redactor, err := s.request(ctx, grant, content.Without(CallMember))
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +127,9 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 		delivery.Error = redactor.Text(err.Error())
 	}
 	s.Env.Deliveries.Add(s.Consumer.Subscription, delivery)
+	if reply := s.replyTo(content, answer.Status); len(reply.sources) > 0 && (err == nil || answer.Temporary()) {
+		return func(ctx context.Context, tx compute.Tx) error { return s.publishReply(ctx, tx, m, &reply, answer.Body) }, nil
+	}
 	if grant.Function == nil {
 		err = sinkError(&r, &answer, err)
 	} else if err = s.functionError(redactor, &r, &answer, err); err != nil && s.Unsent != nil {

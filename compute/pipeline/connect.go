@@ -28,6 +28,7 @@ func (c *checker) connect() {
 		}
 	}
 	for _, s := range c.Streams {
+		c.linkConnector(s)
 		c.checkPlacement(s)
 	}
 	for _, q := range c.Queries {

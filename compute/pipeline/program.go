@@ -66,6 +66,8 @@ type Stream struct {
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
 
+	Connector *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+
 	// Row holds the variables of a row: the fields, then EventTime.
 	Row       []*ast.Variable
 	EventTime *ast.Variable // the event time, in Unix milliseconds

@@ -17,10 +17,10 @@ type Option struct {
 }
 
 // Options lists the options of declarations.
-func Options() []Option { return slices.Clone(options) }
+func Options() []Option { return slices.Concat(options, connectorOptions) }
 
 var options = []Option{
-	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`."},
+	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`. Both can be [`kafka`](../guides/kafka.md), and a source can have the [replies](../guides/pipeline-calls.md) of a sink."},
 	{"map.type", "all", "map.type = 'json'", "Messages are JSON objects."},
 	{"stream", "streams, sources, sinks", "stream = 'readings'", "The name of the stream, if it differs from the name in the program. `stream.list` is the same."},
 	{"collection", "tables, sources", "collection = 'machines'", "The name of the collection, likewise."},
@@ -42,7 +42,7 @@ var options = []Option{
 }
 
 func optionNames() (out []string) {
-	for _, o := range options {
+	for _, o := range Options() {
 		if !slices.Contains(out, o.Name) {
 			out = append(out, o.Name)
 		}
@@ -54,6 +54,9 @@ func knownOptions() string { return "known are " + strings.Join(optionNames(), "
 
 // sinkOption applies an option that only some streams have. known reports whether the option is one of those.
 func (s *Stream) sinkOption(option, setting string) (hint string, known bool) {
+	if hint, known := s.connectorOption(option, setting); known {
+		return hint, true
+	}
 	requireKind := func(kind SinkKind) string {
 		if s.Sink.Kind != kind {
 			return "write type = '" + string(kind) + "' before it"
@@ -136,6 +139,9 @@ func checkAddress(text string) string {
 
 // missingSinkOption names the option that a sink's declaration lacks.
 func (s *Stream) missingSinkOption() string {
+	if hint := s.missingConnectorOption(); hint != "" {
+		return hint
+	}
 	switch {
 	case s.Sink.Kind == ToHTTP && s.Sink.Target == "":
 		return "write publisher.url = 'https://example.org/alarms'"

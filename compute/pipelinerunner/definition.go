@@ -14,7 +14,7 @@ import (
 // Collection holds the definitions of a fabric's pipelines:
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
-//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS"}
+//	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS"}
 //
 // Empty members are omitted. Definition explains each of them.
 const Collection = reserved.Pipelines
@@ -37,6 +37,7 @@ type Definition struct {
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
 	created     string // when the name was first deployed, in Unix milliseconds; empty if an earlier version has deployed it
 	earlier     string // a JSON array of earlier programs, the latest first
+	outboxSince string // when an earlier deployment began the outbox, in Unix milliseconds; empty if this one does
 	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 
 	legacyStates      bool   // an earlier version deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
@@ -68,7 +69,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 // optionalStrings maps the names of the optional string members of the document to their fields.
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
-		"created": &d.created}
+		"created": &d.created, "outbox": &d.outboxSince}
 }
 
 // Document returns the stored form of the definition.

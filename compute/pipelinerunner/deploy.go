@@ -38,11 +38,14 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	if abandoned, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
-	if abandoned == "" {
+	if abandoned == "" || len(slices.Concat(previous.links())) > 0 { // a former sink of Kafka needs its program too
 		d.keepPrograms(previous)
 	}
 	if d.id == previous.id {
 		d.keepSinks(previous, plan)
+		if previous.HasOutbox() {
+			d.outboxSince = strconv.FormatInt(previous.outboxStart(), 10)
+		}
 	}
 	return abandoned, nil
 }
@@ -125,9 +128,10 @@ func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	d.formerSinks = strings.Join(slices.Compact(former), ",")
 }
 
-// StartFrom returns where a new pipeline starts to read its inputs, in the form that stream.Seek takes.
-func StartFrom(plan *flow.Plan) string {
-	if plan.Program.Earliest {
+// StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. What the stream of a connector
+// already holds was meant for an earlier pipeline.
+func StartFrom(plan *flow.Plan, input string) string {
+	if plan.Program.Earliest && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == input && s.Connector != nil }) {
 		return stream.FromEarliest
 	}
 	return stream.FromLatest
@@ -143,7 +147,7 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 		if s.Target == d.SubscribedStream(plan) {
 			continue
 		}
-		start, err := startPosition(v, s.Target, StartFrom(plan))
+		start, err := startPosition(v, s.Target, StartFrom(plan, s.Target))
 		if err != nil {
 			return err
 		}

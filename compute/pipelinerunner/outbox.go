@@ -78,14 +78,21 @@ func (d *Definition) Grant() (grant outbox.Grant) {
 // created again does not send the requests of the old one.
 func (d *Definition) outboxSubscription() string { return SubscriptionPrefix + d.Name + ":" + d.id }
 
-// DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds,
-// and from the time of the latest deployment, so it would skip the rows of one that was replaced before. It remains the fallback, because
-// a location that is cut off may still replace a program.
+// outboxStart returns the Unix millisecond at which the subscription of the outbox starts, however late it is created.
+func (d *Definition) outboxStart() int64 {
+	if since, err := strconv.ParseInt(d.outboxSince, 10, 64); err == nil {
+		return since
+	}
+	return d.DeployedAt
+}
+
+// DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds.
+// It remains the fallback, because a location that is cut off may still replace a program.
 func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
 	if !d.HasOutbox() {
 		return
 	}
-	from := time.UnixMilli(d.DeployedAt).UTC().Format(time.RFC3339Nano)
+	from := time.UnixMilli(d.outboxStart()).UTC().Format(time.RFC3339Nano)
 	if err := env.DB.Subscribe(ctx, d.Name+OutboxSuffix, d.outboxSubscription(), from); err != nil {
 		env.Log.Warn("the outbox of a pipeline has no subscription yet; its sender tries again", "pipeline", d.Name, "error", err)
 	}
@@ -120,7 +127,8 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 	d := &r.program.def
 	grant := d.Grant()
 	sender := outbox.Sender{Env: r.Env, Name: d.Name, Grant: func(context.Context) (outbox.Grant, error) { return grant, nil },
-		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.DeployedAt)}
+		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.outboxStart()), Inputs: r.program.plan.Inputs,
+		AddSources: func(ctx context.Context) error { return AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program) }}
 	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
 		r.Log.Warn("a pipeline sends no requests, and goes on later", "pipeline", d.Name, "error", err)
 	})

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -46,13 +47,16 @@ func New(cfg Config) *Runner {
 func (r *Runner) Run(ctx context.Context) { r.supervisor.Run(ctx) }
 
 // Status returns the error that holds a pipeline up at this location, or nil.
-func (r *Runner) Status(name string) error { return r.supervisor.Status(name) }
+func (r *Runner) Status(name string) error {
+	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix))
+}
 
 // tasks lists what the supervisor has to run for the stored definitions.
 func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 	all, err := List(r.cfg.Fabric)
 	for _, d := range all {
 		tasks = append(tasks, r.sourcesTask(d), r.pipelineTask(d))
+		tasks = append(tasks, r.linkTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}) // the name of a pipeline has no space

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/requests"
@@ -29,8 +30,10 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 			value.Member{Name: "sink", Value: value.String(row.Into.Name)}))
 		return o.publish(o.pipeline+LogSuffix, m)
 	case pipeline.ToQuery:
-		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
-		return o.publish(o.pipeline+OutboxSuffix, m)
+		if k := row.Into.Connector; k != nil && k.IgnoreParams {
+			doc = value.Object()
+		}
+		return o.publishCall(row, m, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
 	case pipeline.ToMQTT:
 		topic, err := expand(sink.Target, doc, topicLevel)
 		if err != nil {
@@ -47,10 +50,21 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 		if err != nil {
 			return err
 		}
-		m.Payload = value.AppendJSON(nil, r.Value())
-		return o.publish(o.pipeline+OutboxSuffix, m)
+		if k := row.Into.Connector; k != nil {
+			r.Reply = k.SinkID
+		}
+		return o.publishCall(row, m, r.Value())
 	}
 	return o.publish(row.Into.Target, m)
+}
+
+// publishCall publishes the request or the query of a row to the outbox.
+func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Value) error {
+	if k := row.Into.Connector; k != nil && k.SinkID != "" {
+		content = content.With(outbox.CallMember, outbox.Call(k.SinkID, value.Lazy(row.Text)))
+	}
+	m.Payload = value.AppendJSON(nil, content)
+	return o.publish(o.pipeline+OutboxSuffix, m)
 }
 
 // sinkRequest returns the request that an http sink sends for a row.
@@ -69,6 +83,9 @@ func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error)
 	}
 	options := value.Object(value.Member{Name: "method", Value: value.String(cmp.Or(sink.Method, "POST"))},
 		value.Member{Name: "headers", Value: headers}, value.Member{Name: "body", Value: row})
+	if sink.Method == "GET" {
+		options = options.Without("body")
+	}
 	if sink.Secret != "" {
 		options = options.With("sign", value.String(sink.Secret))
 	}

@@ -58,6 +58,9 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 		}
 	}
 	data := slices.Concat(inputs, tables)
+	if err := addConnectorSources(ctx, f, name, program, data); err != nil {
+		return err
+	}
 	outbox := data
 	if sinks[string(pipeline.ToHTTP)] {
 		outbox = append(slices.Clip(data), stream.WorkerSource+name) // addresses and headers are part of the program
@@ -72,6 +75,24 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 	}
 	if sinks[string(pipeline.ToHTTP)] || sinks[string(pipeline.ToQuery)] {
 		err = errors.Join(err, stream.AddSources(ctx, f, name+OutboxSuffix, outbox...))
+	}
+	return err
+}
+
+// addConnectorSources is AddSources for the streams of replies and of Kafka. data is what the program reads.
+func addConnectorSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program, data []string) (err error) {
+	for _, s := range program.Streams {
+		switch {
+		case s.Input && s.RepliesOf() == pipeline.ToQuery:
+			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.AllData))
+		case s.Input && (s.Kafka() != nil || s.RepliesOf() != ""):
+			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.WorkerSource+name)) // they are fetched with the program's credentials
+		}
+	}
+	for _, s := range program.Streams { // afterwards, so that these inherit the sources above
+		if s.Input && s.RepliesOf() != "" || s.Output && s.Kafka() != nil {
+			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, data...))
+		}
 	}
 	return err
 }

@@ -37,6 +37,9 @@ func (a *Answer) Redirect() string {
 	return fmt.Sprintf("; redirects are not followed: change the address to %.300q", a.Location)
 }
 
+// Temporary reports whether the status is one after which a request is sent again.
+func (a *Answer) Temporary() bool { return a.temporaryError() != nil }
+
 // temporaryError returns an error if the status reports a temporary condition. RFC 9110 counts 413 as one if it has Retry-After.
 func (a *Answer) temporaryError() error {
 	temporary := a.Status >= 500 || a.Status == http.StatusRequestTimeout || a.Status == http.StatusTooEarly || a.Status == http.StatusTooManyRequests ||

@@ -36,7 +36,7 @@ type Request struct {
 	Method  string
 	Headers []value.Member // the values are strings
 	Body    []byte
-	Reply   string // the stream that gets the answer; empty for none
+	Reply   string // the stream that gets the answer, or the sink.id of a pipeline; empty for none
 	Sign    string // the name of the secret that signs each attempt; empty for none
 }
 
@@ -164,7 +164,12 @@ func CheckHost(host string) error {
 // Granted reports whether the request's host matches one of hosts.
 func (r *Request) Granted(hosts []string) bool {
 	to, err := r.host()
-	return err == nil && slices.ContainsFunc(hosts, func(host string) bool {
+	return err == nil && HostGranted(to, hosts)
+}
+
+// HostGranted reports whether a host in lower case matches one of hosts, which have the form of CheckHost.
+func HostGranted(to string, hosts []string) bool {
+	return slices.ContainsFunc(hosts, func(host string) bool {
 		below, all := strings.CutPrefix(host, "*")
 		return to == host || all && strings.HasSuffix(to, below) && len(to) > len(below)
 	})

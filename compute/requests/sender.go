@@ -80,7 +80,7 @@ func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, erro
 		return Answer{}, err
 	}
 	if errors.Is(err, env.ErrNotAllowed) {
-		return Answer{}, fmt.Errorf("%w: it is not public, and not in functions.networks of the configuration", err)
+		return Answer{}, explainRefusal(err)
 	}
 	if err != nil {
 		return Answer{}, fmt.Errorf("%w: %w", ErrRetryable, err)
@@ -122,12 +122,8 @@ func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
 	if _, err := netip.ParseAddr(host); s.proxy == nil || err != nil && !s.proxy.byName {
 		return s.guarded.RoundTrip(q)
 	}
-	addresses, err := env.Lookup(q.Context(), host)
-	if err != nil {
+	if err := s.checkName(q.Context(), host); err != nil {
 		return nil, err
-	}
-	if i := slices.IndexFunc(addresses, func(to netip.Addr) bool { return !s.allowed(to) }); i >= 0 { // the proxy may choose any of them
-		return nil, fmt.Errorf("%w: %s", env.ErrNotAllowed, addresses[i].Unmap())
 	}
 	if _, given := q.Header["Proxy-Authorization"]; given && q.URL.Scheme == "http" {
 		return nil, fmt.Errorf("%w: its header Proxy-Authorization would go to the proxy of the location: leave it out, or use https", ErrPermanent)
@@ -138,6 +134,39 @@ func (s *Sender) roundTrip(q *http.Request) (*http.Response, error) {
 		return nil, proxyError(got.StatusCode)
 	}
 	return got, err
+}
+
+// checkName refuses a name with an address that is not allowed, because the proxy may choose any of them.
+func (s *Sender) checkName(ctx context.Context, host string) error {
+	addresses, err := env.Lookup(ctx, host)
+	if i := slices.IndexFunc(addresses, func(to netip.Addr) bool { return !s.allowed(to) }); i >= 0 {
+		return fmt.Errorf("%w: %s", env.ErrNotAllowed, addresses[i].Unmap())
+	}
+	return err
+}
+
+// explainRefusal says how to allow an address, if that is the cause of an error.
+func explainRefusal(err error) error {
+	if errors.Is(err, env.ErrNotAllowed) {
+		return fmt.Errorf("%w: it is not public, and not in functions.networks of the configuration", err)
+	}
+	return err
+}
+
+// Dial opens a TCP connection under the rules of requests, for another protocol in which the client speaks first.
+func (s *Sender) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if s.proxy == nil || !s.proxy.byName {
+		conn, err := s.guarded.DialContext(ctx, "tcp", address)
+		return conn, explainRefusal(err)
+	}
+	host, _, err := net.SplitHostPort(address)
+	if err == nil {
+		err = s.checkName(ctx, host)
+	}
+	if err != nil {
+		return nil, explainRefusal(err)
+	}
+	return s.proxy.connect(ctx, address)
 }
 
 // dialTunnel resolves a destination, and opens a tunnel to the first of its allowed addresses that the proxy reaches.

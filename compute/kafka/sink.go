@@ -1,0 +1,154 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// idHeader lets consumers recognise a record that a sink without transactions has repeated.
+const idHeader = "selvedge-id"
+
+// Sink writes records in transactions. The only data that Kafka commits with records are the offsets of a consumer group, so a
+// mark is the metadata of an offset, and that offset counts the transactions. A Sink belongs to one goroutine.
+type Sink struct {
+	client *client
+	id     string // the transactional id, and the name of the group
+	count  int64  // of committed transactions
+}
+
+// RefusedError reports that the cluster does not take a record, or another one of its batch.
+type RefusedError struct {
+	Index int // of the first such record
+	Cause error
+}
+
+func (e *RefusedError) Error() string { return "Kafka refuses the record: " + e.Cause.Error() }
+
+// OpenSink connects to a cluster, aborts what an earlier Sink with the id has left open, and returns the last mark that one has committed.
+func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string, err error) {
+	options := []kgo.Opt{kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0)}
+	if cfg.Partition != "" {
+		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	if !cfg.NoTransactions {
+		options = append(options, kgo.TransactionalID(id))
+	}
+	s = &Sink{id: id}
+	if s.client, err = newClient(cfg, options...); err != nil {
+		return nil, "", err
+	}
+	err = s.client.call(ctx, func(ctx context.Context) error {
+		if _, _, err := s.client.ProducerID(ctx); err != nil || cfg.NoTransactions {
+			return err
+		}
+		offsets, err := s.client.groupOffsets(ctx, id)
+		for _, p := range offsets {
+			if p.Offset > s.count && p.Metadata != nil {
+				s.count, mark = p.Offset, *p.Metadata
+			}
+		}
+		return err
+	})
+	if err != nil {
+		s.Close()
+		return nil, "", err
+	}
+	return s, mark, nil
+}
+
+// Close ends the connections.
+func (s *Sink) Close() { s.client.close() }
+
+// Send commits at least one record together with a mark. After an error the next Sink learns from the mark whether that happened.
+func (s *Sink) Send(ctx context.Context, records []Record, mark string) error {
+	return s.client.call(ctx, func(ctx context.Context) error {
+		if s.client.cfg.NoTransactions {
+			return s.produce(ctx, records)
+		}
+		if err := s.client.BeginTransaction(); err != nil {
+			return err
+		}
+		if err := s.produce(ctx, records); err != nil {
+			return err
+		}
+		if err := s.addMark(ctx, records[0].Topic, mark); err != nil {
+			return fmt.Errorf("storing the position in the group %s: %w", s.id, err)
+		}
+		return s.client.EndTransaction(ctx, kgo.TryCommit)
+	})
+}
+
+func (s *Sink) produce(ctx context.Context, records []Record) error {
+	out := make([]*kgo.Record, len(records))
+	for i := range records {
+		r := &records[i]
+		out[i] = &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: []kgo.RecordHeader{{Key: idHeader, Value: []byte(r.ID)}}}
+	}
+	results, refused := s.client.ProduceSync(ctx, out...), map[*kgo.Record]error{}
+	for _, result := range results {
+		if result.Err != nil && s.causedByRecord(ctx, result.Record, result.Err) {
+			refused[result.Record] = result.Err
+		}
+	}
+	if i := slices.IndexFunc(out, func(r *kgo.Record) bool { return refused[r] != nil }); i >= 0 {
+		return &RefusedError{Index: i, Cause: refused[out[i]]}
+	}
+	if err := results.FirstErr(); err != nil {
+		return fmt.Errorf("writing to the topic %s: %w", s.client.cfg.Topic, err)
+	}
+	return nil
+}
+
+// causedByRecord reports whether other records can succeed after an error. A wrong topic or partition is the record's fault only if its row has chosen it.
+func (s *Sink) causedByRecord(ctx context.Context, r *kgo.Record, err error) bool {
+	cfg := &s.client.cfg
+	switch {
+	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge), errors.Is(err, kerr.InvalidRecord):
+		return true
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.TopicAuthorizationFailed):
+		return strings.Contains(cfg.Topic, "{{")
+	case !strings.Contains(cfg.Partition, "{{"):
+		return false
+	}
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &r.Topic}}
+	got, err := s.client.RequestCachedMetadata(ctx, q, callTimeout)
+	return err == nil && len(got.Topics) == 1 && got.Topics[0].ErrorCode == 0 && int(r.Partition) >= len(got.Topics[0].Partitions)
+}
+
+// addMark adds a mark to the open transaction. Brokers take offsets only for a topic that exists.
+func (s *Sink) addMark(ctx context.Context, topic, mark string) error {
+	producer, epoch, err := s.client.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	add := kmsg.NewPtrAddOffsetsToTxnRequest()
+	add.TransactionalID, add.Group, add.ProducerID, add.ProducerEpoch = s.id, s.id, producer, epoch
+	added, err := add.RequestWith(ctx, s.client)
+	if err != nil {
+		return err
+	}
+	if added.ErrorCode != 0 {
+		return kerr.ErrorForCode(added.ErrorCode)
+	}
+	s.count++
+	commit, p := kmsg.NewPtrTxnOffsetCommitRequest(), kmsg.NewTxnOffsetCommitRequestTopicPartition()
+	commit.TransactionalID, commit.Group, commit.ProducerID, commit.ProducerEpoch = s.id, s.id, producer, epoch
+	p.Offset, p.Metadata = s.count, &mark
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+	got, err := commit.RequestWith(ctx, s.client)
+	if err != nil {
+		return err
+	}
+	if len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 1 {
+		return errors.New("the broker does not confirm it")
+	}
+	return kerr.ErrorForCode(got.Topics[0].Partitions[0].ErrorCode)
+}

@@ -1,0 +1,212 @@
+package pipeline
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Limits of the events of one reply or Kafka record.
+const (
+	MaxMappedEvents = 10_000
+	maxMappedBytes  = 4 << 20
+)
+
+// mapping says how a source turns a reply or a Kafka record into events.
+type mapping struct {
+	text       bool                      // the payload is not JSON
+	enclosing  []string                  // the path to the events
+	patterns   map[string]*regexp.Regexp // by their names in lower case
+	attributes []attribute
+}
+
+// attribute says where a field comes from: a property, a group of a pattern, or else a path.
+type attribute struct {
+	field    string
+	property string
+	pattern  string
+	group    int
+	path     []string
+}
+
+var (
+	attributeForm = regexp.MustCompile(`\s*(\w+)\s*=\s*(?:'([^']*)'|"([^"]*)"|([^,'"\s]+))\s*(?:,|$)`)
+	groupForm     = regexp.MustCompile(`^(\w+)(?:\[(\d{1,3})\])?$`)
+	pathForm      = regexp.MustCompile(`^(?:\$|[\pL\d_-]+)(?:\.[\pL\d_@-]+|\[\d+\])*$`)
+)
+
+// option applies an option whose name followed "map.".
+func (m *mapping) option(option, setting string) (hint string, known bool) {
+	switch kind, name, _ := strings.Cut(option, "."); {
+	case option == "type" && strings.EqualFold(setting, "passThrough"):
+	case option == "type":
+		m.text, hint = either(setting, "text", "json")
+	case option == "enclosing.element":
+		m.enclosing, hint = memberPath(setting)
+	case option == "attributes":
+		if attributeForm.ReplaceAllString(setting, "") != "" {
+			return `write map.attributes = "town = '$.address.town', id = 'trp:id'"`, true
+		}
+		for _, found := range attributeForm.FindAllStringSubmatch(setting, -1) {
+			if hint = m.add(found[1], found[2]+found[3]+found[4]); hint != "" {
+				break
+			}
+		}
+	case kind == "attributes":
+		hint = m.add(name, setting)
+	case kind == "regex":
+		pattern, err := regexp.Compile(setting)
+		if err != nil {
+			return err.Error(), true
+		}
+		if m.patterns == nil {
+			m.patterns = map[string]*regexp.Regexp{}
+		}
+		m.patterns[strings.ToLower(name)] = pattern
+	default:
+		return "", false
+	}
+	return hint, true
+}
+
+func memberPath(text string) (steps []string, hint string) {
+	if !pathForm.MatchString(text) {
+		return nil, "write a path of names and indexes, as in '$.items[0].name'"
+	}
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("$.[]", r) }), ""
+}
+
+func (m *mapping) add(field, from string) (hint string) {
+	a := attribute{field: field}
+	if property, ok := strings.CutPrefix(from, "trp:"); ok && property != "" {
+		a.property = property
+	} else {
+		a.path, hint = memberPath(from)
+	}
+	if found := groupForm.FindStringSubmatch(from); found != nil {
+		a.pattern = strings.ToLower(found[1])
+		a.group, _ = strconv.Atoi(found[2]) // 0 for the whole match
+	}
+	m.attributes = append(m.attributes, a)
+	return hint
+}
+
+// resolve checks the attributes against the fields of their source.
+func (m *mapping) resolve(fields []Field) (hint string) {
+	const textHint = `take fields from a text with map.regex.A = '(.*)', map.attributes = "line = 'A[1]'"`
+	if m.text && len(m.attributes) == 0 {
+		return textHint
+	}
+	for i := range m.attributes {
+		a := &m.attributes[i]
+		at := slices.Index(fieldNames(fields), a.field)
+		if at < 0 { // the name may be part of an option's name, which has lost its case
+			at = slices.IndexFunc(fields, func(f Field) bool { return strings.EqualFold(f.Name, a.field) })
+		}
+		if at < 0 {
+			return shortened(a.field) + " is not a field: it has " + names(fields)
+		}
+		a.field = fields[at].Name
+		if pattern := m.patterns[a.pattern]; m.text && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
+			return textHint
+		}
+	}
+	return ""
+}
+
+// Events turns a reply or a Kafka record into the messages of its source, which are JSON objects. property returns what
+// follows "trp:" in the source's attributes.
+func (s *Stream) Events(payload []byte, property func(name string) value.Value) (events [][]byte, err error) {
+	m := &s.Connector.mapping
+	items, err := m.items(payload)
+	if err != nil {
+		return nil, err
+	}
+	size := 0
+	for _, item := range items {
+		event := item
+		if inner, _ := item.Get("event"); inner.Kind() == value.KindObject && len(item.Members()) == 1 && s.field("event") < 0 {
+			event = inner // the envelope of the reference system
+		}
+		if event.Kind() != value.KindObject {
+			if len(m.attributes) == 0 {
+				return nil, fmt.Errorf("the event is %s, want an object with the fields of %s", item.Kind(), s.Name)
+			}
+			event = value.Object()
+		}
+		for i := range m.attributes {
+			field, err := s.attributeValue(&m.attributes[i], item, property)
+			if err != nil {
+				return nil, err
+			}
+			event = event.With(m.attributes[i].field, field)
+		}
+		text := value.AppendJSON(nil, event)
+		if size += len(text); size > maxMappedBytes || len(events) == MaxMappedEvents {
+			return nil, fmt.Errorf("the payload gives more than %d events or %d bytes: divide it", MaxMappedEvents, maxMappedBytes)
+		}
+		events = append(events, text)
+	}
+	return events, nil
+}
+
+// items returns the part of a payload for each event.
+func (m *mapping) items(payload []byte) ([]value.Value, error) {
+	if m.text {
+		return []value.Value{value.String(strings.ToValidUTF8(string(payload), "\uFFFD"))}, nil
+	}
+	if len(payload) == 0 && len(m.attributes) > 0 { // properties may be all that the source wants
+		return []value.Value{value.Null()}, nil
+	}
+	content, err := value.Parse(payload, value.Limits{Bytes: maxMappedBytes})
+	if err != nil {
+		return nil, fmt.Errorf("the payload is not JSON: %w", err)
+	}
+	if content = memberAt(content, m.enclosing); content.Kind() == value.KindArray {
+		return content.Items(), nil
+	}
+	return []value.Value{content}, nil
+}
+
+func memberAt(v value.Value, steps []string) value.Value {
+	for _, step := range steps {
+		if v.Kind() != value.KindArray {
+			v, _ = v.Get(step)
+			continue
+		}
+		i, err := strconv.Atoi(step)
+		if err != nil || i < 0 || i >= len(v.Items()) {
+			return value.Null()
+		}
+		v = v.Items()[i]
+	}
+	return v
+}
+
+func (s *Stream) attributeValue(a *attribute, item value.Value, property func(string) value.Value) (value.Value, error) {
+	m, wantsText := &s.Connector.mapping, s.Fields[s.field(a.field)].Type == String
+	var v value.Value
+	switch {
+	case a.property != "":
+		v = property(a.property)
+	case !m.text:
+		v = memberAt(item, a.path)
+	default:
+		found := m.patterns[a.pattern].FindStringSubmatch(item.Str())
+		if found == nil {
+			return v, fmt.Errorf("the text does not match the pattern of the field %s", a.field)
+		}
+		v = value.String(found[a.group])
+		if parsed, err := value.Parse([]byte(v.Str()), value.DefaultLimits); err == nil && !wantsText {
+			v = parsed
+		}
+	}
+	if wantsText && !v.IsNull() && v.Kind() != value.KindString {
+		v = value.String(v.String())
+	}
+	return v, nil
+}

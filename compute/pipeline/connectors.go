@@ -1,0 +1,252 @@
+package pipeline
+
+import (
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ToKafka is the kind of a sink whose rows wait in its Stream.Target until they are sent to Kafka.
+const ToKafka SinkKind = "kafka"
+
+// These suffixes end the names of the streams that hold the messages of connectors.
+const (
+	InboxSuffix  = "-inbox"
+	OutboxSuffix = "-outbox"
+)
+
+// maxStreamName is the longest name of a stream in the fabric, in bytes.
+const maxStreamName = 64
+
+// Connector holds the options of a source or sink of Kafka, of a source of replies, or of a sink that can have one.
+type Connector struct {
+	Kafka        *Kafka   // nil for the others
+	SinkID       string   // pairs a sink with the sources of its replies
+	IgnoreParams bool     // a saved query does not get the row as its parameters
+	Ignored      []string // options that have no effect
+
+	repliesOf SinkKind       // of a source of replies
+	status    *regexp.Regexp // the HTTP statuses that such a source takes; nil for 200
+	mapping   mapping
+}
+
+// connectorOptions are the options that pair sinks with replies, and those that fill fields from replies and Kafka records.
+var connectorOptions = []Option{
+	{"sink.id", "sinks of the types http and query-worker, sources of replies", "sink.id = 'prices'", "Pairs a sink with the sources of its [replies](../guides/pipeline-calls.md)."},
+	{"ignore.params", "sinks of the type query-worker", "ignore.params = 'true'", "The query runs without the row as its parameters."},
+	{"http.status.code", "sources of the type http-call-response", "http.status.code = '4..'", "A regular expression for the statuses that the source takes. The default is `200`."},
+	{"map.attributes", "sources of replies and of Kafka", `map.attributes = "town = '$.address.town'"`, "[Where fields come from](../guides/pipeline-calls.md#fields)."},
+}
+
+// UsesConnectors reports whether a program has a source or sink with a Connector.
+func (p *Program) UsesConnectors() bool {
+	return slices.ContainsFunc(p.Streams, func(s *Stream) bool { return s.Connector != nil })
+}
+
+// Kafka returns the options of a source or sink of Kafka that a query uses, and nil for any other stream.
+func (s *Stream) Kafka() *Kafka {
+	if s.Connector == nil || !s.Input && !s.Output {
+		return nil
+	}
+	return s.Connector.Kafka
+}
+
+// RepliesOf returns the kind of the sink whose replies a source has. It is empty for other streams.
+func (s *Stream) RepliesOf() SinkKind {
+	if s.Connector == nil {
+		return ""
+	}
+	return s.Connector.repliesOf
+}
+
+// TakesReply reports whether an input wants a reply of a sink. The status is 0 for the result of a saved query.
+func (s *Stream) TakesReply(sinkID string, status int) bool {
+	switch k := s.Connector; {
+	case !s.Input || s.RepliesOf() == "" || k.SinkID != sinkID:
+		return false
+	case k.repliesOf == ToQuery || status == 0:
+		return k.repliesOf == ToQuery && status == 0
+	case k.status == nil:
+		return status == 200
+	default:
+		return k.status.MatchString(strconv.Itoa(status))
+	}
+}
+
+// connector returns the Connector, which it creates if necessary.
+func (s *Stream) connector() *Connector {
+	if s.Connector == nil {
+		s.Connector = &Connector{}
+	}
+	return s.Connector
+}
+
+// connectorType applies the option type, if it is that of a connector.
+func (s *Stream) connectorType(setting string) (known bool) {
+	switch source, sink := s.form == formSource, s.form == formSink; {
+	case s.Connector != nil || s.Sink.Kind != "" || s.ChangesOf != "":
+		return false
+	case setting == "kafka" && (source || sink):
+		s.connector().Kafka, s.Sink.Kind = &Kafka{}, ToKafka
+	case sink && setting == "http-call":
+		s.Connector, s.Sink.Kind = &Connector{}, ToHTTP
+	case sink && setting == "restql-call":
+		s.Connector, s.Sink.Kind = &Connector{}, ToQuery
+	case source && setting == "http-call-response":
+		s.connector().repliesOf = ToHTTP
+	case source && (setting == "query-worker" || setting == "restql-call-response"):
+		s.connector().repliesOf = ToQuery
+	default:
+		return false
+	}
+	return true
+}
+
+// connectorOption applies an option of a connector. known reports whether it is one.
+func (s *Stream) connectorOption(option, setting string) (hint string, known bool) {
+	k := s.Connector
+	switch {
+	case option == "type" && k != nil:
+		return "write one type", true
+	case option == "type":
+		return "", s.connectorType(setting)
+	case option == "sink.id":
+		if s.Sink.Kind != ToHTTP && s.Sink.Kind != ToQuery && s.RepliesOf() == "" {
+			return "write type = 'http-call', 'http-call-response' or 'query-worker' before it", true
+		}
+		s.connector().SinkID = setting
+	case option == "ignore.params" && s.Sink.Kind == ToQuery:
+		s.connector().IgnoreParams, hint = either(setting, "true", "false")
+	case option == "restql.name" && s.Sink.Kind == ToQuery:
+		s.Connector, s.Sink.Target = s.connector(), setting
+	case option == "method" && s.Sink.Kind == ToHTTP && k != nil && strings.EqualFold(setting, "GET"):
+		s.Sink.Method = "GET"
+	case k == nil || k.Kafka == nil && k.repliesOf == "":
+		return "", false
+	case slices.Contains([]string{"stream", "stream.list", "collection", "topic.field"}, option):
+		hint = "leave it out: the pipeline has a stream of its own for these messages"
+	case option == "http.status.code" && k.repliesOf == ToHTTP:
+		hint = k.setStatus(setting)
+	case strings.HasPrefix(option, "map.") && s.form == formSource:
+		return k.mapping.option(strings.TrimPrefix(option, "map."), setting)
+	case k.Kafka != nil:
+		return k.kafkaOption(s.form == formSource, option, setting)
+	case option == "topic":
+		hint = "replies have no topic"
+	default:
+		return "", false
+	}
+	return hint, true
+}
+
+// either reads a setting with two values, and reports whether it is the first.
+func either(setting, first, second string) (isFirst bool, hint string) {
+	if isFirst = strings.EqualFold(setting, first); !isFirst && !strings.EqualFold(setting, second) {
+		hint = "it is '" + first + "' or '" + second + "'"
+	}
+	return isFirst, hint
+}
+
+func (k *Connector) setStatus(pattern string) (hint string) {
+	var err error
+	k.status, err = regexp.Compile("^(?:" + strings.ReplaceAll(pattern, `\\`, `\`) + ")$") // the reference system's examples double the backslash
+	for status := 200; err == nil && status < 600; status++ {
+		if k.status.MatchString(strconv.Itoa(status)) {
+			return ""
+		}
+	}
+	return "write a status or a regular expression for some, as in '200' or '4..'"
+}
+
+// missingConnectorOption completes a connector once its fields are known, and names an option that it lacks.
+func (s *Stream) missingConnectorOption() (hint string) {
+	switch k := s.Connector; {
+	case k == nil:
+		return ""
+	case k.repliesOf != "" && k.SinkID == "":
+		return "write sink.id = 'name' here and in the sink"
+	case k.Kafka != nil:
+		if hint := k.Kafka.missingOption(s); hint != "" {
+			return hint
+		}
+	}
+	return s.Connector.mapping.resolve(s.Fields)
+}
+
+// linkConnector names the stream of a connector, and finds the sink of a source of replies.
+func (c *checker) linkConnector(s *Stream) {
+	k := s.Connector
+	if k == nil || k.Kafka == nil && k.repliesOf == "" {
+		return
+	}
+	switch {
+	case c.Name == "":
+		c.fail(s.at, s.Name+" needs a stream that is named after the pipeline", "write @App:name('...') above the program")
+	case c.Placement == Everywhere || s.Local:
+		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
+	case s.form == formSink && s.Input:
+		c.fail(s.at, s.Name+" is a sink that no query writes", "read a topic with CREATE SOURCE")
+	}
+	if s.form == formSink {
+		s.Target = connectorStream(c.Name, s.Name, OutboxSuffix)
+		return
+	}
+	s.Target = connectorStream(c.Name, s.Name, InboxSuffix)
+	if s.Kafka() != nil && !c.explicitPlacement && c.Placement == ByOrigin {
+		c.Placement = SingleLocation // the origin of the records changes when another location takes over the source
+	}
+	properties := kafkaProperties
+	if k.Kafka == nil {
+		properties = c.replyProperties(s)
+	}
+	for _, a := range k.mapping.attributes {
+		if a.property != "" && !slices.Contains(properties, a.property) {
+			c.fail(s.at, s.Name+" has no property trp:"+shortened(a.property), "known are "+shortenedList(properties))
+		}
+	}
+}
+
+// StatusProperty is the property of a reply that has its HTTP status.
+const StatusProperty = "HTTP_SC"
+
+// replyProperties lists what a source of replies can name after "trp:". It fails if the source has no sink.
+func (c *checker) replyProperties(source *Stream) (properties []string) {
+	k, found := source.Connector, false
+	for _, s := range c.Streams {
+		if s.Sink.Kind == k.repliesOf && s.Connector != nil && s.Connector.SinkID == k.SinkID {
+			properties, found = append(properties, fieldNames(s.Fields)...), true
+		}
+	}
+	if !found {
+		c.fail(source.at, "no sink of the type "+string(k.repliesOf)+" has sink.id = '"+shortened(k.SinkID)+"'", "declare that sink in this program")
+	}
+	if k.repliesOf == ToHTTP {
+		properties = append(properties, StatusProperty)
+	}
+	return properties
+}
+
+var plainName = regexp.MustCompile(`^\w+$`)
+
+// connectorStream names the stream of a connector. The middle part has no hyphen, so the streams of two pipelines differ.
+func connectorStream(pipeline, name, suffix string) string {
+	if len(pipeline+"-"+name+suffix) > maxStreamName || !plainName.MatchString(name) {
+		name = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(name)))
+	}
+	return pipeline + "-" + name + suffix
+}
+
+// ConnectorOwner returns the pipeline that a stream belongs to, if its name is that of a connector's stream.
+func ConnectorOwner(stream string) (pipeline string, ok bool) {
+	rest, ok := strings.CutSuffix(stream, InboxSuffix)
+	if !ok {
+		rest, ok = strings.CutSuffix(stream, OutboxSuffix)
+	}
+	if end := strings.LastIndexByte(rest, '-'); ok && end > 0 {
+		return rest[:end], true
+	}
+	return "", false
+}

@@ -1,0 +1,236 @@
+package pipeline
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Kafka holds the options of a source or sink of the type kafka.
+type Kafka struct {
+	Servers []string // host:port of the brokers to ask first
+	Hosts   []string // other brokers that those may name; *.example.org:9092 stands for all below that name
+
+	TLS, SASL       bool
+	Mechanism, User string
+	// These are names of secrets, or empty.
+	PasswordSecret, CASecret, CertificateSecret, KeySecret string
+
+	// Only a source has these.
+	Topics     []string
+	Partitions []int32          // nil for all
+	After      map[string]int64 // by topic, the last offset that a new source skips
+	Latest     bool             // a new source skips the records that exist
+	Group      string           // the consumer group whose offsets a new source starts from; empty for none
+	NoCommits  bool             // the source does not report its offsets to that group
+	SkipLost   bool             // lost offsets cause a fault instead of stopping the source
+
+	// Only a sink has these. The texts can contain {{field}}.
+	Topic, Key, Partition string
+	NoTransactions        bool
+}
+
+// Secrets lists the secrets that the connection needs.
+func (k *Kafka) Secrets() []string {
+	return slices.DeleteFunc([]string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret}, func(name string) bool { return name == "" })
+}
+
+// kafkaProperties are what a source of Kafka can name after "trp:".
+var kafkaProperties = []string{"topic", "partition", "offset", "key", "event.timestamp"}
+
+// kafkaTuning lists settings of other Kafka clients that change no result.
+var kafkaTuning = []string{
+	"threading.option", "acks", "auto.commit.interval.ms", "batch.size", "buffer.memory", "client.id", "compression.type", "enable.async.commit", "enable.auto.commit",
+	"enable.idempotence", "fetch.max.bytes", "fetch.max.wait.ms", "fetch.min.bytes", "heartbeat.interval.ms", "linger.ms", "max.partition.fetch.bytes",
+	"max.poll.interval.ms", "max.poll.records", "producer.type", "request.timeout.ms", "retries", "retry.backoff.ms", "session.timeout.ms",
+}
+
+var (
+	brokerForm   = regexp.MustCompile(`^(?:(?:\*\.)?[a-z0-9_][a-z0-9_.-]*|\[[0-9a-f:.]+\]):[1-9]\d{0,4}$`)
+	topicForm    = regexp.MustCompile(`^[\w.-]{1,249}$`)
+	templateForm = regexp.MustCompile(`\{\{(.*?)\}\}`)
+)
+
+// IsKafkaTopic reports whether Kafka allows a name for a topic.
+func IsKafkaTopic(name string) bool {
+	return topicForm.MatchString(name) && name != "." && name != ".."
+}
+
+// commaList splits a setting, and drops empty and repeated items.
+func commaList(setting string) (items []string) {
+	for item := range strings.SplitSeq(setting, ",") {
+		if item = strings.TrimSpace(item); item != "" && !slices.Contains(items, item) {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// kafkaOption applies an option of a source or sink of Kafka.
+func (k *Connector) kafkaOption(source bool, option, setting string) (hint string, known bool) {
+	switch {
+	case slices.Contains(kafkaTuning, option):
+		k.Ignored = append(k.Ignored, option)
+		return "", true
+	case option == "optional.configuration":
+		for _, item := range commaList(setting) {
+			name, text, _ := strings.Cut(item, ":")
+			if hint, known = k.kafkaOption(source, strings.TrimSpace(name), strings.TrimSpace(text)); !known {
+				hint = "docs/guides/kafka.md lists the settings"
+			}
+			if hint != "" {
+				return shortened(name) + ": " + hint, true
+			}
+		}
+		return "", true
+	case option == "is.binary.message", option == "seq.enabled", option == "sequence.id":
+		if !strings.EqualFold(setting, "false") {
+			hint = "leave it out: records are JSON, and count once without sequence numbers"
+		}
+		return hint, true
+	}
+	if hint, known = k.Kafka.connectionOption(option, setting); known {
+		return hint, true
+	}
+	if source {
+		return k.Kafka.sourceOption(option, setting)
+	}
+	return k.Kafka.sinkOption(option, setting)
+}
+
+func (k *Kafka) connectionOption(option, setting string) (hint string, known bool) {
+	switch upper := strings.ToUpper(setting); option {
+	case "bootstrap.servers":
+		if k.Servers, hint = brokerList(setting); strings.Contains(setting, "*") {
+			hint = "write patterns in broker.hosts"
+		}
+	case "broker.hosts":
+		k.Hosts, hint = brokerList(setting)
+	case "security.protocol":
+		var transport string
+		transport, k.SASL = strings.CutPrefix(upper, "SASL_")
+		if k.TLS = transport == "SSL"; !k.TLS && transport != "PLAINTEXT" {
+			hint = "it is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
+		}
+	case "sasl.mechanism":
+		if k.Mechanism = upper; !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}, upper) {
+			hint = "it is PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
+		}
+	case "sasl.username":
+		k.User = setting
+	case "sasl.password.secret":
+		k.PasswordSecret = setting
+	case "ssl.ca.secret":
+		k.CASecret = setting
+	case "ssl.certificate.secret":
+		k.CertificateSecret = setting
+	case "ssl.key.secret":
+		k.KeySecret = setting
+	default:
+		return "store credentials as secrets, and name them in sasl.password.secret, ssl.ca.secret, ssl.certificate.secret and ssl.key.secret",
+			strings.HasPrefix(option, "ssl.") || strings.HasPrefix(option, "sasl.")
+	}
+	return hint, true
+}
+
+func brokerList(setting string) (brokers []string, hint string) {
+	brokers = commaList(strings.ToLower(setting))
+	if slices.ContainsFunc(brokers, func(b string) bool { return !brokerForm.MatchString(b) }) {
+		hint = "write hosts with their ports, as in 'a.example.org:9092, b.example.org:9092'"
+	}
+	return brokers, hint
+}
+
+func (k *Kafka) sourceOption(option, setting string) (hint string, known bool) {
+	switch option {
+	case "topic.list", "topic":
+		if k.Topics = commaList(setting); slices.ContainsFunc(k.Topics, func(t string) bool { return !IsKafkaTopic(t) }) {
+			hint = "write topics of letters, digits and the signs . _ -, with commas between them"
+		}
+	case "partition.no.list":
+		for _, item := range commaList(setting) {
+			n, err := strconv.ParseUint(item, 10, 31)
+			if k.Partitions = append(k.Partitions, int32(n)); err != nil {
+				hint = "write numbers, as in '0,1,2'"
+			}
+		}
+	case "topic.offsets.map":
+		k.After = map[string]int64{}
+		for _, item := range commaList(setting) {
+			topic, offset, _ := strings.Cut(item, "=")
+			n, err := strconv.ParseUint(strings.TrimSpace(offset), 10, 62)
+			if k.After[strings.TrimSpace(topic)] = int64(n); err != nil {
+				hint = "write the last offset to skip, as in 'orders=100, payments=50'"
+			}
+		}
+	case "auto.offset.reset", "subscription.initial.position":
+		k.Latest, hint = either(setting, "latest", "earliest")
+	case "group.id":
+		k.Group = setting
+	case "enable.offsets.commit":
+		k.NoCommits, hint = either(setting, "false", "true")
+	case "lost.offsets":
+		k.SkipLost, hint = either(setting, "skip", "wait")
+	default:
+		return "", false
+	}
+	return hint, true
+}
+
+func (k *Kafka) sinkOption(option, setting string) (hint string, known bool) {
+	switch sample := templateForm.ReplaceAllString(setting, "0"); option {
+	case "topic":
+		if k.Topic = setting; !IsKafkaTopic(sample) {
+			hint = "write one topic of letters, digits, the signs . _ - and {{field}}"
+		}
+	case "partition.no":
+		k.Partition = setting
+		if _, err := strconv.ParseUint(sample, 10, 31); err != nil {
+			hint = "write a number or {{field}}"
+		}
+	case "key":
+		if k.Key = setting; strings.Contains(sample, "{{") {
+			hint = "write a field as {{name}}"
+		}
+	case "enable.transactions":
+		k.NoTransactions, hint = either(setting, "false", "true")
+	default:
+		return "", false
+	}
+	return hint, true
+}
+
+// missingOption names an option that the declaration lacks.
+func (k *Kafka) missingOption(s *Stream) (hint string) {
+	switch {
+	case len(k.Servers) == 0:
+		return "write bootstrap.servers = 'kafka.example.org:9092'"
+	case s.form == formSource && len(k.Topics) == 0:
+		return "write topic.list = 'orders'"
+	case s.form == formSink && k.Topic == "":
+		return "write topic = 'alarms'"
+	case k.SASL && (k.User == "" || k.PasswordSecret == ""):
+		return "write sasl.username and sasl.password.secret"
+	case !k.SASL && k.User+k.PasswordSecret+k.Mechanism != "":
+		return "write security.protocol = 'SASL_SSL'"
+	case !k.TLS && k.CASecret+k.CertificateSecret+k.KeySecret != "":
+		return "write security.protocol = 'SSL' or 'SASL_SSL'"
+	case (k.CertificateSecret == "") != (k.KeySecret == ""):
+		return "write both ssl.certificate.secret and ssl.key.secret"
+	}
+	for topic := range k.After {
+		if !slices.Contains(k.Topics, topic) {
+			return "add the topics of topic.offsets.map to topic.list"
+		}
+	}
+	if s.field(k.Key) >= 0 { // as in the sinks that are streams
+		k.Key = "{{" + k.Key + "}}"
+	}
+	for _, found := range templateForm.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {
+		if s.field(found[1]) < 0 {
+			return shortened(found[0]) + " is not a field: it has " + names(s.Fields)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,213 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/kafka"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// sinkLink sends the rows in the stream of a sink to Kafka. It commits there first, and then its position here. If it stops in between,
+// the mark in Kafka tells the next run which rows to skip.
+type sinkLink struct {
+	*link
+	sink  *kafka.Sink // nil after a refusal, until the next step
+	sent  sentMark
+	limit int // of the rows in the next transaction; it shrinks to find a row that Kafka refuses
+}
+
+func (l *sinkLink) write(ctx context.Context) error {
+	defer l.disconnect()
+	timer := l.Clock.Timer(idleInterval)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		changed := l.owned.Changed()
+		// Other locations may run the earlier program for a moment. This is read first, so that the step sees all their rows.
+		final := l.former && l.Fabric.Streams().PublishedUpto(0).Millis() >= l.def.DeployedAt+retireInterval.Milliseconds()
+		more, err := l.step(ctx)
+		switch {
+		case err != nil:
+			return err
+		case more:
+			continue
+		case final:
+			return l.DB.Unsubscribe(ctx, l.stream.Target, l.subscription.Name)
+		}
+		timer.Reset(idleInterval)
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-timer.C():
+		}
+	}
+	return ctx.Err()
+}
+
+func (l *sinkLink) disconnect() {
+	if l.sink != nil {
+		l.sink.Close()
+		l.sink = nil
+	}
+}
+
+// connect opens the sink. Its id is the same at all locations, and differs in a copy of the fabric under another name.
+func (l *sinkLink) connect(ctx context.Context) (err error) {
+	var mark string
+	l.sink, mark, err = kafka.OpenSink(ctx, l.cluster, strings.Join([]string{"selvedge", l.Tenant, l.Name, l.def.Name, l.subscription.ID}, "."))
+	if err == nil {
+		l.sent, err = parseSentMark(mark)
+	}
+	return err
+}
+
+// step sends the next rows, and reports whether more may wait.
+func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
+	if err := l.verify(); err != nil {
+		return false, err
+	}
+	scanned, err := l.scan()
+	if err != nil {
+		return false, err
+	}
+	if l.sink == nil && (!l.former || len(scanned.Messages) > 0) {
+		if err := l.connect(ctx); err != nil {
+			return false, l.failure(ctx, err)
+		}
+	}
+	out := l.newOutput()
+	if records := l.records(ctx, out, scanned.Messages); len(records) > 0 {
+		var refused *kafka.RefusedError
+		switch err := l.sink.Send(ctx, records, l.sent.String()); {
+		case err == nil:
+			l.limit = min(2*l.limit, linkRecords)
+		case !errors.As(err, &refused):
+			return false, l.failure(ctx, err)
+		case len(scanned.Messages) > 1:
+			l.disconnect()
+			l.limit = max(1, refused.Index)
+			return true, nil
+		default:
+			l.disconnect()
+			l.fault(out, &scanned.Messages[0], refused)
+		}
+	}
+	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" {
+		if err := l.commit(ctx, nil, out, scanned.End, linkState{}); err != nil {
+			return false, err
+		}
+	}
+	l.healthy()
+	return len(scanned.Messages) > 0, nil
+}
+
+// scan reads the rows of the next transaction, from no more origins than a mark holds.
+func (l *sinkLink) scan() (delivery.Scanned, error) {
+	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.limit, MaxBytes: linkBytes, Exact: true,
+		Wanted: func(m *delivery.Message) bool { return l.owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }}
+	scanned, err := scan.Run(l.owned.Read, nil)
+	origins := map[clock.Origin]bool{}
+	for i := range scanned.Messages {
+		if origins[scanned.Messages[i].Stamp.Origin] = true; len(origins) > maxMarkOrigins/2 {
+			scanned.Messages, scanned.End = scanned.Messages[:i], scanned.Messages[i-1].ID
+			break
+		}
+	}
+	return scanned, err
+}
+
+// records returns the records of the rows that Kafka lacks, and adds them to the mark. A row that makes no record is a fault.
+func (l *sinkLink) records(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record) {
+	_, end := l.DB.Turn(ctx)
+	defer end(0)
+	for i := range messages {
+		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
+			l.fault(out, &messages[i], err)
+		} else if l.sent.add(messages[i].Stamp, messages[i].ID.Index) {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
+func (l *sinkLink) fault(out *Output, m *delivery.Message, cause error) {
+	out.fault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, value.Member{Name: "sink", Value: value.String(l.stream.Name)})
+}
+
+// sinkRecord returns the record for a row.
+func sinkRecord(k *pipeline.Kafka, m *delivery.Message) (kafka.Record, error) {
+	if !m.JSON {
+		return kafka.Record{}, errors.New("the message is not a row")
+	}
+	fill := func(template string) string {
+		text, _ := expand(template, value.Lazy(m.Payload), func(text string, _ bool) (string, error) { return text, nil }) // only the escape can fail
+		return text
+	}
+	r := kafka.Record{Topic: fill(k.Topic), Value: m.Payload, ID: stream.MessageID(m)}
+	if r.Topic != k.Topic && !pipeline.IsKafkaTopic(r.Topic) {
+		return r, fmt.Errorf("%s cannot be the name of a topic", errcode.Quote(r.Topic))
+	}
+	if key := fill(k.Key); key != "" {
+		r.Key = []byte(key)
+	}
+	if k.Partition != "" {
+		n, err := strconv.ParseUint(fill(k.Partition), 10, 31)
+		if r.Partition = int32(n); err != nil {
+			return r, fmt.Errorf("%s cannot be the number of a partition", errcode.Quote(fill(k.Partition)))
+		}
+	}
+	return r, nil
+}
+
+// maxMarkOrigins keeps a mark within the 4,096 bytes that brokers allow by default.
+const maxMarkOrigins = 100
+
+// sentMark has the last row that Kafka has got from each origin, the most recently sent last. The rows of an origin have the same order at
+// all locations. Its text is the ids of those rows with commas between them.
+type sentMark []sentRow
+
+type sentRow struct {
+	stamp clock.Stamp
+	index uint32
+}
+
+func parseSentMark(text string) (mark sentMark, err error) {
+	for _, id := range splitList(text) {
+		stamp, index, err := stream.ParseMessageID(id)
+		if err != nil {
+			return nil, errors.New("another client has changed the offsets of the sink's consumer group: delete that group")
+		}
+		mark = append(mark, sentRow{stamp, index})
+	}
+	return mark, nil
+}
+
+func (m sentMark) String() string {
+	var ids []string
+	for _, row := range m[max(0, len(m)-maxMarkOrigins):] {
+		ids = append(ids, fmt.Sprintf("%s-%d", row.stamp, row.index))
+	}
+	return strings.Join(ids, ",")
+}
+
+// add moves the mark past a row, and reports whether it was still before it.
+func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
+	if i := slices.IndexFunc(*m, func(r sentRow) bool { return r.stamp.Origin == stamp.Origin }); i >= 0 {
+		if last := (*m)[i]; stamp.Less(last.stamp) || stamp == last.stamp && index <= last.index {
+			return false
+		}
+		*m = slices.Delete(*m, i, i+1)
+	}
+	*m = append(*m, sentRow{stamp, index})
+	return true
+}

@@ -1,0 +1,182 @@
+package pipelinerunner
+
+import (
+	"context"
+	"encoding/base64"
+	"reflect"
+	"time"
+	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/kafka"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// A source checks the backlog of its pipeline after this many events, and waits while that is larger. The rest waits in Kafka.
+	maxSourceBacklog = 50_000
+	backlogInterval  = 100 * time.Millisecond
+
+	reportInterval = 5 * time.Second // between two commits to the consumer group
+)
+
+// sourceLink copies the records of Kafka to the stream of a source, and commits their offsets with them.
+type sourceLink struct {
+	*link
+	source    *kafka.Source
+	unchecked int // events since the last check of the backlog
+
+	reported bool          // the consumer group has the stored offsets
+	reportAt time.Duration // the earliest time of the next report
+}
+
+func (l *sourceLink) read(ctx context.Context) (err error) {
+	if l.source, err = kafka.OpenSource(ctx, l.cluster, l.state.Offsets); err != nil {
+		return l.failure(ctx, err)
+	}
+	defer l.source.Close()
+	if l.state.Offsets == nil { // at once, because "latest" would mean a later offset to the next run
+		if err := l.step(ctx); err != nil {
+			return err
+		}
+	}
+	for l.unchecked = maxSourceBacklog; ; {
+		if err := l.awaitRoom(ctx); err != nil {
+			return err
+		}
+		if err := l.source.Wait(ctx); err != nil || ctx.Err() != nil {
+			return l.failure(ctx, err)
+		}
+		if err := l.step(ctx); err != nil {
+			return err
+		}
+		l.healthy()
+		l.report(ctx)
+	}
+}
+
+// awaitRoom waits while the pipeline is far behind. It fails while the tenant has no storage left.
+func (l *sourceLink) awaitRoom(ctx context.Context) error {
+	for l.unchecked >= maxSourceBacklog {
+		backlog, err := l.backlog(ctx)
+		if err == nil && backlog < maxSourceBacklog {
+			l.unchecked = 0
+		} else if err == nil {
+			err = env.Sleep(ctx, l.Clock, backlogInterval)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return l.DB.CheckStorage(ctx)
+}
+
+// backlog counts the unprocessed messages of the source. Inputs without the pipeline's subscription are counted together.
+func (l *sourceLink) backlog(ctx context.Context) (int64, error) {
+	subscribed, name := l.def.SubscribedStream(l.plan), SubscriptionPrefix+l.def.Name
+	if subscribed == l.stream.Target {
+		return l.DB.Backlog(ctx, subscribed, name)
+	}
+	s, err := partition.Lookup(stream.NewLog(l.Fabric, subscribed, ""), name)
+	if err != nil || s == nil {
+		return maxSourceBacklog, stream.Translate(err)
+	}
+	v := l.Fabric.View()
+	defer closeView(v)
+	progress, err := l.def.Progress(v, l.plan, s)
+	return progress.Backlog, err
+}
+
+// step commits the fetched records.
+func (l *sourceLink) step(ctx context.Context) error {
+	if err := l.verify(); err != nil {
+		return err
+	}
+	turn, end := l.DB.Turn(ctx)
+	defer end(0)
+	out := l.newOutput()
+	for _, loss := range l.source.Lost() {
+		out.fault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
+	}
+	l.source.Take(func(r *kafka.Record) bool {
+		l.add(out, r)
+		count, bytes := 0, 0
+		for i := range out.batches {
+			count, bytes = count+out.batches[i].count, bytes+len(out.batches[i].data)
+		}
+		return count < linkRecords && bytes < linkBytes
+	})
+	next := linkState{Offsets: l.source.Offsets()}
+	if len(out.batches) == 0 && reflect.DeepEqual(next, l.state) {
+		return nil
+	}
+	v, coll, err := l.owned.Log.Open()
+	if err != nil {
+		return err
+	}
+	_, nextBatch, err := v.Bounds(coll) // the link reads nothing of its stream, so its position must not hold the retention
+	if closeView(v); err != nil {
+		return err
+	}
+	l.reported = false
+	return l.commit(ctx, turn, out, subscription.Before(nextBatch), next)
+}
+
+// add publishes the events of a record, or a fault. A record without a value removes its key from a topic, and has no event.
+func (l *sourceLink) add(out *Output, r *kafka.Record) {
+	if r.Value == nil {
+		return
+	}
+	if !utf8.Valid(r.Key) {
+		r.Key = base64.StdEncoding.AppendEncode(nil, r.Key)
+	}
+	fault := func(reason string) {
+		content := consumer.Content(r.Value, true)
+		record := recordProperties(r)
+		if len(r.Value) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
+			record = record.With(content.Name, content.Value)
+		}
+		out.fault(0, reason, value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})
+	}
+	events, err := l.stream.Events(r.Value, func(name string) value.Value { v, _ := recordProperties(r).Get(name); return v })
+	if err != nil {
+		fault(err.Error())
+	}
+	if len(events)*len(r.Key) > linkBytes {
+		fault("the key is too long to be repeated for each event of the record")
+		return
+	}
+	for _, event := range events {
+		if err := out.publish(l.stream.Target, &codec.Message{Key: r.Key, Payload: event, JSON: true}); err != nil {
+			fault(err.Error())
+		}
+	}
+	l.unchecked += len(events)
+}
+
+func recordProperties(r *kafka.Record) value.Value {
+	properties := value.Object(value.Member{Name: "topic", Value: value.String(r.Topic)}, value.Member{Name: "partition", Value: value.Int(int64(r.Partition))},
+		value.Member{Name: "offset", Value: value.Int(r.Offset)}, value.Member{Name: "event.timestamp", Value: value.Int(r.Time)})
+	if r.Key != nil {
+		properties = properties.With("key", value.String(string(r.Key)))
+	}
+	return properties
+}
+
+// report tells the consumer group the stored offsets. A failure changes no result.
+func (l *sourceLink) report(ctx context.Context) {
+	now := l.Clock.Monotonic()
+	if l.reported || now < l.reportAt {
+		return
+	}
+	err := l.source.Report(ctx)
+	if l.reported, l.reportAt = err == nil, now+reportInterval; err != nil && ctx.Err() == nil {
+		l.reportAt += time.Minute
+		l.Log.Warn("the consumer group of a pipeline does not take its offsets; it may have other members", "pipeline", l.def.Name, "group", l.cluster.Group, "error", err)
+	}
+}

@@ -1,0 +1,68 @@
+package pipelinerunner_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+var loopback = netip.MustParsePrefix("127.0.0.1/32")
+
+// onNetwork returns a location whose pipelines may reach some networks. It runs in real time, because sockets block outside of a synctest bubble.
+func onNetwork(t *testing.T, networks ...netip.Prefix) *location {
+	machine, l := env.Real(), &location{t: t, fabric: openFabric(t)}
+	users, err := access.Open(access.Config{System: l.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", CheapHashes: true})
+	l.check(err)
+	l.streams = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
+	l.service = api.New(api.Config{Planet: l, Access: users, Env: machine, Networks: networks, Queries: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}),
+		Delivery: func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
+	l.start()
+	t.Cleanup(func() {
+		l.stop()
+		l.streams.Stop()
+		l.service.Close()
+		users.Close()
+	})
+	return l
+}
+
+// await waits until a condition holds. got describes the state for a failure.
+func (l *location) await(condition func() (got any, holds bool)) {
+	l.t.Helper()
+	for began := time.Now(); ; l.check(env.Sleep(l.t.Context(), env.RealClock(), 50*time.Millisecond)) {
+		got, holds := condition()
+		if holds {
+			return
+		}
+		if time.Since(began) > time.Minute {
+			l.t.Fatalf("got %.600s; the status is %q, and the faults are %.600s", fmt.Sprint(got), l.info().BlockedReason, l.messages("p-faults"))
+		}
+	}
+}
+
+// awaitMessages waits until a stream has one message for each text, in that order, which contains the text.
+func (l *location) awaitMessages(name string, want ...string) {
+	l.t.Helper()
+	l.await(func() (any, bool) { got := l.messages(name); return got, len(got) >= len(want) })
+	if got := l.messages(name); !slices.EqualFunc(got, want, strings.Contains) {
+		l.t.Fatalf("%s has %.300s, want %s", name, got, want)
+	}
+}
+
+// awaitStatus waits until the status contains a text, or is empty like it.
+func (l *location) awaitStatus(want string) {
+	l.t.Helper()
+	l.await(func() (any, bool) {
+		got := l.info().BlockedReason
+		return got, got == want || want != "" && strings.Contains(got, want)
+	})
+}
