@@ -21,8 +21,9 @@ func Read(src string) (*Program, error) {
 		return nil, err
 	}
 	p := &parser{src: src, tokens: tokens}
-	c := &checker{src: src, Program: &Program{Placement: ByOrigin, Lateness: defaultLateness}}
+	c := &checker{src: src, Program: &Program{Language: 1, Placement: ByOrigin, Lateness: defaultLateness}}
 	if p.program(c); p.err == nil {
+		c.extended = c.extended || p.extended
 		p.err = c.check()
 	}
 	if p.err != nil {
@@ -75,14 +76,24 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
 		}
 	case "lateness":
-		tokens, err := scan(text)
-		if err != nil || len(tokens) < 2 {
-			return "write a time such as '5 sec'"
+		c.Lateness, hint = durationIn(text)
+	case "language":
+		if text != "1" && text != "2" {
+			return "the language is '1' or '2'"
 		}
-		p := &parser{src: text, tokens: tokens}
-		p.next()
-		if c.Lateness, _ = p.duration(); p.err != nil || p.current.kind != endOfText {
-			return "write a time such as '5 sec'"
+		c.Language, c.extended = int(text[0]-'0'), true
+	case "idle":
+		if c.Idle, c.extended = NeverIdle, true; !strings.EqualFold(text, "never") {
+			c.Idle, hint = durationIn(text)
+		}
+	case "provisional":
+		c.extended = true
+		if c.Provisional, hint = durationIn(text); c.Provisional == 0 {
+			return "write a time such as '10 sec'"
+		}
+	case "state":
+		if c.LocalState, c.extended = text == "local", true; !c.LocalState && text != "replicated" {
+			return "the state is 'replicated' or 'local'"
 		}
 	case "late":
 		if c.Late = text; text == "" {
@@ -91,7 +102,19 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 	default:
 		return knownAnnotations()
 	}
-	return ""
+	return hint
+}
+
+// durationIn reads a time in a string, in milliseconds. For an invalid one it returns a hint.
+func durationIn(text string) (ms int64, hint string) {
+	if tokens, err := scan(text); err == nil && len(tokens) > 1 {
+		p := &parser{src: text, tokens: tokens}
+		p.next()
+		if ms, _ = p.duration(); p.err == nil && p.current.kind == endOfText {
+			return ms, ""
+		}
+	}
+	return 0, "write a time such as '5 sec'"
 }
 
 // option applies an option of a stream. For an invalid one it returns a hint that says what is valid.
@@ -235,6 +258,9 @@ func (c *checker) check() *parse.Error {
 		c.connect()
 		c.checkTopicSources()
 	}
+	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {
+		c.fail(0, "the state of the placement '"+string(c.Placement)+"' moves between locations, so it cannot be local", "leave @App:state out, or write @App:placement('origin')")
+	}
 	return c.err
 }
 
@@ -258,6 +284,7 @@ func (c *checker) query(s *statement) {
 	}
 	q.Filter = r.plain(s.filters)
 	r.window(s)
+	r.events(s)
 	if q.Window == nil {
 		q.Filter = conjoin(q.Filter, r.plain(s.where))
 	}

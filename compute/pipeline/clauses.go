@@ -261,6 +261,17 @@ func (t *Trigger) expression(p *parser, text string, at int) {
 	if t.Start = strings.EqualFold(text, "start"); t.Start || p.err != nil {
 		return
 	}
+	if period := secondsPeriod(text); period > 0 {
+		p.extended, text = true, "every "+strconv.FormatInt(period, 10)+"ms"
+	}
+	var err error
+	if t.At, err = parseSchedule(text); err != nil {
+		p.fail(at, "the trigger never fires: "+err.Error(), "write EVERY 5 sec, or expression = '0 * * * *' for each full hour")
+	}
+}
+
+// parseSchedule reads a schedule, which can have a leading seconds field of 0.
+func parseSchedule(text string) (schedule.Schedule, error) {
 	fields := strings.Fields(strings.ReplaceAll(text, "?", "*"))
 	seconds := 0
 	if len(fields) > 0 && strings.Contains(fields[0], "=") { // the time zone comes first
@@ -269,8 +280,30 @@ func (t *Trigger) expression(p *parser, text string, at int) {
 	if len(fields) == seconds+6 && fields[seconds] == "0" {
 		fields = append(fields[:seconds], fields[seconds+1:]...)
 	}
-	var err error
-	if t.At, err = schedule.Parse(strings.Join(fields, " ")); err != nil {
-		p.fail(at, "the trigger never fires: "+err.Error(), "write EVERY 5 sec, or expression = '0 * * * *' for each full hour")
+	return schedule.Parse(strings.Join(fields, " "))
+}
+
+// secondsPeriod returns the milliseconds between the times of a cron expression such as */5 * * * * ?, or 0 for other expressions.
+func secondsPeriod(text string) int64 {
+	seconds, rest, _ := strings.Cut(strings.Join(strings.Fields(strings.ReplaceAll(text, "?", "*")), " "), " ")
+	if seconds == "*" {
+		seconds = "*/1"
 	}
+	from, step, _ := strings.Cut(seconds, "/")
+	n, _ := strconv.ParseInt(step, 10, 64)
+	if rest != "* * * * *" || from != "*" && from != "0" || n <= 0 || 60%n != 0 {
+		return 0
+	}
+	return n * 1000
+}
+
+// events reads CURRENT EVENTS, EXPIRED EVENTS or ALL EVENTS, if one of them is next.
+func (p *parser) events() Events {
+	for events, keyword := range []string{CurrentEvents: "CURRENT", ExpiredEvents: "EXPIRED", AllEvents: "ALL"} {
+		if p.acceptKeyword(keyword) {
+			p.expectKeyword("EVENTS")
+			return Events(events)
+		}
+	}
+	return CurrentEvents
 }

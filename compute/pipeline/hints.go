@@ -133,9 +133,10 @@ func fieldNames(fields []Field) (out []string) {
 	return out
 }
 
-// Warnings names the streams and collections that a program would create although its author may have meant existing ones: its inputs,
+// Warnings lists what the checker found, and the streams and collections that a program would create although its author may have meant existing ones: its inputs,
 // and outputs whose names resemble existing ones. The argument lists the streams and collections of the fabric.
 func (p *Program) Warnings(existing []string) (out []string) {
+	out = slices.Clone(p.warnings)
 	for _, s := range p.Streams {
 		name, kind := s.Target, "stream"
 		if s.Table {

@@ -38,8 +38,9 @@ type parser struct {
 	current  token
 	previous token // the last token that was consumed
 	err      *parse.Error
-	depth    int // of the current expression
-	nodes    int // how many nodes the current expression has
+	depth    int  // of the current expression
+	nodes    int  // how many nodes the current expression has
+	extended bool // as in Program
 }
 
 // statement is INSERT INTO ... SELECT as it was written.
@@ -61,6 +62,7 @@ type statement struct {
 	groups         []ast.Expr
 	having         ast.Expr
 	rate           *Rate
+	events         Events
 	change         *changeClause // nil for INSERT INTO
 	part           *partition    // nil outside of PARTITION WITH
 }
@@ -83,7 +85,8 @@ type selectColumn struct {
 
 type windowCall struct {
 	name
-	args []argument
+	args   []argument
+	unique ast.Expr // the key of a unique window; nil for other windows
 }
 
 // argument is an argument of a window: a duration or an expression.
@@ -337,9 +340,17 @@ func (p *parser) fields(s *Stream) {
 
 // dotted reads the name of an option, such as map.type.
 func (p *parser) dotted() name {
-	n := p.name("the name of an option")
+	part := func(what string) name {
+		if t := p.current; t.kind == word { // keywords too, as in group.id
+			p.extended = p.extended || reserved[strings.ToUpper(t.text)]
+			p.next()
+			return name{t.text, t.at}
+		}
+		return p.name(what)
+	}
+	n := part("the name of an option")
 	for p.accept(".") {
-		n.text += "." + p.name("a name").text
+		n.text += "." + part("a name").text
 	}
 	return n
 }
@@ -368,12 +379,8 @@ func (p *parser) insert(s *statement) *statement {
 	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && (s.part == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
-			if p.current.is("ALL") || p.current.is("EXPIRED") {
-				p.fail(p.current.at, "rows that leave a window are not given", "write INSERT INTO, and a pattern with NOT ... FOR to find what has not come for a time")
-			}
-			if p.acceptKeyword("CURRENT") {
-				p.expectKeyword("EVENTS")
-			}
+			s.events = p.events()
+			p.extended = p.extended || s.events != CurrentEvents
 			p.expectKeyword("INTO")
 			s.into = p.input("the name of a stream or table")
 		case s.into.text == "" && (p.current.is("UPDATE") || p.current.is("DELETE")):
@@ -487,8 +494,9 @@ func lastName(e ast.Expr) (string, bool) {
 
 func (p *parser) window() *windowCall {
 	w := &windowCall{name: p.name("a window such as TUMBLING_TIME(5 sec)")}
-	if p.isSign(":") {
-		p.fail(w.at, "there are no unique windows", "write GROUP BY field: a column that is no key then has its last value")
+	unique := strings.EqualFold(w.text, "unique") && p.accept(":")
+	if unique {
+		p.extended, w.text = true, p.name("a window such as SLIDING_TIME(key, 5 sec)").text
 	}
 	p.expect("(")
 	for p.err == nil && !p.accept(")") {
@@ -501,6 +509,13 @@ func (p *parser) window() *windowCall {
 		if w.args = append(w.args, a); !p.isSign(")") {
 			p.expect(",")
 		}
+	}
+	if unique {
+		if len(w.args) == 0 || w.args[0].expr == nil {
+			p.fail(w.at, "a unique window needs its key", "write UNIQUE:SLIDING_TIME(machine, 5 sec)")
+			return w
+		}
+		w.unique, w.args = w.args[0].expr, w.args[1:]
 	}
 	return w
 }

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"time"
+
 	"github.com/selvedge-db/selvedge/compute/schedule"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/value"
@@ -15,6 +17,27 @@ type Program struct {
 	Late              string // the stream that gets late events; empty when they are dropped
 	Streams           []*Stream
 	Queries           []*Query // in the order in which rows pass them
+
+	Language    int   // 1 or 2
+	Idle        int64 // the milliseconds after which a drained input is idle, or NeverIdle
+	Provisional int64 // the milliseconds after which a window that only cut-off origins hold emits provisional rows; 0 for never
+	LocalState  bool  // the state of the placement ByOrigin is not replicated
+	Scripts     []Script
+
+	extended bool     // it has syntax that versions without state tables refuse
+	warnings []string // found while checking
+}
+
+// NeverIdle is the Idle of a program whose inputs hold the watermark until their next event.
+const NeverIdle = -1
+
+// NeedsCells reports whether the program uses anything that versions without state tables cannot read.
+func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
+
+// Script is a function in JavaScript that a program declares. Its body reads the arguments from the array data.
+type Script struct {
+	Name, Body string
+	Returns    Type
 }
 
 // Placement specifies which events are processed together.
@@ -67,6 +90,10 @@ type Stream struct {
 	Time          int      // the field that has the time of events, -1 for none
 
 	Connector *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+
+	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
+	// they are faults of the pipeline.
+	Faults *Stream
 
 	// Row holds the variables of a row: the fields, then EventTime.
 	Row       []*ast.Variable
@@ -235,6 +262,7 @@ type WindowKind string
 // The kinds of windows. Sliding kinds emit a row for each input row; the others emit a row for each group when they close.
 const (
 	Tumbling WindowKind = "tumbling" // consecutive periods of time
+	Hopping  WindowKind = "hopping"  // overlapping periods of time, one of which begins every Hop
 	Batch    WindowKind = "batch"    // consecutive batches of a number of rows
 	Sliding  WindowKind = "sliding"  // a period of time that ends with each row
 	LastRows WindowKind = "last"     // a number of rows that ends with each row
@@ -250,10 +278,34 @@ type Window struct {
 	Keys       []ast.Expr // the grouping expressions
 	Aggregates []AggregateCall
 
+	Hop    int64              // of a hopping window, in milliseconds; it divides Size
+	Zone   *time.Location     // of a tumbling or hopping window of whole days; nil for UTC
+	Offset int64              // periods begin this many milliseconds after the multiples of Size or Hop, so that weeks begin on Monday
+	Cron   *schedule.Schedule // ends the periods of a tumbling window, whose Size is then nominal; nil for none
+	Shared bool               // a LastRows window counts the rows of all groups together
+	Events Events             // of a Sliding or LastRows window
+	// Unique is a key over a row of From: a row first removes the row with the same key from a Sliding or LastRows window,
+	// whatever its group. Nil for none.
+	Unique ast.Expr
+
 	// Row holds the variables of a group's result row: its keys and aggregates. EventTime and Start follow them.
 	Row              []*ast.Variable
 	EventTime, Start *ast.Variable // the last millisecond of the window, and its first
 }
+
+// Events specifies when a sliding window emits a row.
+type Events uint8
+
+// The kinds of events. The result for a row that leaves has the totals without that row, and the time at which it leaves.
+const (
+	CurrentEvents Events = iota // when a row arrives
+	ExpiredEvents               // when a row leaves
+	AllEvents                   // both
+)
+
+// OwnValue is the Kind of an AggregateCall that gives the value of the row that arrives or leaves. Only windows that emit
+// expired events have it.
+const OwnValue = "own"
 
 // AggregateCall is an aggregate over the rows of a group.
 type AggregateCall struct {

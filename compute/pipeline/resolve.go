@@ -16,135 +16,6 @@ type resolver struct {
 	stage string // the pattern stage or join side whose fields need no qualifier
 }
 
-// WindowForm is a window as programs write it.
-type WindowForm struct {
-	Kind  WindowKind
-	Names []string
-	Rows  bool   // its size is a number of rows, not a time
-	Form  string // an example
-	Doc   string
-	// Result has what sum(v) gives with the window of Form, for rows in which v is 1, 2 and 4 after 0, 1 and 4 seconds.
-	Result string
-}
-
-// Windows lists the windows that programs can have.
-func Windows() []WindowForm { return slices.Clone(windows) }
-
-var windows = []WindowForm{
-	{Tumbling, []string{"TUMBLING_TIME", "timeBatch"}, false, "TUMBLING_TIME(3 sec)", "Consecutive periods of 3 seconds. Emits a row for each group when the period ends.", "3, 4"},
-	{Batch, []string{"TUMBLING_LENGTH", "lengthBatch"}, true, "TUMBLING_LENGTH(2)", "Consecutive batches of 2 rows. Emits a row for each group when the batch is full.", "3"},
-	{Sliding, []string{"SLIDING_TIME", "time"}, false, "SLIDING_TIME(4 sec)", "The group's rows of the last 4 seconds. Emits a row for each input row.", "1, 3, 6"},
-	{LastRows, []string{"SLIDING_LENGTH", "length"}, true, "SLIDING_LENGTH(2)", "The group's last 2 rows. Emits a row for each input row.", "1, 3, 6"},
-	{Session, []string{"SESSION"}, false, "SESSION(2 sec)", "The group's rows until a gap of 2 seconds. Emits a row after the gap.", "3, 4"},
-}
-
-// window sets up the window of a query. A query that has aggregates but no window gets a Running one.
-func (r *resolver) window(s *statement) {
-	if s.window == nil {
-		if s.aggregates() {
-			r.group(s, &Window{Kind: Running})
-		}
-		return
-	}
-	i := r.windowNamed(s.window)
-	if i < 0 {
-		return
-	}
-	s.windowKey(windows[i].Kind)
-	w := &Window{Kind: windows[i].Kind, Size: s.window.size(windows[i].Rows)}
-	if w.Size <= 0 {
-		r.fail(s.window.at, "the window needs its size", "write "+windows[i].Form)
-		return
-	}
-	if w.Kind == Tumbling {
-		w.Months = s.window.args[0].months
-	}
-	r.group(s, w)
-}
-
-// windowKey accepts the second argument of a window in other systems: the key of a session, or a start offset of 0.
-func (s *statement) windowKey(kind WindowKind) {
-	if len(s.window.args) != 2 {
-		return
-	}
-	second := s.window.args[1].expr
-	l, isLiteral := second.(*ast.Literal)
-	switch {
-	case kind == Session && second != nil && !isLiteral:
-		s.groups = append(s.groups, second)
-	case kind != Tumbling || !isLiteral || l.Value.String() != "0":
-		return
-	}
-	s.window.args = s.window.args[:1]
-}
-
-// windowNamed returns the index of a window in windows. If it is unknown, it records an error and returns -1.
-func (r *resolver) windowNamed(w *windowCall) int {
-	i := slices.IndexFunc(windows, func(f WindowForm) bool {
-		return slices.ContainsFunc(f.Names, func(name string) bool { return strings.EqualFold(name, w.text) })
-	})
-	if i < 0 {
-		var forms, names []string
-		for _, f := range windows {
-			forms, names = append(forms, f.Form), append(names, f.Names[0])
-		}
-		if strings.Contains(strings.ToUpper(w.text), "EXTERNAL") {
-			r.fail(w.at, "windows go by the time of events", "write the option event.time = 'field' after the stream, and here "+windows[0].Form)
-		}
-		r.fail(w.at, "unknown window "+shortened(w.text), didYouMean(strings.ToUpper(w.text), names, "known are "+strings.Join(forms, ", ")))
-	}
-	return i
-}
-
-// aggregates reports whether a query has aggregates or groups.
-func (s *statement) aggregates() (found bool) {
-	visit := func(e ast.Expr) {
-		ast.Walk(e, func(e ast.Expr) bool {
-			if call, ok := e.(*ast.Call); ok {
-				_, isAggregate := aggregateTable[strings.ToLower(call.Name)]
-				found = found || isAggregate
-			}
-			return true
-		})
-	}
-	for _, c := range s.columns {
-		visit(c.expr)
-	}
-	if s.having != nil {
-		visit(s.having)
-	}
-	return found || s.groups != nil
-}
-
-// group gives a query its window, and the keys of its groups.
-func (r *resolver) group(s *statement, w *Window) {
-	for _, key := range s.groups {
-		w.Keys = append(w.Keys, r.plain(key))
-		w.Row = append(w.Row, &ast.Variable{Name: "key"})
-	}
-	r.query.Window = w
-	w.EventTime, w.Start = &ast.Variable{Name: "eventTimestamp()"}, &ast.Variable{Name: "windowStart()"}
-}
-
-// size returns the only argument of a window as its size, or 0 if the argument is invalid.
-func (w *windowCall) size(rows bool) int64 {
-	if len(w.args) != 1 {
-		return 0
-	}
-	if !rows {
-		return w.args[0].ms
-	}
-	if l, ok := w.args[0].expr.(*ast.Literal); ok {
-		if n, isInteger := l.Value.Int64(); isInteger && n <= maxWindowRows {
-			return n
-		}
-	}
-	return 0
-}
-
-// maxWindowRows limits the size of windows that count rows.
-const maxWindowRows = 1_000_000
-
 // plain resolves an expression over a row of the input.
 func (r *resolver) plain(e ast.Expr) ast.Expr {
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
@@ -206,7 +77,11 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 		}
 	}
 	if r.refersToRow(e) { // a field that is not a key has the value of the group's last row
-		return r.aggregateVariable(e.At(), AggregateCall{Kind: "last", Arg: r.plain(e)}), true
+		kind := "last"
+		if w.Events != CurrentEvents {
+			kind = OwnValue
+		}
+		return r.aggregateVariable(e.At(), AggregateCall{Kind: kind, Arg: r.plain(e)}), true
 	}
 	return nil, false
 }

@@ -1,0 +1,226 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// WindowForm is a window as programs write it.
+type WindowForm struct {
+	Kind  WindowKind
+	Names []string
+	Rows  bool   // its size is a number of rows, not a time
+	Form  string // an example
+	Doc   string
+	// Result has what sum(v) gives with the window of Form, for rows in which v is 1, 2 and 4 after 0, 1 and 4 seconds.
+	Result string
+}
+
+// Windows lists the windows that programs can have.
+func Windows() []WindowForm { return slices.Clone(windows) }
+
+var windows = []WindowForm{
+	{Tumbling, []string{"TUMBLING_TIME", "timeBatch"}, false, "TUMBLING_TIME(3 sec)", "Consecutive periods of 3 seconds. Emits a row for each group when the period ends.", "3, 4"},
+	{Batch, []string{"TUMBLING_LENGTH", "lengthBatch"}, true, "TUMBLING_LENGTH(2)", "Consecutive batches of 2 rows. Emits a row for each group when the batch is full.", "3"},
+	{Sliding, []string{"SLIDING_TIME", "time"}, false, "SLIDING_TIME(4 sec)", "The group's rows of the last 4 seconds. Emits a row for each input row.", "1, 3, 6"},
+	{LastRows, []string{"SLIDING_LENGTH", "length"}, true, "SLIDING_LENGTH(2)", "The group's last 2 rows. Emits a row for each input row.", "1, 3, 6"},
+	{Session, []string{"SESSION"}, false, "SESSION(2 sec)", "The group's rows until a gap of 2 seconds. Emits a row after the gap.", "3, 4"},
+	{Hopping, []string{"HOPPING_TIME", "hopping"}, false, "HOPPING_TIME(4 sec, 2 sec)", "Periods of 4 seconds, one of which begins every 2 seconds. Emits a row for each group when a period ends.", "3, 3, 4, 4"},
+	{Tumbling, []string{"CRON"}, false, "CRON('*/3 * * * * ?')", "The periods between the times of a schedule. Emits a row for each group when the period ends.", "3, 4"},
+}
+
+// window sets up the window of a query. A query that has aggregates but no window gets a Running one.
+func (r *resolver) window(s *statement) {
+	if s.window == nil {
+		if s.aggregates() {
+			r.group(s, &Window{Kind: Running})
+		}
+		return
+	}
+	i := r.windowNamed(s.window)
+	if i < 0 {
+		return
+	}
+	form := &windows[i]
+	s.windowKey(form.Kind)
+	w, call := &Window{Kind: form.Kind}, *s.window
+	if call.unique != nil {
+		w.Unique = r.plain(call.unique)
+	}
+	if form.Names[0] == "CRON" {
+		r.cron(w, &call)
+	} else {
+		r.windowSize(w, &call, form)
+	}
+	w.Shared = r.Language == 2 && w.Kind == LastRows && s.groups != nil
+	r.group(s, w)
+}
+
+// Lengths of time in milliseconds.
+const (
+	day         = 86_400_000
+	week        = 7 * day
+	firstMonday = 4 * day // after the Unix epoch, which was a Thursday
+)
+
+// maxPanes limits the hops of a hopping window, all of which are merged for each result.
+const maxPanes = 10_000
+
+// windowSize reads the size of a window, its hop and its time zone.
+func (r *resolver) windowSize(w *Window, call *windowCall, form *WindowForm) {
+	periodic := w.Kind == Tumbling || w.Kind == Hopping
+	if n := len(call.args) - 1; periodic && n > 0 {
+		if zone, ok := stringLiteral(call.args[n].expr); ok {
+			var err error
+			if w.Zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
+				r.fail(call.args[n].at, "unknown time zone "+shortened(zone), "write a name such as 'Europe/Berlin'")
+			}
+			call.args, r.extended = call.args[:n], true
+		}
+	}
+	if w.Kind == Hopping && len(call.args) == 2 {
+		w.Hop, call.args, r.extended = call.args[1].ms, call.args[:1], true
+	}
+	if w.Size = call.size(form.Rows); w.Size <= 0 || w.Kind == Hopping && w.Hop <= 0 {
+		r.fail(call.at, "the window needs its size", "write "+form.Form)
+		return
+	}
+	period := w.Size
+	switch w.Kind {
+	case Tumbling:
+		w.Months = call.args[0].months
+	case Hopping:
+		if period = w.Hop; w.Size%w.Hop != 0 || w.Size/w.Hop > maxPanes || call.args[0].months > 0 {
+			r.fail(call.at, "the size of a hopping window is 1 to 10000 whole hops, in units up to weeks", "write "+form.Form)
+		}
+	}
+	if w.Zone != nil && period%day != 0 {
+		r.fail(call.at, "only windows of whole days have a time zone", "leave it out, or write TUMBLING_TIME(1 day, 'Europe/Berlin')")
+	}
+	if periodic && w.Months == 0 && period%week == 0 && r.Language == 2 {
+		w.Offset = firstMonday
+	}
+}
+
+// cron reads the schedule of a CRON window.
+func (r *resolver) cron(w *Window, call *windowCall) {
+	text := ""
+	if len(call.args) == 1 {
+		text, _ = stringLiteral(call.args[0].expr)
+	}
+	r.extended = true
+	if w.Size = secondsPeriod(text); w.Size > 0 {
+		return
+	}
+	at, err := parseSchedule(text)
+	if err != nil {
+		r.fail(call.at, "the window never closes: "+err.Error(), "write CRON('0 * * * *') for each full hour")
+	}
+	w.Cron, w.Size = &at, time.Minute.Milliseconds()
+}
+
+// events applies EXPIRED EVENTS or ALL EVENTS to the window of a query.
+func (r *resolver) events(s *statement) {
+	w := r.query.Window
+	switch {
+	case s.events == CurrentEvents:
+	case w == nil || w.Kind != Sliding && w.Kind != LastRows:
+		r.fail(s.at, "rows expire only from sliding windows", "write WINDOW SLIDING_TIME(1 min) after the input, or INSERT INTO without EVENTS")
+	default:
+		w.Events = s.events
+	}
+}
+
+func stringLiteral(e ast.Expr) (string, bool) {
+	if l, ok := e.(*ast.Literal); ok && l.Value.Kind() == value.KindString {
+		return l.Value.Str(), true
+	}
+	return "", false
+}
+
+// windowKey accepts the second argument of a window in other systems: the key of a session, or a start offset of 0.
+func (s *statement) windowKey(kind WindowKind) {
+	if len(s.window.args) != 2 {
+		return
+	}
+	second := s.window.args[1].expr
+	l, isLiteral := second.(*ast.Literal)
+	switch {
+	case kind == Session && second != nil && !isLiteral:
+		s.groups = append(s.groups, second)
+	case kind != Tumbling || !isLiteral || l.Value.String() != "0":
+		return
+	}
+	s.window.args = s.window.args[:1]
+}
+
+// windowNamed returns the index of a window in windows. If it is unknown, it records an error and returns -1.
+func (r *resolver) windowNamed(w *windowCall) int {
+	i := slices.IndexFunc(windows, func(f WindowForm) bool {
+		return slices.ContainsFunc(f.Names, func(name string) bool { return strings.EqualFold(name, w.text) })
+	})
+	if i < 0 {
+		var forms, names []string
+		for _, f := range windows {
+			forms, names = append(forms, f.Form), append(names, f.Names[0])
+		}
+		if strings.Contains(strings.ToUpper(w.text), "EXTERNAL") {
+			r.fail(w.at, "windows go by the time of events", "write the option event.time = 'field' after the stream, and here "+windows[0].Form)
+		}
+		r.fail(w.at, "unknown window "+shortened(w.text), didYouMean(strings.ToUpper(w.text), names, "known are "+strings.Join(forms, ", ")))
+	}
+	return i
+}
+
+// aggregates reports whether a query has aggregates or groups.
+func (s *statement) aggregates() (found bool) {
+	visit := func(e ast.Expr) {
+		ast.Walk(e, func(e ast.Expr) bool {
+			if call, ok := e.(*ast.Call); ok {
+				_, isAggregate := aggregateTable[strings.ToLower(call.Name)]
+				found = found || isAggregate
+			}
+			return true
+		})
+	}
+	for _, c := range s.columns {
+		visit(c.expr)
+	}
+	if s.having != nil {
+		visit(s.having)
+	}
+	return found || s.groups != nil
+}
+
+// group gives a query its window, and the keys of its groups.
+func (r *resolver) group(s *statement, w *Window) {
+	for _, key := range s.groups {
+		w.Keys = append(w.Keys, r.plain(key))
+		w.Row = append(w.Row, &ast.Variable{Name: "key"})
+	}
+	r.query.Window = w
+	w.EventTime, w.Start = &ast.Variable{Name: "eventTimestamp()"}, &ast.Variable{Name: "windowStart()"}
+}
+
+// size returns the only argument of a window as its size, or 0 if the argument is invalid.
+func (w *windowCall) size(rows bool) int64 {
+	if len(w.args) != 1 {
+		return 0
+	}
+	if !rows {
+		return w.args[0].ms
+	}
+	if l, ok := w.args[0].expr.(*ast.Literal); ok {
+		if n, isInteger := l.Value.Int64(); isInteger && n <= maxWindowRows {
+			return n
+		}
+	}
+	return 0
+}
+
+// maxWindowRows limits the size of windows that count rows.
+const maxWindowRows = 1_000_000
