@@ -4,42 +4,45 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// Adopt continues from a state that another program stored. Queries that are equivalent in both programs keep their state,
-// and so do the clocks, the counters and the triggers that both have. Other queries start empty.
-func (p *Plan) Adopt(previous *Plan, state []byte) (*Run, error) {
-	old, err := previous.Resume(state)
+// OpenFrom is Open for what another program stored. Queries that are equivalent in both programs keep their cells as they are. The clocks, the
+// counters and the triggers that both have are kept too. Other queries start empty, and the cells of those that are gone are deleted.
+func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
+	old, err := previous.Open(table, stored)
 	if err != nil {
 		return nil, err
 	}
-	r := p.New()
-	r.Counts, r.clocks.mark, r.clocks.marked, r.clocks.others = old.Counts, old.clocks.mark, old.clocks.marked, old.clocks.others
+	r := p.newRun(table)
+	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
+	r.clocks.mark, r.clocks.marked, r.clocks.others = old.clocks.mark, old.clocks.marked, old.clocks.others
 	for _, o := range old.clocks.list {
 		read := previous.Inputs[o.input].Target
 		if o.input = slices.IndexFunc(p.Inputs, func(s *pipeline.Stream) bool { return s.Target == read }); o.input >= 0 {
 			r.clocks.list = append(r.clocks.list, o)
 		}
 	}
-	for i, oldIndex := range p.matchQueries(previous) {
-		for s := range sections {
-			q := &p.queries[i]
-			if oldIndex < 0 || !sections[s].has(q) {
-				continue
-			}
-			dec := &decoder{b: sections[s].appendQuery(nil, &previous.queries[oldIndex], &old.states[oldIndex])}
-			if restoreQuery(r, dec, q, &sections[s]); dec.fail || len(dec.b) > 0 {
-				return nil, ErrState
-			}
+	kept := p.matchQueries(previous)
+	for oldIndex := range old.chains {
+		from := &old.chains[oldIndex]
+		if i := slices.Index(kept, oldIndex); i >= 0 {
+			r.chains[i].id = from.id
+			r.chains[i].build(r, &p.queries[i])
+			r.chains[i].readMarks(newDecoder(from.appendMarks(nil)))
+		} else if from.id != 0 {
+			table.DeleteRange(from.prefix(), state.PrefixEnd(from.prefix()))
 		}
 	}
+	r.buildNewChains()
 	for i := range p.triggers {
 		name := p.triggers[i].stream.Name
 		if oldIndex := slices.IndexFunc(previous.triggers, func(t trigger) bool { return t.stream.Name == name }); oldIndex >= 0 {
 			r.nextFire[i] = old.nextFire[oldIndex]
 		}
 	}
-	return r, nil
+	r.findDeadline()
+	return r, r.Err()
 }
 
 // Lost names the outputs of the stateful queries that lose their state when the next program replaces this one. With nil it names all of them.
@@ -58,9 +61,4 @@ func (p *Plan) Lost(next *Plan) (out []string) {
 		}
 	}
 	return out
-}
-
-// stateful reports whether a query keeps anything from one event to the next.
-func (q *query) stateful() bool {
-	return slices.ContainsFunc(sections, func(s section) bool { return s.has(q) })
 }

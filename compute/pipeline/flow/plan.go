@@ -176,7 +176,6 @@ func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 type streamReader struct {
 	query, stage int
 	part         closure.Eval // computes the key of PARTITION WITH; nil when a row keeps its key
-	from         *pipeline.Stream
 }
 
 // These values of streamReader.stage mark readers that are not a single stage of a pattern.
@@ -185,14 +184,13 @@ const (
 	asJoin  = -2 // the stream side of a join with a table
 	asLeft  = -3 // the left side of a join of two streams
 	asRight = -4
-	asAny   = -5 // any stage of a pattern whose matches can continue in several ways
-	asList  = -6 // each element is a row
+	asList  = -5 // each element is a row
 )
 
 // readers lists the readers of a stream. Later stages of a pattern come first, so a row continues a match before it starts another.
 func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) {
 	for i, q := range p.Program.Queries {
-		reader := streamReader{query: i, from: stream}
+		reader := streamReader{query: i}
 		for _, part := range q.Parts {
 			if part.Stream == stream && part.Key != nil {
 				if reader.part, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
@@ -216,8 +214,8 @@ func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) 
 			}
 		}
 		if branches(q.Pattern) {
-			if slices.ContainsFunc(q.Pattern.Stages, func(s pipeline.Stage) bool { return s.From == stream }) {
-				add(asAny)
+			if stage := slices.IndexFunc(q.Pattern.Stages, func(s pipeline.Stage) bool { return s.From == stream }); stage >= 0 {
+				add(stage) // it stands for all stages that read the stream
 			}
 			continue
 		}

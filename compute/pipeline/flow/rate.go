@@ -1,152 +1,213 @@
 package flow
 
 import (
-	"cmp"
-	"math"
-	"slices"
+	"bytes"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rateState holds the rows that the output rate of a query delays.
-type rateState struct {
-	closedUpto int64        // periods that end up to this time have emitted their rows
-	periods    []period     // sorted by time; at most one if the rate counts rows
-	latest     []delayedRow // for SNAPSHOT, the last row of each group, sorted by group
-}
-
-// period holds the rows of one interval of an output rate, which is a span of time or a number of rows.
-type period struct {
-	start   int64 // the start time, or the rows seen so far if the rate counts rows
-	rows    []delayedRow
-	indexOf map[string]int // the index in rows of each group, for rates that keep one row per group
-}
-
-// delayedRow is a row that a query has computed and not emitted yet.
+// delayedRow is a row that a query has computed, and that its output rate has not emitted yet.
 type delayedRow struct {
+	group []byte
 	eventMeta
-	group string
-	row   []value.Value // nil for OUTPUT FIRST, which has emitted the row already
+	row []value.Value // empty for OUTPUT FIRST, which has emitted the row already
 }
 
-func (state *rateState) empty() bool { return len(state.periods)+len(state.latest) == 0 }
-
-func (state *rateState) deadline(q *query) int64 {
-	switch {
-	case q.Rate == nil || q.Rate.Events || state.empty():
-		return math.MaxInt64
-	case len(state.latest) > 0 || len(state.periods) == 0:
-		return state.closedUpto + q.Rate.Every + q.lag + q.ownLag
-	}
-	return state.periods[0].start + q.Rate.Every + q.lag + q.ownLag
+func (x *delayedRow) append(b []byte) []byte {
+	return appendRow(appendUints(appendMeta(appendText(b, x.group), x.eventMeta), uint64(len(x.row))), x.row)
 }
 
-// limitRate takes a result row of a query, and emits it at once, later or never.
-func limitRate(r *Run, q *query, group string, row []value.Value, m eventMeta) {
-	state, start := &r.current(q).rates, int64(0)
-	if !q.Rate.Events {
-		start = max(floor(m.Time, q.Rate.Every), state.closedUpto) // a late row counts towards the first open period
+func (d *decoder) delayedRow() delayedRow {
+	x := delayedRow{group: d.text(), eventMeta: d.meta(), row: make([]value.Value, d.count())}
+	d.row(x.row)
+	return x
+}
+
+// rate is what both kinds of output rates have. The rows of a period have sequence numbers, and leave in that order.
+// All rates but ALL keep one row for each group:
+//
+//	indexSpace | period | part | group -> the number of its row
+type rate struct{ operatorBase }
+
+const indexSpace = 'n'
+
+func (o *rate) indexKey(period int64, group []byte) []byte {
+	return append(o.appendPart(state.AppendTime(o.key(indexSpace), period)), group...)
+}
+
+// admit takes a row into a period. Unless it returns nil, the caller stores the cell under that number.
+func (o *rate) admit(period int64, row []value.Value, m eventMeta) (number, cell []byte) {
+	kind, x := o.q.Rate.Kind, delayedRow{o.r.group, m, row}
+	if kind != pipeline.RateAll {
+		number, _ = o.table.Get(o.indexKey(period, x.group))
 	}
-	i := len(state.periods)
-	for i > 0 && state.periods[i-1].start > start && !q.Rate.Events {
-		i--
-	}
-	if i == 0 || !q.Rate.Events && state.periods[i-1].start != start {
-		state.periods = slices.Insert(state.periods, i, period{start: start, indexOf: map[string]int{}})
-		i++
-	}
-	p := &state.periods[i-1]
-	index, known := p.indexOf[group]
-	switch delayed := (delayedRow{eventMeta: m, group: group}); {
-	case q.Rate.Kind == pipeline.RateFirst && known:
-	case q.Rate.Kind == pipeline.RateFirst:
-		if addToPeriod(r, p, &delayed); r.failed == nil {
-			r.emit(q.number, row, m)
+	if kind == pipeline.RateFirst {
+		if x.row = nil; number != nil {
+			return nil, nil
 		}
-	default:
-		delayed.row = make([]value.Value, len(row))
-		for k := range row {
-			delayed.row[k] = row[k].Clone()
+	}
+	if o.cell = x.append(o.cell[:0]); number != nil {
+		return number, o.cell
+	}
+	if !o.r.hasRoom(len(o.cell)) {
+		return nil, nil
+	}
+	if number = o.newNumber(period, x.group); kind == pipeline.RateFirst {
+		o.r.emit(o.q.number, row, m)
+	}
+	return number, o.cell
+}
+
+func (o *rate) newNumber(period int64, group []byte) []byte {
+	number := appendOrdered(nil, o.r.nextSequence())
+	if o.q.Rate.Kind != pipeline.RateAll {
+		o.table.Insert(o.indexKey(period, group), number)
+	}
+	return number
+}
+
+// unindex removes a row from the index, and returns its group.
+func (o *rate) unindex(period int64, cell []byte) (group []byte) {
+	dec := o.decode(cell)
+	if group = dec.text(); o.q.Rate.Kind != pipeline.RateAll {
+		o.table.Delete(o.indexKey(period, group))
+	}
+	return group
+}
+
+// emit emits a delayed row with an event time.
+func (o *rate) emit(cell []byte, at int64) {
+	dec := o.decode(cell)
+	if x := dec.delayedRow(); len(x.row) > 0 {
+		x.Time = at
+		o.r.isolated(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) })
+	}
+}
+
+// rowRate is an output rate whose periods are batches of rows.
+type rowRate struct {
+	rate
+	batches batches
+}
+
+func newRowRate(base operatorBase) *rowRate {
+	o := &rowRate{rate: rate{base}}
+	o.batches = batches{operatorBase: &o.operatorBase, full: o.timers(fullSpace), release: func(b batch, _, cell []byte) {
+		o.unindex(int64(b.id), cell)
+		o.emit(cell, b.last)
+	}}
+	return o
+}
+
+func (o *rowRate) take(_ int, row []value.Value, m eventMeta) {
+	b := o.batches.open(m.Time)
+	number, cell := o.admit(int64(b.id), row, m)
+	if number != nil {
+		o.table.Put(o.batches.memberKey(b, number), cell)
+	}
+	if b.last = m.Time; o.r.failed == nil {
+		o.batches.atOnce = o.r.memory != nil // a version 1 state has no form for a period that is partly emitted
+		o.batches.countRow(b, o.q.Rate.Every)
+	} else if number != nil {
+		o.batches.store(b)
+	}
+}
+
+func (o *rowRate) advance() bool   { return o.batches.advance() }
+func (o *rowRate) deadline() int64 { return o.batches.deadline() }
+
+// timeRate is an output rate whose periods are spans of time.
+//
+//	rowSpace: a timer (end of the period, part | number) for each row -> the row
+//	          a timer (end, part | snapshotNumber) for a snapshot     -> whether it is required | the group with which it continues
+//	groupSpace | part | group -> for SNAPSHOT, the latest row of the periods that have ended
+type timeRate struct {
+	rate
+	rows state.Timers
+}
+
+// snapshotNumber sorts after the numbers of rows.
+const snapshotNumber = 0xff
+
+func newTimeRate(base operatorBase) *timeRate {
+	base.interval, base.lag = base.q.Rate.Every, base.lag+base.q.ownLag
+	return &timeRate{rate{base}, base.timers(rowSpace)}
+}
+
+func (o *timeRate) take(_ int, row []value.Value, m eventMeta) {
+	end := plus(max(floor(m.Time, o.interval), o.mark), o.interval) // a late row counts towards the first open period
+	if number, cell := o.admit(end, row, m); number != nil {
+		o.put(end, number, cell)
+	}
+}
+
+func (o *timeRate) put(end int64, number, cell []byte) {
+	if key := append(o.appendPart(o.keyBuffer[:0]), number...); o.q.Rate.Kind == pipeline.RateAll {
+		o.rows.Insert(end, key, cell)
+	} else {
+		o.rows.Set(end, key, cell)
+	}
+	if o.q.Rate.Kind == pipeline.RateSnapshot {
+		o.scheduleSnapshot(end, true)
+	}
+}
+
+// scheduleSnapshot sets the timer for a snapshot of the current part. A period with rows requires one. Of several without rows, only the last has one.
+func (o *timeRate) scheduleSnapshot(end int64, required bool) {
+	key := append(o.appendPart(o.keyBuffer[:0]), snapshotNumber)
+	if _, found := o.rows.Get(end, key); required || !found {
+		o.rows.Set(end, key, appendBool(nil, required))
+	}
+}
+
+func (o *timeRate) latestKey(group []byte) []byte {
+	return append(o.appendPart(o.key(groupSpace)), group...)
+}
+
+// mustPause is Run.full, except that a version 1 state has no form for a snapshot that is partly emitted.
+func (o *timeRate) mustPause() bool {
+	return o.r.full() && (o.r.memory == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
+}
+
+func (o *timeRate) advance() bool {
+	return o.rows.Fire(o.mark, func(end int64, key, cell []byte) bool {
+		if o.mustPause() {
+			return false
 		}
-		if known && q.Rate.Kind != pipeline.RateAll {
-			r.grow(delayed.size() - p.rows[index].size())
-			p.rows[index] = delayed
+		if bytes.Equal(o.enterPart(key), []byte{snapshotNumber}) {
+			return o.snapshot(end, key, cell)
+		}
+		if group := o.unindex(end, cell); o.q.Rate.Kind == pipeline.RateSnapshot {
+			o.table.Put(o.latestKey(group), cell)
 		} else {
-			addToPeriod(r, p, &delayed)
+			o.emit(bytes.Clone(cell), end-1)
 		}
-	}
-	if r.failed != nil || !q.Rate.Events {
-		return
-	}
-	if p.start++; p.start == q.Rate.Every {
-		rows := p.rows
-		state.periods = nil
-		emitDelayed(r, q, rows, m.Time)
-	}
+		return true
+	})
 }
 
-// addToPeriod adds a row to a period, if there is room.
-func addToPeriod(r *Run, p *period, delayed *delayedRow) {
-	if r.size+delayed.size() > MaxStateBytes {
-		r.fail(errStateFull)
-		return
+// snapshot handles the timer of a snapshot: it emits the latest row of each group of the current part.
+func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
+	dec := o.decode(timer)
+	if required := dec.bool(); !required && end < o.mark {
+		o.scheduleSnapshot(o.mark, false)
+		return true
 	}
-	r.grow(delayed.size())
-	p.indexOf[delayed.group] = len(p.rows)
-	p.rows = append(p.rows, *delayed)
-}
-
-// size estimates what the row takes in State.
-func (x *delayedRow) size() int {
-	size := 8 + len(x.group)
-	for _, v := range x.row {
-		size += encodedSize(v) + 1
-	}
-	return size
-}
-
-// emitDelayed emits delayed rows with an event time.
-func emitDelayed(r *Run, q *query, rows []delayedRow, at int64) {
-	for i := range rows {
-		if r.grow(-rows[i].size()); rows[i].row != nil {
-			r.isolated(rows[i].Depth, func() { r.emit(q.number, rows[i].row, eventMeta{at, rows[i].Depth}) })
+	done = true
+	o.scan(o.latestKey(nil), dec.b, func(group, cell []byte) bool {
+		if done = !o.mustPause(); done {
+			o.emit(cell, end-1)
+		} else {
+			o.rows.Set(end, key, append(appendBool(nil, true), group...))
 		}
+		return done
+	})
+	if next := max(o.mark, plus(end, o.interval)); done && next > end {
+		o.scheduleSnapshot(next, false)
 	}
+	return done
 }
 
-// closePeriods emits the rows of the periods that have ended.
-func closePeriods(r *Run, q *query, state *rateState) {
-	last := state.closedUpto
-	state.closedUpto = floor(r.clocks.mark-q.lag-q.ownLag, q.Rate.Every)
-	r.nextClose = min(r.nextClose, state.closedUpto+q.Rate.Every+q.lag+q.ownLag)
-	for len(state.periods) > 0 && state.periods[0].start+q.Rate.Every <= state.closedUpto {
-		p := state.periods[0]
-		state.periods = slices.Delete(state.periods, 0, 1)
-		last = p.start + q.Rate.Every
-		if q.Rate.Kind != pipeline.RateSnapshot {
-			emitDelayed(r, q, p.rows, last-1)
-			continue
-		}
-		for _, delayed := range p.rows {
-			i, known := slices.BinarySearchFunc(state.latest, delayed.group, func(x delayedRow, group string) int { return cmp.Compare(x.group, group) })
-			if known {
-				r.grow(-state.latest[i].size())
-				state.latest[i] = delayed
-			} else {
-				state.latest = slices.Insert(state.latest, i, delayed)
-			}
-		}
-		emitSnapshot(r, q, state, last)
-	}
-	if state.closedUpto > last { // the latest periods had no rows
-		emitSnapshot(r, q, state, state.closedUpto)
-	}
-}
-
-// emitSnapshot emits the last row of each group, and keeps them.
-func emitSnapshot(r *Run, q *query, state *rateState, end int64) {
-	for i := range state.latest {
-		r.isolated(state.latest[i].Depth, func() { r.emit(q.number, state.latest[i].row, eventMeta{end - 1, state.latest[i].Depth}) })
-	}
-}
+func (o *timeRate) deadline() int64 { return o.firstTimer(o.rows) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/value"
@@ -35,6 +36,8 @@ type Step struct {
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	// Write stores a row for a table as soon as it is produced. If it refuses the row, later rows of the step do not see it. Write may be nil.
 	Write func(row *Row) (refused error)
+	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
+	Overdue func() bool
 }
 
 // Row is a row that leaves the program.
@@ -79,14 +82,23 @@ type Counts struct {
 // Run is the state of a program for one partition of its input. It belongs to one goroutine.
 type Run struct {
 	Counts
-	plan      *Plan
-	clocks    clocks
-	states    []queryState // of each query
-	nextFire  []int64      // when each trigger fires next; 0 for a new one
-	nextClose int64        // the earliest watermark at which a window may end
-	size      int          // the approximate size of State in bytes
+	// MaxBytes limits the size of the cells. Rows that need more are faults, since waiting would stop the watermark that frees space.
+	MaxBytes int64
 
-	part      string // the current key of PARTITION WITH, as JSON
+	plan     *Plan
+	table    *state.Table
+	memory   *memoryState // nil unless the state is stored in version 1
+	clocks   clocks
+	chains   []chain // of each query
+	nextFire []int64 // when each trigger fires next; 0 for a new one
+	sequence uint64  // see nextSequence
+	lastID   uint64  // the highest chain.id so far
+	deadline int64   // the earliest watermark at which an operator may emit a row
+	woken    bool    // see operatorBase.wake
+	damaged  bool    // a cell is missing or cannot be decoded
+
+	part      []byte // the current key of PARTITION WITH, as JSON
+	group     []byte // the keys of the group whose row is on its way to an output rate
 	now       int64
 	eventLate bool // the current event came late
 	tables    tables
@@ -96,42 +108,75 @@ type Run struct {
 	work      int   // rows and documents that the step has examined for joins and patterns
 	out       *Result
 	write     func(*Row) error // Step.Write
+	overdue   func() bool      // Step.Overdue
 	// releasing is true while the run emits rows that were buffered in its state.
 	releasing bool
 	texts     []byte          // the JSON text of the step's rows
 	rows      [][]value.Value // a row for each input
-	args      []value.Value   // what the current row adds to aggregates
 	buffer    [][]value.Value // a row for each query
 }
-
-// MaxStateBytes limits the size of the state of a partition.
-const MaxStateBytes = 2 << 20
 
 // maxEventMemory limits what functions allocate for one event, or for one row of a window.
 const maxEventMemory = 16 << 20
 
-// New returns a run without state.
-func (p *Plan) New() *Run {
-	r := &Run{plan: p, nextClose: math.MinInt64 + 1, buffer: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
+// newRun returns a run that has no operators yet.
+func (p *Plan) newRun(table *state.Table) *Run {
+	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, deadline: never, chains: make([]chain, len(p.queries)),
+		buffer: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
 	r.clocks.oneOrigin, r.clocks.others = p.Program.Placement == pipeline.ByOrigin, math.MinInt64
-	for i := range p.queries {
-		r.states = append(r.states, queryState{keyState: p.queries[i].newState()})
-	}
 	for _, input := range p.Inputs {
 		r.rows = append(r.rows, make([]value.Value, len(input.Row)))
 	}
 	return r
 }
 
-// Do processes the events of a step, and closes the windows that are due.
+var errDamagedCell = errors.New("a cell in the state of the pipeline is missing or damaged")
+
+// Err reports that cells could not be read. The caller must then discard the step and the run.
+func (r *Run) Err() error {
+	if err := r.table.Err(); err != nil || !r.damaged {
+		return err
+	}
+	return errDamagedCell
+}
+
+// nextSequence returns a number above all that the partition has used. A key that contains it is known to be new.
+func (r *Run) nextSequence() uint64 {
+	r.sequence++
+	return r.sequence
+}
+
+// Do processes the events of a step, and closes the windows that are due. The caller checks Err afterwards.
 func (r *Run) Do(s *Step) Result {
 	var out Result
 	r.beginStep(s, &out)
+	out.More = !r.process(s)
+	if r.findDeadline(); r.memory != nil {
+		r.memory.commit()
+	}
+	r.Events += uint64(out.Taken)
+	r.Rows += uint64(len(out.Rows))
+	r.Faults += uint64(len(out.Faults))
+	r.out, r.env, r.tables, r.write, r.overdue = nil, nil, tables{}, nil, nil
+	return out
+}
+
+// process does the work of a step, and returns false if it leaves some for the next one.
+func (r *Run) process(s *Step) (done bool) {
+	if !r.advance() {
+		return false
+	}
 	fireTriggers(r, s.Now)
-	for out.Taken < len(s.Events) && !r.full() {
-		r.failed, r.allocated, r.eventLate = nil, 0, false
-		if !r.consume(&s.Events[out.Taken]) {
+	for out := r.out; ; out.Taken++ {
+		r.failed, r.allocated = nil, 0
+		if r.woken && !r.advance() {
+			return false
+		}
+		if out.Taken == len(s.Events) {
 			break
+		}
+		if r.eventLate = false; r.full() || !r.consume(&s.Events[out.Taken]) {
+			return false
 		}
 		if r.failed != nil {
 			out.Faults = append(out.Faults, Fault{out.Taken, r.failed, s.Events[out.Taken].Depth})
@@ -139,23 +184,15 @@ func (r *Run) Do(s *Step) Result {
 		if r.eventLate {
 			out.Late = append(out.Late, out.Taken)
 		}
-		out.Taken++
 	}
-	r.failed = nil
-	if out.More = out.Taken < len(s.Events); !out.More {
-		r.clocks.advanceIdle(s.Upto)
-		out.More = closeDue(r) && !r.close()
-	}
-	r.Events += uint64(out.Taken)
-	r.Rows += uint64(len(out.Rows))
-	r.Faults += uint64(len(out.Faults))
-	r.out, r.env, r.tables, r.write = nil, nil, tables{}, nil
-	return out
+	r.clocks.advanceIdle(s.Upto)
+	return r.advance()
 }
 
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
+	r.overdue = s.Overdue
 	r.texts = make([]byte, 0, len(r.texts)+len(r.texts)/8) // a new buffer, because earlier rows still point into the old one
 	grow := func(bytes int) error {
 		if r.allocated += bytes; r.allocated <= maxEventMemory {
@@ -183,9 +220,10 @@ func (r *Run) consume(e *Event) bool {
 	if err != nil || !hasRow { // only rows move clocks
 		return true
 	}
-	if r.clocks.observe(e.Origin, e.Input, e.At, at); closeDue(r) && (!r.close() || r.full()) {
+	if r.clocks.observe(e.Origin, e.Input, e.At, at); !r.advance() || r.full() {
 		return false
 	}
+	r.eventLate = false // a row of a closing window may have been late
 	r.fanOut(r.plan.inputReaders[e.Input], r.rows[e.Input], eventMeta{at, e.Depth})
 	return true
 }
@@ -208,7 +246,7 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 	if reader.part != nil {
 		before := r.part
 		defer func() { r.part = before }()
-		if !enterKey(r, reader, row) {
+		if !reader.enterPart(r, row) {
 			return
 		}
 	}
@@ -217,26 +255,30 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 		r.filterRow(reader.query, row, m)
 	case asJoin:
 		r.joinTable(reader.query, row, m)
-	case asLeft, asRight:
-		joinStreams(r, reader.query, reader.stage, row, m)
 	case asList:
 		eachElement(r, reader.query, row, m)
-	case asAny:
-		offerToBranches(r, reader.query, reader.from, row, m)
 	default:
-		r.offerToStage(reader.query, reader.stage, row, m)
+		r.chains[reader.query].source.take(reader.stage, row, m)
 	}
+}
+
+// enterPart makes the key of a row the current key of PARTITION WITH. It returns false when the row has none.
+func (reader *streamReader) enterPart(r *Run, row []value.Value) bool {
+	key, c := reader.part(r.env, row), &r.chains[reader.query]
+	c.part = value.AppendJSON(c.part[:0], key)
+	r.part = c.part
+	return !key.IsNull() && r.failed == nil
 }
 
 // isolated calls do to emit a row that was buffered in the state. A failure is a fault of that row, not of the current event.
 func (r *Run) isolated(depth uint8, do func()) {
-	failed, grown, releasing := r.failed, r.allocated, r.releasing
+	failed, grown, releasing, part := r.failed, r.allocated, r.releasing, r.part
 	r.failed, r.allocated, r.releasing = nil, 0, true
 	do()
 	if r.failed != nil {
 		r.out.Faults = append(r.out.Faults, Fault{-1, r.failed, depth})
 	}
-	r.failed, r.allocated, r.releasing = failed, grown, releasing
+	r.failed, r.allocated, r.releasing, r.part = failed, grown, releasing, part
 }
 
 // filterRow applies the filter of a query to a row of its input, and passes the row on to the window or the output.
@@ -246,20 +288,21 @@ func (r *Run) filterRow(number int, row []value.Value, m eventMeta) {
 		return
 	}
 	if q.Window != nil {
-		r.addToWindow(number, row, m)
+		r.chains[number].window.take(asInput, row, m)
 		return
 	}
-	r.output(number, "", row, m)
+	r.group = nil
+	r.output(number, row, m)
 }
 
 // output applies HAVING and the output rate to a result row.
-func (r *Run) output(number int, group string, row []value.Value, m eventMeta) {
+func (r *Run) output(number int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[number]
 	if q.having != nil && !q.having(r.env, row) || r.failed != nil {
 		return
 	}
 	if q.Rate != nil {
-		limitRate(r, q, group, row, m)
+		r.chains[number].rate.take(asInput, row, m)
 		return
 	}
 	r.emit(number, row, m)
@@ -302,8 +345,3 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 	fields[len(q.fields)] = value.Int(m.Time)
 	r.fanOut(q.next, fields, m)
 }
-
-var errTooManyRows = fmt.Errorf("it gives more than %d rows or %d MiB at once: select shorter fields, make the windows of joins shorter, or the conditions after ON narrower",
-	overflowFactor*maxStepRows, overflowFactor*maxStepBytes>>20)
-
-var errStateFull = errors.New("the windows of the pipeline are full: group by something with fewer values, make the windows or the lateness shorter, or place the pipeline by key")

@@ -1,84 +1,175 @@
 package flow
 
 import (
-	"cmp"
-	"slices"
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
 )
 
-// session holds the rows of a group that follow each other without a gap.
+// sessions aggregates the rows of a group that follow each other without a gap. A row in order touches one cell, that of the group's latest session.
+//
+//	groupSpace | scope         -> the latest session
+//	earlierSpace | scope | end -> another session that is still open
+//	expirySpace: a timer (end, scope) for each session. That of a latest session may be too early, and is set again when it fires.
+type sessions struct {
+	grouping
+	ends   state.Timers
+	latest session // a buffer
+}
+
+const earlierSpace = 'e'
+
 type session struct {
 	group
-	start, last int64
-	size        int
+	start, last int64 // the times of its first and last row
+	timer       int64
 }
 
-// addToSession is addToWindow for session windows. A row joins every session that is closer than the gap, which merges them.
-func addToSession(r *Run, q *query, key []byte, m eventMeta) {
-	state, gap := &r.current(q).windows, q.Window.Size
-	if m.Time+gap <= state.closedUpto {
-		r.countLate()
+func newSessions(g grouping) *sessions {
+	g.interval = g.q.closeInterval()
+	return &sessions{grouping: g, ends: g.timers(expirySpace)}
+}
+
+// end returns when a session ends that has its last row at a time.
+func (o *sessions) end(last int64) int64 { return plus(last, o.q.Window.Size) }
+
+func (o *sessions) near(s *session, at int64) bool { return at < o.end(s.last) && s.start < o.end(at) }
+
+func (o *sessions) earlierPrefix() []byte { return append(o.key(earlierSpace), o.scope...) }
+
+func (o *sessions) earlierKey(end int64) []byte { return state.AppendTime(o.earlierPrefix(), end) }
+
+func (o *sessions) get(key []byte, s *session) bool {
+	cell, found := o.table.Get(key)
+	if found {
+		o.readSession(cell, s)
+	}
+	return found
+}
+
+func (o *sessions) readSession(cell []byte, s *session) {
+	dec := o.decode(cell)
+	s.start, s.last = dec.times()
+	s.timer = s.last + dec.int()
+	o.read(&dec, &s.group)
+}
+
+func (o *sessions) put(key []byte, s *session) {
+	o.cell = s.append(binary.AppendVarint(appendTimes(o.cell[:0], s.start, s.last), s.timer-s.last))
+	o.table.Put(key, o.cell)
+}
+
+// schedule stores a session that has no timer.
+func (o *sessions) schedule(s *session, isLatest bool) {
+	s.timer = o.end(s.last)
+	if o.ends.Insert(s.timer, o.scope, nil); isLatest {
+		o.put(o.groupKey(), s)
+	} else {
+		o.put(o.earlierKey(s.timer), s)
+	}
+}
+
+func (o *sessions) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
 		return
 	}
-	list := state.sessions[string(key)]
-	near := func(s *session) bool { return m.Time < s.last+gap && m.Time > s.start-gap }
-	i := slices.IndexFunc(list, near)
-	var g *group
-	if i >= 0 {
-		g = &list[i].group
-	}
-	if !r.hasRoom(q, g, key) {
+	if end := o.end(m.Time); end <= o.mark || end == never {
+		o.r.countLate()
 		return
 	}
-	if i < 0 {
-		s := &session{group: group{aggregates: make([]accumulator, len(q.args))}, start: m.Time, last: m.Time, size: r.grow(len(key) + 12)}
-		for i = 0; i < len(list) && list[i].start < m.Time; i++ {
+	latest := &o.latest
+	switch found := o.get(o.groupKey(), latest); {
+	case found && m.Time < latest.start:
+		o.takeOutOfOrder(m)
+	case found && o.near(latest, m.Time):
+		if o.extend(latest, m, false) {
+			o.put(o.groupKey(), latest)
 		}
-		list = slices.Insert(list, i, s)
+	case o.begin(m, true) && found:
+		o.ends.Cancel(latest.timer, o.scope)
+		o.schedule(latest, false)
 	}
-	s := list[i]
-	s.size += r.aggregate(q, &s.group, m)
+}
+
+// begin stores a new session with the current row, if there is room.
+func (o *sessions) begin(m eventMeta, isLatest bool) bool {
+	s := session{group: *o.load(nil), start: m.Time, last: m.Time}
+	if !o.extend(&s, m, true) {
+		return false
+	}
+	o.schedule(&s, isLatest)
+	return true
+}
+
+// extend adds the current row to a session, if there is room.
+func (o *sessions) extend(s *session, m eventMeta, isNew bool) bool {
+	if !o.fits(&s.group, isNew) {
+		return false
+	}
+	o.add(&s.group, m)
 	s.start, s.last = min(s.start, m.Time), max(s.last, m.Time)
-	for i+1 < len(list) && near(list[i+1]) { // the row has closed a gap
-		s.merge(q, list[i+1])
-		list = slices.Delete(list, i+1, i+2)
-	}
-	if state.sessions == nil {
-		state.sessions = map[string][]*session{}
-	}
-	state.sessions[string(key)] = list
+	return true
 }
 
-// merge absorbs a later session.
-func (s *session) merge(q *query, o *session) {
-	for i := range s.aggregates {
-		s.aggregates[i].merge(q.Window.Aggregates[i].Kind, &o.aggregates[i])
+// takeOutOfOrder adds a row that precedes the latest session. If it is near two sessions, it merges them.
+func (o *sessions) takeOutOfOrder(m eventMeta) {
+	var near []*session
+	o.scan(o.earlierPrefix(), state.AppendTime(nil, m.Time+1), func(_, cell []byte) bool {
+		s := &session{}
+		if o.readSession(cell, s); !o.near(s, m.Time) {
+			return false
+		}
+		near = append(near, s)
+		return true
+	})
+	isLatest := o.near(&o.latest, m.Time)
+	if isLatest {
+		near = append(near, &o.latest)
 	}
-	s.last, s.size, s.depth = max(s.last, o.last), s.size+o.size, max(s.depth, o.depth)
+	if len(near) == 0 {
+		o.begin(m, false)
+		return
+	}
+	merged := near[0]
+	if !o.extend(merged, m, false) {
+		return
+	}
+	for _, s := range near {
+		if o.ends.Cancel(s.timer, o.scope); s != &o.latest {
+			o.table.Delete(o.earlierKey(s.timer))
+		}
+		if s != merged {
+			o.merge(&merged.group, &s.group)
+			merged.last = s.last
+		}
+	}
+	o.schedule(merged, isLatest)
 }
 
-// closeSessions emits the sessions that have ended, in order of their ends and keys.
-func (r *Run) closeSessions(number int, state *windowState) {
-	q := &r.plan.queries[number]
-	type ended struct {
-		key string
-		*session
-	}
-	var list []ended
-	for key, open := range state.sessions {
-		for n := 0; n < len(open) && open[n].last+q.Window.Size <= state.closedUpto; n++ {
-			list = append(list, ended{key, open[n]})
+// advance emits the sessions that have ended, in order of their ends and keys.
+func (o *sessions) advance() bool {
+	return o.ends.Fire(o.mark, func(at int64, scope, _ []byte) bool {
+		if o.r.full() {
+			return false
 		}
-	}
-	slices.SortFunc(list, func(a, b ended) int { return cmp.Or(cmp.Compare(a.last, b.last), cmp.Compare(a.key, b.key)) })
-	for _, s := range list {
-		if r.full() {
-			closeLater(r)
-			return
+		o.scope = append(o.scope[:0], scope...)
+		s, key := &o.latest, o.groupKey()
+		if !o.get(key, s) || s.timer != at {
+			if key = o.earlierKey(at); !o.get(key, s) {
+				o.r.damaged = true
+				return false
+			}
 		}
-		if state.sessions[s.key] = state.sessions[s.key][1:]; len(state.sessions[s.key]) == 0 {
-			delete(state.sessions, s.key)
+		if o.end(s.last) > at {
+			o.schedule(s, true)
+			return true
 		}
-		r.grow(-s.size)
-		r.emitGroup(number, s.key, &s.group, s.start, s.last)
-	}
+		o.table.Delete(key)
+		o.emit(scope, &s.group, s.start, s.last)
+		o.release(&s.group)
+		return true
+	})
 }
+
+func (o *sessions) deadline() int64 { return o.firstTimer(o.ends) }

@@ -1,97 +1,119 @@
 package flow
 
 import (
-	"slices"
-
-	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// bufferedRow is a row that a sliding window or a join of streams holds.
-type bufferedRow struct {
-	eventMeta
-	args []value.Value
+// sliding emits for each row the aggregates of the window that ends with it. If that is a time, the list of a group is sorted by time and keeps
+// rows until the watermark has passed their windows, because a row out of order moves the frame back.
+//
+//	expirySpace: a timer (when the oldest row leaves, scope) for each group
+type sliding struct {
+	frames
+	expiry state.Timers
 }
 
-// addToSliding is addToWindow for sliding windows: each row gives a result over the window that ends with it.
-func addToSliding(r *Run, number int, key []byte, m eventMeta) {
-	q := &r.plan.queries[number]
-	state := &r.current(q).windows
-	buffer := state.buffers[string(key)]
-	if q.Window.Kind == pipeline.Sliding && m.Time+q.Window.Size <= state.closedUpto {
-		r.countLate()
+func newSliding(g grouping) *sliding {
+	if !g.q.timeless() {
+		g.interval = g.q.closeInterval()
+	}
+	return &sliding{frames{grouping: g}, g.timers(expirySpace)}
+}
+
+// leavesAt returns the end of the first window that no longer has a row of this time.
+func (o *sliding) leavesAt(at int64) int64 { return plus(at, o.q.Window.Size) }
+
+func (o *sliding) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
 		return
 	}
-	e := bufferedRow{m, make([]value.Value, len(q.args))}
-	for i, v := range r.args {
-		e.args[i] = v.Clone()
-	}
-	size := e.size()
-	if len(buffer) == 0 {
-		size += len(key) + 2
-	}
-	if r.size+size > MaxStateBytes {
-		r.fail(errStateFull)
+	if !o.q.timeless() && o.leavesAt(m.Time) <= o.mark {
+		o.r.countLate()
 		return
 	}
-	at := len(buffer)
-	for q.Window.Kind == pipeline.Sliding && at > 0 && buffer[at-1].Time > m.Time {
-		at--
+	if !o.encodeRow() {
+		return
 	}
-	buffer = slices.Insert(buffer, at, e)
-	r.grow(size)
-	first := 0
-	for first < at && (q.Window.Kind == pipeline.LastRows && int64(at-first) >= q.Window.Size || q.Window.Kind == pipeline.Sliding && buffer[first].Time <= m.Time-q.Window.Size) {
-		first++
+	if o.insert(m); o.r.failed == nil {
+		o.emitFrame(m)
 	}
-	g := &group{aggregates: make([]accumulator, len(q.args))}
-	r.work += at - first
-	for _, buffered := range buffer[first : at+1] {
-		g.depth = max(g.depth, buffered.Depth)
-		for i := range g.aggregates {
-			g.aggregates[i].add(q.Window.Aggregates[i].Kind, q.args[i] == nil, buffered.args[i])
-		}
-	}
-	start := buffer[first].Time
-	if q.Window.Kind == pipeline.LastRows {
-		buffer = r.dropOldest(buffer, first)
-	}
-	if state.buffers == nil {
-		state.buffers = map[string][]bufferedRow{}
-	}
-	state.buffers[string(key)] = buffer
-	r.emitGroup(number, string(key), g, start, m.Time)
 }
 
-// size estimates what the row takes in State.
-func (e *bufferedRow) size() int {
-	size := 8
-	for _, v := range e.args {
-		size += encodedSize(v) + 1
+// insert adds the current row to its group, and makes the frame its window.
+func (o *sliding) insert(m eventMeta) {
+	o.open()
+	defer o.store()
+	if o.q.timeless() {
+		if o.push(m); o.size() > o.q.Window.Size {
+			o.dropOldest(o.row(o.oldest))
+		}
+		return
 	}
-	return size
+	if o.moveEnd(m.Time); o.r.failed != nil && o.last != 0 {
+		return
+	}
+	if o.last == 0 { // the row becomes the oldest
+		if o.oldest != 0 {
+			o.expiry.Cancel(o.leavesAt(o.row(o.oldest).Time), o.scope)
+		}
+		o.expiry.Insert(o.leavesAt(m.Time), o.scope, nil)
+	}
+	o.push(m)
+	o.moveStart(m.Time)
 }
 
-// dropOldest drops the first n rows of a buffer.
-func (r *Run) dropOldest(buffer []bufferedRow, n int) []bufferedRow {
-	for i := range buffer[:n] {
-		r.grow(-buffer[i].size())
+// moveEnd lets the frame end with the last row up to a time. Without such a row the frame is empty.
+func (o *sliding) moveEnd(at int64) {
+	last := o.row(o.last)
+	for x := o.row(last.next); x.id != 0 && x.Time <= at && o.r.canWrite(); x = o.row(x.next) {
+		o.weigh(x, 1)
+		o.last = x.id
 	}
-	return slices.Delete(buffer, 0, n)
+	for x := last; x.id != 0 && x.Time > at && o.r.canWrite(); x = o.row(x.previous) {
+		o.leave(x, x.previous)
+	}
 }
 
-// evict drops the rows up to a time, which no window can hold any more.
-func (r *Run) evict(state *windowState, upto int64) {
-	for key, buffer := range state.buffers {
-		n := 0
-		for n < len(buffer) && buffer[n].Time <= upto {
-			n++
+// moveStart lets the frame begin with the first row of the window that ends at a time.
+func (o *sliding) moveStart(at int64) {
+	first := o.row(o.first)
+	if o.leavesAt(first.Time) <= at {
+		for x := first; x.id != o.last && o.leavesAt(x.Time) <= at && o.r.canWrite(); x = o.row(x.next) {
+			o.leave(x, 0)
 		}
-		if buffer = r.dropOldest(buffer, n); len(buffer) == 0 {
-			r.grow(-len(key) - 2)
-			delete(state.buffers, key)
-			continue
-		}
-		state.buffers[key] = buffer
+		return
+	}
+	for x := o.row(first.previous); x.id != 0 && o.leavesAt(x.Time) > at && o.r.canWrite(); x = o.row(x.previous) {
+		o.weigh(x, 1)
+		o.first = x.id
 	}
 }
+
+func (o *sliding) dropOldest(x linkedRow) {
+	if x.id == o.first {
+		o.leave(x, x.next)
+	}
+	o.unlink(x)
+}
+
+// advance drops the rows that no window can hold any more.
+func (o *sliding) advance() bool {
+	return o.expiry.Fire(o.mark, func(_ int64, scope, _ []byte) bool {
+		if o.r.full() {
+			return false
+		}
+		o.scope = append(o.scope[:0], scope...)
+		o.open()
+		x := o.row(o.oldest)
+		for ; x.id != 0 && o.leavesAt(x.Time) <= o.mark && !o.r.full(); x = o.row(x.next) {
+			o.dropOldest(x)
+		}
+		if o.store(); x.id != 0 {
+			o.expiry.Insert(o.leavesAt(x.Time), scope, nil)
+		}
+		return true
+	})
+}
+
+func (o *sliding) deadline() int64 { return never }

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -8,81 +9,106 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamJoinState is the state of a query that joins two streams.
-type streamJoinState struct {
-	evictedUpto int64 // rows that can no longer be matched have been evicted up to this time
-	sides       [2]joinBuffer
+// streamJoin joins the rows of two streams. Whether two rows match depends on their times, not on which came first.
+type streamJoin struct {
+	joinBuffer
+	// These are buffers.
+	joined []value.Value
+	found  []bufferedRow
+	fields []byte
 }
-
-// joinBuffer holds the rows of one side that later rows of the other side can match.
-type joinBuffer struct {
-	rows  map[string][]bufferedRow // by the join key
-	order []string                 // the keys of all rows in order of arrival, if the side's window counts rows
-}
-
-// nullKey is the join key of a row that lacks the field. It matches nothing.
-const nullKey = "null"
 
 // maxJoinMatches limits the results of one row.
 const maxJoinMatches = 10_000
 
-// joinStreams joins a row of one side with those of the other. Whether two rows match depends on their times, not on which came first.
-func joinStreams(r *Run, number, role int, row []value.Value, m eventMeta) {
-	q := &r.plan.queries[number]
-	sides, side := &q.StreamJoin.Sides, asLeft-role
-	own, other, state := &sides[side], &sides[1-side], &r.current(q).streamJoin
-	if m.Time < state.evictedUpto && (own.Kind == pipeline.Sliding || other.Kind == pipeline.Sliding) {
+func newStreamJoin(base operatorBase) *streamJoin {
+	base.interval = base.q.evictInterval()
+	return &streamJoin{joinBuffer: joinBuffer{operatorBase: base, rows: base.timers(rowSpace)}, joined: make([]value.Value, len(base.q.From.Row))}
+}
+
+// fieldsOf returns the fields of a side in the joined row.
+func (o *streamJoin) fieldsOf(side int) []value.Value {
+	s := &o.q.StreamJoin.Sides[side]
+	return o.joined[s.First : s.First+len(s.From.Fields)]
+}
+
+// evaluateScope sets the scope of a row. It returns false if the join key is null, which matches nothing.
+func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
+	s := &o.q.StreamJoin.Sides[side]
+	if o.scope = o.appendPart(o.scope[:0]); s.JoinField == nil {
+		return true
+	}
+	key := row[s.JoinField.ID-s.First]
+	o.scope = value.AppendJSON(o.scope, key)
+	return !key.IsNull()
+}
+
+func (o *streamJoin) take(port int, row []value.Value, m eventMeta) {
+	r, side := o.r, asLeft-port
+	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
+	if m.Time < o.mark {
 		r.countLate()
 		return
 	}
-	joined := make([]value.Value, len(q.From.Row))
-	copy(joined[own.First:], row[:len(own.From.Fields)])
-	joined[len(joined)-1] = value.Int(m.Time)
-	if test := q.sides[side]; test != nil && !test(r.env, joined) || r.failed != nil {
+	copy(o.fieldsOf(side), row)
+	o.joined[len(o.joined)-1] = row[len(row)-1]
+	if test := o.q.sides[side]; test != nil && !test(r.env, o.joined) || r.failed != nil {
 		return
 	}
-	key := ""
-	if own.JoinField != nil {
-		key = string(value.AppendJSON(nil, joined[own.JoinField.ID]))
+	hasKey := o.evaluateScope(side, row)
+	heads := o.heads(o.scope)
+	if o.found = o.found[:0]; hasKey {
+		o.findPartners(side, heads[1-side], m.Time)
 	}
-	var found []bufferedRow
-	candidates := state.sides[1-side].rows[key]
-	if key == nullKey {
-		candidates = nil
+	if r.failed == nil && (o.hasLength(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
+		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasRoom(len(o.scope) + len(o.fields)) {
+			o.insert(side, heads, o.fields, m)
+		}
 	}
-	r.work += len(candidates)
-	for _, buffered := range candidates {
-		if !inJoinWindow(own, other, m.Time, buffered.Time) {
+	for i := 0; i < len(o.found) && r.failed == nil; i++ {
+		partner, meta := &o.found[i], m
+		o.fill(partner)
+		meta.Time, meta.Depth = max(m.Time, partner.Time), max(m.Depth, partner.Depth)
+		o.joined[len(o.joined)-1] = value.Int(meta.Time)
+		r.filterRow(o.q.number, o.joined, meta)
+	}
+	if len(o.found) == 0 && own.Outer && r.failed == nil {
+		clear(o.fieldsOf(1 - side))
+		r.filterRow(o.q.number, o.joined, m)
+	}
+	clear(o.found) // they would keep the memory of the step alive
+}
+
+// fill puts a buffered row into the joined row.
+func (o *streamJoin) fill(x *bufferedRow) {
+	dec := o.decode(x.fields)
+	dec.row(o.fieldsOf(x.side))
+}
+
+// findPartners sets found to the rows of the other side that the current row matches, in their order of arrival.
+func (o *streamJoin) findPartners(side int, head link, at int64) {
+	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
+	for next := head; o.r.failed == nil && (o.hasLength(1-side) || next.expiry > at); {
+		x, found := o.follow(1-side, next)
+		if !found {
+			break
+		}
+		if next = x.next; !inJoinWindow(own, other, at, x.Time) {
 			continue
 		}
-		copy(joined[other.First:], buffered.args)
-		if q.on(r.env, joined) {
-			found = append(found, buffered)
+		if o.fill(&x); o.q.on(o.r.env, o.joined) {
+			o.found = append(o.found, x)
 		}
-		if len(found) > maxJoinMatches {
-			r.fail(fmt.Errorf("a row of %s meets more than %d rows of %s: make the window shorter, or the condition after ON narrower", own.From.Name, maxJoinMatches, other.From.Name))
-		}
-		if r.failed != nil {
-			return
+		if len(o.found) > maxJoinMatches {
+			o.r.fail(fmt.Errorf("a row of %s meets more than %d rows of %s: make the window shorter, or the condition after ON narrower", own.From.Name, maxJoinMatches, other.From.Name))
 		}
 	}
-	if bufferRow(r, q, side, key, row, m); r.failed != nil {
-		return
-	}
-	for _, buffered := range found {
-		copy(joined[other.First:], buffered.args)
-		meta := eventMeta{max(m.Time, buffered.Time), max(m.Depth, buffered.Depth)}
-		joined[len(joined)-1] = value.Int(meta.Time)
-		if r.filterRow(number, joined, meta); r.failed != nil {
-			return
-		}
-	}
-	if len(found) == 0 && own.Outer {
-		clear(joined[other.First : other.First+len(other.From.Fields)])
-		joined[len(joined)-1] = value.Int(m.Time)
-		r.filterRow(number, joined, m)
-	}
+	slices.SortFunc(o.found, byArrival)
 }
+
+func byArrival(a, b bufferedRow) int { return cmp.Compare(a.number, b.number) }
+
+func (o *streamJoin) deadline() int64 { return never }
 
 // inJoinWindow reports whether a new row and a buffered row of the other side are close enough in time.
 func inJoinWindow(own, other *pipeline.Side, at, bufferedAt int64) bool {
@@ -90,51 +116,6 @@ func inJoinWindow(own, other *pipeline.Side, at, bufferedAt int64) bool {
 		return other.Kind == pipeline.LastRows || other.Kind == pipeline.Sliding && at-bufferedAt < other.Size
 	}
 	return own.Kind == pipeline.LastRows || own.Kind == pipeline.Sliding && bufferedAt-at < own.Size
-}
-
-// bufferRow buffers a row for later ones of the other side.
-func bufferRow(r *Run, q *query, side int, key string, row []value.Value, m eventMeta) {
-	own, state := &q.StreamJoin.Sides[side], &r.current(q).streamJoin.sides[side]
-	if own.Kind == "" && q.StreamJoin.Sides[1-side].Kind != pipeline.Sliding {
-		return
-	}
-	e := bufferedRow{m, make([]value.Value, len(own.From.Fields))}
-	for i := range e.args {
-		e.args[i] = row[i].Clone()
-	}
-	size := e.size()
-	if state.rows[key] == nil {
-		size += len(key) + 2
-	}
-	if own.Kind == pipeline.LastRows { // the key is also stored in order
-		size += len(key) + 2
-	}
-	if r.size+size > MaxStateBytes {
-		r.fail(errStateFull)
-		return
-	}
-	if state.rows == nil {
-		state.rows = map[string][]bufferedRow{}
-	}
-	r.grow(size)
-	state.rows[key] = append(state.rows[key], e)
-	if own.Kind != pipeline.LastRows {
-		return
-	}
-	if state.order = append(state.order, key); int64(len(state.order)) > own.Size {
-		oldest := state.order[0]
-		state.order = state.order[1:]
-		r.grow(-len(oldest) - 2)
-		dropFirst(r, state, oldest, 1)
-	}
-}
-
-// dropFirst drops the oldest n rows with a join key.
-func dropFirst(r *Run, state *joinBuffer, key string, n int) {
-	if state.rows[key] = r.dropOldest(state.rows[key], min(n, len(state.rows[key]))); len(state.rows[key]) == 0 {
-		delete(state.rows, key)
-		r.grow(-len(key) - 2)
-	}
 }
 
 // evictInterval is how often, in event time, a join of streams evicts rows; 0 for never.
@@ -145,27 +126,4 @@ func (q *query) evictInterval() (interval int64) {
 		}
 	}
 	return interval
-}
-
-// evictJoinRows drops the buffered rows that no future row can match.
-func evictJoinRows(r *Run, q *query, state *streamJoinState) {
-	for i := range state.sides {
-		own, side := &q.StreamJoin.Sides[i], &state.sides[i]
-		if own.Kind == pipeline.LastRows {
-			continue
-		}
-		for key, rows := range side.rows {
-			remaining := slices.DeleteFunc(rows, func(e bufferedRow) bool {
-				expired := e.Time+max(1, own.Size) <= state.evictedUpto
-				if expired {
-					r.grow(-e.size())
-				}
-				return expired
-			})
-			if side.rows[key] = remaining; len(remaining) == 0 {
-				delete(side.rows, key)
-				r.grow(-len(key) - 2)
-			}
-		}
-	}
 }

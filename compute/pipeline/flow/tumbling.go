@@ -1,12 +1,27 @@
 package flow
 
 import (
-	"slices"
+	"bytes"
 	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
 )
 
-// An open tumbling window keeps its bounds, even if its query would now choose others. That happens when 30 days become
-// 1 month, and with the months of 30 days that earlier versions stored. New windows are cut to fit between the others.
+// tumbling aggregates consecutive periods of time. Each group is a timer at the end of its window:
+//
+//	groupSpace | end | scope -> group
+type tumbling struct {
+	grouping
+	groups   state.Timers
+	calendar *calendar // nil if the bounds of all windows follow from the query
+}
+
+func newTumbling(g grouping) *tumbling {
+	o := &tumbling{grouping: g, groups: g.timers(groupSpace)}
+	o.interval, o.calendar = 1, newCalendar(&o.operatorBase)
+	return o
+}
 
 // period returns the start and the exclusive end of the tumbling period that contains a time.
 func (q *query) period(at int64) (start, end int64) {
@@ -25,58 +40,56 @@ func monthStart(month int64) int64 {
 	return time.Date(1970, time.January+time.Month(month), 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 }
 
-// end returns the exclusive end of a tumbling window.
-func (w *window) end(q *query) int64 {
-	if w.last == 0 {
-		return w.start + q.Window.Size
+func (o *tumbling) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
+		return
 	}
-	return w.last + 1
-}
-
-// tumblingWindow returns the window that contains a time, and opens it if needed. It returns nil if that window has closed.
-func (state *windowState) tumblingWindow(q *query, at int64) *window {
-	i := len(state.open)
-	for i > 0 && state.open[i-1].start > at { // most events are for the last window
-		i--
-	}
-	if i > 0 && max(at, state.closedUpto) < state.open[i-1].end(q) {
-		return &state.open[i-1]
-	}
-	start, end := q.period(at)
-	if at < state.closedUpto || end <= at { // the end of an absurd time overflows
-		return nil
-	}
-	if start = max(start, state.closedUpto); i > 0 {
-		start = max(start, state.open[i-1].end(q))
-	}
-	if i < len(state.open) {
-		end = min(end, state.open[i].start)
-	}
-	w := window{start: start, groups: map[string]*group{}}
-	if w.end(q) != end {
-		w.last = end - 1
-	}
-	state.open = slices.Insert(state.open, i, w)
-	return &state.open[i]
-}
-
-// closeTumbling emits the tumbling windows whose end the watermark has reached.
-func (state *windowState) closeTumbling(r *Run, q *query) {
-	watermark := r.clocks.mark - q.lag
-	start, next := q.period(watermark)
-	if start <= watermark { // the start of an absurd time overflows
-		state.closedUpto = max(state.closedUpto, start)
-	}
-	for len(state.open) > 0 {
-		end := state.open[0].end(q)
-		if end > watermark {
-			next = min(next, end)
-			break
-		}
-		state.closedUpto = max(state.closedUpto, end)
-		if !r.closeFirst(q, state, end-1) {
+	start, end := o.q.period(m.Time)
+	absurd := start > m.Time || end <= m.Time // its bounds overflow
+	if o.calendar != nil && !absurd {
+		if end = o.calendar.open(m.Time, start, end); o.r.failed != nil {
 			return
 		}
 	}
-	r.nextClose = min(r.nextClose, next+q.lag)
+	if absurd || end <= o.mark {
+		o.r.countLate()
+		return
+	}
+	before, found := o.table.Get(o.windowKey(end))
+	switch cell := o.update(before, m); {
+	case cell == nil:
+	case found:
+		o.table.Put(o.windowKey(end), cell)
+	default:
+		o.groups.Insert(end, o.scope, cell)
+	}
 }
+
+// windowKey returns the key of the current group in a window.
+func (o *tumbling) windowKey(end int64) []byte {
+	return append(state.AppendTime(o.key(groupSpace), end), o.scope...)
+}
+
+// start returns the start of the window of a group.
+func (o *tumbling) start(end int64, scope []byte) int64 {
+	start, _ := o.q.period(end - 1)
+	if o.calendar != nil {
+		o.enterPart(scope)
+		start, _ = o.calendar.start(end)
+	}
+	return start
+}
+
+func (o *tumbling) advance() bool {
+	return o.groups.Fire(o.mark, func(end int64, scope, cell []byte) bool {
+		if o.r.full() {
+			return false
+		}
+		g := o.load(bytes.Clone(cell))
+		o.emit(scope, g, o.start(end, scope), end-1)
+		o.release(g)
+		return true
+	}) && (o.calendar == nil || o.calendar.advance())
+}
+
+func (o *tumbling) deadline() int64 { return o.firstTimer(o.groups) }

@@ -1,0 +1,151 @@
+package flow
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// batches collects cells until a part has had a number of rows, and then releases them in key order, in as many steps as that takes.
+//
+//	openSpace | part       -> the batch that takes rows
+//	memberSpace | id | key -> a member of a batch
+//	fullSpace: a timer (sequence number, part) for each batch that is being released -> the batch | the key of its next member
+type batches struct {
+	*operatorBase
+	full    state.Timers
+	atOnce  bool // a batch cannot wait for another step
+	release func(b batch, key, cell []byte)
+}
+
+const (
+	openSpace   = 'o'
+	memberSpace = 'm'
+	fullSpace   = 'f'
+)
+
+// batch describes the rows of one batch.
+type batch struct {
+	id, rows    uint64
+	start, last int64
+}
+
+func (b batch) append(cell []byte) []byte {
+	return appendTimes(appendUints(cell, b.id, b.rows), b.start, b.last)
+}
+
+func (d *decoder) batch() batch {
+	b := batch{id: d.uint(), rows: d.uint()}
+	b.start, b.last = d.times()
+	return b
+}
+
+// open returns the batch of the current part, or a new one that starts at a time.
+func (s *batches) open(at int64) batch {
+	cell, found := s.table.Get(s.appendPart(s.key(openSpace)))
+	if dec := s.decode(cell); found {
+		return dec.batch()
+	}
+	return batch{id: s.r.nextSequence(), start: at}
+}
+
+func (s *batches) store(b batch) {
+	s.cell = b.append(s.cell[:0])
+	s.table.Put(s.appendPart(s.key(openSpace)), s.cell)
+}
+
+func (s *batches) memberKey(b batch, key []byte) []byte {
+	return append(appendOrdered(s.key(memberSpace), b.id), key...)
+}
+
+// countRow counts a row, and releases the batch if that fills it. A batch of ordinary size is released even in a full step, so that
+// the order of rows does not depend on where steps end.
+func (s *batches) countRow(b batch, size int64) {
+	if b.rows++; b.rows < uint64(size) {
+		s.store(b)
+		return
+	}
+	s.table.Delete(s.appendPart(s.key(openSpace)))
+	_, othersWait := s.full.Next()
+	released := 0
+	next, done := s.drain(b, nil, func() bool {
+		released++
+		return !s.atOnce && (othersWait || released > maxStepRows || s.r.halfOverflowed())
+	})
+	if !done {
+		s.postpone(b, next)
+	}
+}
+
+func (s *batches) postpone(b batch, next []byte) {
+	s.full.Insert(int64(s.r.nextSequence()), s.appendPart(nil), append(b.append(nil), next...))
+	s.wake()
+}
+
+// drain releases and deletes the members of a batch from a key on.
+func (s *batches) drain(b batch, from []byte, stop func() bool) (next []byte, done bool) {
+	done = true
+	s.scan(s.memberKey(b, nil), from, func(key, cell []byte) bool {
+		if stop() {
+			next, done = bytes.Clone(key), false
+			return false
+		}
+		s.table.Delete(s.memberKey(b, key))
+		s.release(b, key, cell)
+		return true
+	})
+	return next, done
+}
+
+func (s *batches) advance() bool {
+	return s.full.Fire(never, func(number int64, part, cell []byte) bool {
+		s.enterPart(part)
+		dec := s.decode(cell)
+		b := dec.batch()
+		next, done := s.drain(b, dec.b, s.r.full)
+		if !done {
+			s.full.Set(number, part, append(b.append(nil), next...))
+		}
+		return done
+	})
+}
+
+func (s *batches) deadline() int64 {
+	if _, waiting := s.full.Next(); waiting {
+		return math.MinInt64
+	}
+	return never
+}
+
+// batchWindow aggregates consecutive batches of rows. The members of a batch are its groups, by scope.
+type batchWindow struct {
+	grouping
+	batches batches
+}
+
+func newBatch(g grouping) *batchWindow {
+	o := &batchWindow{grouping: g}
+	o.batches = batches{operatorBase: &o.operatorBase, full: o.timers(fullSpace), release: func(b batch, scope, cell []byte) {
+		o.emit(scope, o.load(cell), b.start, b.last)
+		o.release(&o.group)
+	}}
+	return o
+}
+
+func (o *batchWindow) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
+		return
+	}
+	b := o.batches.open(m.Time)
+	cell, _ := o.table.Get(o.batches.memberKey(b, o.scope))
+	if cell = o.update(cell, m); cell != nil {
+		o.table.Put(o.batches.memberKey(b, o.scope), cell)
+		b.last = max(b.last, m.Time)
+		o.batches.countRow(b, o.q.Window.Size)
+	}
+}
+
+func (o *batchWindow) advance() bool   { return o.batches.advance() }
+func (o *batchWindow) deadline() int64 { return o.batches.deadline() }

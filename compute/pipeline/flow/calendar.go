@@ -1,0 +1,108 @@
+package flow
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// calendar records the bounds of tumbling windows of months and years. An open window keeps its bounds, even if its query would now choose others.
+// That happens when 30 days become 1 month, and with the months of 30 days that earlier versions stored. New windows are cut to fit between the others.
+//
+//	boundsSpace | part | end -> start, last
+//	expirySpace: a timer (end, part) for each of them
+//	closedSpace -> the time before which no window opens
+type calendar struct {
+	*operatorBase
+	expiry state.Timers
+}
+
+const (
+	boundsSpace = 'b'
+	expirySpace = 'x'
+	closedSpace = 'c'
+)
+
+// newCalendar returns nil for a query that cannot share its state with one that follows the calendar.
+func newCalendar(o *operatorBase) *calendar {
+	const day = 24 * 60 * 60 * 1000
+	if size := o.q.Window.Size; size < 30*day || size%day != 0 {
+		return nil
+	}
+	return &calendar{o, o.timers(expirySpace)}
+}
+
+func (c *calendar) boundsKey(end int64) []byte {
+	return state.AppendTime(c.appendPart(c.key(boundsSpace)), end)
+}
+
+// start returns the start of the current part's window with an end.
+func (c *calendar) start(end int64) (start int64, found bool) {
+	cell, found := c.table.Get(c.boundsKey(end))
+	start, _ = binary.Varint(cell)
+	return start, found
+}
+
+func (c *calendar) record(start, end int64) {
+	c.table.Put(c.boundsKey(end), appendTimes(nil, start, end-1))
+	c.expiry.Set(end, c.appendPart(nil), nil)
+}
+
+func (c *calendar) closedUpto() int64 {
+	cell, found := c.table.Get(c.key(closedSpace))
+	if dec := c.decode(cell); found {
+		return dec.int()
+	}
+	return math.MinInt64
+}
+
+func (c *calendar) closeUpto(at int64) {
+	if at > c.closedUpto() {
+		c.table.Put(c.key(closedSpace), binary.AppendVarint(nil, at))
+	}
+}
+
+// open returns the end of the window that contains a time, given the period of that time. For a late time it is not after the watermark.
+func (c *calendar) open(at, start, end int64) int64 {
+	if from, found := c.start(end); found && from <= at {
+		return end
+	}
+	found := false
+	c.scan(c.appendPart(c.key(boundsSpace)), state.AppendTime(nil, start), func(_, cell []byte) bool {
+		dec := c.decode(cell)
+		from, last := dec.times()
+		switch {
+		case last < at:
+			start = last + 1
+		case from <= at:
+			end, found = last+1, true
+		default:
+			end = min(end, from)
+		}
+		return last < at
+	})
+	switch closed := c.closedUpto(); {
+	case found:
+	case at < closed:
+		return math.MinInt64
+	case end > c.mark && c.r.hasRoom(len(c.boundsKey(end))):
+		c.record(max(start, closed), end)
+	}
+	return end
+}
+
+// advance forgets the windows that ended before the current period. One that ended within it still bounds the next one.
+func (c *calendar) advance() bool {
+	if start, _ := c.q.period(c.mark); start <= c.mark {
+		c.closeUpto(start)
+	}
+	return c.expiry.Fire(c.closedUpto(), func(end int64, part, _ []byte) bool {
+		if c.r.full() {
+			return false
+		}
+		c.enterPart(part)
+		c.table.Delete(c.boundsKey(end))
+		return true
+	})
+}

@@ -1,0 +1,153 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// In values, numbers are varints and texts follow their length. In keys, numbers sort by size, and JSON ends with a zero byte, which it never contains.
+
+// appendOrdered appends a number to a key: its length, and its significant bytes.
+func appendOrdered(key []byte, n uint64) []byte {
+	size := byte(0)
+	for n>>(8*size) != 0 {
+		size++
+	}
+	for key = append(key, size); size > 0; size-- {
+		key = append(key, byte(n>>(8*(size-1))))
+	}
+	return key
+}
+
+// cutJSON splits a key after its first JSON text.
+func cutJSON(key []byte) (text, rest []byte) {
+	text, rest, _ = bytes.Cut(key, []byte{0})
+	return text, rest
+}
+
+func appendText[T string | []byte](b []byte, text T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
+}
+
+func appendBool(b []byte, set bool) []byte {
+	if set {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+func appendUints(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func appendTimes(b []byte, start, last int64) []byte {
+	return binary.AppendVarint(binary.AppendVarint(b, start), last-start)
+}
+
+func appendMeta(b []byte, m eventMeta) []byte { return append(binary.AppendVarint(b, m.Time), m.Depth) }
+
+// appendValue appends a value as a JSON text, which is empty for null.
+func appendValue(b []byte, v value.Value) []byte {
+	start := len(b)
+	if b = append(b, 0); v.IsNull() {
+		return b
+	}
+	b = value.AppendJSON(b, v)
+	var length [binary.MaxVarintLen64]byte
+	n := binary.PutUvarint(length[:], uint64(len(b)-start-1))
+	b[start] = length[0]
+	return slices.Insert(b, start+1, length[1:n]...)
+}
+
+func appendRow(b []byte, row []value.Value) []byte {
+	for _, v := range row {
+		b = appendValue(b, v)
+	}
+	return b
+}
+
+// decoder reads a cell, a key, a header or a version 1 state. After a failure it returns zeros. Texts and values refer to its bytes.
+type decoder struct {
+	b      []byte
+	failed *bool
+}
+
+func newDecoder(b []byte) *decoder { return &decoder{b, new(bool)} }
+
+func (d *decoder) fail() { *d.failed, d.b = true, nil }
+
+func (d *decoder) skip(n int) {
+	if n <= 0 {
+		d.fail()
+		return
+	}
+	d.b = d.b[n:]
+}
+
+func (d *decoder) uint() uint64 {
+	v, n := binary.Uvarint(d.b)
+	d.skip(n)
+	return v
+}
+
+func (d *decoder) int() int64 {
+	v, n := binary.Varint(d.b)
+	d.skip(n)
+	return v
+}
+
+func (d *decoder) byte() (b byte) {
+	if len(d.b) == 0 {
+		d.fail()
+		return 0
+	}
+	b, d.b = d.b[0], d.b[1:]
+	return b
+}
+
+func (d *decoder) bool() bool { return d.byte() == 1 }
+
+// ordered is the inverse of appendOrdered.
+func (d *decoder) ordered() (n uint64) {
+	for range d.byte() {
+		n = n<<8 | uint64(d.byte())
+	}
+	return n
+}
+
+// count reads the length of a list, whose elements have at least one byte each.
+func (d *decoder) count() int {
+	n := d.uint()
+	if n > uint64(len(d.b)) {
+		d.fail()
+		return 0
+	}
+	return int(n)
+}
+
+func (d *decoder) text() (text []byte) {
+	n := d.count()
+	text, d.b = d.b[:n:n], d.b[n:]
+	return text
+}
+
+func (d *decoder) times() (start, last int64) {
+	start = d.int()
+	return start, start + d.int()
+}
+
+func (d *decoder) meta() eventMeta { return eventMeta{Time: d.int(), Depth: d.byte()} }
+
+func (d *decoder) value() value.Value { return value.Lazy(d.text()) }
+
+func (d *decoder) row(into []value.Value) {
+	for i := range into {
+		into[i] = d.value()
+	}
+}

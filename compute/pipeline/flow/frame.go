@@ -1,0 +1,228 @@
+package flow
+
+import (
+	"cmp"
+
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// frames keeps the rows of each group as a doubly linked list, and the aggregates of a stretch of that list, the frame. Rows are added as they enter the
+// frame and retracted as they leave it, so the cost of a row does not depend on the size of the window. Links need no scans, which the cache cannot serve.
+//
+//	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
+//	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates
+//
+// It holds one group at a time, from open to store. Rows are referred to by sequence numbers, and 0 is none.
+type frames struct {
+	grouping
+	oldest      uint64   // the beginning of the list
+	first, last uint64   // the ends of the frame, which is empty only if the list is
+	depths      []uint64 // how many rows of the frame have each depth; the last is not 0
+	encoded     []byte   // a buffer for the arguments of the current row
+}
+
+const rowSpace = 'r'
+
+// linkedRow is a row in the list of a group.
+type linkedRow struct {
+	id, previous, next uint64
+	eventMeta
+	args []byte
+}
+
+func (f function) isExtreme() bool { return f.kind == aggregate.Min || f.kind == aggregate.Max }
+
+// open loads the group of the current scope.
+func (o *frames) open() {
+	o.oldest, o.first, o.last, o.depths = 0, 0, 0, o.depths[:0]
+	cell, found := o.table.Get(o.groupKey())
+	if !found {
+		o.reset(&o.group)
+		return
+	}
+	dec := o.decode(cell)
+	o.oldest, o.first, o.last = dec.uint(), dec.uint(), dec.uint()
+	for range dec.count() {
+		o.depths = append(o.depths, dec.uint())
+	}
+	o.read(&dec, &o.group)
+	for i := range o.group.totals {
+		if t := &o.group.totals[i]; t.isExtreme() {
+			t.items.id = dec.uint()
+		}
+	}
+}
+
+// store writes the group, or deletes it if it has no rows.
+func (o *frames) store() {
+	if o.oldest == 0 {
+		o.table.Delete(o.groupKey())
+		return
+	}
+	o.cell = appendUints(o.cell[:0], o.oldest, o.first, o.last, uint64(len(o.depths)))
+	o.cell = o.group.append(appendUints(o.cell, o.depths...))
+	for i := range o.group.totals {
+		if t := &o.group.totals[i]; t.isExtreme() {
+			o.cell = appendUints(o.cell, t.items.id)
+		}
+	}
+	o.table.Put(o.groupKey(), o.cell)
+}
+
+// size returns the number of rows in the frame.
+func (o *frames) size() (rows int64) {
+	for _, n := range o.depths {
+		rows += int64(n)
+	}
+	return rows
+}
+
+func (o *frames) rowKey(id uint64) []byte { return appendOrdered(o.key(rowSpace), id) }
+
+// row reads a row. For the id 0 it returns the zero value.
+func (o *frames) row(id uint64) (x linkedRow) {
+	if id == 0 {
+		return x
+	}
+	o.r.work += cellWork
+	cell, _ := o.table.Get(o.rowKey(id))
+	dec := o.decode(cell)
+	x = linkedRow{id: id, previous: dec.uint(), next: dec.uint(), eventMeta: dec.meta()}
+	x.args = dec.b
+	return x
+}
+
+// putRow writes a row that is new or has been read in this step.
+func (o *frames) putRow(x linkedRow) {
+	o.cell = append(appendMeta(appendUints(o.cell[:0], x.previous, x.next), x.eventMeta), x.args...)
+	o.table.Insert(o.rowKey(x.id), o.cell)
+}
+
+// setNext changes the link after a row, or with 0 the beginning of the list, and returns the old link.
+func (o *frames) setNext(id, next uint64) (old uint64) {
+	if id == 0 {
+		old, o.oldest = o.oldest, next
+		return old
+	}
+	x := o.row(id)
+	old, x.next = x.next, next
+	o.putRow(x)
+	return old
+}
+
+func (o *frames) setPrevious(id, previous uint64) {
+	if x := o.row(id); id != 0 {
+		x.previous = previous
+		o.putRow(x)
+	}
+}
+
+// encodeRow prepares push, and reports whether the state has room for the current row.
+func (o *frames) encodeRow() bool {
+	o.encoded = appendRow(o.encoded[:0], o.args)
+	return o.r.hasRoom(len(o.scope) + len(o.encoded))
+}
+
+// push inserts the current row at the end of the frame.
+func (o *frames) push(m eventMeta) {
+	x := linkedRow{id: o.r.nextSequence(), previous: o.last, eventMeta: m, args: o.encoded}
+	x.next = o.setNext(x.previous, x.id)
+	o.setPrevious(x.next, x.id)
+	o.putRow(x)
+	o.weigh(x, 1)
+	o.first, o.last = cmp.Or(o.first, x.id), x.id
+}
+
+// leave retracts a row of the frame. If that empties the frame, it moves to the row fallback.
+func (o *frames) leave(x linkedRow, fallback uint64) {
+	switch o.weigh(x, -1); {
+	case o.first == o.last:
+		if o.first, o.last = fallback, fallback; fallback != 0 {
+			o.weigh(o.row(fallback), 1)
+		}
+	case x.id == o.first:
+		o.first = x.next
+	case x.id == o.last:
+		o.last = x.previous
+	}
+}
+
+// unlink deletes a row that is outside the frame.
+func (o *frames) unlink(x linkedRow) {
+	o.setNext(x.previous, x.next)
+	o.setPrevious(x.next, x.previous)
+	o.table.Delete(o.rowKey(x.id))
+}
+
+// weigh adds a row to the aggregates, or retracts it. Those that depend on the order of rows are left to emitFrame.
+func (o *frames) weigh(x linkedRow, weight int64) {
+	for len(o.depths) <= int(x.Depth) {
+		o.depths = append(o.depths, 0)
+	}
+	o.depths[x.Depth] += uint64(weight)
+	for len(o.depths) > 0 && o.depths[len(o.depths)-1] == 0 {
+		o.depths = o.depths[:len(o.depths)-1]
+	}
+	dec := o.decode(x.args)
+	for i := range o.group.totals {
+		switch t, v := &o.group.totals[i], dec.value(); {
+		case !t.takes(v) || t.storage == inList:
+		case t.storage == inSet:
+			for _, member := range t.members(v) {
+				t.items.weigh(&o.operatorBase, member, weight)
+			}
+		case t.kind.Invertible():
+			t.accumulator.Add(v, weight)
+		case t.isExtreme():
+			values := aggregate.Multiset{Cells: o.table, Prefix: t.items.prefix(&o.operatorBase)}
+			extreme := values.AddExtreme(t.kind, t.accumulator.Result(), v, weight)
+			t.accumulator = aggregate.Accumulator{Kind: t.kind}
+			t.accumulator.Add(extreme, 1)
+		}
+	}
+}
+
+// emitFrame emits the row of the group, on behalf of the row whose arguments are in args.
+func (o *frames) emitFrame(m eventMeta) {
+	m.Depth = uint8(max(int(m.Depth), len(o.depths)-1))
+	o.r.isolated(m.Depth, func() {
+		row, first := o.results(&o.group), o.row(o.first)
+		for i, f := range o.functions {
+			switch result := &row[len(o.q.keys)+i]; {
+			case f.kind == aggregate.First && first.id != 0:
+				*result = o.argument(first, i)
+			case f.kind == aggregate.Last:
+				*result = o.args[i]
+			case f.storage == inList:
+				*result = o.collect(i)
+			}
+		}
+		if first.id == 0 {
+			first.Time = m.Time
+		}
+		o.send(o.scope, row, first.Time, m)
+	})
+}
+
+func (o *frames) argument(x linkedRow, index int) value.Value {
+	dec := o.decode(x.args)
+	for range index {
+		dec.text()
+	}
+	return dec.value()
+}
+
+// collect lists one argument of the rows in the frame.
+func (o *frames) collect(index int) value.Value {
+	var all []value.Value
+	for x := o.row(o.first); x.id != 0 && o.r.failed == nil; x = o.row(x.next) {
+		if v := o.argument(x, index); !v.IsNull() && o.r.env.Grow(listItemSize(v)) == nil {
+			all = append(all, v)
+		}
+		if x.id == o.last {
+			break
+		}
+	}
+	return value.OwnItems(all)
+}

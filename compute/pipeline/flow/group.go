@@ -1,0 +1,271 @@
+package flow
+
+import (
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The key spaces that all windows have.
+const (
+	groupSpace = 'g'
+	itemSpace  = 'i' // see items.go
+)
+
+// storage says where an aggregate keeps its values.
+type storage uint8
+
+const (
+	inAccumulator storage = iota
+	inSet                 // a cell for each distinct value
+	inList                // a cell for each value
+)
+
+// function is an aggregate function of the language.
+type function struct {
+	kind       aggregate.Kind
+	storage    storage
+	numeric    bool // it skips all values but numbers
+	takesNulls bool
+	unnests    bool // it takes the elements of lists, and gives a list
+}
+
+var functions = map[string]function{
+	"count":         {kind: aggregate.Count},
+	"sum":           {kind: aggregate.Sum, numeric: true},
+	"avg":           {kind: aggregate.Mean, numeric: true},
+	"stddev":        {kind: aggregate.StdDev, numeric: true},
+	"min":           {kind: aggregate.Min},
+	"max":           {kind: aggregate.Max},
+	"first":         {kind: aggregate.First, takesNulls: true},
+	"last":          {kind: aggregate.Last, takesNulls: true},
+	"distinctcount": {storage: inSet},
+	"union":         {storage: inSet, unnests: true},
+	"collect":       {storage: inList},
+}
+
+func (f function) takes(v value.Value) bool {
+	if f.numeric {
+		return v.Kind() == value.KindNumber
+	}
+	return f.takesNulls || !v.IsNull()
+}
+
+// group aggregates the rows that have the same keys. It is stored as its depth and then, for each aggregate, the accumulator or the items.
+type group struct {
+	depth  uint8 // see eventMeta
+	totals []total
+}
+
+// total is one aggregate of a group.
+type total struct {
+	function
+	accumulator aggregate.Accumulator
+	items       items
+}
+
+func (g *group) append(b []byte) []byte {
+	b = append(b, g.depth)
+	for i := range g.totals {
+		if t := &g.totals[i]; t.storage == inAccumulator {
+			b = t.accumulator.Append(b)
+		} else {
+			b = appendUints(binary.AppendVarint(b, t.items.first), t.items.id, uint64(t.items.count))
+		}
+	}
+	return b
+}
+
+// grouping is what all windows have: it computes the groups of rows, and the rows of groups.
+type grouping struct {
+	operatorBase
+	functions []function
+	scope     []byte        // identifies the group of the current row: part | its keys as JSON, with a comma after each | 0
+	args      []value.Value // what the current row adds to the aggregates
+	group     group         // a buffer
+	result    []value.Value // a buffer for the row of a group
+}
+
+func newGrouping(base operatorBase) grouping {
+	w := base.q.Window
+	o := grouping{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
+	for _, call := range w.Aggregates {
+		f := functions[call.Kind]
+		f.takesNulls = f.takesNulls || call.Arg == nil
+		o.functions = append(o.functions, f)
+	}
+	return o
+}
+
+// evaluate sets scope and args, and reports whether the row is free of faults.
+func (o *grouping) evaluate(row []value.Value) bool {
+	o.evaluateScope(row)
+	for i, arg := range o.q.args {
+		if arg != nil {
+			o.args[i] = arg(o.r.env, row)
+		}
+	}
+	return o.r.failed == nil
+}
+
+func (o *grouping) evaluateScope(row []value.Value) {
+	scope := o.appendPart(o.scope[:0])
+	for _, key := range o.q.keys {
+		scope = append(value.AppendJSON(scope, key(o.r.env, row)), ',')
+	}
+	o.scope = append(scope, 0)
+}
+
+// groupKey returns the key of the current group, in a window that has one cell for each scope.
+func (o *grouping) groupKey() []byte { return append(o.key(groupSpace), o.scope...) }
+
+// reset makes a group empty.
+func (o *grouping) reset(g *group) {
+	g.depth, g.totals = 0, g.totals[:0]
+	for _, f := range o.functions {
+		g.totals = append(g.totals, total{function: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
+	}
+}
+
+// read is the inverse of group.append.
+func (o *grouping) read(dec *decoder, g *group) {
+	if len(g.totals) == 0 {
+		o.reset(g)
+	}
+	g.depth = dec.byte()
+	for i := range g.totals {
+		var err error
+		if t := &g.totals[i]; t.storage != inAccumulator {
+			t.items = items{first: dec.int(), id: dec.uint(), count: int64(dec.uint())}
+		} else if dec.b, err = t.accumulator.Decode(dec.b); err != nil {
+			dec.fail()
+		}
+	}
+}
+
+// load reads a cell that holds just a group into the buffer. A nil cell is a new group.
+func (o *grouping) load(cell []byte) *group {
+	if dec := o.decode(cell); cell != nil {
+		o.read(&dec, &o.group)
+	} else {
+		o.reset(&o.group)
+	}
+	return &o.group
+}
+
+// update adds the current row to the group in a cell, and returns the new cell, or nil if there is no room.
+func (o *grouping) update(cell []byte, m eventMeta) []byte {
+	g := o.load(cell)
+	if !o.fits(g, cell == nil) {
+		return nil
+	}
+	o.add(g, m)
+	o.cell = g.append(o.cell[:0])
+	return o.cell
+}
+
+// fits reports whether the state has room for the current row in a group. If not, it fails the row.
+func (o *grouping) fits(g *group, isNew bool) bool {
+	growth := 0
+	if isNew {
+		growth = len(o.scope)
+	}
+	for i, v := range o.args {
+		switch t := &g.totals[i]; {
+		case t.storage != inAccumulator:
+			growth += t.items.growth(&o.operatorBase, t.function, v)
+		case !t.kind.Invertible() && v.Kind() >= value.KindString:
+			growth += v.Memory() - t.accumulator.Result().Memory()
+		}
+	}
+	return o.r.hasRoom(growth)
+}
+
+// add adds the current row to a group.
+func (o *grouping) add(g *group, m eventMeta) {
+	g.depth = max(g.depth, m.Depth)
+	for i, v := range o.args {
+		switch t := &g.totals[i]; {
+		case !t.takes(v):
+		case t.storage == inAccumulator:
+			t.accumulator.Add(v, 1)
+		case t.storage == inList:
+			t.items.push(&o.operatorBase, v)
+		default:
+			for _, member := range t.members(v) {
+				t.items.insert(&o.operatorBase, member)
+			}
+		}
+	}
+}
+
+// merge moves a group of later rows into g.
+func (o *grouping) merge(g, later *group) {
+	g.depth = max(g.depth, later.depth)
+	for i := range g.totals {
+		if t, other := &g.totals[i], &later.totals[i]; t.storage == inAccumulator {
+			t.accumulator.Merge(&other.accumulator)
+		} else {
+			t.items.merge(&o.operatorBase, t.storage, other.items)
+		}
+	}
+}
+
+// release deletes the items of a group.
+func (o *grouping) release(g *group) {
+	for i := range g.totals {
+		g.totals[i].items.clear(&o.operatorBase)
+	}
+}
+
+// emit emits the row of a group. A failure is a fault of this row alone.
+func (o *grouping) emit(scope []byte, g *group, start, last int64) {
+	o.r.isolated(g.depth, func() {
+		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})
+	})
+}
+
+// results returns the row of a group, with only its aggregates set.
+func (o *grouping) results(g *group) []value.Value {
+	for i := range g.totals {
+		if t, result := &g.totals[i], &o.result[len(o.q.keys)+i]; t.storage == inAccumulator {
+			*result = t.accumulator.Result()
+		} else {
+			*result = t.items.result(&o.operatorBase, t.function)
+		}
+	}
+	return o.result
+}
+
+// send completes the row of a group, and passes it on.
+func (o *grouping) send(scope []byte, row []value.Value, start int64, m eventMeta) {
+	o.r.group, _ = cutJSON(o.enterPart(scope))
+	keys := string(o.r.group)
+	for i := range o.q.keys {
+		row[i] = value.Lazy(keys) // it reads the first value of a text
+		o.cell = value.AppendJSON(o.cell[:0], row[i])
+		keys = keys[min(len(keys), len(o.cell)+1):]
+	}
+	row[len(row)-2], row[len(row)-1] = value.Int(m.Time), value.Int(start)
+	o.r.output(o.q.number, row, m)
+}
+
+// running aggregates all rows since the beginning, and emits a row for each.
+//
+//	groupSpace | scope -> group
+type running struct{ grouping }
+
+func (o *running) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
+		return
+	}
+	cell, _ := o.table.Get(o.groupKey())
+	if cell = o.update(cell, m); cell != nil {
+		o.table.Put(o.groupKey(), cell)
+		o.emit(o.scope, &o.group, m.Time, m.Time)
+	}
+}
+
+func (o *running) advance() bool   { return true }
+func (o *running) deadline() int64 { return never }

@@ -1,0 +1,176 @@
+package flow
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// The header is the part of a state that is not in cells. Its size depends only on the program and on the number of origins:
+//
+//	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
+//	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending
+const (
+	headerVersion = 2
+	stateHead     = 9 // the length of version and fingerprint
+)
+
+// ErrState means that a state is damaged, or was stored by a program with another fingerprint.
+var ErrState = errors.New("the state of the pipeline cannot be read")
+
+// IsHeader tells the result of Run.Header from that of Run.State.
+func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == headerVersion }
+
+// Header returns what Open needs besides the cells. It is committed together with them.
+func (r *Run) Header() []byte {
+	b := r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs))
+	for _, at := range r.nextFire {
+		b = binary.AppendVarint(b, at)
+	}
+	b = appendUints(b, r.sequence, r.lastID)
+	for i := range r.chains {
+		if c := &r.chains[i]; c.id != 0 {
+			b = c.appendMarks(appendUints(b, c.id))
+		}
+	}
+	return b
+}
+
+// appendHead begins a header or a version 1 state.
+func (r *Run) appendHead(version byte) []byte {
+	return appendUints(binary.LittleEndian.AppendUint64([]byte{version}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
+}
+
+func (c *chain) appendMarks(b []byte) []byte {
+	b = appendUints(b, uint64(len(c.all)))
+	for _, op := range c.all {
+		o := op.base()
+		b = appendBool(binary.AppendVarint(append(b, o.slot), o.mark), o.pending)
+	}
+	return b
+}
+
+func (c *chain) readMarks(dec *decoder) {
+	for range dec.count() {
+		slot, mark, pending := dec.byte(), dec.int(), dec.bool()
+		for _, op := range c.all {
+			if o := op.base(); o.slot == slot {
+				o.mark, o.pending = mark, pending
+			}
+		}
+	}
+}
+
+// Open continues from a header of this program and its table. stored can also be empty, for a new partition, or a version 1 state, which
+// becomes dirty cells; the table is empty in both cases. After ErrState the table has no changes.
+//
+// The caller calls Begin on the table before Open and before each Do, and commits its changes together with Header.
+func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
+	r := p.newRun(table)
+	if len(stored) == 0 {
+		r.buildNewChains()
+		return r, nil
+	}
+	dec := afterFingerprint(stored)
+	if *dec.failed || binary.LittleEndian.Uint64(stored[1:]) != p.fingerprint {
+		return nil, ErrState
+	}
+	if r.Counts = dec.counts(); IsHeader(stored) {
+		r.readHeader(dec)
+	} else {
+		r.importVersion1(dec)
+	}
+	if *dec.failed || len(dec.b) > 0 {
+		table.Discard()
+		return nil, ErrState
+	}
+	r.findDeadline()
+	return r, r.Err()
+}
+
+func (r *Run) readHeader(dec *decoder) {
+	r.clocks.read(dec, len(r.plan.Inputs))
+	for i := range r.nextFire {
+		r.nextFire[i] = dec.int()
+	}
+	r.sequence, r.lastID = dec.uint(), dec.uint()
+	for i := range r.chains {
+		if c, q := &r.chains[i], &r.plan.queries[i]; q.stateful() {
+			c.id = dec.uint()
+			c.build(r, q)
+			c.readMarks(dec)
+		}
+	}
+}
+
+// buildNewChains gives ids and operators to the stateful queries that have none.
+func (r *Run) buildNewChains() {
+	for i := range r.chains {
+		if c, q := &r.chains[i], &r.plan.queries[i]; q.stateful() && c.id == 0 {
+			r.lastID++
+			c.id = r.lastID
+			c.build(r, q)
+		}
+	}
+}
+
+// append appends: watermark | time of the others | origins: id, input if there are several, time of publication, event time.
+func (c *clocks) append(b []byte, inputs int) []byte {
+	mark := c.mark
+	if !c.marked {
+		mark = math.MinInt64
+	}
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, mark), c.others), uint64(len(c.list)))
+	for _, o := range c.list {
+		if b = appendUints(b, uint64(o.id)); inputs > 1 {
+			b = appendUints(b, uint64(o.input))
+		}
+		b = binary.AppendVarint(binary.AppendVarint(b, o.published), o.eventTime)
+	}
+	return b
+}
+
+func (c *clocks) read(dec *decoder, inputs int) {
+	c.mark, c.others = dec.int(), dec.int()
+	c.marked = c.mark != math.MinInt64
+	for range dec.count() {
+		o := originClock{id: clock.Origin(dec.uint())}
+		if inputs > 1 {
+			o.input = int(dec.uint())
+		}
+		if o.input < 0 || o.input >= inputs {
+			dec.fail()
+		}
+		o.published, o.eventTime = dec.int(), dec.int()
+		c.list = append(c.list, o)
+	}
+}
+
+// afterFingerprint returns a decoder at the counters of a header or a version 1 state.
+func afterFingerprint(stored []byte) *decoder {
+	dec := newDecoder(stored[min(len(stored), stateHead):])
+	if len(stored) < stateHead || stored[0] != version1 && stored[0] != headerVersion {
+		dec.fail()
+	}
+	return dec
+}
+
+func (d *decoder) counts() Counts {
+	return Counts{Events: d.uint(), Rows: d.uint(), Late: d.uint(), Faults: d.uint()}
+}
+
+// CountsIn reads the counters in a header or a version 1 state. It does not need the program that wrote it.
+func CountsIn(stored []byte) Counts { return afterFingerprint(stored).counts() }
+
+// WatermarkIn reads the watermark of a header or a version 1 state, in Unix milliseconds; 0 when it has none.
+func WatermarkIn(stored []byte) int64 {
+	dec := afterFingerprint(stored)
+	dec.counts()
+	if mark := dec.int(); mark != math.MinInt64 {
+		return mark
+	}
+	return 0
+}

@@ -1,0 +1,153 @@
+package flow
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// items refers to the values of an aggregate that grows with its input. Each is a cell:
+//
+//	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
+//	a list: itemSpace | id | position -> JSON
+//
+// A set is no aggregate.Multiset, because the language tells values apart by their text, as it does the keys of groups.
+type items struct {
+	id    uint64 // a sequence number; 0 before the first value
+	first int64  // the position at which a list begins
+	count int64
+}
+
+func (s *items) prefix(o *operatorBase) []byte {
+	if s.id == 0 {
+		s.id = o.r.nextSequence()
+	}
+	return appendOrdered(o.key(itemSpace), s.id)
+}
+
+// members returns what an argument adds to a set or list.
+func (f function) members(v value.Value) []value.Value {
+	if f.unnests {
+		return v.Items()
+	}
+	return []value.Value{v}
+}
+
+// growth estimates the bytes of the new cells that an argument needs.
+func (s *items) growth(o *operatorBase, f function, v value.Value) (size int) {
+	for _, member := range f.members(v) {
+		if f.takes(v) && (f.storage == inList || !s.contains(o, member)) {
+			size += member.Memory() + 2
+		}
+	}
+	return size
+}
+
+func (s *items) contains(o *operatorBase, v value.Value) (found bool) {
+	if s.count > 0 {
+		_, found = o.table.Get(value.AppendJSON(s.prefix(o), v))
+	}
+	return found
+}
+
+// insert adds a value to a set from which nothing is retracted.
+func (s *items) insert(o *operatorBase, v value.Value) {
+	if !s.contains(o, v) {
+		o.table.Insert(value.AppendJSON(s.prefix(o), v), nil)
+		s.count++
+	}
+}
+
+// weigh adds a value to a set, or retracts it.
+func (s *items) weigh(o *operatorBase, v value.Value, weight int64) {
+	key := value.AppendJSON(s.prefix(o), v)
+	cell, found := o.table.Get(key)
+	if !found {
+		s.count++
+	}
+	if before, _ := binary.Varint(cell); before+weight != 0 {
+		o.table.Put(key, binary.AppendVarint(o.cell[:0], before+weight))
+		return
+	}
+	o.table.Delete(key)
+	s.count--
+}
+
+// push appends a value to a list.
+func (s *items) push(o *operatorBase, v value.Value) {
+	o.cell = value.AppendJSON(o.cell[:0], v)
+	o.table.Insert(state.AppendTime(s.prefix(o), s.first+s.count), o.cell)
+	s.count++
+}
+
+// each visits the values until visit returns false.
+func (s *items) each(o *operatorBase, in storage, visit func(value.Value) bool) {
+	if s.count == 0 {
+		return
+	}
+	o.scan(s.prefix(o), nil, func(key, cell []byte) bool {
+		if in == inSet {
+			return visit(value.Lazy(string(key)))
+		}
+		return visit(value.Lazy(cell))
+	})
+}
+
+// include copies the values of other items, after its own.
+func (s *items) include(o *operatorBase, in storage, other items) {
+	other.each(o, in, func(v value.Value) bool {
+		if in == inSet {
+			s.insert(o, v)
+		} else {
+			s.push(o, v)
+		}
+		return true
+	})
+}
+
+// merge absorbs the items of later rows. It moves the smaller of the two, so that a value moves at most log n times.
+func (s *items) merge(o *operatorBase, in storage, later items) {
+	moved := later
+	switch {
+	case s.count >= later.count:
+		s.include(o, in, moved)
+	case in == inSet:
+		moved, *s = *s, later
+		s.include(o, in, moved)
+	default:
+		moved, *s = *s, items{id: later.id, first: later.first - s.count}
+		s.include(o, in, moved)
+		s.count += later.count
+	}
+	moved.clear(o)
+}
+
+func (s *items) clear(o *operatorBase) {
+	if s.count > 0 {
+		prefix := s.prefix(o)
+		o.table.DeleteRange(prefix, state.PrefixEnd(prefix))
+		o.r.work += int(s.count)
+	}
+	*s = items{}
+}
+
+// result returns the value of the aggregate. A list that exceeds the memory of a row fails that row.
+func (s *items) result(o *operatorBase, f function) value.Value {
+	if f.storage == inSet && !f.unnests {
+		return value.Int(s.count)
+	}
+	var all []value.Value
+	s.each(o, f.storage, func(v value.Value) bool {
+		all = append(all, v)
+		return o.r.env.Grow(listItemSize(v)) == nil
+	})
+	if f.storage == inSet {
+		slices.SortStableFunc(all, value.Compare)
+	}
+	return value.OwnItems(all)
+}
+
+// listItemSize is what an element of an aggregated list counts towards maxEventMemory.
+func listItemSize(v value.Value) int { return v.Memory() + 8 }

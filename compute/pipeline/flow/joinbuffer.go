@@ -1,0 +1,182 @@
+package flow
+
+import (
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// joinBuffer holds the rows of a join of streams. They are stored in the order in which they expire, so the store appends at one end and deletes at
+// the other. The rows of one side and join key are linked from the newest to the oldest. A link to a row that has expired ends the list.
+//
+//	headSpace | scope -> for each side, a link to its newest row
+//	rowSpace: for a side without a length, a timer (link.expiry, link.number) -> side | scope | link to the next row | time, depth | fields
+//	lengthSpace | side | part               -> how many rows a side with a length has had
+//	lengthSpace | side | part | link.number -> a row of such a side
+//
+// A scope is part | the join key as JSON.
+type joinBuffer struct {
+	operatorBase
+	rows  state.Timers
+	scope []byte // of the current row
+}
+
+const (
+	headSpace   = 'h'
+	lengthSpace = 'l'
+)
+
+// link refers to a buffered row.
+type link struct {
+	number uint64 // rises in the order of arrival; 0 for no row
+	expiry int64  // the watermark at which the cell is deleted; it never rises along a list
+}
+
+func (l link) append(b []byte) []byte {
+	return binary.AppendVarint(appendUints(b, l.number), l.expiry)
+}
+
+func (d *decoder) link() link { return link{d.uint(), d.int()} }
+
+// bufferedRow is a row of one side.
+type bufferedRow struct {
+	link
+	side  int
+	scope []byte
+	next  link
+	eventMeta
+	fields []byte
+}
+
+func (x *bufferedRow) append(b []byte) []byte {
+	return append(appendMeta(x.next.append(appendText(append(b, byte(x.side)), x.scope)), x.eventMeta), x.fields...)
+}
+
+func (o *joinBuffer) readRow(at link, cell []byte) bufferedRow {
+	dec := o.decode(cell)
+	x := bufferedRow{link: at, side: int(dec.byte() & 1), scope: dec.text(), next: dec.link(), eventMeta: dec.meta()}
+	x.fields = dec.b
+	return x
+}
+
+func (o *joinBuffer) hasLength(side int) bool {
+	return o.q.StreamJoin.Sides[side].Kind == pipeline.LastRows
+}
+
+// expiryOf returns the watermark from which a row of a side without a length matches nothing.
+func (o *joinBuffer) expiryOf(side int, at int64) int64 {
+	return plus(at, max(1, o.q.StreamJoin.Sides[side].Size))
+}
+
+func (o *joinBuffer) lengthKey(side int) []byte {
+	return o.appendPart(append(o.key(lengthSpace), byte(side)))
+}
+
+func (o *joinBuffer) rowKey(side int, at link) []byte {
+	if o.hasLength(side) {
+		return appendOrdered(o.lengthKey(side), at.number)
+	}
+	return appendOrdered(state.AppendTime(o.key(rowSpace), at.expiry), at.number)
+}
+
+func (o *joinBuffer) headKey(scope []byte) []byte { return append(o.key(headSpace), scope...) }
+
+func (o *joinBuffer) heads(scope []byte) (heads [2]link) {
+	cell, found := o.table.Get(o.headKey(scope))
+	if dec := o.decode(cell); found {
+		heads = [2]link{dec.link(), dec.link()}
+	}
+	return heads
+}
+
+func (o *joinBuffer) putHeads(scope []byte, heads [2]link) {
+	if heads == [2]link{} {
+		o.table.Delete(o.headKey(scope))
+		return
+	}
+	o.cell = heads[1].append(heads[0].append(o.cell[:0]))
+	o.table.Put(o.headKey(scope), o.cell)
+}
+
+// follow reads the row that a link refers to, unless it has expired.
+func (o *joinBuffer) follow(side int, at link) (x bufferedRow, found bool) {
+	if at.number == 0 || !o.hasLength(side) && at.expiry <= o.mark {
+		return x, false
+	}
+	o.r.work += cellWork
+	cell, found := o.table.Get(o.rowKey(side, at))
+	if found {
+		x = o.readRow(at, cell)
+	}
+	return x, found
+}
+
+// insert buffers a row under the current scope, which has these heads.
+func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta) {
+	x := bufferedRow{side: side, scope: o.scope, next: heads[side], eventMeta: m, fields: fields}
+	if o.hasLength(side) {
+		o.insertCounted(&x, heads)
+		return
+	}
+	// A row that is a little out of order goes to the head too, and its cell stays as long as the one before it.
+	// It passes only rows that are far ahead, since those would keep it for too long.
+	x.link = link{o.r.nextSequence(), o.expiryOf(side, m.Time)}
+	var newer bufferedRow
+	for limit := plus(x.expiry, max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)); x.next.number != 0 && x.next.expiry > limit; {
+		ahead, found := o.follow(side, x.next)
+		if x.next = ahead.next; found {
+			newer = ahead
+		}
+	}
+	if x.next.number != 0 {
+		x.expiry = max(x.expiry, x.next.expiry)
+	}
+	o.cell = x.append(o.cell[:0])
+	o.rows.Insert(x.expiry, appendOrdered(o.keyBuffer[:0], x.number), o.cell)
+	if newer.number != 0 {
+		newer.next = x.link
+		o.table.Put(o.rowKey(side, newer.link), newer.append(o.cell[:0]))
+		return
+	}
+	heads[side] = x.link
+	o.putHeads(o.scope, heads)
+}
+
+// insertCounted is insert for a side with a length. It drops the row that leaves the window.
+func (o *joinBuffer) insertCounted(x *bufferedRow, heads [2]link) {
+	cell, _ := o.table.Get(o.lengthKey(x.side))
+	x.number, _ = binary.Uvarint(cell)
+	x.number++
+	o.cell = x.append(o.cell[:0])
+	o.table.Insert(o.rowKey(x.side, x.link), o.cell)
+	o.table.Put(o.lengthKey(x.side), appendUints(o.cell[:0], x.number))
+	heads[x.side] = x.link
+	o.putHeads(o.scope, heads)
+	length := uint64(o.q.StreamJoin.Sides[x.side].Size)
+	if oldest, found := o.follow(x.side, link{number: x.number - min(x.number, length)}); found {
+		o.table.Delete(o.rowKey(x.side, oldest.link))
+		o.unlink(&oldest)
+	}
+}
+
+// unlink ends the list of a deleted row, if that was its newest.
+func (o *joinBuffer) unlink(x *bufferedRow) {
+	if heads := o.heads(x.scope); heads[x.side] == x.link {
+		heads[x.side] = link{}
+		o.putHeads(x.scope, heads)
+	}
+}
+
+// advance drops the rows that no future row can match.
+func (o *joinBuffer) advance() bool {
+	return o.rows.Fire(o.mark, func(expiry int64, number, cell []byte) bool {
+		if o.r.full() {
+			return false
+		}
+		dec := o.decode(number)
+		x := o.readRow(link{dec.ordered(), expiry}, cell)
+		o.unlink(&x)
+		return true
+	})
+}

@@ -1,0 +1,76 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// DefaultMaxBytes is the default of Run.MaxBytes.
+const DefaultMaxBytes = 10 << 30
+
+// A step that reaches one of these limits leaves the rest for the next one.
+const (
+	maxStepRows  = 8000
+	maxStepBytes = 16 << 20 // bytes
+	// overflowFactor is how far the last event of a step may take it beyond its limits. The result still fits into a transaction.
+	overflowFactor = 4
+	// maxReleased replaces overflowFactor*maxStepRows as the limit for rows that come from the state. With a version 1 state, an output rate
+	// releases them all at once. Even a full one holds fewer rows, and a transaction can take this many.
+	maxReleased = 96_000
+	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. A cell counts as cellWork of them.
+	maxStepWork = 2_000_000
+	cellWork    = 4
+	// maxDirtyBytes is how far the last event of a step may take its dirty cells.
+	maxDirtyBytes = overflowFactor * state.StepBytes
+)
+
+var (
+	errTooManyRows = fmt.Errorf("it gives more than %d rows or %d MiB at once: select shorter fields, make the windows of joins shorter, or the conditions after ON narrower",
+		overflowFactor*maxStepRows, overflowFactor*maxStepBytes>>20)
+	errTooManyCells = fmt.Errorf("it changes more than %d MiB of state at once: make the windows shorter, or let the conditions of patterns and joins compare a key", maxDirtyBytes>>20)
+	errStateFull    = errors.New("the windows of the pipeline are full: group by something with fewer values, make the windows or the lateness shorter, or place the pipeline by key")
+)
+
+// full reports whether the step should end.
+func (r *Run) full() bool {
+	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.texts) >= maxStepBytes || r.work >= maxStepWork ||
+		r.memory == nil && r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
+}
+
+// halfOverflowed reports whether the step is halfway to its hard limits.
+func (r *Run) halfOverflowed() bool {
+	return len(r.out.Rows) >= overflowFactor*maxStepRows/2 || len(r.texts) >= overflowFactor*maxStepBytes/2 || r.table.DirtyBytes() >= maxDirtyBytes/2
+}
+
+// overflows reports whether a step has exceeded its hard limits, and then fails the current event.
+func overflows(r *Run) bool {
+	limit := overflowFactor * maxStepRows
+	if r.releasing {
+		limit = maxReleased
+	}
+	if len(r.out.Rows) < limit && len(r.texts) < overflowFactor*maxStepBytes {
+		return false
+	}
+	r.fail(errTooManyRows)
+	return true
+}
+
+// canWrite reports whether the step can take more dirty cells. If not, it fails the current row.
+func (r *Run) canWrite() bool {
+	if r.memory == nil && r.table.DirtyBytes() >= maxDirtyBytes {
+		r.fail(errTooManyCells)
+		return false
+	}
+	return r.Err() == nil
+}
+
+// hasRoom reports whether the state can grow by about this many bytes. If not, it fails the current row.
+func (r *Run) hasRoom(growth int) bool {
+	if growth > 0 && (r.table.Bytes()+int64(growth) > r.MaxBytes || r.memory != nil && !r.memory.fits(r, growth)) {
+		r.fail(errStateFull)
+		return false
+	}
+	return r.canWrite()
+}

@@ -1,0 +1,293 @@
+package flow
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// matches holds the partial matches of a pattern, in lists by what the next row must have. A list is named part | join key as JSON | 0 | stage.
+//
+//	matchSpace | list | number -> a match
+//	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and keeps them from old tombstones.
+//	expirySpace | queue: a timer (when it times out or passes a NOT ... FOR, list | number) for each match that does
+//	begunSpace | part          -> without EVERY: present once a match has begun, with the list that it waits in
+type matches struct {
+	operatorBase
+	queues []state.Timers // the first is for matches that can only time out
+	list   []byte         // a buffer for the name of a list
+	row    []value.Value  // a buffer for the row of a match
+}
+
+const (
+	matchSpace = 'm'
+	begunSpace = 'b'
+	// maxMatchBytes limits a match, which has all rows of its repeated stages.
+	maxMatchBytes = 2 << 20
+)
+
+var errLongMatch = fmt.Errorf("a match of the pattern has more than %d MiB: limit how often a row repeats, as in a=stream<1:100>", maxMatchBytes>>20)
+
+// partialMatch is a match that lacks some of its rows.
+type partialMatch struct {
+	eventMeta        // of the last row
+	first     int64  // the time of the first row
+	stage     int    // the stage that it is filling or waiting for; for a pair, the first of the two
+	taken     int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
+	latest    uint64 // in a branching pattern, the sequence number of the last row that it took
+	row       []value.Value
+
+	// These say where it is stored.
+	list   []byte
+	number uint64
+	queue  int
+	due    int64 // the time of its timer, or never
+	size   int   // of its cell
+}
+
+// detach returns a copy that does not share the buffer of its row.
+func (p *partialMatch) detach() *partialMatch {
+	c := *p
+	c.row = slices.Clone(p.row)
+	return &c
+}
+
+// name returns list | number.
+func (p *partialMatch) name() []byte { return appendOrdered(slices.Clip(p.list), p.number) }
+
+func newMatches(base operatorBase, queues int) matches {
+	base.interval = base.q.expiryInterval()
+	o := matches{operatorBase: base, row: make([]value.Value, len(base.q.From.Row))}
+	for i := range uint64(queues) {
+		o.queues = append(o.queues, o.timers(appendOrdered([]byte{expirySpace}, i)...))
+	}
+	return o
+}
+
+// listOf names a list of the current part, until the next call. Its join key is the field of row, whose first field has the id first.
+// ok is false if that is null, which matches nothing.
+func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, first int) (list []byte, ok bool) {
+	if list, ok = o.appendPart(o.list[:0]), true; field != nil {
+		key := row[field.ID-first]
+		list, ok = value.AppendJSON(list, key), !key.IsNull()
+	}
+	o.list = appendOrdered(append(list, 0), uint64(stage))
+	return o.list, ok
+}
+
+// blank returns a match without rows, in the buffer.
+func (o *matches) blank(m eventMeta) partialMatch {
+	clear(o.row)
+	return partialMatch{eventMeta: m, first: m.Time, row: o.row, due: never}
+}
+
+func (o *matches) matchKey(list []byte, number uint64) []byte {
+	return appendOrdered(append(o.key(matchSpace), list...), number)
+}
+
+func (o *matches) head(list []byte) (count, lowest uint64) {
+	cell, found := o.table.Get(append(o.key(headSpace), list...))
+	if dec := o.decode(cell); found {
+		return dec.uint(), dec.uint()
+	}
+	return 0, 0
+}
+
+func (o *matches) putHead(list []byte, count, lowest uint64) {
+	if key := append(o.key(headSpace), list...); count == 0 {
+		o.table.Delete(key)
+	} else {
+		o.table.Put(key, appendUints(o.cell[:0], count, lowest))
+	}
+}
+
+// read decodes a match into the buffer.
+func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
+	dec, p := o.decode(cell), partialMatch{row: o.row, list: list, number: number, size: len(cell)}
+	p.eventMeta = dec.meta()
+	p.first, p.due = p.Time+dec.int(), p.Time+dec.int()
+	stage, queue := dec.uint(), dec.uint()
+	if stage >= uint64(len(o.q.stages)) || queue >= uint64(len(o.queues)) {
+		dec.fail()
+		return p
+	}
+	p.stage, p.queue, p.taken, p.latest = int(stage), int(queue), int(dec.uint()), dec.uint()
+	dec.row(p.row[:len(p.row)-1])
+	return p
+}
+
+// named reads the match with a name, and enters its part.
+func (o *matches) named(name []byte) partialMatch {
+	_, rest := cutJSON(o.enterPart(name))
+	dec := o.decode(rest)
+	dec.ordered() // the stage
+	list := name[:len(name)-len(dec.b)]
+	cell, _ := o.table.Get(append(o.key(matchSpace), name...))
+	return o.read(list, dec.ordered(), cell)
+}
+
+// put writes a match that is new or has been read in this step, and moves its timer.
+func (o *matches) put(p *partialMatch, queue int, due int64) {
+	if p.queue != queue || p.due != due {
+		o.cancel(p)
+		if p.queue, p.due = queue, due; due != never {
+			o.queues[queue].Insert(due, p.name(), nil)
+		}
+	}
+	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.first-p.Time), p.due-p.Time)
+	o.cell = appendRow(appendUints(o.cell, uint64(p.stage), uint64(p.queue), uint64(p.taken), p.latest), p.row[:len(p.row)-1])
+	o.table.Insert(o.matchKey(p.list, p.number), o.cell)
+}
+
+func (o *matches) cancel(p *partialMatch) {
+	if p.due != never {
+		o.queues[p.queue].Cancel(p.due, p.name())
+	}
+	p.due = never
+}
+
+// fits reports whether there is room for a match as it is now. If not, it fails the current row.
+func (o *matches) fits(p *partialMatch) bool {
+	if o.cell = appendRow(o.cell[:0], p.row); !o.r.hasRoom(len(o.cell) - p.size) {
+		return false
+	}
+	if len(o.cell) > maxMatchBytes {
+		o.r.fail(errLongMatch)
+	}
+	return len(o.cell) <= maxMatchBytes
+}
+
+// enlist adds a match to the end of a list. The caller then calls put.
+func (o *matches) enlist(p *partialMatch, list []byte) {
+	p.list, p.number = list, o.r.nextSequence()
+	count, lowest := o.head(list)
+	o.putHead(list, count+1, cmp.Or(lowest, p.number))
+	o.setBegun(list)
+}
+
+func (o *matches) remove(p *partialMatch) {
+	o.cancel(p)
+	o.table.Delete(o.matchKey(p.list, p.number))
+	count, lowest := o.head(p.list)
+	o.putHead(p.list, count-1, lowest)
+}
+
+// each visits the matches of a list, oldest first. visit may change or remove its match, which is valid during the call.
+func (o *matches) each(list []byte, visit func(p *partialMatch)) {
+	left, lowest := o.head(list)
+	if left == 0 {
+		return
+	}
+	var p partialMatch
+	oldest := uint64(0)
+	next := func(number uint64, cell []byte) bool {
+		if p = o.read(list, number, cell); !o.r.canWrite() {
+			return false
+		}
+		visit(&p)
+		oldest, left = cmp.Or(oldest, number), left-1
+		return left > 0
+	}
+	if cell, found := o.table.Get(o.matchKey(list, lowest)); found && !next(lowest, cell) {
+		return
+	}
+	o.scan(append(o.key(matchSpace), list...), appendOrdered(nil, lowest+1), func(key, cell []byte) bool {
+		dec := o.decode(key)
+		return next(dec.ordered(), cell)
+	})
+	if count, _ := o.head(list); count > 0 && oldest > lowest {
+		o.putHead(list, count, oldest)
+	}
+}
+
+// begun reports whether the one match of a pattern without EVERY has begun, and in which list it was last.
+func (o *matches) begun() (list []byte, begun bool) {
+	if o.q.Pattern.Every {
+		return nil, false
+	}
+	return o.table.Get(o.appendPart(o.key(begunSpace)))
+}
+
+func (o *matches) setBegun(list []byte) {
+	if !o.q.Pattern.Every {
+		o.table.Put(o.appendPart(o.key(begunSpace)), list)
+	}
+}
+
+// allowRestart lets a pattern without EVERY begin another match.
+func (o *matches) allowRestart() {
+	if !o.q.Pattern.Every {
+		o.table.Delete(o.appendPart(o.key(begunSpace)))
+	}
+}
+
+// canBegin reports whether a match can begin, after expire has had the chance to drop the one that prevents it.
+func (o *matches) canBegin(expire func(p *partialMatch)) bool {
+	list, begun := o.begun()
+	if begun {
+		o.each(list, expire)
+		_, begun = o.begun()
+	}
+	return !begun
+}
+
+// timeout returns the first time that is too late for a match.
+func (o *matches) timeout(p *partialMatch) int64 {
+	if o.q.Pattern.Within == 0 {
+		return never
+	}
+	return plus(p.first, o.q.Pattern.Within+1)
+}
+
+// fire calls expire for the matches whose timers are due.
+func (o *matches) fire(expire func(p *partialMatch)) (done bool) {
+	for i := range o.queues { // timeouts come last, because a match can get one when it moves on
+		done = o.queues[(i+1)%len(o.queues)].Fire(o.mark, func(_ int64, name, _ []byte) bool {
+			p := o.named(name)
+			if o.r.full() {
+				return false
+			}
+			o.r.isolated(p.Depth, func() { expire(&p) })
+			return true
+		})
+		if !done {
+			break
+		}
+	}
+	return done
+}
+
+// complete passes on the row of a complete match.
+func (o *matches) complete(p *partialMatch) {
+	p.row[len(p.row)-1] = value.Int(p.Time)
+	o.r.filterRow(o.q.number, p.row, p.eventMeta)
+}
+
+func (o *matches) deadline() int64 {
+	earliest := int64(never)
+	for _, queue := range o.queues[1:] {
+		earliest = min(earliest, o.firstTimer(queue))
+	}
+	return earliest
+}
+
+// tooLate reports whether a row comes too late to be a part of a match.
+func (q *query) tooLate(p *partialMatch, at int64) bool {
+	return q.Pattern.Within > 0 && at-p.first > q.Pattern.Within
+}
+
+// expiryInterval is how often, in event time, the matches of a pattern are expired; 0 for never.
+func (q *query) expiryInterval() int64 {
+	interval := q.Pattern.Within
+	for _, s := range q.Pattern.Stages {
+		if s.Absent > 0 && (interval == 0 || s.Absent/16 < interval) {
+			interval = max(1, s.Absent/16)
+		}
+	}
+	return interval
+}

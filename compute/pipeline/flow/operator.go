@@ -1,0 +1,199 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// operator is a stateful part of a query. Its state is its cells and its watermark; its other fields are buffers.
+// Queries form no cycles, so a row that an operator emits never comes back to it.
+type operator interface {
+	// take processes a row, which is valid during the call. For a pattern or join, port is the streamReader.stage.
+	take(port int, row []value.Value, m eventMeta)
+	// advance does what is due at the operator's watermark. It returns false if the step became full first.
+	advance() (done bool)
+	// deadline returns a lower bound of the watermark at which advance emits a row, or never.
+	deadline() int64
+	base() *operatorBase
+}
+
+// never is a time that no watermark reaches.
+const never = math.MaxInt64
+
+// The slots tell the operators of a query apart in keys and in the header.
+const (
+	sourceSlot = 's'
+	windowSlot = 'w'
+	rateSlot   = 'r'
+)
+
+// operatorBase is what all operators have.
+type operatorBase struct {
+	r      *Run
+	q      *query
+	table  *state.Table
+	slot   byte
+	prefix []byte // of its cells: the id of the query, and the slot
+
+	mark     int64 // its watermark, which never falls
+	interval int64 // mark is rounded down to a multiple of it; 0 if time does not matter to the operator
+	lag      int64 // how far mark stays behind the watermark of the inputs
+	pending  bool  // advance has to be called
+
+	keyBuffer, cell []byte // for the key and the value that are being built
+}
+
+func newBase(r *Run, q *query, slot byte) operatorBase {
+	return operatorBase{r: r, q: q, table: r.table, slot: slot, prefix: append(r.chains[q.number].prefix(), slot), mark: math.MinInt64, lag: q.lag,
+		keyBuffer: make([]byte, 0, 256)}
+}
+
+func (o *operatorBase) base() *operatorBase { return o }
+
+// key begins a key in one of the operator's key spaces. It is valid until the next call.
+func (o *operatorBase) key(space byte) []byte {
+	return append(append(o.keyBuffer[:0], o.prefix...), space)
+}
+
+// timers returns the timers that have a key space to themselves.
+func (o *operatorBase) timers(space ...byte) state.Timers {
+	return state.NewTimers(o.table, slices.Concat(o.prefix, space))
+}
+
+// appendPart appends the current key of PARTITION WITH, which is empty for other queries.
+func (o *operatorBase) appendPart(key []byte) []byte {
+	if o.q.keyed() {
+		key = append(key, o.r.part...)
+	}
+	return append(key, 0)
+}
+
+// enterPart is the inverse of appendPart: it makes the beginning of a key the current key of PARTITION WITH.
+func (o *operatorBase) enterPart(key []byte) (rest []byte) {
+	o.r.part, rest = cutJSON(key)
+	return rest
+}
+
+// scan visits the cells with a prefix, starting at prefix | from. visit gets the rest of each key, and a value that stays valid.
+func (o *operatorBase) scan(prefix, from []byte, visit func(key, cell []byte) bool) {
+	o.table.Scan(slices.Concat(prefix, from), state.PrefixEnd(prefix), func(key, cell []byte) bool {
+		o.r.work += cellWork
+		return visit(key[len(prefix):], bytes.Clone(cell))
+	})
+}
+
+// decode returns a decoder whose failure fails the step.
+func (o *operatorBase) decode(cell []byte) decoder { return decoder{cell, &o.r.damaged} }
+
+// wake asks for a call of advance before the next event, even if the watermark stays.
+func (o *operatorBase) wake() { o.pending, o.r.woken = true, true }
+
+// raise moves the operator's watermark, given that of its inputs.
+func (o *operatorBase) raise(watermark int64) {
+	if watermark = plus(watermark, -o.lag); o.interval > 0 && watermark >= plus(o.mark, o.interval) {
+		o.mark, o.pending = floor(watermark, o.interval), true
+	}
+}
+
+// firstTimer returns the watermark at which the first of some timers fires.
+func (o *operatorBase) firstTimer(timers state.Timers) int64 {
+	at, ok := timers.Next()
+	if !ok || at > never-o.interval {
+		return never
+	}
+	return floor(plus(max(at, plus(o.mark, 1)), o.interval-1), o.interval)
+}
+
+// chain holds the operators of a query. Each is nil if the query does not need it.
+type chain struct {
+	id     uint64   // stays the same when the program is deployed again; 0 for a query without state
+	source operator // a pattern, or a join of streams
+	window operator
+	rate   operator
+	all    []operator // in the order in which rows pass them
+	part   []byte     // a buffer for Run.part
+}
+
+// prefix returns the beginning of all keys of the query.
+func (c *chain) prefix() []byte { return binary.AppendUvarint(nil, c.id) }
+
+// build creates the operators.
+func (c *chain) build(r *Run, q *query) {
+	switch {
+	case q.branches:
+		c.source = newBranching(newBase(r, q, sourceSlot))
+	case q.Pattern != nil:
+		c.source = newPattern(newBase(r, q, sourceSlot))
+	case q.StreamJoin != nil:
+		c.source = newStreamJoin(newBase(r, q, sourceSlot))
+	}
+	if q.Window != nil {
+		c.window = newWindow(newGrouping(newBase(r, q, windowSlot)))
+	}
+	switch {
+	case q.Rate == nil:
+	case q.Rate.Events:
+		c.rate = newRowRate(newBase(r, q, rateSlot))
+	default:
+		c.rate = newTimeRate(newBase(r, q, rateSlot))
+	}
+	c.all = slices.DeleteFunc([]operator{c.source, c.window, c.rate}, func(o operator) bool { return o == nil })
+}
+
+func newWindow(g grouping) operator {
+	switch g.q.Window.Kind {
+	case pipeline.Tumbling:
+		return newTumbling(g)
+	case pipeline.Batch:
+		return newBatch(g)
+	case pipeline.Running:
+		return &running{g}
+	case pipeline.Session:
+		return newSessions(g)
+	}
+	return newSliding(g)
+}
+
+// stateful reports whether a query keeps anything from one event to the next.
+func (q *query) stateful() bool {
+	return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
+}
+
+// keyed reports whether a query is inside PARTITION WITH.
+func (q *query) keyed() bool { return len(q.Parts) > 0 }
+
+// timeless reports whether the windows of the query are never closed by the passing of time.
+func (q *query) timeless() bool {
+	return q.Window.Kind == pipeline.Batch || q.Window.Kind == pipeline.LastRows || q.Window.Kind == pipeline.Running
+}
+
+// closeInterval is how often, in event time, the windows of a query are checked. Sessions can end at any time, so they are checked more often.
+func (q *query) closeInterval() int64 {
+	if q.Window.Kind == pipeline.Session {
+		return max(1, q.Window.Size/16)
+	}
+	return q.Window.Size
+}
+
+// floor rounds a time down to a multiple of size.
+func floor(at, size int64) int64 {
+	return at - ((at%size)+size)%size
+}
+
+// plus adds a duration to a time, and stops at the ends of the range, since events can have any time.
+func plus(at, duration int64) int64 {
+	switch sum := at + duration; {
+	case duration > 0 && sum < at:
+		return math.MaxInt64
+	case duration < 0 && sum > at:
+		return math.MinInt64
+	default:
+		return sum
+	}
+}

@@ -1,0 +1,227 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// These are the version 1 sections of the operators that buffer rows:
+//
+//	pattern:           watermark | begun | for each stage, join keys: key, matches: first, last - first, depth, fields, a null
+//	branching pattern: watermark | begun | join keys: key, matches: first, last - first, depth, stage, taken, fields
+//	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if it has a length, the key of each row by arrival
+//	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of a snapshot
+
+// exportMatches encodes the sections of a pattern that has lists for a number of stages.
+func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partialMatch) []byte) map[string][]byte {
+	type section struct {
+		begun bool
+		lists []byText[encodedList]
+	}
+	var parts byText[section]
+	o.eachCell(begunSpace, func(_, _ []byte) { parts.at(o.r.part).begun = true })
+	o.eachCell(matchSpace, func(rest, cell []byte) {
+		key, _ := cutJSON(rest)
+		s, p := parts.at(o.r.part), o.read(nil, 0, cell)
+		if s.begun = true; s.lists == nil {
+			s.lists = make([]byText[encodedList], stages)
+		}
+		s.lists[min(p.stage, stages-1)].at(key).add(appendRest(append(appendTimes(nil, p.first, p.Time), p.Depth), &p))
+	})
+	return parts.sections(o.q, func(s *section) []byte {
+		b := appendBool(binary.AppendVarint(nil, o.mark), s.begun)
+		for _, lists := range s.lists {
+			b = appendLists(b, lists)
+		}
+		return append(b, make([]byte, stages-len(s.lists))...)
+	})
+}
+
+// importMatches is the inverse of exportMatches. readRest reads the rest of a match, and stores it.
+func (o *matches) importMatches(dec *decoder, stages int, readRest func(p *partialMatch, list []byte)) {
+	if dec.bool() {
+		o.setBegun(nil)
+	}
+	for stage := range stages {
+		dec.lists(func(key []byte) {
+			p := o.blank(eventMeta{})
+			p.first, p.Time = dec.times()
+			p.Depth, p.stage = dec.byte(), stage
+			readRest(&p, appendOrdered(append(append(o.appendPart(nil), key...), 0), uint64(stage)))
+		})
+	}
+}
+
+func (o *pattern) exportSections() map[string][]byte {
+	return o.exportMatches(len(o.q.stages), func(b []byte, p *partialMatch) []byte { return appendRow(b, p.row) })
+}
+
+func (o *pattern) importSection(dec *decoder, _ int64) {
+	o.importMatches(dec, len(o.q.stages), func(p *partialMatch, list []byte) {
+		dec.row(p.row)
+		o.wait(p, list)
+	})
+}
+
+func (o *branching) exportSections() map[string][]byte {
+	return o.exportMatches(1, func(b []byte, p *partialMatch) []byte {
+		return appendRow(appendUints(b, uint64(p.stage), uint64(p.taken)), p.row[:len(p.row)-1])
+	})
+}
+
+func (o *branching) importSection(dec *decoder, _ int64) {
+	o.importMatches(dec, 1, func(p *partialMatch, list []byte) {
+		if p.stage, p.taken = int(dec.uint()), int(dec.uint()); p.stage < 0 || p.stage >= len(o.q.stages) {
+			dec.fail()
+			return
+		}
+		dec.row(p.row[:len(p.row)-1])
+		o.enlist(p, list)
+		o.store(p)
+	})
+}
+
+func (o *streamJoin) exportSections() map[string][]byte {
+	type side struct {
+		rows  byText[encodedList]
+		order encodedList
+	}
+	var all []bufferedRow
+	o.eachCell(headSpace, func(_, cell []byte) {
+		dec := o.decode(cell)
+		for i := range 2 {
+			for x, found := o.follow(i, dec.link()); found; x, found = o.follow(i, x.next) {
+				all = append(all, x)
+			}
+		}
+	})
+	slices.SortFunc(all, byArrival)
+	var parts byText[[2]side]
+	for i := range all {
+		x := &all[i]
+		part, key := cutJSON(x.scope)
+		s := &parts.at(part)[x.side]
+		if s.rows.at(key).add(append(appendMeta(nil, x.eventMeta), x.fields...)); o.hasLength(x.side) {
+			s.order.add(appendText(nil, key))
+		}
+	}
+	return parts.sections(o.q, func(sides *[2]side) []byte {
+		b := binary.AppendVarint(nil, o.mark)
+		for _, s := range sides {
+			b = s.order.append(appendLists(b, s.rows))
+		}
+		return b
+	})
+}
+
+func (o *streamJoin) importSection(dec *decoder, _ int64) {
+	for side := range 2 {
+		insert := func(key []byte, x *bufferedRow) {
+			o.scope = append(o.appendPart(o.scope[:0]), key...)
+			o.insert(side, o.heads(o.scope), x.fields, x.eventMeta)
+		}
+		counted := map[string][]bufferedRow{}
+		dec.lists(func(key []byte) {
+			x := bufferedRow{eventMeta: dec.meta()}
+			dec.row(o.fieldsOf(side))
+			if x.fields = appendRow(nil, o.fieldsOf(side)); o.hasLength(side) {
+				counted[string(key)] = append(counted[string(key)], x)
+			} else {
+				insert(key, &x)
+			}
+		})
+		for range dec.count() {
+			key := dec.text()
+			if rows := counted[string(key)]; len(rows) > 0 {
+				insert(key, &rows[0])
+				counted[string(key)] = rows[1:]
+			}
+		}
+	}
+}
+
+type rateSection struct {
+	starts  []int64 // of the periods
+	periods []encodedList
+	latest  encodedList
+}
+
+// period returns the rows of a period, which is the last one or a new one.
+func (s *rateSection) period(start int64) *encodedList {
+	if n := len(s.starts); n == 0 || s.starts[n-1] != start {
+		s.starts, s.periods = append(s.starts, start), append(s.periods, encodedList{})
+	}
+	return &s.periods[len(s.periods)-1]
+}
+
+func (o *rate) encodeSection(s *rateSection) []byte {
+	b := appendUints(binary.AppendVarint(nil, o.mark), uint64(len(s.starts)))
+	for i, start := range s.starts {
+		b = s.periods[i].append(binary.AppendVarint(b, start))
+	}
+	return s.latest.append(b)
+}
+
+// importRows reads a list of delayed rows.
+func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
+	width := len(o.q.From.Row)
+	if o.q.Window != nil {
+		width = len(o.q.Window.Row) + 2
+	}
+	for range dec.count() {
+		x := dec.delayedRow()
+		if len(x.row) != 0 && len(x.row) != width {
+			dec.fail()
+		}
+		put(x.group, x.append(nil))
+	}
+}
+
+func (o *rowRate) exportSections() map[string][]byte {
+	var parts byText[rateSection]
+	o.eachCell(openSpace, func(_, cell []byte) {
+		dec := o.decode(cell)
+		b := dec.batch()
+		rows := parts.at(o.r.part).period(int64(b.rows))
+		o.scan(o.batches.memberKey(b, nil), nil, func(_, cell []byte) bool {
+			rows.add(cell)
+			return true
+		})
+	})
+	return parts.sections(o.q, o.encodeSection)
+}
+
+func (o *rowRate) importSection(dec *decoder, _ int64) {
+	for range dec.count() {
+		b := batch{id: o.r.nextSequence(), rows: uint64(dec.int())}
+		o.importRows(dec, func(group, cell []byte) {
+			number := o.newNumber(int64(b.id), group)
+			o.table.Insert(o.batches.memberKey(b, number), cell)
+		})
+		o.batches.store(b)
+	}
+	dec.unused(1)
+}
+
+func (o *timeRate) exportSections() map[string][]byte {
+	var parts byText[rateSection]
+	o.eachTimer(rowSpace, func(end int64, key, cell []byte) {
+		if !bytes.Equal(o.enterPart(key), []byte{snapshotNumber}) {
+			parts.at(o.r.part).period(end - o.interval).add(cell)
+		}
+	})
+	o.eachCell(groupSpace, func(_, cell []byte) { parts.at(o.r.part).latest.add(cell) })
+	return parts.sections(o.q, o.encodeSection)
+}
+
+func (o *timeRate) importSection(dec *decoder, mark int64) {
+	for range dec.count() {
+		end := plus(dec.int(), o.interval)
+		o.importRows(dec, func(group, cell []byte) { o.put(end, o.newNumber(end, group), cell) })
+	}
+	o.importRows(dec, func(group, cell []byte) {
+		o.table.Insert(o.latestKey(group), cell)
+		o.scheduleSnapshot(plus(mark, o.interval), false)
+	})
+}

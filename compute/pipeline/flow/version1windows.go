@@ -1,0 +1,310 @@
+package flow
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// windowSection is the version 1 section of a window. Each kind fills one of its three lists:
+//
+//	watermark | rows in the open batch | windows: start, last - start, groups: keys, group
+//	| sliding groups: keys, rows: time, depth, arguments | groups with sessions: keys, sessions: start, last - start, group
+//
+// A group is its depth and, for each aggregate: count | sum of integers | the bits of two doubles | a value | distinct values.
+// The doubles are the sum of other numbers and its rounding error, or for stddev the mean and the sum of squared deviations.
+type windowSection struct {
+	closed            []int64 // the ends of windows that have closed; the section's watermark is not before them
+	rows              int64
+	windows           []exportedWindow
+	buffers, sessions byText[encodedList]
+}
+
+type exportedWindow struct {
+	start, last int64 // last is 0 for a tumbling window that has the Size of its query
+	groups      encodedList
+}
+
+func (o *grouping) encodeSections(parts byText[windowSection], mark int64) map[string][]byte {
+	return parts.sections(o.q, func(s *windowSection) []byte {
+		b := binary.AppendVarint(nil, slices.Max(append(s.closed, mark)))
+		b = appendUints(binary.AppendVarint(b, s.rows), uint64(len(s.windows)))
+		for _, w := range s.windows {
+			b = w.groups.append(appendTimes(b, w.start, w.last))
+		}
+		return appendLists(appendLists(b, s.buffers), s.sessions)
+	})
+}
+
+// addGroup adds a cell to the last window. keys is the rest of its scope after the part.
+func (s *windowSection) addGroup(o *grouping, keys, cell []byte) {
+	keys, _ = cutJSON(keys)
+	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(cell))
+	s.windows[len(s.windows)-1].groups.add(o.cell)
+}
+
+func (o *grouping) exportGroup(b []byte, g *group) []byte {
+	b = append(b, g.depth)
+	for i := range g.totals {
+		b = g.totals[i].exportTo(b, &o.operatorBase)
+	}
+	return b
+}
+
+func (t *total) exportTo(b []byte, o *operatorBase) []byte {
+	var (
+		whole         int64
+		first, second float64
+		kept          value.Value
+		values        []value.Value
+	)
+	t.items.each(o, t.storage, func(v value.Value) bool { values = append(values, v); return true })
+	count := t.accumulator.Count() + t.items.count
+	switch sum, deviations := t.accumulator.Moments(); {
+	case count == 0:
+	case t.storage == inList:
+		kept, values = value.OwnItems(values), nil
+	case t.kind == aggregate.StdDev:
+		first, second = sum.Float64()/float64(count), deviations
+	case t.numeric:
+		if n, isInteger := sum.Value().Int64(); isInteger {
+			whole = n
+			sum.Add(value.Int(n), -1)
+		}
+		if first = sum.Float64(); !math.IsInf(first, 0) {
+			sum.AddFloat(-first)
+			second = sum.Float64()
+		}
+	case !t.kind.Invertible():
+		kept = t.accumulator.Result()
+	}
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, count), whole), math.Float64bits(first), math.Float64bits(second))
+	b = appendUints(appendValue(b, kept), uint64(len(values)))
+	for _, v := range values {
+		b = appendText(b, v.String())
+	}
+	return b
+}
+
+func (t *total) importFrom(dec *decoder, o *operatorBase) {
+	count, whole := dec.int(), dec.int()
+	first, second, kept := math.Float64frombits(dec.uint()), math.Float64frombits(dec.uint()), dec.value()
+	var sum aggregate.ExactSum
+	switch {
+	case count <= 0 || t.storage == inSet:
+	case t.storage == inList:
+		for _, v := range kept.Items() {
+			t.items.push(o, v)
+		}
+	case t.kind == aggregate.StdDev:
+		sum.AddFloat(first * float64(count))
+		t.accumulator = aggregate.FromMoments(t.kind, count, sum, second)
+	case t.numeric:
+		sum.AddInt(whole)
+		sum.AddFloat(first)
+		sum.AddFloat(second)
+		t.accumulator = aggregate.FromMoments(t.kind, count, sum, 0)
+	default:
+		t.accumulator.Add(kept, count)
+	}
+	for range dec.count() {
+		t.items.insert(o, dec.value())
+	}
+}
+
+func (o *grouping) importScope(keys []byte) {
+	o.scope = append(append(o.appendPart(o.scope[:0]), keys...), 0)
+}
+
+// importGroup reads a group into the buffer.
+func (o *grouping) importGroup(dec *decoder) *group {
+	g := o.load(nil)
+	g.depth = dec.byte()
+	for i := range g.totals {
+		g.totals[i].importFrom(dec, &o.operatorBase)
+	}
+	return g
+}
+
+// importGroups reads the groups of a window, and calls put with the scope set.
+func (o *grouping) importGroups(dec *decoder, put func(cell []byte)) {
+	for n := dec.count(); n > 0 && !*dec.failed; n-- {
+		o.importScope(dec.keyText())
+		put(o.importGroup(dec).append(nil))
+	}
+}
+
+// unused reads numbers or lists that a kind of window leaves empty.
+func (d *decoder) unused(fields int) {
+	for range fields {
+		if d.byte() != 0 {
+			d.fail()
+		}
+	}
+}
+
+func (o *tumbling) exportSections() map[string][]byte {
+	var parts byText[windowSection]
+	o.eachTimer(groupSpace, func(end int64, scope, cell []byte) {
+		keys, w := o.enterPart(scope), exportedWindow{start: o.start(end, scope)}
+		if end != w.start+o.q.Window.Size {
+			w.last = end - 1
+		}
+		s := parts.at(o.r.part)
+		if n := len(s.windows); n == 0 || s.windows[n-1].start != w.start {
+			s.windows = append(s.windows, w)
+		}
+		s.addGroup(&o.grouping, keys, cell)
+	})
+	if o.calendar == nil {
+		start, _ := o.q.period(o.mark)
+		return o.encodeSections(parts, min(start, o.mark))
+	}
+	o.eachTimer(expirySpace, func(end int64, part, _ []byte) {
+		if o.enterPart(part); end <= o.mark {
+			s := parts.at(o.r.part)
+			s.closed = append(s.closed, end)
+		}
+	})
+	return o.encodeSections(parts, o.calendar.closedUpto())
+}
+
+func (o *tumbling) importSection(dec *decoder, mark int64) {
+	if o.calendar != nil && mark != math.MinInt64 {
+		o.calendar.record(math.MinInt64, mark) // all that the part has closed counts as one window
+	}
+	dec.unused(1)
+	for range dec.count() {
+		start, last := dec.times()
+		end := cmp.Or(last, start+o.q.Window.Size-1) + 1
+		if o.calendar != nil {
+			o.calendar.record(start, end)
+		}
+		o.importGroups(dec, func(cell []byte) { o.groups.Insert(end, o.scope, cell) })
+	}
+	dec.unused(2)
+}
+
+func (o *running) exportSections() map[string][]byte {
+	var parts byText[windowSection]
+	o.eachCell(groupSpace, func(keys, cell []byte) {
+		s := parts.at(o.r.part)
+		if s.windows == nil {
+			s.windows = []exportedWindow{{}}
+		}
+		s.addGroup(&o.grouping, keys, cell)
+	})
+	return o.encodeSections(parts, o.mark)
+}
+
+func (o *running) importSection(dec *decoder, _ int64) {
+	dec.unused(1)
+	for range dec.count() {
+		dec.times()
+		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.groupKey(), cell) })
+	}
+	dec.unused(2)
+}
+
+// exportSections lists the full batches of a part, and then the one that takes rows, even if it has none.
+func (o *batchWindow) exportSections() map[string][]byte {
+	var parts byText[windowSection]
+	export := func(cell []byte) (*windowSection, batch) {
+		s, dec := parts.at(o.r.part), o.decode(cell)
+		b := dec.batch()
+		s.windows = append(s.windows, exportedWindow{start: b.start, last: b.last})
+		o.scan(o.batches.memberKey(b, nil), nil, func(scope, cell []byte) bool {
+			s.addGroup(&o.grouping, o.enterPart(scope), cell)
+			return true
+		})
+		return s, b
+	}
+	o.eachTimer(fullSpace, func(_ int64, part, cell []byte) {
+		o.enterPart(part)
+		export(cell)
+	})
+	o.eachCell(openSpace, func(_, cell []byte) {
+		s, b := export(cell)
+		s.rows = int64(b.rows)
+	})
+	for _, s := range parts {
+		if s.rows == 0 {
+			s.windows = append(s.windows, exportedWindow{})
+		}
+	}
+	return o.encodeSections(parts, o.mark)
+}
+
+func (o *batchWindow) importSection(dec *decoder, _ int64) {
+	rows := dec.int()
+	for left := dec.count(); left > 0; left-- {
+		b := batch{id: o.r.nextSequence(), rows: uint64(rows)}
+		b.start, b.last = dec.times()
+		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.batches.memberKey(b, o.scope), cell) })
+		if left > 1 {
+			o.batches.postpone(b, nil)
+		} else if rows > 0 {
+			o.batches.store(b)
+		}
+	}
+	dec.unused(2)
+}
+
+func (o *sliding) exportSections() map[string][]byte {
+	var parts byText[windowSection]
+	o.eachCell(groupSpace, func(rest, cell []byte) {
+		keys, _ := cutJSON(rest)
+		list, dec := parts.at(o.r.part).buffers.at(keys), o.decode(cell)
+		for x := o.row(dec.uint()); x.id != 0; x = o.row(x.next) {
+			o.cell = append(appendMeta(o.cell[:0], x.eventMeta), x.args...)
+			list.add(o.cell)
+		}
+	})
+	return o.encodeSections(parts, o.mark)
+}
+
+func (o *sliding) importSection(dec *decoder, _ int64) {
+	dec.unused(2)
+	dec.lists(func(keys []byte) {
+		o.importScope(keys)
+		m := dec.meta()
+		dec.row(o.args)
+		o.encoded = appendRow(o.encoded[:0], o.args)
+		if o.open(); o.oldest == 0 && !o.q.timeless() {
+			o.expiry.Insert(o.leavesAt(m.Time), o.scope, nil)
+		}
+		o.push(m)
+		o.store()
+	})
+	dec.unused(1)
+}
+
+func (o *sessions) exportSections() map[string][]byte {
+	var parts byText[windowSection]
+	export := func(rest, cell []byte) {
+		keys, _ := cutJSON(rest)
+		s := &o.latest
+		o.readSession(cell, s)
+		parts.at(o.r.part).sessions.at(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
+	}
+	o.eachCell(earlierSpace, export)
+	o.eachCell(groupSpace, export)
+	return o.encodeSections(parts, o.mark)
+}
+
+func (o *sessions) importSection(dec *decoder, _ int64) {
+	dec.unused(3)
+	for range dec.count() {
+		o.importScope(dec.keyText())
+		for left := dec.count(); left > 0; left-- {
+			var s session
+			s.start, s.last = dec.times()
+			s.group = *o.importGroup(dec)
+			o.schedule(&s, left == 1)
+		}
+	}
+}
