@@ -36,6 +36,8 @@ type Step struct {
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	// Write stores a row for a table as soon as it is produced. If it refuses the row, later rows of the step do not see it. Write may be nil.
 	Write func(row *Row) (refused error)
+	// Script calls a JavaScript function of the program, and returns its result as JSON. An error is a fault. Script may be nil.
+	Script func(name string, args []value.Value) ([]byte, error)
 	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
 	Overdue func() bool
 }
@@ -201,7 +203,7 @@ func (r *Run) beginStep(s *Step, out *Result) {
 		r.fail(fmt.Errorf("the expressions take more than %d MiB", maxEventMemory>>20))
 		return r.failed
 	}
-	r.env = &closure.Env{Failed: &r.failed, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Grow: grow, Fail: r.fail}}
+	r.env = &closure.Env{Failed: &r.failed, Grow: grow, Context: &fn.Context{NowMs: s.Now, Random: s.Random, Script: s.Script, Grow: grow, Fail: r.fail}}
 	r.plan.shape.Begin(r.env, value.Object())
 }
 
