@@ -101,6 +101,7 @@ func Workloads() []Workload {
 		{"nexmark-server", "queries of Nexmark from their streams to their committed results", "--documents 3000000", nexmarkThroughServer},
 		{"keyed", "pipeline that counts and sums by key, over a backlog and for single events", "--documents 3000000 --keys 1000000", keyedState},
 		{"sliding", "cost of a sliding window of 5,000 rows and of one of 10", "--documents 300000", slidingWindows},
+		{"sinks", "cost of a row for a saved query and for an HTTP server, in a backlog and in a tenth of it", "--documents 20000", sinks},
 		{"event-files", "events of the keyed and Nexmark workloads, written to files for other systems", "--documents 3000000 --data events", eventFiles},
 		{"tenants", "latency of short requests beside another tenant at full load", "--duration 30s --writers 32 --rate 200", tenants},
 		{"replicate", "highest commit rate at which other locations see commits within 20 ms", "--locations 3 --rate 4000", replicate},

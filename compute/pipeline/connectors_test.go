@@ -1,0 +1,101 @@
+package pipeline_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const kafkaSource = "type = 'kafka', bootstrap.servers = 'a:1', topic.list = 't'"
+
+func readSource(options string) (*pipeline.Program, error) {
+	return pipeline.Read("@App:name('p') CREATE SOURCE s WITH (" + options + ") (v LONG, w STRING); INSERT INTO out SELECT v FROM s;")
+}
+
+func TestConnectorErrorsSayWhatToWrite(t *testing.T) {
+	t.Parallel()
+	for options, want := range map[string]string{
+		"type = 'kafka', bootstrap.servers = 'a'":                       "with their ports",
+		"type = 'kafka', bootstrap.servers = 'a:1'":                     "write topic.list",
+		kafkaSource + ", broker.hosts = '*:9092'":                       "with their ports",
+		kafkaSource + ", optional.configuration = 'sasl.jaas.config:x'": "as secrets",
+		kafkaSource + ", optional.configuration = 'isolation.level:x'":  "lists the settings",
+		kafkaSource + ", sasl.username = 'ann'":                         "SASL_SSL",
+		kafkaSource + ", security.protocol = 'SASL_SSL'":                "sasl.password.secret",
+		kafkaSource + ", ssl.ca.secret = 'ca'":                          "'SSL'",
+		kafkaSource + ", is.binary.message = 'true'":                    "records are JSON",
+		kafkaSource + ", topic.offsets.map = 'other=1'":                 "to topic.list",
+		kafkaSource + ", stream = 'other'":                              "a stream of its own",
+		kafkaSource + ", map.type = 'avro'":                             "'json'",
+		kafkaSource + ", map.type = 'text'":                             "map.regex.A",
+		kafkaSource + ", map.attributes.x = '$.a'":                      "x is not a field",
+		kafkaSource + ", map.attributes.v = '$..a'":                     "names and indexes",
+		kafkaSource + ", map.attributes.v = 'trp:colour'":               "known are topic",
+		"type = 'query-worker'":                                         "write sink.id",
+		"type = 'query-worker', sink.id = 'x'":                          "declare that sink",
+		"type = 'http-call-response', http.status.code = '2xx'":         "regular expression",
+	} {
+		if _, err := readSource(options); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", options, err, want)
+		}
+	}
+}
+
+func TestStreamsOfConnectorsNameTheirPipeline(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"p", "a-b-inbox", strings.Repeat("x", 48), ""} {
+		p, err := pipeline.Read("@App:name('" + name + "') CREATE SOURCE allTheOrders WITH (" + kafkaSource + ") (v LONG); INSERT INTO out SELECT v FROM allTheOrders;")
+		if (err != nil) != (name == "") {
+			t.Fatalf("%q: %v", name, err)
+		}
+		if err != nil {
+			continue
+		}
+		if owner, _ := pipeline.ConnectorOwner(p.Streams[0].Target); owner != name || len(p.Streams[0].Target) > 64 || !p.UsesConnectors() {
+			t.Errorf("%s has the stream %s", name, p.Streams[0].Target)
+		}
+	}
+}
+
+var mappedPayloads = []struct{ options, payload, want string }{
+	{"", `[{"event":{"v":1}},{"event":{},"v":2}]`, `{"v":1} {"event":{},"v":2}`},
+	{", map.enclosing.element = '$.a'", `{"a":[{"v":1},{"v":2}]}`, `{"v":1} {"v":2}`},
+	{`, map.attributes = "v = '$[1]', w = '$'"`, `[[1,2],[3]]`, `{"v":2,"w":"[1,2]"} {"v":null,"w":"[3]"}`},
+	{`, map.attributes.w = 'trp:key'`, `{"w":"forged"}`, `{"w":"key"}`},
+	{`, map.type = 'text', map.regex.A = '(.*);(.*)', map.attributes = "v = 'A[1]', w = 'A[2]'"`, `1;2`, `{"v":1,"w":"2"}`},
+}
+
+func TestPayloadsBecomeEvents(t *testing.T) {
+	t.Parallel()
+	for _, c := range mappedPayloads {
+		p, err := readSource(kafkaSource + c.options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if events, err := p.Streams[0].Events([]byte(c.payload), value.String); err != nil || string(bytes.Join(events, []byte(" "))) != c.want {
+			t.Errorf("%s: %s gives %s, %v; want %s", c.options, c.payload, events, err, c.want)
+		}
+	}
+}
+
+func FuzzConnectorEvents(f *testing.F) {
+	for _, c := range mappedPayloads {
+		f.Add(c.options, []byte(c.payload))
+	}
+	f.Fuzz(func(t *testing.T, options string, payload []byte) {
+		p, err := readSource(kafkaSource + options)
+		if err != nil {
+			return
+		}
+		events, _ := p.Streams[0].Events(payload, value.String)
+		for _, e := range events {
+			if !json.Valid(e) || e[0] != '{' {
+				t.Errorf("the event %q is not an object", e)
+			}
+		}
+	})
+}
