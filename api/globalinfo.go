@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -20,10 +19,8 @@ type PartitionInfo struct {
 	Backlog       int64  // messages that are not acknowledged, as far as this location knows
 	BlockedReason string // why no location can handle it now; empty if one can
 
-	Counts flow.Counts // of a pipeline
-	State  int         // the size in bytes of a pipeline's state, such as its open windows
-
-	Watermark int64 // a pipeline's watermark at its last stored step, in Unix milliseconds; 0 for none
+	State     pipelinerunner.Status // set by the verbs of pipelines
+	partition string                // Partition.Name
 }
 
 // withGlobal adds the global subscriptions to a list of local ones: the one named only, or all when only is empty.
@@ -80,31 +77,13 @@ func (s Streams) describeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 			continue // no location has needed it yet
 		}
 		home, _ := members.ByOrigin(status.Home)
-		info := PartitionInfo{Name: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
+		info := PartitionInfo{Name: p.Name, partition: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
 		if p.Origin != 0 {
 			info.Name = state.Names[p.Origin]
-		}
-		if g.Spec.Pipeline != "" {
-			if err := info.addPipelineState(v, g, p); err != nil {
-				return out, err
-			}
 		}
 		out.Partitions = append(out.Partitions, info)
 	}
 	return out, nil
-}
-
-func (info *PartitionInfo) addPipelineState(v *fabric.View, g *partition.Subscription, p partition.Partition) error {
-	record, err := g.Record(v, p)
-	if err != nil {
-		return err
-	}
-	state, err := pipelinerunner.Windows(record.State)
-	if err != nil {
-		return err
-	}
-	info.Counts, info.State, info.Watermark = flow.CountsIn(state), len(state), flow.WatermarkIn(state)
-	return nil
 }
 
 // blockedReason explains why the location that owns a partition (its home) cannot

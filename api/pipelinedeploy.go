@@ -66,6 +66,9 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	if previous != nil && r.Locations == nil {
 		d.Locations = previous.Locations
 	}
+	if err := d.CheckLocations(); err != nil {
+		return PipelineInfo{}, err
+	}
 	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
 	if err != nil {
 		return PipelineInfo{}, err
@@ -195,6 +198,9 @@ func setStarts(ctx context.Context, c *Call, d, previous *pipelinerunner.Definit
 // provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
 func (p Pipelines) provision(ctx context.Context, c *Call, d *pipelinerunner.Definition, plan *flow.Plan) error {
 	if err := pipelinerunner.RequireSchedules(ctx, c.Fabric, plan.Program); err != nil {
+		return AsError(err)
+	}
+	if err := pipelinerunner.RequireCells(ctx, c.Fabric, plan.Program); err != nil {
 		return AsError(err)
 	}
 	if err := pipelinerunner.RequireTopics(ctx, c.Fabric, plan.Program); err != nil {

@@ -25,6 +25,9 @@ func (p Pipelines) Move(ctx context.Context, c *Call, name string, locations []s
 	if d.Locations, err = p.locationList(c, locations); err != nil {
 		return PipelineInfo{}, err
 	}
+	if err := d.CheckLocations(); err != nil {
+		return PipelineInfo{}, err
+	}
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(value.Member{Name: "locations", Value: value.String(d.Locations)}))
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
 	if fabric.CodeOf(err) == fabric.NotFound {

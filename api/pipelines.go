@@ -29,6 +29,9 @@ func PipelinesOf(s *Service) Pipelines { return Pipelines{s} }
 // maxAskRows is the size of the batch that Ask returns.
 const maxAskRows = 10_000
 
+// PipelineState describes the state of a pipeline, or of one of its partitions.
+type PipelineState = pipelinerunner.Status
+
 // PipelineInfo describes a pipeline.
 type PipelineInfo struct {
 	Name, Text, User string
@@ -40,6 +43,7 @@ type PipelineInfo struct {
 	Faults           string // the stream for messages that it cannot process
 	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
 	Counts           flow.Counts
+	State            pipelinerunner.Status
 	Backlog          int64 // messages that it has not processed
 	Partitions       []PartitionInfo
 	BlockedReason    string   // why it makes no progress at this location; empty while it does
@@ -115,7 +119,7 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 	}
 	out.Reads, out.Writes, out.Placement = pipelinerunner.InputNames(plan), pipelinerunner.OutputNames(plan), string(plan.Program.Placement)
 	progress, err := p.progress(c, d, plan, &out)
-	if out.Counts, out.Backlog = progress.Counts, out.Backlog+progress.Backlog; err != nil && out.BlockedReason == "" {
+	if out.Counts, out.State, out.Backlog = progress.Counts, progress.Status, out.Backlog+progress.Backlog; err != nil && out.BlockedReason == "" {
 		out.BlockedReason = AsError(err).Message
 	}
 	return out
@@ -141,9 +145,7 @@ func (p Pipelines) progress(c *Call, d *pipelinerunner.Definition, plan *flow.Pl
 		if !d.RunsAt(p.service.planet.Local().Name) {
 			return empty, nil
 		}
-		v := c.Fabric.View()
-		defer shut(v)
-		return d.LocalProgress(v, plan)
+		return d.LocalProgress(c.Fabric, plan)
 	}
 	subscription, err := pipelineSubscription(c, d.Name, subscribed)
 	if err != nil || subscription == nil {
@@ -161,7 +163,12 @@ func (p Pipelines) progress(c *Call, d *pipelinerunner.Definition, plan *flow.Pl
 	if out.Partitions = info.Partitions; pipelinerunner.Reads(plan, subscribed) {
 		out.Backlog = info.Backlog
 	}
-	return d.Progress(v, plan, subscription)
+	progress, err := d.Progress(v, plan, subscription)
+	for i, info := range out.Partitions {
+		part := progress.Partitions[info.partition]
+		out.Partitions[i].State, out.Partitions[i].Backlog = part.Status, info.Backlog+part.Backlog
+	}
+	return progress, err
 }
 
 // pipelineSubscription returns a pipeline's subscription to a stream, or nil.
@@ -203,9 +210,6 @@ func (p Pipelines) Drop(ctx context.Context, c *Call, name string) error {
 	plan, err := pipelinerunner.Compile(d.Text)
 	if err != nil {
 		return nil // a later version wrote it; its subscription is dropped with its stream
-	}
-	if plan.Program.Placement == pipeline.Everywhere {
-		return orNil(d.DeleteLocalState(ctx, c.Fabric))
 	}
 	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, d, nil))
 }

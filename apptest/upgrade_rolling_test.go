@@ -21,25 +21,25 @@ import (
 // previousRelease is the commit that planets are upgraded from. packaging/check.sh names it too.
 const previousRelease = "601b33a"
 
-// buildPrevious builds the previous release from the repository's history, once for all tests. It uses the same flags as
+// buildRelease builds a release from the repository's history. It uses the same flags as
 // packaging/check.sh, so both builds share Go's build cache.
-var buildPrevious = sync.OnceValues(func() (binary string, err error) {
-	if out, err := exec.Command("git", "cat-file", "-e", previousRelease+"^{commit}").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("the history lacks commit %s, the release to upgrade from: use a clone, and git fetch --unshallow (%w: %s)", previousRelease, err, out)
+func buildRelease(commit string) (binary string, err error) {
+	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("the history lacks commit %s, the release to upgrade from: use a clone, and git fetch --unshallow (%w: %s)", commit, err, out)
 	}
-	source := filepath.Join(buildFolder, previousRelease)
+	source := filepath.Join(buildFolder, commit)
 	archive, binary := filepath.Join(source, "source.tar"), filepath.Join(source, "selvedge")
-	if err := os.Mkdir(source, 0o700); err != nil {
+	if err := os.MkdirAll(source, 0o700); err != nil {
 		return "", err
 	}
 	for _, step := range []struct {
 		folder  string
 		command []string
 	}{
-		{"..", []string{"git", "archive", "--output", archive, previousRelease}},
+		{"..", []string{"git", "archive", "--output", archive, commit}},
 		{source, []string{"tar", "-xf", archive}},
 		// go run keeps the linked program in the build cache, which go build does not. It copies the program here instead of running it.
-		{source, []string{"go", "run", "-exec", "cp", "-trimpath", "-ldflags", "-s -w -X main.version=" + previousRelease, "./cmd/selvedge", binary}},
+		{source, []string{"go", "run", "-exec", "cp", "-trimpath", "-ldflags", "-s -w -X main.version=" + commit, "./cmd/selvedge", binary}},
 	} {
 		c := exec.Command(step.command[0], step.command[1:]...)
 		c.Dir, c.Env = step.folder, append(os.Environ(), "CGO_ENABLED=0")
@@ -48,7 +48,7 @@ var buildPrevious = sync.OnceValues(func() (binary string, err error) {
 		}
 	}
 	return binary, nil
-})
+}
 
 // rollingWriter commits at one location, again and again, a new document together with an increment of a counter that all locations share.
 type rollingWriter struct {
@@ -134,7 +134,7 @@ func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) s
 // startPrevious starts the documented planet with the previous release, and gives it a fabric and a writer for each location.
 func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	t.Helper()
-	previous, err := buildPrevious()
+	previous, err := buildRelease(previousRelease)
 	must(t, err)
 	m := newMesh(t, nil)
 	for i, file := range m.files {

@@ -31,6 +31,17 @@ type Pipeline struct {
 
 	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.
 	FaultMessages int64 `json:"faultMessages"`
+
+	Bytes     int64         `json:"bytes"`           // the size of its state
+	StateLost bool          `json:"stateLost"`       // a slice has begun again without its local state
+	Watermark int64         `json:"watermark"`       // the lowest of its slices, in Unix milliseconds; 0 for none
+	HeldBy    PipelineClock `json:"heldBy,omitzero"` // the clock that holds the watermark
+}
+
+// PipelineClock names the event time of the messages that one location publishes to one stream.
+type PipelineClock struct {
+	Stream   string `json:"stream"`
+	Location string `json:"location"`
 }
 
 // Pipelines lists the pipelines of the fabric.

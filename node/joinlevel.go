@@ -18,6 +18,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		level uint32
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
+		{feature.Cells, pipelinerunner.NeedsCells},
 		{feature.Webhooks, function.HasSignedRequests},
 		{feature.Webhooks, pipelinerunner.HasWebhookSink},
 		{feature.Topics, access.HasTopicRoles},

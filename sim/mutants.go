@@ -109,6 +109,7 @@ func workerMutants() []Mutant {
 		{"early-takeover", "the slices of an evicted location go on elsewhere before the end of its log is known", []check.Property{check.Delivery, check.Ownership}},
 		{"early-slice", "now and then a pipeline stores its position and its windows before the rows", delivery},
 		{"kept-windows", "after a step that was not committed a pipeline goes on with the windows that it had made", delivery},
+		{"kept-cache", "after a step that was not committed a pipeline reads the cells of that step from its cache", delivery},
 		{"silent-late", "a pipeline drops late messages without counting them", delivery},
 	}
 }

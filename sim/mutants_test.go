@@ -85,7 +85,7 @@ func profile(name string) (Config, uint64) {
 	case "early-position", "late-position", "forgotten-readers":
 		cfg.Workers = true
 		return cfg, 60
-	case "slice-first", "unfenced-slice", "concurrent-claims", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "silent-late":
+	case "slice-first", "unfenced-slice", "concurrent-claims", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "kept-cache", "silent-late":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global = 5, 25*time.Second, 1, true
 		return cfg, 60
 	case "merged-claims", "claims-at-once", "vouched-at-once", "lags-ignored", "pruned-by-stamp", "forgotten-dependencies":

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/sim/check"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -51,6 +53,8 @@ type simPipeline struct {
 	plan      *flow.Plan // for a mutant that changes states
 	parts     map[string]*pipelinePart
 	published int
+
+	tables, keptTables map[string]*state.Table // by partition, for the mutant of keepCache
 }
 
 // pipelinePart is a partition that the location owns.
@@ -90,7 +94,7 @@ func (k *simPipeline) act() {
 		return
 	}
 	if k.resetIfRestarted() || k.parts == nil {
-		k.parts = map[string]*pipelinePart{}
+		k.parts, k.tables, k.keptTables = map[string]*pipelinePart{}, map[string]*state.Table{}, map[string]*state.Table{}
 	}
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
 		k.publish()
@@ -109,7 +113,7 @@ func (k *simPipeline) act() {
 		}
 		stored, owned := k.owned(v, part)
 		p := k.parts[part.Name]
-		if !owned || !k.connected || p != nil && p.term != stored.term {
+		if !owned || !k.connected || p != nil && (p.term != stored.term || !bytes.Equal(p.state, stored.state)) {
 			if p != nil && !p.busy {
 				delete(k.parts, part.Name)
 			}
@@ -151,7 +155,8 @@ func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored stor
 	tracker, position, _, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	p := &pipelinePart{storedPartition: stored, tracker: tracker}
 	if err == nil {
-		p.processor, err = pipelinerunner.NewProcessor(v, k.program, stored.Partition, &pipelinerunner.Cursor{StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}, stored.state)
+		cursor := &pipelinerunner.Cursor{Home: k.s.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
+		p.processor, err = pipelinerunner.NewProcessor(v, pipelineTables{k.core.Streams().Tables(), k, stored.Name}, k.program, stored.Partition, cursor, stored.state)
 	}
 	if err != nil {
 		k.s.w.fail(check.Delivery, k.s, "continuing the partition %s: %v", stored.Name, err)
@@ -181,7 +186,10 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 		return
 	}
 	events := p.processor.Pending()
-	out, _ := p.processor.Run(v, flow.Step{Now: k.s.wall(), Random: k.rng.next, Find: pipelinerunner.Tables{View: v}.Find}, events, k.monotonic())
+	out, _, err := p.processor.Run(v, flow.Step{Now: k.s.wall(), Random: k.rng.next, Find: pipelinerunner.Tables{View: v}.Find}, events, k.monotonic())
+	if err != nil {
+		k.s.w.fail(check.Delivery, k.s, "a step of the partition %s: %v", p.Name, err)
+	}
 	if out == nil {
 		return
 	}
@@ -200,8 +208,12 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
 		return
 	}
-	k.store(p, fabric.Transaction{Writes: out.Writes, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
-		p.tracker = next
+	k.store(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
+		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // the processor has decoded it
+		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
+			k.s.w.count.Converted++
+		}
+		p.tracker, p.state = next, w.State
 		p.processor.Committed(&checkpoint, k.monotonic())
 		k.s.w.count.Summed += uint64(events)
 	})
@@ -209,9 +221,9 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 
 func (k *simPipeline) monotonic() time.Duration { return time.Duration(k.s.w.now) * time.Microsecond }
 
-// withoutLate clears the count of late events in a state.
-func (k *simPipeline) withoutLate(state []byte) ([]byte, error) {
-	run, err := k.plan.Resume(state)
+// withoutLate clears the count of late events in a version 1 record.
+func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
+	run, err := k.plan.Resume(stored)
 	if err != nil {
 		return nil, err
 	}
@@ -230,6 +242,9 @@ func (k *simPipeline) store(p *pipelinePart, t fabric.Transaction, stored func()
 		switch p.busy = false; {
 		case ok:
 			stored()
+		case k.s.w.mutant == "kept-cache":
+			k.keepCache(p.Name)
+			delete(k.parts, p.Name)
 		case k.s.w.mutant != "kept-windows":
 			delete(k.parts, p.Name)
 		}
@@ -258,8 +273,9 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, end boo
 	for _, part := range k.all() {
 		if d, found, failed := v.Get(fabric.PartitionsCollection, fabric.PartitionKey(k.name, part.Name)); failed == nil && found {
 			doc, _ := d.Value()
-			state, _ := fabric.StateIn(doc)
-			late += flow.CountsIn(state).Late
+			stored, _ := fabric.StateIn(doc)
+			status, _ := pipelinerunner.Describe(partition.Record{State: stored})
+			late += status.Counts.Late
 		}
 	}
 	if err != nil {

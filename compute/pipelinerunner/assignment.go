@@ -38,12 +38,16 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 
 // assign updates the assignment of the partitions, because members come and go.
 func (s *subscriptionRun) assign() {
+	_, members := s.Fabric.Membership()
+	if s.program.fixed() {
+		s.set.Assign(fixedAssignment(members))
+		return
+	}
 	now := s.Clock.Monotonic()
 	if now < s.nextAssign {
 		return
 	}
 	s.nextAssign = now + partition.PollInterval
-	_, members := s.Fabric.Membership()
 	s.set.Assign(s.program.def.assignment(s.subscription.Partitions(), members, s.RoundTrip))
 }
 

@@ -73,6 +73,8 @@ func (d *Definition) keepSubscription(previous *Definition, plan *flow.Plan) (ab
 	case old.Program.Placement != plan.Program.Placement:
 		return "", errcode.Fail(errcode.BadParameter, "the pipeline has the placement %s, and cannot change to %s: drop it first; its backlog and what its windows hold is lost then",
 			old.Program.Placement, plan.Program.Placement)
+	case old.Program.LocalState != plan.Program.LocalState && subscribed != "":
+		return "", errcode.Fail(errcode.BadParameter, "@App:state of a pipeline cannot change: drop it first; its backlog and what its windows hold is lost then")
 	}
 	if previous.id != "" {
 		d.id = previous.id

@@ -51,41 +51,50 @@ func incarnationsOf(f *fabric.Fabric, origin clock.Origin) (out incarnations) {
 
 // openPartition loads the state of a partition. It returns nil while the partition waits for the state of the previous incarnation.
 func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, error) {
-	if len(owned.State) > 0 || owned.Origin == 0 {
-		return s.resumePartition(owned, owned.State)
-	}
-	windows, ready, err := s.inheritedWindows(incarnationsOf(s.Fabric, owned.Origin))
-	if err != nil || !ready {
+	history := incarnationsOf(s.Fabric, owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
+	v, err := s.inputView()
+	if err != nil {
 		return nil, err
 	}
-	run, err := s.resumePartition(owned, windows)
-	if err == nil && len(windows) > 0 {
-		run.processor.inherit(owned.Origin)
+	defer closeView(v)
+	own, err := s.subscription.Record(v, owned.Partition)
+	if err != nil {
+		return nil, err
+	}
+	run := &partitionRun{pipelineRun: s.pipelineRun, owned: owned, subscription: s.subscription, record: own.State}
+	self, _ := s.Fabric.Membership()
+	cursor := &Cursor{Home: self, Declaration: s.declaration, SubscriptionID: s.subscription.ID, StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
+	var inherited []byte
+	if len(own.State) == 0 && history.previous.Origin != 0 && !s.program.fixed() {
+		var ready bool
+		if inherited, ready, err = s.inheritedRecord(v, history); err != nil || !ready {
+			return nil, err
+		}
+	}
+	if run.processor, err = NewProcessor(v, s.core.Streams().Tables(), s.program, owned.Partition, cursor, own.State); err == nil && len(inherited) > 0 {
+		err = run.processor.inherit(v, inherited)
 	}
 	return run, err
 }
 
-// inherit transfers the windows of a previous incarnation to the given origin.
-func (p *Processor) inherit(origin clock.Origin) {
-	p.run.Inherit(origin)
-	p.windows, p.adopted = p.run.State(), true
+// inherit continues from the record of the previous incarnation. It takes over the table that the record names, so no cell is copied.
+func (p *Processor) inherit(v *fabric.View, previous []byte) (err error) {
+	if p.stored, err = decodeRecord(previous); err != nil {
+		return err
+	}
+	p.inherits = true
+	return p.open(v)
 }
 
-// inheritedWindows returns the windows with which a partition without a state starts. ready is false until they are known.
-func (s *subscriptionRun) inheritedWindows(history incarnations) (windows []byte, ready bool, err error) {
-	if history.previous.Origin == 0 {
-		return nil, true, nil
-	}
-	v := s.Fabric.View()
-	defer closeView(v)
+// inheritedRecord returns the record with which a partition without one starts. ready is false until it is known.
+func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) (stored []byte, ready bool, err error) {
 	part := partition.OfOrigin(history.previous.Origin)
 	previous, err := s.subscription.Record(v, part)
 	if err != nil {
 		return nil, false, err
 	}
 	if previous.Final {
-		windows, err = Windows(previous.State)
-		return windows, true, err
+		return previous.State, true, nil
 	}
 	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // an older version never marks a partition as final
 		return nil, true, nil
@@ -117,8 +126,8 @@ func (s *subscriptionRun) unused(v *fabric.View, ended []member.Member) (bool, e
 
 // hasBacklog reports whether a partition has messages after its stored positions, in any stream.
 func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, record *partition.Record) (bool, error) {
-	var others Progress
-	if err := others.add(v, &s.program.def, s.program.plan, part, record.State); err != nil {
+	others, err := s.program.def.backlog(v, s.program.plan, part, record.State)
+	if err != nil {
 		return false, err
 	}
 	coll, err := inputStream(v, s.program.subscribed)
@@ -126,7 +135,7 @@ func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, r
 		return false, err
 	}
 	backlog, err := partition.Backlog(v, coll, part, record.Checkpoint)
-	return others.Backlog+backlog > 0, err
+	return others+backlog > 0, err
 }
 
 // stepOrHandOver does a step of a partition that is not final, and returns how long the next may wait.
@@ -149,7 +158,7 @@ func (s *subscriptionRun) stepOrHandOver(ctx context.Context, run *partitionRun)
 // handOver marks the partition of a replaced incarnation as final once it has processed all its messages. It reports whether the partition is final.
 func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (final bool, err error) {
 	history := incarnationsOf(s.Fabric, run.owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
-	if run.handedOver || history.next.Origin == 0 {
+	if run.handedOver || history.next.Origin == 0 || s.program.fixed() {
 		return run.handedOver, nil
 	}
 	v := s.Fabric.View()
@@ -175,7 +184,7 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 		return false, nil // an older version starts the next partition without this state, so this partition closes its own windows
 	}
 	run.timeLimit = history.next.Incarnation.Millis()
-	if history.own.State != member.Closed || run.processor.adopted || level < feature.Handover {
+	if history.own.State != member.Closed || run.processor.unstored || level < feature.Handover {
 		return false, nil
 	}
 	if backlog, err := s.hasBacklog(v, run.owned.Partition, &own); err != nil || backlog {

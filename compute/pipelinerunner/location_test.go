@@ -37,8 +37,13 @@ type location struct {
 
 // atLocation runs a test in a synctest bubble, which also fails it when a goroutine is left.
 func atLocation(t *testing.T, test func(l *location)) {
+	atLocationWith(t, func(*fabric.Config) {}, test)
+}
+
+// atLocationWith is atLocation with another configuration of the fabric.
+func atLocationWith(t *testing.T, configure func(*fabric.Config), test func(l *location)) {
 	synctest.Test(t, func(t *testing.T) {
-		machine, l := env.Real(), &location{t: t, fabric: openFabric(t)}
+		machine, l := env.Real(), &location{t: t, fabric: openFabric(t, configure)}
 		users, err := access.Open(access.Config{System: l.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", CheapHashes: true})
 		l.check(err)
 		defer users.Close()
@@ -54,7 +59,7 @@ func atLocation(t *testing.T, test func(l *location)) {
 }
 
 // openFabric opens a fabric of one member, where everything durable is stable too, so that promises take effect.
-func openFabric(t *testing.T) *fabric.Fabric {
+func openFabric(t *testing.T, changes ...func(*fabric.Config)) *fabric.Fabric {
 	compile := func(text string) (*fabric.Predicate, error) {
 		p, err := predicate.Compile(text)
 		if err != nil {
@@ -63,12 +68,16 @@ func openFabric(t *testing.T) *fabric.Fabric {
 		return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
 	}
 	var opened atomic.Pointer[fabric.Fabric]
-	f, err := fabric.Open(fabric.Config{Name: api.SystemFabric, DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1, Compile: compile},
+	cfg := fabric.Config{Name: api.SystemFabric, DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1, Compile: compile},
 		OnDurable: func() {
 			if f := opened.Load(); f != nil {
 				f.SetStable(f.Seen())
 			}
-		}})
+		}}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	f, err := fabric.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

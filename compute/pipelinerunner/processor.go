@@ -1,8 +1,10 @@
 package pipelinerunner
 
 import (
+	"errors"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -12,20 +14,29 @@ import (
 )
 
 const (
-	// stateBytesPerMicrosecond limits how fast a partition rewrites its state, so that large windows take larger and fewer steps.
+	// stateBytesPerMicrosecond limits how fast a partition rewrites a version 1 record, so that large windows take larger and fewer steps.
 	stateBytesPerMicrosecond = 20
 	// positionInterval is how often a partition commits its position if it has only skipped messages of other partitions.
 	positionInterval = 10 * time.Second
 )
 
+// errUnreadable marks a failure to read cells, which another attempt at the step would repeat.
+var errUnreadable = errors.New("the state of the pipeline cannot be read")
+
 // Processor takes one partition of the input through a program. A step calls Read, Run, Checkpoint and, after the commit, Committed. When a commit
 // fails, the processor is ahead of what is stored, and the caller discards it. Arguments of type time.Duration are readings of a monotonic clock.
 type Processor struct {
 	program *Program
-	run     *flow.Run
-	windows []byte // the state of run as it was last stored
-	adopted bool   // run comes from the state of another program or incarnation, and has not been stored yet
+	part    partition.Partition
+	cursor  *Cursor
+	tables  StateTables
 	inputs  []*input
+
+	stored   record // as it was last committed, or inherited
+	inherits bool   // stored is the record of the previous incarnation
+	run      *flow.Run
+	cells    cells
+	unstored bool // run comes from the record of another program, version or incarnation, and has not been stored yet
 
 	events   []flow.Event        // of the last read
 	messages []*delivery.Message // the message of each event
@@ -39,25 +50,25 @@ type Processor struct {
 
 // Cursor is the position of a partition in the stream of its subscription.
 type Cursor struct {
-	StreamID string             // Collection.ID
-	Tracker  *partition.Tracker // tells which messages belong to the partition and are not done
-	Upto     subscription.ID    // all messages up to it are done
+	Home           clock.Origin // this location
+	Declaration    string       // fabric.SubscriptionKey
+	SubscriptionID string
+	StreamID       string             // Collection.ID
+	Tracker        *partition.Tracker // tells which messages belong to the partition and are not done
+	Upto           subscription.ID    // all messages up to it are done
 }
 
-// NewProcessor resumes a partition from its stored state. The cursor is nil with the placement "everywhere".
-func NewProcessor(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, state []byte) (*Processor, error) {
-	positions, windows, err := fabric.SplitInputPositions(state)
+// NewProcessor resumes a partition from its stored record. The cursor is nil with the placement "everywhere".
+func NewProcessor(v *fabric.View, tables StateTables, program *Program, part partition.Partition, cursor *Cursor, stored []byte) (*Processor, error) {
+	r, err := decodeRecord(stored)
 	if err != nil {
 		return nil, err
 	}
-	p := &Processor{program: program, windows: windows}
-	if p.run, p.adopted, err = program.resume(v, windows); err != nil {
+	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
+	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
 	}
-	if p.inputs, err = openInputs(v, program, part, cursor, positions); err != nil {
-		return nil, err
-	}
-	return p, nil
+	return p, p.open(v)
 }
 
 // needsTime reports whether the next step depends on the argument upto of Read, which is costly to find.
@@ -68,6 +79,11 @@ func (p *Processor) needsTime() bool {
 // Read reads the next messages of all inputs, unless some of the last read are pending. The view has all messages that were published up to the Unix
 // millisecond upto, which is 0 when that is unknown. end returns the number of the first batch of a stream that is not durable.
 func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection) (uint64, error)) error {
+	if p.cells.table == nil && p.wantsCells() {
+		if err := p.open(v); err != nil {
+			return err
+		}
+	}
 	if p.upto = 0; p.Pending() > 0 {
 		return nil
 	}
@@ -144,24 +160,28 @@ func (p *Processor) Pending() int { return len(p.events) - p.consumed }
 
 // Idle reports whether a step would have nothing to do: no event is pending, no window is open, and everything is stored.
 func (p *Processor) Idle() bool {
-	return p.Pending() == 0 && p.run.Wait() == 0 && !p.moved() && !p.adopted
+	return p.Pending() == 0 && p.run.Wait() == 0 && !p.moved() && !p.unstored
 }
 
 // Run takes up to limit pending events through the program, and closes the windows that are due. It fills in the events and the time bound of the
 // step. out is nil when there is nothing to commit, and more reports that the next step should follow at once.
-func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Duration) (out *Output, more bool) {
+func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Duration) (out *Output, more bool, err error) {
 	first := p.consumed
 	step.Events, step.Upto = p.events[first:first+limit], p.upto
 	if more = limit < p.Pending(); more {
 		step.Upto = 0
 	}
+	p.cells.begin(p.tables, v)
 	result := p.run.Do(&step)
+	if err := p.run.Err(); err != nil {
+		return nil, false, errors.Join(errUnreadable, err)
+	}
 	p.consume(result.Taken)
-	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.adopted
+	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.unstored || p.cells.dirty()
 	if changed || p.moved() && now-p.committedAt >= positionInterval {
 		out = p.output(v, &result, p.messages[first:])
 	}
-	return out, more || result.More || p.more
+	return out, more || result.More || p.more, nil
 }
 
 // consume moves the positions past the next n events.
@@ -186,32 +206,31 @@ func (p *Processor) moved() bool {
 	return false
 }
 
-// savepoint returns a function that rolls the processor back to its current position and the last stored windows, for another attempt at a step.
+// savepoint returns a function that rolls the processor back to its current position and the last stored state, for another attempt at a step.
 func (p *Processor) savepoint() (rollback func(*fabric.View) error) {
 	consumed, positions := p.consumed, make([]subscription.ID, len(p.inputs))
 	for i, in := range p.inputs {
 		positions[i] = in.consumed
 	}
-	return func(v *fabric.View) (err error) {
+	return func(v *fabric.View) error {
 		for i, in := range p.inputs {
 			in.consumed = positions[i]
 		}
 		p.consumed = consumed
-		p.run, p.adopted, err = p.program.resume(v, p.windows)
-		return err
+		return p.open(v)
 	}
 }
 
 // Checkpoint is what a step commits together with its Output.
 type Checkpoint struct {
 	Position subscription.Position // in the stream of the subscription
-	State    []byte                // the positions in the other inputs, and the windows
-	windows  []byte
+	State    []byte                // the record of the partition
+	Cells    []fabric.CellsWrite
+	record   record
 }
 
 // Checkpoint returns the positions and the state after Run.
 func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
-	var positions []fabric.InputPosition
 	for _, in := range p.inputs {
 		if in.tracker == nil {
 			c.Position.Upto = in.consumed
@@ -221,10 +240,18 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 		if err != nil {
 			return c, err
 		}
-		positions = append(positions, position)
+		c.record.positions = append(c.record.positions, position)
 	}
-	c.windows = p.run.State()
-	c.State = fabric.JoinInputPositions(positions, c.windows)
+	if p.cells.table == nil {
+		c.record.flow = p.run.State()
+	} else {
+		c.record.flow = p.run.Header()
+		c.record.table, c.Cells = p.cells.checkpoint()
+		if p.cursor != nil && !p.stored.hasTable() {
+			c.Cells = append(c.Cells, p.cursor.levelWrite())
+		}
+	}
+	c.State = c.record.encode()
 	return c, nil
 }
 
@@ -233,6 +260,8 @@ func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 	for _, in := range p.inputs {
 		in.tracker, in.stored = in.nextTracker, in.consumed
 	}
-	p.windows, p.adopted, p.committedAt = c.windows, false, now
-	p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
+	p.cells.committed(c.record.table)
+	if p.stored, p.inherits, p.unstored, p.committedAt = c.record, false, false, now; !p.stored.hasTable() {
+		p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
@@ -48,10 +49,17 @@ func (p *Program) NextRound() { p.reader.nextRound() }
 // stateful reports whether the program keeps anything from one event to the next.
 func (p *Program) stateful() bool { return len(p.plan.Lost(nil)) > 0 }
 
-// resume restores the windows that this program or an earlier one stored. adopted reports that it was an earlier one. The
-// view must not be older than the windows.
-func (p *Program) resume(v *fabric.View, windows []byte) (run *flow.Run, adopted bool, err error) {
-	if run, err = p.plan.Resume(windows); !errors.Is(err, flow.ErrState) {
+// resume restores what this program or an earlier one has stored, or fails with flow.ErrState if none has. adopted reports that it was not this one.
+// The view must not be older than the record. The table is nil below feature.Cells.
+func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run *flow.Run, adopted bool, err error) {
+	resume, adopt := p.plan.Resume, p.plan.Adopt
+	if table != nil {
+		resume = func(stored []byte) (*flow.Run, error) { return p.plan.Open(table, stored) }
+		adopt = func(earlier *flow.Plan, stored []byte) (*flow.Run, error) {
+			return p.plan.OpenFrom(earlier, table, stored)
+		}
+	}
+	if run, err = resume(stored); !errors.Is(err, flow.ErrState) {
 		return run, false, err
 	}
 	// Another location may run the next program already. Its definition arrives before its state, and the supervisor is about to notice.
@@ -59,12 +67,12 @@ func (p *Program) resume(v *fabric.View, windows []byte) (run *flow.Run, adopted
 		return nil, false, cmp.Or(err, delivery.ErrRepositioned)
 	}
 	for _, earlier := range p.def.possibleWriters() {
-		if run, err = p.plan.Adopt(earlier, windows); !errors.Is(err, flow.ErrState) {
+		if run, err = adopt(earlier, stored); !errors.Is(err, flow.ErrState) {
 			return run, true, err
 		}
 	}
 	p.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", p.def.Name)
-	return p.plan.New(), true, nil
+	return nil, true, flow.ErrState
 }
 
 // possibleWriters lists the plans that may have stored a state. A legacy state (see flow.Plan.WithLegacyFingerprint) fits every

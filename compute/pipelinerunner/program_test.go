@@ -86,7 +86,7 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		run, adopted, err := newProgram(t, &d).resume(v, state)
+		run, adopted, err := newProgram(t, &d).resume(v, nil, state)
 		if err != nil || adopted != c.adopted || !adopted && !slices.Equal(run.State(), state) {
 			t.Fatalf("%s: adopted %v, %v", name, adopted, err)
 		}
@@ -114,7 +114,7 @@ func TestStatesOfTheNextProgram(t *testing.T) {
 	}
 	v := f.View()
 	defer closeView(v)
-	if _, _, err := newProgram(t, &Definition{Name: "p", Text: counts}).resume(v, newProgram(t, &next).plan.New().State()); !errors.Is(err, delivery.ErrRepositioned) {
+	if _, _, err := newProgram(t, &Definition{Name: "p", Text: counts}).resume(v, nil, newProgram(t, &next).plan.New().State()); !errors.Is(err, delivery.ErrRepositioned) {
 		t.Errorf("it goes on with the old program: %v", err)
 	}
 }

@@ -3,62 +3,112 @@ package pipelinerunner
 import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Progress is what the stored states of a pipeline say about its work.
+// Status is what the record of a partition says about its work, or the sum of several.
+type Status struct {
+	Counts    flow.Counts
+	Bytes     int64 // the size of the state
+	InCells   bool  // the state is in a table
+	Lost      bool  // it has begun again without its local cells
+	Watermark int64 // in Unix milliseconds; 0 for none
+	HeldBy    Hold
+}
+
+// Hold names the clock that holds a watermark. It is zero if none does.
+type Hold struct{ Stream, Location string }
+
+// Describe decodes the record of a partition. It omits HeldBy, which takes the program.
+func Describe(stored partition.Record) (Status, error) {
+	r, err := decodeRecord(stored.State)
+	s := Status{Counts: flow.CountsIn(r.flow), InCells: r.hasTable(), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
+	if !stored.Final { // the next incarnation counts the table
+		s.Bytes += r.table.bytes
+	}
+	return s, err
+}
+
+// Progress is the Status of a pipeline or of one of its partitions, with its backlog.
 type Progress struct {
-	Counts  flow.Counts
-	Backlog int64 // unprocessed messages in the inputs without a subscription
+	Status
+	Backlog    int64               // unprocessed messages in the inputs without a subscription
+	Partitions map[string]Progress // by name
 }
 
 // Progress adds up the partitions of the pipeline's subscription. After an error it returns what it has counted so far.
-func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *partition.Subscription) (p Progress, err error) {
+func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *partition.Subscription) (sum Progress, err error) {
+	_, members := subscription.Log.Fabric.Membership()
+	sum.Partitions = map[string]Progress{}
 	for _, part := range subscription.Partitions() {
-		record, err := subscription.Record(v, part)
-		if err == nil {
-			err = p.add(v, d, plan, part, record.State)
-		}
+		stored, err := subscription.Record(v, part)
 		if err != nil {
-			return p, err
+			return sum, err
+		}
+		p, err := d.partitionProgress(v, plan, members, part, stored)
+		sum.Partitions[part.Name] = p
+		if origin, known := members.ByOrigin(part.Origin); known && origin.State == member.Closed {
+			p.Watermark = 0 // it stands still for good after its last window
+		}
+		if sum.add(&p); err != nil {
+			return sum, err
 		}
 	}
-	return p, nil
+	return sum, nil
 }
 
 // LocalProgress is Progress at this location for a pipeline with the placement "everywhere".
-func (d *Definition) LocalProgress(v *fabric.View, plan *flow.Plan) (p Progress, err error) {
-	state, err := d.localState(v)
-	if err == nil {
-		err = p.add(v, d, plan, partition.Whole(), state)
+func (d *Definition) LocalProgress(f *fabric.Fabric, plan *flow.Plan) (Progress, error) {
+	v := f.View()
+	defer closeView(v)
+	stored, err := d.localState(v)
+	if err != nil {
+		return Progress{}, err
 	}
+	_, members := f.Membership()
+	return d.partitionProgress(v, plan, members, partition.Whole(), partition.Record{State: stored})
+}
+
+func (p *Progress) add(part *Progress) {
+	p.Counts.Events += part.Counts.Events
+	p.Counts.Rows += part.Counts.Rows
+	p.Counts.Late += part.Counts.Late
+	p.Counts.Faults += part.Counts.Faults
+	p.Bytes += part.Bytes
+	p.Backlog += part.Backlog
+	p.InCells, p.Lost = p.InCells || part.InCells, p.Lost || part.Lost
+	if part.Watermark != 0 && (p.Watermark == 0 || part.Watermark < p.Watermark) {
+		p.Watermark, p.HeldBy = part.Watermark, part.HeldBy
+	}
+}
+
+func (d *Definition) partitionProgress(v *fabric.View, plan *flow.Plan, members member.Table, part partition.Partition, stored partition.Record) (p Progress, err error) {
+	if p.Status, err = Describe(stored); err != nil {
+		return p, err
+	}
+	p.Backlog, err = d.backlog(v, plan, part, stored.State)
 	return p, err
 }
 
-// add counts one partition.
-func (p *Progress) add(v *fabric.View, d *Definition, plan *flow.Plan, part partition.Partition, state []byte) error {
-	positions, windows, err := fabric.SplitInputPositions(state)
+// backlog counts the unprocessed messages of a partition in the inputs without a subscription.
+func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Partition, stored []byte) (sum int64, err error) {
+	positions, _, err := fabric.SplitInputPositions(stored)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	counts := flow.CountsIn(windows)
-	p.Counts.Events += counts.Events
-	p.Counts.Rows += counts.Rows
-	p.Counts.Late += counts.Late
-	p.Counts.Faults += counts.Faults
 	for _, s := range plan.Inputs {
 		if s.Target == d.SubscribedStream(plan) {
 			continue
 		}
 		coll, err := inputStream(v, s.Target)
 		if err != nil {
-			return err
+			return sum, err
 		}
 		backlog, err := partition.Backlog(v, coll, part, checkpointIn(coll.ID(), positions, d.startPositions()))
-		if err != nil {
-			return err
+		if sum += backlog; err != nil {
+			return sum, err
 		}
-		p.Backlog += backlog
 	}
-	return nil
+	return sum, nil
 }

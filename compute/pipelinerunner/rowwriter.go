@@ -74,7 +74,7 @@ func (w *rowWriter) write(row *flow.Row) (refused error) {
 }
 
 // commit commits the rows together with the rest of the step.
-func (w *rowWriter) commit(ctx context.Context, rest *fabric.Transaction) error {
+func (w *rowWriter) commit(ctx context.Context, tables *fabric.Tables, rest *fabric.Transaction) error {
 	if w.failed != nil {
 		return w.failed
 	}
@@ -91,6 +91,7 @@ func (w *rowWriter) commit(ctx context.Context, rest *fabric.Transaction) error 
 	for _, p := range rest.Positions {
 		w.tx.Position(p)
 	}
+	tables.Write(w.tx, rest.Cells...)
 	rest.Turn.Pause()
 	err := w.tx.ConfirmRefusals(ctx)
 	if rest.Turn.Resume(ctx); err != nil {
@@ -125,5 +126,6 @@ func causedByRow(err error) bool {
 	case fabric.PartitionMoved, fabric.CollectionNotFound: // the pipeline waits until the collection exists again
 		return false
 	}
-	return !errcode.From(err).Undecided() && !errors.Is(err, delivery.ErrStalePosition) && !errors.Is(err, delivery.ErrGone)
+	return !errcode.From(err).Undecided() && !errors.Is(err, delivery.ErrStalePosition) && !errors.Is(err, delivery.ErrGone) &&
+		!errors.Is(err, delivery.ErrRepositioned) && !errors.Is(err, errUnreadable)
 }

@@ -56,7 +56,7 @@ func (r *pipelineRun) run(ctx context.Context, healthy func()) error {
 		}
 		return r.loop(ctx, part.step, healthy)
 	}
-	parts, err := r.openSubscription()
+	parts, err := r.openSubscription(ctx)
 	if err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	}
 	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
 	if successor < 0 {
-		err = old.DeleteLocalState(ctx, r.cfg.Fabric)
+		err = dropLocalStates(ctx, r.cfg.Fabric)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
 		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()))
@@ -115,8 +115,8 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	return err
 }
 
-// removeObsolete removes the outbox subscriptions that became obsolete while no runner was active, because they would keep the messages of
-// their streams forever. Later cleanUp does that.
+// removeObsolete removes the local states and outbox subscriptions that became obsolete while no runner was active, because they would keep
+// their cells and messages forever. Later cleanUp does that.
 func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	// A definition is stored before its subscription. Reading in the opposite order never takes a new subscription for an obsolete one.
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)
@@ -126,6 +126,9 @@ func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	all, err := List(r.cfg.Fabric)
 	if err != nil {
 		return err
+	}
+	if err = dropLocalStates(ctx, r.cfg.Fabric); err != nil && r.cfg.Fabric.WritesRefused() != nil {
+		return compute.ErrRestart
 	}
 	for _, s := range stored {
 		name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)

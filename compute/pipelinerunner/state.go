@@ -1,16 +1,65 @@
 package pipelinerunner
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Windows returns the part of a partition's state that package flow reads.
-func Windows(state []byte) ([]byte, error) {
-	_, windows, err := fabric.SplitInputPositions(state)
-	return windows, err
+// A partition stores a record beside its position. Below feature.Cells the record holds all windows. At that level it names a state table:
+//
+//	version 1: input positions | flow.Run.State
+//	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
+//
+// Numbers are varints, and the name follows its length. fabric.JoinInputPositions describes the positions, which may be absent.
+const tableTag = 0xf1
+
+// record is the decoded record of a partition.
+type record struct {
+	positions []fabric.InputPosition
+	table     tableInfo // zero in version 1
+	flow      []byte    // the part that package flow reads
+}
+
+// tableInfo describes the state table of a partition.
+type tableInfo struct {
+	name    string       // that of the partition which began the table; later incarnations of its location continue it
+	localAt clock.Origin // the only location that has the cells, with @App:state('local'); 0 otherwise
+	bytes   int64
+	steps   uint64 // makes each record differ from the one before, so that a writer notices the steps of others
+	lost    bool   // the partition has started again without its local cells
+}
+
+func (r *record) hasTable() bool { return r.table.name != "" }
+
+func (r *record) encode() []byte {
+	if !r.hasTable() {
+		return fabric.JoinInputPositions(r.positions, r.flow)
+	}
+	b, lost := codec.AppendBytes([]byte{tableTag}, []byte(r.table.name)), uint64(0)
+	if r.table.lost {
+		lost = 1
+	}
+	for _, n := range []uint64{uint64(r.table.localAt), uint64(r.table.bytes), r.table.steps, lost} {
+		b = codec.AppendUvarint(b, n)
+	}
+	return fabric.JoinInputPositions(r.positions, append(b, r.flow...))
+}
+
+func decodeRecord(data []byte) (r record, err error) {
+	if r.positions, r.flow, err = fabric.SplitInputPositions(data); err != nil || len(r.flow) == 0 || r.flow[0] != tableTag {
+		return r, err
+	}
+	dec := codec.NewReader("state of a pipeline", r.flow[1:])
+	r.table = tableInfo{name: string(dec.Bytes()), localAt: clock.Origin(dec.Uvarint()), bytes: int64(dec.Uvarint()), steps: dec.Uvarint(), lost: dec.Uvarint() == 1}
+	if r.flow = data[len(data)-dec.Len():]; dec.Err() == nil && !r.hasTable() {
+		return r, errors.New("the state of a pipeline is damaged: its table has no name")
+	}
+	return r, dec.Err()
 }
 
 // checkpointIn returns where a partition continues in a stream: at its stored position, or else where the pipeline starts.

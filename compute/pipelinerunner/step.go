@@ -1,6 +1,8 @@
 package pipelinerunner
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"time"
 
@@ -8,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
@@ -19,27 +22,14 @@ const (
 // partitionRun commits the steps of one partition.
 type partitionRun struct {
 	*pipelineRun
-	processor *Processor
-	owned     *partition.Owned // nil with the placement "everywhere"
+	processor    *Processor
+	owned        *partition.Owned        // nil with the placement "everywhere"
+	subscription *partition.Subscription // likewise
+	record       []byte                  // what the partition has stored, as far as the processor knows
 
 	// The fields below apply when the partition's location has a later incarnation.
 	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
 	handedOver bool  // the partition is final, and the next one has an owner
-}
-
-// resumePartition resumes a partition from a state. owned is nil with the placement "everywhere".
-func (r *pipelineRun) resumePartition(owned *partition.Owned, state []byte) (*partitionRun, error) {
-	v := r.Fabric.View()
-	defer closeView(v)
-	part, cursor := partition.Whole(), (*Cursor)(nil)
-	if owned != nil {
-		part, cursor = owned.Partition, &Cursor{StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
-	}
-	processor, err := NewProcessor(v, r.program, part, cursor, state)
-	if err != nil {
-		return nil, err
-	}
-	return &partitionRun{pipelineRun: r, processor: processor, owned: owned}, nil
 }
 
 // step processes the messages that the partition has, and returns how long the next step may wait.
@@ -117,9 +107,11 @@ func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, 
 		if err == nil || ctx.Err() != nil || attempt == maxStepAttempts || !causedByRow(err) {
 			return more, err
 		}
-		v := r.Fabric.View()
-		err = rollback(v)
-		closeView(v)
+		v, err := r.inputView()
+		if err == nil {
+			err = rollback(v)
+			closeView(v)
+		}
 		switch {
 		case err != nil:
 		case writer == nil:
@@ -135,17 +127,40 @@ func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, 
 
 // attempt runs up to limit events through the program and commits the output. writer is nil when the rows are committed as one batch.
 func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, writer *rowWriter) (more bool, err error) {
-	v := r.Fabric.View()
+	v, err := r.stateView()
+	if err != nil {
+		return false, err
+	}
 	step := flow.Step{Now: r.Clock.WallMs(), Random: r.Rand.Uint64, Find: Tables{View: v}.Find}
 	if writer != nil {
 		writer.attach(&step)
 	}
-	out, more := r.processor.Run(v, step, limit, r.Clock.Monotonic())
+	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
 	if out == nil {
-		return more, nil
+		return more, err
 	}
 	return more, r.commit(ctx, turn, out, writer)
+}
+
+// stateView is inputView for a step. It fails if the record has changed since the last step, because the cached cells are then out of date.
+// That happens when the home of a partition leaves and returns, or when the pipeline is dropped.
+func (r *partitionRun) stateView() (*fabric.View, error) {
+	v, err := r.inputView()
+	if err != nil {
+		return nil, err
+	}
+	var stored partition.Record
+	if r.owned == nil {
+		stored.State, err = r.program.def.localState(v)
+	} else {
+		stored, err = r.subscription.Record(v, r.owned.Partition)
+	}
+	if err != nil || !bytes.Equal(stored.State, r.record) {
+		closeView(v)
+		return nil, cmp.Or(err, delivery.ErrRepositioned)
+	}
+	return v, nil
 }
 
 // commit stores the output of a step together with its checkpoint.
@@ -174,7 +189,7 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 		return err
 	}
 	if writer != nil {
-		err = writer.commit(ctx, &t)
+		err = writer.commit(ctx, r.core.Streams().Tables(), &t)
 	} else {
 		t.Writes = append(out.Writes, t.Writes...)
 		_, err = r.Fabric.Commit(ctx, t)
@@ -189,9 +204,9 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 
 // addCheckpoint makes a transaction store a checkpoint: in the partition, or in a local document. The caller calls committed after the commit.
 func (r *partitionRun) addCheckpoint(t *fabric.Transaction, c *Checkpoint) (committed func(), err error) {
-	if r.owned == nil {
+	if t.Cells = c.Cells; r.owned == nil {
 		t.Writes = append(t.Writes, r.program.def.localStateWrite(c.State))
-		return func() {}, nil
+		return func() { r.record = c.State }, nil
 	}
 	positions, advanced, err := r.owned.PositionWrites(&c.Position)
 	if err != nil {
@@ -200,6 +215,6 @@ func (r *partitionRun) addCheckpoint(t *fabric.Transaction, c *Checkpoint) (comm
 	t.Positions, positions[0].Partition.State = positions, c.State
 	return func() {
 		advanced()
-		r.owned.State = c.State
+		r.record = c.State
 	}, nil
 }

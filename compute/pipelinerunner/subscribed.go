@@ -17,6 +17,7 @@ import (
 type subscriptionRun struct {
 	*pipelineRun
 	subscription *partition.Subscription
+	declaration  string // the key of the subscription
 	set          *partition.Set
 	owned        map[string]*partitionRun    // by the name of the partition
 	watches      map[string]*partition.Watch // by the name of an input without a subscription
@@ -27,7 +28,7 @@ type subscriptionRun struct {
 	pollOwed   bool          // the last pollInputs came too early
 }
 
-func (r *pipelineRun) openSubscription() (*subscriptionRun, error) {
+func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, error) {
 	log, err := stream.OpenLog(r.Fabric, r.program.subscribed)
 	if err != nil {
 		return nil, err
@@ -46,7 +47,13 @@ func (r *pipelineRun) openSubscription() (*subscriptionRun, error) {
 			s.watches[in.Target] = &partition.Watch{}
 		}
 	}
-	return s, nil
+	v, coll, err := log.Open()
+	if err != nil {
+		return nil, err
+	}
+	closeView(v)
+	s.declaration = fabric.SubscriptionKey(coll, name)
+	return s, s.dropEarlierTables(ctx)
 }
 
 // close lets other locations take the partitions.
@@ -112,6 +119,9 @@ func (s *subscriptionRun) waiting() bool {
 
 // stepPartition does a step of a partition if this location owns it.
 func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Partition) (delay time.Duration, err error) {
+	if !s.mayOwn(part) {
+		return idleInterval, nil
+	}
 	owns, err := s.set.Owns(ctx, part)
 	if err != nil {
 		return 0, err
@@ -160,7 +170,7 @@ func (s *subscriptionRun) pollInputs() error {
 		if err != nil {
 			return err
 		}
-		if preferred := s.set.Preferred(part); status.Term == "" && (preferred == self || preferred == 0) {
+		if preferred := s.set.Preferred(part); status.Term == "" && (preferred == self || preferred == 0) && s.mayOwn(part) {
 			s.set.Request(part, s.wake)
 			return nil
 		}
@@ -188,7 +198,7 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 	}
 	self, _ := s.Fabric.Membership()
 	for _, part := range s.subscription.Partitions() {
-		if s.owned[part.Name] != nil {
+		if s.owned[part.Name] != nil || !s.mayOwn(part) {
 			watch.Forget(part)
 			continue
 		}

@@ -13,13 +13,22 @@ func (q *request) pipelines() api.Pipelines { return api.PipelinesOf(q.server.se
 func pipelineValue(p *api.PipelineInfo) value.Value {
 	count := func(name string, n int64) value.Member { return member(name, value.Int(n)) }
 	partitions := each(p.Partitions, func(s *api.PartitionInfo) value.Value {
-		return value.Object(str("name", s.Name), str("home", s.Home), count("backlog", s.Backlog), str("waits", s.BlockedReason),
-			count("events", int64(s.Counts.Events)), count("rows", int64(s.Counts.Rows)), count("faults", int64(s.Counts.Faults)), count("bytes", int64(s.State)), count("watermark", s.Watermark))
+		return withState(&s.State, str("name", s.Name), str("home", s.Home), count("backlog", s.Backlog), str("waits", s.BlockedReason),
+			count("events", int64(s.State.Counts.Events)), count("rows", int64(s.State.Counts.Rows)), count("faults", int64(s.State.Counts.Faults)))
 	})
-	return value.Object(str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
+	return withState(&p.State, str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
 		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.BlockedReason),
 		count("events", int64(p.Counts.Events)), count("rows", int64(p.Counts.Rows)), count("late", int64(p.Counts.Late)), count("faults", int64(p.Counts.Faults)),
 		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", partitions), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)))
+}
+
+// withState completes the description of a pipeline, or of one of its partitions.
+func withState(s *api.PipelineState, members ...value.Member) value.Value {
+	members = append(members, member("bytes", value.Int(s.Bytes)), member("watermark", value.Int(s.Watermark)), member("stateLost", value.Bool(s.Lost)))
+	if s.HeldBy.Stream != "" {
+		members = append(members, member("heldBy", value.Object(str("stream", s.HeldBy.Stream), str("location", s.HeldBy.Location))))
+	}
+	return value.Object(members...)
 }
 
 func (q *request) listPipelines() error {

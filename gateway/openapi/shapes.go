@@ -106,7 +106,8 @@ var shapes = map[string]string{
 	"StreamApps": `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string]}]}`,
 	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, faultStream: string, faultMessages: integer, waits: string,
 		events: integer, rows: integer, late: integer, faults: integer, backlog: integer, locations: [string], warnings: [string], created: [string],
-		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer}]}`,
+		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer,
+		stateLost: boolean, heldBy?: {stream: string, location: string}}], bytes: integer, watermark: integer, stateLost: boolean, heldBy?: {stream: string, location: string}}`,
 	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string,
 		figures?: {calls: integer, failed: integer, failing: boolean, faultMessages: integer, ms: number, backlog: integer, slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
 

@@ -22,6 +22,7 @@ const (
 type Assignment struct {
 	Homes   map[string]clock.Origin // the preferred owner of each partition, by name
 	Allowed []clock.Origin          // the locations that may own a partition in place of the preferred owner
+	Fixed   bool                    // no other location claims a partition that has a preferred owner
 }
 
 // Scheduler is the step machine that decides when a location with consumers claims partitions of one subscription. The zero value is ready.
@@ -55,7 +56,7 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 	var home clock.Origin
 	for i := range all {
 		s := &all[i]
-		if s.OwnedBy(self) {
+		if s.OwnedBy(self) || m.reservedForAnother(s.Partition, self) {
 			m.Forget(s.Partition)
 			continue
 		}
@@ -94,6 +95,11 @@ func (m *Scheduler) Preferred(p Partition) clock.Origin {
 		return m.Assignment.Homes[p.Name]
 	}
 	return p.Origin
+}
+
+func (m *Scheduler) reservedForAnother(p Partition, self clock.Origin) bool {
+	preferred := m.Preferred(p)
+	return m.Assignment != nil && m.Assignment.Fixed && preferred != 0 && preferred != self
 }
 
 // misplaced reports whether self should claim a partition even without a backlog. That holds for its own partition, which

@@ -1,0 +1,161 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// StateTables is what a Processor needs of fabric.Tables. The simulator changes their feature level and their cache.
+type StateTables interface {
+	Replicates() bool
+	MaxBytes() int64
+	Cache() *state.Cache
+	Open(v *fabric.View, id fabric.TableID) (*state.Table, error)
+	Reader(v *fabric.View, id fabric.TableID) state.Reader
+}
+
+// cells is the state table of a partition. Its zero value stands for a partition with a version 1 record.
+type cells struct {
+	tableInfo
+	id    fabric.TableID
+	table *state.Table
+	// stale is true while the store has cells under id that no record accounts for. Steps do not see them, and the next commit drops them.
+	stale bool
+}
+
+// wantsCells reports whether the partition keeps its state in a table. Until all members have feature.Cells, any of them may have to read its record.
+func (p *Processor) wantsCells() bool {
+	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
+}
+
+// open continues from the stored record, without anything that later steps have done. It converts a version 1 record if it can.
+func (p *Processor) open(v *fabric.View) (err error) {
+	switch {
+	case p.wantsCells():
+		err = p.openCells(v)
+	case p.program.plan.Program.NeedsCells():
+		err = errcode.Fail(errcode.UpgradeNeeded, "the pipeline waits until all locations have reported that they support %s", feature.Name(feature.Cells))
+	default:
+		if p.run, p.unstored, err = p.program.resume(v, nil, p.stored.flow); errors.Is(err, flow.ErrState) {
+			p.run, err = p.program.plan.New(), nil
+		}
+	}
+	if err == nil && p.inherits {
+		p.run.Inherit(p.part.Origin)
+		p.unstored = true
+	}
+	return err
+}
+
+func (p *Processor) openCells(v *fabric.View) (err error) {
+	info, header, begins := p.stored.table, p.stored.flow, !p.stored.hasTable()
+	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Home
+	if begins {
+		info.name = p.part.Name
+	}
+	if lost || begins && p.program.fixed() {
+		info.localAt = p.cursor.Home
+	}
+	if lost {
+		p.program.log.Warn("the windows and totals of a pipeline begin again: they were local to a location that is gone", "pipeline", p.program.def.Name)
+		info.lost, header = true, nil
+	}
+	if err := p.openTable(v, info, begins || lost); err != nil {
+		return err
+	}
+	if p.run, p.unstored, err = p.program.resume(v, p.cells.table, header); errors.Is(err, flow.ErrState) {
+		if err = p.openTable(v, info, true); err == nil {
+			p.run, err = p.program.plan.Open(p.cells.table, nil)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if lost {
+		p.run.Counts = flow.CountsIn(p.stored.flow)
+	}
+	p.run.MaxBytes, p.unstored = p.tables.MaxBytes(), p.unstored || lost || begins && len(header) > 0
+	return nil
+}
+
+// openTable opens the table of the partition, with none of its cells in the cache.
+func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err error) {
+	c := cells{tableInfo: info}
+	switch {
+	case p.cursor == nil:
+		c.id = localTable(p.program.def.id)
+	case info.localAt != 0:
+		c.id = fabric.LocalSubscriptionTable(p.cursor.Declaration, p.cursor.SubscriptionID, localPrefix(info.localAt)+info.name)
+	default:
+		c.id = fabric.SubscriptionTable(p.cursor.Declaration, p.cursor.SubscriptionID, info.name)
+	}
+	if c.table, err = p.tables.Open(v, c.id); err != nil {
+		return err
+	}
+	if c.stale = empty && c.table.Bytes() > 0; c.stale {
+		c.table = state.NewTable(p.tables.Cache(), 0)
+	}
+	p.cells = c
+	p.cells.begin(p.tables, v)
+	return nil
+}
+
+// begin lets the table read from a view that shows its last commit.
+func (c *cells) begin(tables StateTables, v *fabric.View) {
+	switch {
+	case c.table == nil:
+	case c.stale:
+		c.table.Begin(&state.Memory{})
+	default:
+		c.table.Begin(tables.Reader(v, c.id))
+	}
+}
+
+func (c *cells) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
+
+// checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped meanwhile.
+func (c *cells) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
+	next = c.tableInfo
+	if next.bytes, next.steps = c.table.Bytes(), c.steps+1; next.bytes > 0 || c.dirty() || c.stale {
+		writes = []fabric.CellsWrite{{Table: c.id, Changes: c.table.Changes(), Drop: c.stale}}
+	}
+	return next, writes
+}
+
+// levelWrite accompanies the first version 2 record of a partition. Locations learn from a write of replicated cells that the fabric has
+// feature.Cells for good, and a partition without state, or with local state, has no other.
+func (c *Cursor) levelWrite() fabric.CellsWrite {
+	return fabric.CellsWrite{Table: fabric.SubscriptionTable(c.Declaration, c.SubscriptionID, ""), Drop: true}
+}
+
+func (c *cells) committed(next tableInfo) {
+	if c.table != nil {
+		c.table.Committed()
+		c.tableInfo, c.stale = next, false
+	}
+}
+
+// RequireCells fails if a member of the fabric cannot run the program.
+func RequireCells(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+	if !program.NeedsCells() || f.Streams().Tables().Replicates() {
+		return nil
+	}
+	return f.Require(ctx, feature.Cells)
+}
+
+// NeedsCells reports whether a pipeline of the fabric needs feature.Cells.
+func NeedsCells(f *fabric.Fabric) (bool, error) {
+	all, err := List(f)
+	return slices.ContainsFunc(all, func(d Definition) bool {
+		program, err := pipeline.Read(d.Text)
+		return err == nil && program.NeedsCells()
+	}), err
+}

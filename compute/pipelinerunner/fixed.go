@@ -1,0 +1,69 @@
+package pipelinerunner
+
+import (
+	"context"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// With @App:state('local'), the cells of an origin's partition are not replicated, so the partition is fixed to that origin. Once the
+// origin is closed, another location processes the remaining messages with an empty state.
+
+// fixed reports whether the partitions of the program's subscription have local state.
+func (p *Program) fixed() bool { return p.subscribed != "" && p.plan.Program.LocalState }
+
+// localPrefix begins the names of the local tables that an incarnation has written. They outlast it, although its last steps may not.
+func localPrefix(writer clock.Origin) string { return writer.String() + "/" }
+
+// CheckLocations refuses a list of locations for a pipeline whose partitions cannot move.
+func (d *Definition) CheckLocations() error {
+	if program, err := pipeline.Read(d.Text); err == nil && d.Locations != "" && program.LocalState && program.Placement != pipeline.Everywhere {
+		return errcode.Fail(errcode.BadParameter, "a pipeline with @App:state('local') runs where its messages are published: remove the annotation or the list of locations")
+	}
+	return nil
+}
+
+// fixedAssignment reserves the partition of each origin that is not closed for that origin.
+func fixedAssignment(members member.Table) *partition.Assignment {
+	a := &partition.Assignment{Homes: map[string]clock.Origin{}, Fixed: true}
+	for _, m := range members.Members() {
+		if m.State != member.Closed {
+			a.Homes[fabric.OriginPartition(m.Origin)], a.Allowed = m.Origin, append(a.Allowed, m.Origin)
+		}
+	}
+	return a
+}
+
+// mayOwn reports whether this location may take a partition.
+func (s *subscriptionRun) mayOwn(part partition.Partition) bool {
+	if !s.program.fixed() {
+		return true
+	}
+	self, members := s.Fabric.Membership()
+	origin, _ := members.ByOrigin(part.Origin)
+	return part.Origin == self || origin.State == member.Closed
+}
+
+// dropEarlierTables frees the local cells that earlier incarnations of this location have left.
+func (s *subscriptionRun) dropEarlierTables(ctx context.Context) error {
+	self, _ := s.Fabric.Membership()
+	v := s.Fabric.View()
+	defer closeView(v)
+	var drops []fabric.CellsWrite
+	err := s.core.Streams().Tables().Each(v, fabric.LocalSubscriptionTable(s.declaration, s.subscription.ID, ""), func(id fabric.TableID, _ int64) bool {
+		if !strings.HasPrefix(id.Name, localPrefix(self)) {
+			drops = append(drops, fabric.CellsWrite{Table: id, Drop: true})
+		}
+		return true
+	})
+	if err == nil && len(drops) > 0 {
+		_, err = s.Fabric.Commit(ctx, fabric.Transaction{Cells: drops})
+	}
+	return err
+}

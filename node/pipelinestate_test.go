@@ -1,0 +1,39 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestHeirOfAPipelineSlice evicts a location whose slice has a total of 3 and a backlog of one message.
+func TestHeirOfAPipelineSlice(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra", "syd")
+	deploy := func(location, active string) {
+		for name, annotation := range map[string]string{"kept": "", "lost": "@App:state('local')"} {
+			s.shopRequest(location, "PUT", "/pipelines/"+name,
+				`{"active": `+active+`, "text": "`+annotation+` CREATE STREAM sales (sum LONG); INSERT INTO `+name+` SELECT count() AS n FROM sales;"}`)
+		}
+	}
+	status := func(name string) string { return s.shopRequest("fra", "GET", "/pipelines/"+name, "").String() }
+	deploy("syd", "true")
+	s.sell("syd", 1, 2, 3)
+	s.awaitMessages("syd", "lost", counts(3)...)
+	s.awaitMessages("syd", "kept", counts(3)...)
+	deploy("syd", "false")
+	s.stop("syd") // so the pipelines have ended before the next message
+	s.start("syd")
+	s.at("syd", "shop")
+	s.sell("syd", 4)
+	s.awaitMessages("fra", "sales", `{"sum":1}`, `{"sum":2}`, `{"sum":3}`, `{"sum":4}`)
+	s.stop("syd")
+	deploy("fra", "true")
+	if code, reply := asks(t, s.nodes["fra"], "apikey "+key, "DELETE", "/_api/mesh/locations/syd", ""); code >= 300 {
+		t.Fatalf("evicting syd: %d %s", code, reply)
+	}
+	s.awaitMessages("fra", "kept", counts(4)...)
+	s.awaitMessages("fra", "lost", append(counts(3), counts(1)...)...)
+	if kept, lost := status("kept"), status("lost"); strings.Contains(kept, `"stateLost":true`) || !strings.Contains(lost, `"stateLost":true`) || !strings.Contains(lost, `"events":4`) {
+		t.Errorf("the pipelines report\n%s\n%s", kept, lost)
+	}
+}

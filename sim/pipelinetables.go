@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// pipelineTables are the state tables as a pipeline at one location sees them. The feature level of cells arrives during the run, so
+// records convert under faults.
+type pipelineTables struct {
+	*fabric.Tables
+	k    *simPipeline
+	part string
+}
+
+// Replicates turns true in the first half of a run, at another time for each location. The mutant that edits records keeps version 1.
+func (t pipelineTables) Replicates() bool {
+	w := t.k.s.w
+	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.k.s.index)+w.cfg.Seed)%4)/10
+}
+
+// Open gives every third location a cache of one cell.
+func (t pipelineTables) Open(v *fabric.View, id fabric.TableID) (*state.Table, error) {
+	if kept := t.k.keptTables[t.part]; kept != nil {
+		delete(t.k.keptTables, t.part)
+		return kept, nil
+	}
+	table, err := t.Tables.Open(v, id)
+	if err == nil && t.k.s.index%3 == 2 {
+		table = state.NewTable(state.NewCache(1), table.Bytes())
+	}
+	t.k.tables[t.part] = table
+	return table, err
+}
+
+// keepCache is a mutant that moves the cells of a failed step to the cache, and leaves them to the partition's next processor.
+func (k *simPipeline) keepCache(part string) {
+	if table := k.tables[part]; table != nil {
+		table.Committed()
+		k.keptTables[part] = table
+	}
+}
