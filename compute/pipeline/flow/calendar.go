@@ -27,7 +27,7 @@ const (
 // newCalendar returns nil for a query that cannot share its state with one that follows the calendar.
 func newCalendar(o *operatorBase) *calendar {
 	const day = 24 * 60 * 60 * 1000
-	if size := o.q.Window.Size; size < 30*day || size%day != 0 {
+	if size := o.q.Window.Size; size < 30*day || size%day != 0 || o.q.Window.Cron != nil {
 		return nil
 	}
 	return &calendar{o, o.timers(expirySpace)}

@@ -15,7 +15,9 @@ func (e *Event) decode(input *pipeline.Stream, row []value.Value) (at int64, has
 	if hasRow, err = e.decodeFields(input, row); hasRow && input.Time >= 0 {
 		at, err = eventTime(row[input.Time], at)
 	}
-	row[len(row)-1] = value.Int(at)
+	if last, ok := row[len(row)-1].Int64(); !ok || last != at { // a number takes an allocation, and many events share their time
+		row[len(row)-1] = value.Int(at)
+	}
 	return at, hasRow, err
 }
 
@@ -38,6 +40,9 @@ func eventTime(v value.Value, fallback int64) (int64, error) {
 func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow bool, err error) {
 	if input.Topic != nil && !input.Topic.Match(e.Topic, row) {
 		return false, nil
+	}
+	if input.Topic == nil && input.ChangesOf == "" && decodeFlat(e.Payload, input.Fields, row) {
+		return true, nil
 	}
 	v, err := value.Parse(e.Payload, value.DefaultLimits)
 	if err != nil {

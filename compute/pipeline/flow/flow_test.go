@@ -95,23 +95,19 @@ func TestExamplesOfWindowsAndTotals(t *testing.T) {
 	t.Parallel()
 	run := func(query string, rows [][2]int64) (got []string) {
 		plan := compile(t, "@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO o "+query+";")
-		run := plan.New()
+		run := onCells(t, plan, nil)
 		for i := 0; i <= len(rows); i++ {
 			var events []flow.Event
 			if i < len(rows) {
 				events = append(events, event(600_000+rows[i][0]*1000, fmt.Sprintf(`{"v": %d}`, rows[i][1])))
 			}
-			out, faults := do(run, int64(i/len(rows))*700_000, events...)
-			if len(faults) > 0 {
-				t.Error(query, faults)
-			}
-			for _, row := range out {
+			for _, row := range run.do(int64(i/len(rows))*700_000, events...) {
 				got = append(got, strings.TrimSuffix(strings.TrimPrefix(row, `o{"x":`), "}"))
 			}
-			var err error
-			if run, err = plan.Resume(run.State()); err != nil {
-				t.Fatal(err)
-			}
+			run.reopen()
+		}
+		if len(run.faults) > 0 {
+			t.Error(query, run.faults)
 		}
 		return got
 	}

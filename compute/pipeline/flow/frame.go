@@ -3,6 +3,7 @@ package flow
 import (
 	"cmp"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/query/aggregate"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -183,8 +184,8 @@ func (o *frames) weigh(x linkedRow, weight int64) {
 	}
 }
 
-// emitFrame emits the row of the group, on behalf of the row whose arguments are in args.
-func (o *frames) emitFrame(m eventMeta) {
+// emitFrame emits the row of the group, for a row that has arrived or left.
+func (o *frames) emitFrame(own linkedRow, m eventMeta) {
 	m.Depth = uint8(max(int(m.Depth), len(o.depths)-1))
 	o.r.isolated(m.Depth, func() {
 		row, first := o.results(&o.group), o.row(o.first)
@@ -192,8 +193,10 @@ func (o *frames) emitFrame(m eventMeta) {
 			switch result := &row[len(o.q.keys)+i]; {
 			case f.kind == aggregate.First && first.id != 0:
 				*result = o.argument(first, i)
-			case f.kind == aggregate.Last:
-				*result = o.args[i]
+			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && own.id == o.last:
+				*result = o.argument(own, i)
+			case f.kind == aggregate.Last && o.last != 0:
+				*result = o.argument(o.row(o.last), i)
 			case f.storage == inList:
 				*result = o.collect(i)
 			}

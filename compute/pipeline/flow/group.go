@@ -3,6 +3,7 @@ package flow
 import (
 	"encoding/binary"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/query/aggregate"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -43,6 +44,8 @@ var functions = map[string]function{
 	"distinctcount": {storage: inSet},
 	"union":         {storage: inSet, unnests: true},
 	"collect":       {storage: inList},
+
+	pipeline.OwnValue: {kind: aggregate.Last, takesNulls: true},
 }
 
 func (f function) takes(v value.Value) bool {

@@ -157,6 +157,9 @@ func newWindow(g grouping) operator {
 	case pipeline.Session:
 		return newSessions(g)
 	}
+	if tracksDepartures(g.q.Window) {
+		return newExpiring(g)
+	}
 	return newSliding(g)
 }
 

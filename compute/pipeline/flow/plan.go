@@ -31,6 +31,7 @@ type query struct {
 	fields         []closure.Eval  // compute the fields of a row that other queries read
 	emit           closure.Emit    // encodes a row that leaves the program; nil if no rows leave it
 	key            closure.Eval    // the value that a join looks up, or the list that a tokenizer splits; nil for none
+	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
 	branches       bool            // see branch.go
@@ -106,6 +107,9 @@ func (p *Plan) computeLags() {
 			q.ownLag += q.Window.Size + q.closeInterval()
 		}
 		lags[q.Into] = max(lags[q.Into], q.lag+q.ownLag)
+		if q.Into.Faults != nil {
+			lags[q.Into.Faults] = lags[q.Into]
+		}
 	}
 }
 
@@ -148,6 +152,15 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
 		}
 	}
+	if tracksDepartures(q.Window) {
+		fmt.Fprintf(h, " departures %t", q.Window.Shared)
+	}
+	if q.Window.Unique != nil {
+		fmt.Fprintf(h, " unique %q", pipeline.Text(q.Window.Unique))
+	}
+	if q.Window.Cron != nil {
+		fmt.Fprintf(h, " cron %q", q.Window.Cron)
+	}
 }
 
 // hashClauses writes what the state depends on besides windows and patterns.
@@ -175,7 +188,8 @@ func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 // streamReader is a query that reads a stream, as its input or as a stage of its pattern.
 type streamReader struct {
 	query, stage int
-	part         closure.Eval // computes the key of PARTITION WITH; nil when a row keeps its key
+	part         closure.Eval   // computes the key of PARTITION WITH; nil when a row keeps its key
+	faults       []streamReader // the readers of the stream's Faults
 }
 
 // These values of streamReader.stage mark readers that are not a single stage of a pattern.
@@ -189,8 +203,14 @@ const (
 
 // readers lists the readers of a stream. Later stages of a pattern come first, so a row continues a match before it starts another.
 func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) {
+	var faults []streamReader
+	if stream.Faults != nil {
+		if faults, err = p.readers(stream.Faults); err != nil {
+			return nil, err
+		}
+	}
 	for i, q := range p.Program.Queries {
-		reader := streamReader{query: i}
+		reader := streamReader{query: i, faults: faults}
 		for _, part := range q.Parts {
 			if part.Stream == stream && part.Key != nil {
 				if reader.part, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
@@ -295,6 +315,11 @@ func (q *query) compile(shape *closure.Shape, source *pipeline.Query) (err error
 }
 
 func (q *query) compileKey(input *closure.Compiler, source *pipeline.Query) (err error) {
+	if w := source.Window; w != nil && w.Unique != nil {
+		if q.unique, err = input.Eval(w.Unique); err != nil {
+			return err
+		}
+	}
 	if source.Each != nil {
 		q.key, err = input.Eval(source.Each.Source)
 	}

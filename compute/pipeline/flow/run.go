@@ -169,6 +169,7 @@ func (r *Run) process(s *Step) (done bool) {
 		return false
 	}
 	fireTriggers(r, s.Now)
+	r.prefetch(s.Events)
 	for out := r.out; ; out.Taken++ {
 		r.failed, r.allocated = nil, 0
 		if r.woken && !r.advance() {
@@ -235,7 +236,9 @@ func (r *Run) fanOut(readers []streamReader, row []value.Value, m eventMeta) {
 	var firstErr error
 	for i := range readers {
 		r.failed = nil
-		r.deliver(&readers[i], row, m)
+		if r.deliver(&readers[i], row, m); r.failed != nil && readers[i].faults != nil {
+			readers[i].divert(r, row, m)
+		}
 		if firstErr == nil {
 			firstErr = r.failed
 		}

@@ -36,7 +36,7 @@ func (o *sliding) take(_ int, row []value.Value, m eventMeta) {
 		return
 	}
 	if o.insert(m); o.r.failed == nil {
-		o.emitFrame(m)
+		o.emitFrame(o.row(o.last), m)
 	}
 }
 

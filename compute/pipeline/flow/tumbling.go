@@ -14,6 +14,7 @@ import (
 type tumbling struct {
 	grouping
 	groups   state.Timers
+	cron     cronPeriods
 	calendar *calendar // nil if the bounds of all windows follow from the query
 }
 
@@ -44,7 +45,7 @@ func (o *tumbling) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
-	start, end := o.q.period(m.Time)
+	start, end := o.cron.period(o.q, m.Time)
 	absurd := start > m.Time || end <= m.Time // its bounds overflow
 	if o.calendar != nil && !absurd {
 		if end = o.calendar.open(m.Time, start, end); o.r.failed != nil {
@@ -72,7 +73,7 @@ func (o *tumbling) windowKey(end int64) []byte {
 
 // start returns the start of the window of a group.
 func (o *tumbling) start(end int64, scope []byte) int64 {
-	start, _ := o.q.period(end - 1)
+	start, _ := o.cron.period(o.q, end-1)
 	if o.calendar != nil {
 		o.enterPart(scope)
 		start, _ = o.calendar.start(end)

@@ -1,0 +1,29 @@
+package flow
+
+// cronPeriods finds the periods of a window that a schedule ends. It remembers the last two, because a search takes long, and rows out of order
+// alternate between neighbours.
+type cronPeriods [2]struct{ start, end int64 }
+
+// period is query.period for all tumbling windows. For a time outside the schedule, the result is empty.
+func (c *cronPeriods) period(q *query, at int64) (start, end int64) {
+	const (
+		longestGap = 1 << 41 // some 70 years
+		year10000  = 253_402_300_800_000
+	)
+	if q.Window.Cron == nil {
+		return q.period(at)
+	}
+	for _, known := range c {
+		if known.start <= at && at < known.end {
+			return known.start, known.end
+		}
+	}
+	for back := int64(1000); back < longestGap && at > -year10000 && at < year10000; back *= 2 {
+		if start, found := q.Window.Cron.Latest(at-back, at); found {
+			c[1] = c[0]
+			c[0].start, c[0].end = start, q.Window.Cron.Next(at)
+			return start, c[0].end
+		}
+	}
+	return at, at
+}

@@ -1,0 +1,211 @@
+package flow
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// expiring is a sliding window in which it matters when each row leaves: one that emits expired events, has a unique key, or counts the rows of all
+// groups together. The frame of a group is its whole list. Each row also has an entry that says when it leaves.
+//
+// A window of time handles arrivals and departures in the order of their times, as the watermark passes them:
+//
+//	expirySpace: a timer (time, departure | id of the row) -> entry
+//	             a timer (time, arrival | sequence number) -> entry without an id | time, depth | arguments
+//
+// A window with a length has a queue for each part if it is shared, and otherwise for each group:
+//
+//	lengthSpace | queue            -> its rows, a lower bound of their positions, the next position
+//	lengthSpace | queue | position -> entry
+//
+// With a unique key, uniqueSpace | part | key as JSON has the key of the entry.
+type expiring struct {
+	frames
+	timeline state.Timers
+}
+
+const (
+	uniqueSpace = 'u'
+	// Of the timers of one time, departures come first.
+	departure = 0
+	arrival   = 1
+)
+
+// windowEntry refers to a row of the window.
+type windowEntry struct {
+	id            uint64
+	scope, unique []byte
+}
+
+func (e windowEntry) append(b []byte) []byte {
+	return appendText(appendText(appendUints(b, e.id), e.scope), e.unique)
+}
+
+func (d *decoder) windowEntry() windowEntry { return windowEntry{d.uint(), d.text(), d.text()} }
+
+// tracksDepartures reports whether a sliding window needs the operator expiring.
+func tracksDepartures(w *pipeline.Window) bool {
+	return w.Events != pipeline.CurrentEvents || w.Unique != nil || w.Shared && w.Kind == pipeline.LastRows && len(w.Keys) > 0
+}
+
+func newExpiring(g grouping) *expiring {
+	if !g.q.timeless() {
+		g.interval = 1
+	}
+	return &expiring{frames{grouping: g}, g.timers(expirySpace)}
+}
+
+func (o *expiring) take(_ int, row []value.Value, m eventMeta) {
+	var e windowEntry
+	if o.q.unique != nil {
+		e.unique = value.AppendJSON(o.appendPart(nil), o.q.unique(o.r.env, row))
+	}
+	if !o.evaluate(row) {
+		return
+	}
+	switch e.scope = bytes.Clone(o.scope); {
+	case m.Time < o.mark:
+		o.r.countLate()
+	case !o.encodeRow():
+	case o.q.timeless():
+		o.arrive(e, m)
+	default:
+		o.cell = append(appendMeta(e.append(o.cell[:0]), m), o.encoded...)
+		if o.timeline.Insert(m.Time, appendOrdered([]byte{arrival}, o.r.nextSequence()), o.cell); m.Time == o.mark {
+			o.wake()
+		}
+	}
+}
+
+func (o *expiring) uniqueKey(e windowEntry) []byte { return append(o.key(uniqueSpace), e.unique...) }
+
+// arrive adds the row whose arguments are encoded, after the rows that it displaces have left.
+func (o *expiring) arrive(e windowEntry, m eventMeta) {
+	if len(e.unique) > 0 {
+		if entryKey, found := o.table.Get(o.uniqueKey(e)); found {
+			o.displace(entryKey, m)
+		}
+	}
+	var entryKey []byte
+	if o.q.timeless() {
+		entryKey = o.enqueue(e.scope, m)
+	}
+	o.scope = append(o.scope[:0], e.scope...)
+	o.open()
+	o.push(m)
+	o.store()
+	if e.id = o.last; o.q.timeless() {
+		o.table.Insert(entryKey, e.append(o.cell[:0]))
+	} else {
+		at, timer := plus(m.Time, o.q.Window.Size), appendOrdered([]byte{departure}, e.id)
+		o.timeline.Insert(at, timer, e.append(o.cell[:0]))
+		entryKey = slices.Concat(state.AppendTime(o.key(expirySpace), at), timer)
+	}
+	if len(e.unique) > 0 {
+		o.table.Put(o.uniqueKey(e), entryKey)
+	}
+	if o.q.Window.Events != pipeline.ExpiredEvents {
+		o.emitFrame(o.row(e.id), m)
+	}
+}
+
+// rowQueue is the order of the rows in a window with a length.
+type rowQueue struct {
+	key                []byte
+	rows, lowest, next uint64
+}
+
+func (q *rowQueue) entryKey(position uint64) []byte {
+	return appendOrdered(slices.Clip(q.key), position)
+}
+
+func (o *expiring) queueOf(scope []byte) rowQueue {
+	if o.q.Window.Shared {
+		scope = scope[:bytes.IndexByte(scope, 0)+1]
+	}
+	q := rowQueue{key: slices.Concat(o.key(lengthSpace), scope)}
+	cell, found := o.table.Get(q.key)
+	if dec := o.decode(cell); found {
+		q.rows, q.lowest, q.next = dec.uint(), dec.uint(), dec.uint()
+	}
+	return q
+}
+
+func (o *expiring) putQueue(q rowQueue) {
+	if q.rows == 0 {
+		o.table.Delete(q.key)
+	} else {
+		o.table.Put(q.key, appendUints(o.cell[:0], q.rows, q.lowest, q.next))
+	}
+}
+
+// enqueue makes room for a row in its queue, and returns the key for its entry.
+func (o *expiring) enqueue(scope []byte, m eventMeta) (entryKey []byte) {
+	q := o.queueOf(scope)
+	if q.rows >= uint64(o.q.Window.Size) {
+		if _, found := o.table.Get(q.entryKey(q.lowest)); !found { // a unique key has displaced it
+			o.scan(q.key, appendOrdered(nil, q.lowest), func(position, _ []byte) bool {
+				dec := o.decode(position)
+				q.lowest = dec.ordered()
+				return false
+			})
+		}
+		o.displace(q.entryKey(q.lowest), m)
+		q.rows, q.lowest = q.rows-1, q.lowest+1
+	}
+	q.rows, q.next = q.rows+1, q.next+1
+	o.putQueue(q)
+	return q.entryKey(q.next - 1)
+}
+
+// displace removes a row because another one arrives.
+func (o *expiring) displace(entryKey []byte, m eventMeta) {
+	cell, _ := o.table.Get(entryKey)
+	dec := o.decode(cell)
+	e := dec.windowEntry()
+	if o.table.Delete(entryKey); o.q.timeless() {
+		q := o.queueOf(e.scope)
+		q.rows--
+		o.putQueue(q)
+	}
+	o.depart(e, m)
+}
+
+// depart removes a row whose entry has been deleted.
+func (o *expiring) depart(e windowEntry, m eventMeta) {
+	if len(e.unique) > 0 {
+		o.table.Delete(o.uniqueKey(e))
+	}
+	o.scope = append(o.scope[:0], e.scope...)
+	o.open()
+	x := o.row(e.id)
+	o.leave(x, 0)
+	o.unlink(x)
+	if o.store(); o.q.Window.Events != pipeline.CurrentEvents {
+		m.Depth = max(m.Depth, x.Depth)
+		o.emitFrame(x, m)
+	}
+}
+
+func (o *expiring) advance() bool {
+	return o.timeline.Fire(o.mark, func(at int64, _, cell []byte) bool {
+		if o.r.full() {
+			return false
+		}
+		dec := o.decode(cell)
+		if e := dec.windowEntry(); e.id != 0 {
+			o.depart(e, eventMeta{Time: at})
+		} else {
+			m := dec.meta()
+			o.encoded = append(o.encoded[:0], dec.b...)
+			o.arrive(e, m)
+		}
+		return true
+	})
+}
+
+func (o *expiring) deadline() int64 { return o.firstTimer(o.timeline) }

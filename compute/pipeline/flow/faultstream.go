@@ -1,0 +1,14 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// divert passes a row on which the reader has failed to the queries that read the stream's faults. It is then no fault of the pipeline, unless they fail too.
+func (reader *streamReader) divert(r *Run, row []value.Value, m eventMeta) {
+	fault := slices.Insert(slices.Clip(row), len(row)-1, value.String(r.failed.Error()))
+	r.allocated = 0
+	r.fanOut(reader.faults, fault, m)
+}

@@ -1,0 +1,123 @@
+package flow
+
+import (
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// minPrefetchBytes is the size of a table from which its cells are unlikely to be all in the cache. Below it, decoding events twice does not pay.
+	minPrefetchBytes = 8 << 20
+	// maxPrefetchEvents bounds the work that is lost when a step ends early.
+	maxPrefetchEvents = 8192
+)
+
+// prefetcher is an operator that can tell which cell a row needs first.
+type prefetcher interface {
+	// firstKey returns the key of that cell, until the operator's next call, or nil.
+	firstKey(port int, row []value.Value, at int64) []byte
+}
+
+// prefetch loads the cells that events will need from the operators that read them directly, so that cache misses are read in key order.
+func (r *Run) prefetch(events []Event) {
+	if len(events) < 2 || r.table.Bytes() < minPrefetchBytes {
+		return
+	}
+	var keys keyList
+	events = events[:min(len(events), maxPrefetchEvents)]
+	for input, readers := range r.plan.inputReaders {
+		for i := range readers {
+			readers[i].collectKeys(r, input, events, &keys)
+		}
+	}
+	r.table.Prefetch(keys.keys)
+	r.failed = nil
+}
+
+// keyList holds copies of keys.
+type keyList struct {
+	keys  [][]byte
+	block []byte
+}
+
+func (l *keyList) add(key []byte) {
+	const blockBytes = 8 << 10
+	if len(l.block)+len(key) > cap(l.block) {
+		l.block = make([]byte, 0, blockBytes)
+	}
+	if l.block = append(l.block, key...); key != nil {
+		l.keys = append(l.keys, l.block[len(l.block)-len(key):])
+	}
+}
+
+func (reader *streamReader) collectKeys(r *Run, input int, events []Event, keys *keyList) {
+	q, op, row := &r.plan.queries[reader.query], r.chains[reader.query].source, r.rows[input]
+	if reader.stage == asInput {
+		op = r.chains[reader.query].window
+	}
+	target, ok := op.(prefetcher)
+	if !ok || q.keysCallFunctions() {
+		return
+	}
+	for i := range events {
+		if events[i].Input != input {
+			continue
+		}
+		r.failed, r.allocated = nil, 0
+		at, hasRow, err := events[i].decode(r.plan.Inputs[input], row)
+		if err != nil || !hasRow || reader.part != nil && !reader.enterPart(r, row) {
+			continue
+		}
+		if reader.stage != asInput || q.filter == nil || q.filter(r.env, row) {
+			keys.add(target.firstKey(reader.stage, row, at))
+		}
+	}
+}
+
+// keysCallFunctions reports whether finding the cell of a row calls a function. That may be slow or random, so it must not happen twice.
+func (q *query) keysCallFunctions() (calls bool) {
+	all := []ast.Expr{q.Filter}
+	if q.Window != nil {
+		all = append(all, q.Window.Keys...)
+	}
+	for _, part := range q.Parts {
+		all = append(all, part.Key)
+	}
+	for _, e := range all {
+		ast.Walk(e, func(e ast.Expr) bool {
+			_, isCall := e.(*ast.Call)
+			calls = calls || isCall
+			return !calls
+		})
+	}
+	return calls
+}
+
+func (o *grouping) groupKeyOf(row []value.Value) []byte {
+	o.evaluateScope(row)
+	return o.groupKey()
+}
+
+func (o *running) firstKey(_ int, row []value.Value, _ int64) []byte  { return o.groupKeyOf(row) }
+func (o *sessions) firstKey(_ int, row []value.Value, _ int64) []byte { return o.groupKeyOf(row) }
+func (o *frames) firstKey(_ int, row []value.Value, _ int64) []byte   { return o.groupKeyOf(row) }
+
+func (o *tumbling) firstKey(_ int, row []value.Value, at int64) []byte {
+	o.evaluateScope(row)
+	_, end := o.cron.period(o.q, at)
+	return o.windowKey(end)
+}
+
+func (o *streamJoin) firstKey(port int, row []value.Value, _ int64) []byte {
+	o.evaluateScope(asLeft-port, row)
+	return o.headKey(o.scope)
+}
+
+func (o *pattern) firstKey(stage int, row []value.Value, _ int64) []byte {
+	if stage == 0 {
+		return nil
+	}
+	s := &o.q.Pattern.Stages[stage]
+	list, _ := o.listOf(stage, s.JoinField, row, s.First)
+	return append(o.key(headSpace), list...)
+}
