@@ -36,7 +36,7 @@ func fields() [5]field {
 
 // Parse reads a schedule.
 func Parse(text string) (Schedule, error) {
-	var s Schedule
+	s := Schedule{text: text}
 	if err := s.parse(strings.Fields(text)); err != nil {
 		return Schedule{}, fmt.Errorf("schedule %q: %w", text, err)
 	}

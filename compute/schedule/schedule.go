@@ -19,6 +19,7 @@ import (
 
 // Schedule is an infinite sequence of times.
 type Schedule struct {
+	text  string
 	every time.Duration // 0 for a cron expression
 	// Each field is a bit set of the matching values.
 	minutes, hours, days, months, weekdays uint64
@@ -31,6 +32,9 @@ type Schedule struct {
 const Shortest = time.Second
 
 const allHours = 1<<24 - 1
+
+// String returns the text that Parse has read.
+func (s *Schedule) String() string { return s.text }
 
 // Extended reports whether the text has a time zone, a macro, a full name or a range that wraps around. Only locations with
 // feature.TimeZones can read these.

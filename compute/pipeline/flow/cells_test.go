@@ -97,7 +97,7 @@ func (c *cellRun) commit() {
 	c.table.Committed()
 }
 
-const allTotals = "k, windowStart() AS w, count() AS n, sum(v / 4) AS s, avg(v) AS a, min(v) AS lo, max(k) AS hi, first(v) AS f, v, distinctCount(v) AS d, list:collect(v) AS l, math:round(stdDev(v) * 997) AS e"
+const allTotals = "k, windowStart() AS w, count() AS n, sum(v / 4) AS s, avg(v) AS a, min(v) AS lo, max(k) AS hi, first(v) AS f, v, distinctCount(v) AS d, list:collect(v) AS l, math:round(stdDev(v) * 997.1237) AS e"
 
 // version1Queries has each operator that version 1 states can hold.
 var version1Queries = []string{
