@@ -20,13 +20,15 @@ func (p *Program) Ask(src string) (query string, table *Stream, err error) {
 	if scanErr != nil {
 		return "", nil, scanErr
 	}
-	reader := &parser{src: src, tokens: tokens}
+	program := *p // checking writes to it
+	program.src, program.warnings = src, nil
+	c := newChecker(&program)
+	reader := &parser{src: src, tokens: tokens, fractions: c.fractions}
 	reader.next()
 	q := reader.adHocQuery()
 	if reader.err != nil {
 		return "", nil, reader.err
 	}
-	c := &checker{Program: p, src: src}
 	if table = c.table(q.from); c.err == nil {
 		query = q.c8ql(&resolver{checker: c, query: &Query{From: table}}, table)
 	}
@@ -94,14 +96,7 @@ func (p *parser) rowCount() string {
 
 // c8ql translates the query to C8QL.
 func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
-	plain := func(e ast.Expr) string {
-		return Text(ast.Rewrite(r.plain(e), func(e ast.Expr) ast.Expr {
-			if x, ok := e.(*ast.Ref); ok {
-				return &ast.Attribute{Pos: x.Pos, Of: &ast.Ref{Pos: x.Pos, Name: "d"}, Name: x.Name}
-			}
-			return e
-		}))
-	}
+	plain := func(e ast.Expr) string { return r.translate(r.plain(e)) }
 	var columns []string
 	for i := 0; q.all && i < len(table.Fields); i++ {
 		columns = append(columns, plain(&ast.Ref{Name: table.Fields[i].Name}))
@@ -111,8 +106,8 @@ func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
 	}
 	var b strings.Builder
 	b.WriteString("FOR d IN @@table")
-	if condition := conjoin(q.filters, q.where); condition != nil {
-		b.WriteString(" FILTER " + plain(condition))
+	if filter := conjoin(q.filters, q.where); filter != nil {
+		b.WriteString(" FILTER " + r.translate(condition(r.plain(filter))))
 	}
 	for i, e := range q.order {
 		b.WriteString([]string{" SORT ", ", "}[min(i, 1)] + plain(e))

@@ -16,7 +16,7 @@ func TestQuestionsAreQueries(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"select * from t limit 2": "FOR d IN @@table LIMIT 0, 2 RETURN [d.k, d.n]",
-		"SELECT n + 1 AS m FROM t[n > 1] WHERE k == 'a\"' ORDER BY n DESC, k OFFSET 3;": `FOR d IN @@table FILTER d.n > 1 && d.k == "a\"" SORT d.n DESC, d.k LIMIT 3, 10000 RETURN [d.n + 1]`,
+		"SELECT n + 1 AS m FROM t[n > 1] WHERE k == 'a\"' ORDER BY n DESC, k OFFSET 3;": `FOR d IN @@table FILTER d.n > 1 && d.n != null && d.k == "a\"" SORT d.n DESC, d.k LIMIT 3, 10000 RETURN [d.n != null ? d.n + 1 : null]`,
 		"SELECT x FROM t":            "t has no field x",
 		"SELECT k FROM s":            "s is not a table",
 		"SELECT count() AS n FROM t": "has no totals",

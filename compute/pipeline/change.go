@@ -22,6 +22,9 @@ func (c *checker) changes(s *statement) {
 	selection.change, selection.into = nil, rows
 	if c.query(&selection); c.err == nil {
 		c.stream(rows.text).Target = "the rows for " + table.Target // stored state is matched by Target, so it must not depend on the order of statements
+		if table.aggregated {
+			copy(table.Fields, c.stream(rows.text).Fields) // with the inferred types
+		}
 		c.change(s, rows, table, false)
 	}
 	if c.err == nil && s.change.insert {
@@ -75,9 +78,13 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 			c.fail(w.at, "the field "+w.text+" says which document is meant", "leave it out of SET")
 		}
 		readsDocument := !j.overStream(e)
-		if readsDocument {
+		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
+			c.differs(addsToNull)
+		}
+		if readsDocument && c.Language == 1 && !table.aggregated {
 			e = r.runningTotal(w.expr)
 		}
+		e = r.cast(e, table, table.field(w.text))
 		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {
 			c.fail(w.at, "each location adds the events that were published there to "+w.text+", and would overwrite what the others add", "write @App:placement('one') or 'key' above the program")
 		}

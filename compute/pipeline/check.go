@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -16,20 +17,52 @@ func Read(src string) (*Program, error) {
 	if len(src) > MaxTextBytes {
 		return nil, errorAt(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MaxTextBytes), "divide it into several pipelines")
 	}
-	tokens, err := scan(src)
-	if err != nil {
-		return nil, err
+	c := read(src, 1, "")
+	if placement := c.betterPlacement(); placement != "" {
+		c = read(src, 1, placement)
+		c.extended = true
+		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
-	p := &parser{src: src, tokens: tokens}
-	c := &checker{src: src, Program: &Program{Language: 1, Placement: ByOrigin, Lateness: defaultLateness}}
-	if p.program(c); p.err == nil {
-		c.extended = c.extended || p.extended
-		p.err = c.check()
-	}
-	if p.err != nil {
-		return nil, p.err
+	if c.err != nil {
+		return nil, c.err
 	}
 	return c.Program, nil
+}
+
+// read parses and checks a program, with defaults for its language and, unless it is empty, its placement.
+func read(src string, language int, placement Placement) *checker {
+	c := newChecker(&Program{src: src, Language: language, Placement: cmp.Or(placement, ByOrigin), Lateness: defaultLateness})
+	c.explicitPlacement = placement != ""
+	p := &parser{src: src, fractions: c.fractions}
+	if p.tokens, c.err = scan(src); c.err != nil {
+		return c
+	}
+	p.program(c)
+	if c.err, c.extended = p.err, c.extended || p.extended; c.err == nil {
+		c.check()
+	}
+	return c
+}
+
+func newChecker(p *Program) *checker {
+	return &checker{Program: p, fractions: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}}
+}
+
+// betterPlacement returns the placement for a program that names none and for which the default is wrong. Otherwise it is empty.
+func (c *checker) betterPlacement() Placement {
+	combinesEvents := func(q *Query) bool {
+		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
+	}
+	switch {
+	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.imported && c.aggregations == nil:
+	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
+		return Everywhere
+	case c.err != nil: // an error that has another cause comes again
+		return SingleLocation
+	case c.classic && c.Placement == ByOrigin && slices.ContainsFunc(c.Queries, combinesEvents): // its author expects to see all events
+		return SingleLocation
+	}
+	return ""
 }
 
 // defaultLateness is the default for how late events may arrive, in milliseconds.
@@ -38,137 +71,23 @@ const defaultLateness = 1000
 // checker turns the parsed statements into a Program.
 type checker struct {
 	*Program
-	src               string
 	statements        []*statement
 	explicitPlacement bool // the program declares its placement
 	err               *parse.Error
+
+	imported     bool              // it was written for the reference system: it has @App:qlVersion or is classic
+	classic      bool              // it has @source, @sink or @store
+	pending      []annotationCall  // annotations that wait for their declaration
+	aggregations map[string]bool   // the names of CREATE AGGREGATION
+	fractions    map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0
+	callTypes    map[ast.Expr]Type // the types of expanded calls
+	differences  map[string]bool   // the meanings of language 2 that the program depends on
 }
 
 func (c *checker) fail(at int, message, hint string) {
 	if c.err == nil {
 		c.err = errorAt(c.src, at, message, hint)
 	}
-}
-
-// annotate applies an annotation. For an invalid one it returns a hint that says what is valid.
-func (c *checker) annotate(annotation, option, text string) (hint string) {
-	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
-		return ""
-	}
-	if !strings.EqualFold(annotation, "app") {
-		if hint := foreignAnnotations[strings.ToLower(annotation)]; hint != "" {
-			return hint
-		}
-		return knownAnnotations()
-	}
-	switch strings.ToLower(option) {
-	case "name":
-		c.Name = text
-	case "description":
-		c.Description = text
-	case "qlversion":
-		if text != "1" && text != "2" {
-			return "versions of the language are '1' and '2'"
-		}
-	case "placement":
-		c.explicitPlacement = true
-		if c.Placement = Placement(strings.ToLower(text)); !slices.Contains([]Placement{ByOrigin, ByKey, SingleLocation, Everywhere}, c.Placement) {
-			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
-		}
-	case "lateness":
-		c.Lateness, hint = durationIn(text)
-	case "language":
-		if text != "1" && text != "2" {
-			return "the language is '1' or '2'"
-		}
-		c.Language, c.extended = int(text[0]-'0'), true
-	case "idle":
-		if c.Idle, c.extended = NeverIdle, true; !strings.EqualFold(text, "never") {
-			c.Idle, hint = durationIn(text)
-		}
-	case "provisional":
-		c.extended = true
-		if c.Provisional, hint = durationIn(text); c.Provisional == 0 {
-			return "write a time such as '10 sec'"
-		}
-	case "state":
-		if c.LocalState, c.extended = text == "local", true; !c.LocalState && text != "replicated" {
-			return "the state is 'replicated' or 'local'"
-		}
-	case "late":
-		if c.Late = text; text == "" {
-			return "write the name of a stream"
-		}
-	default:
-		return knownAnnotations()
-	}
-	return hint
-}
-
-// durationIn reads a time in a string, in milliseconds. For an invalid one it returns a hint.
-func durationIn(text string) (ms int64, hint string) {
-	if tokens, err := scan(text); err == nil && len(tokens) > 1 {
-		p := &parser{src: text, tokens: tokens}
-		p.next()
-		if ms, _ = p.duration(); p.err == nil && p.current.kind == endOfText {
-			return ms, ""
-		}
-	}
-	return 0, "write a time such as '5 sec'"
-}
-
-// option applies an option of a stream. For an invalid one it returns a hint that says what is valid.
-func (c *checker) option(s *Stream, option, text string) (hint string) {
-	table := s.form == formTable || s.form == formStore
-	if hint, known := s.sinkOption(option, text); known {
-		return hint
-	}
-	switch option {
-	case "type":
-		switch {
-		case s.form == formSource && text == "database":
-			s.ChangesOf = s.Target
-		case s.form == formSource && foreignSources[text] != "":
-			return foreignSources[text]
-		case table != (text == "database") || !table && text != "stream":
-			return map[bool]string{true: "the type is 'database'", false: "the type is 'stream', and of a source 'database' for the changes of a collection"}[table]
-		}
-	case "topic.field":
-		if s.topicName = text; s.form != formSource || text == "" {
-			return "write the name of a field in the options of CREATE SOURCE"
-		}
-	case "collection.type":
-		if text != "doc" {
-			return "documents are 'doc'"
-		}
-	case "map.type":
-		if text != "json" {
-			return "messages are JSON: leave the option out"
-		}
-	case "stream", "stream.list", "collection":
-		if option == "collection" && !table && s.form != formSource || text == "" || strings.Contains(text, ",") {
-			return "a table has the option collection, a stream the option stream, each with one name"
-		}
-		if s.Target = text; option == "collection" && !table {
-			s.ChangesOf = text
-		}
-	case "replication.type":
-		if text != "global" && text != "local" {
-			return "it is 'global' or 'local'"
-		}
-		s.Local = text == "local"
-	case "subscription.initial.position":
-		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
-			return "it is 'Earliest' or 'Latest'"
-		}
-		c.Earliest = strings.EqualFold(text, "earliest")
-	default:
-		if hint := foreignOptions[option]; hint != "" {
-			return hint
-		}
-		return didYouMean(option, optionNames(), knownOptions())
-	}
-	return ""
 }
 
 func (s *Stream) field(name string) int {
@@ -215,6 +134,9 @@ func (c *checker) declare(p *parser, s *Stream) {
 	if hint := s.resolveTopic(); hint != "" {
 		p.fail(s.at, s.Name+" cannot read its topic", hint)
 	}
+	if s.onError && (s.Table || s.Sink.Kind != "") {
+		p.fail(s.at, s.Name+" cannot have a fault stream", "leave OnError out, and read the stream NAME-faults with another pipeline")
+	}
 	s.number()
 	c.Streams = append(c.Streams, s)
 }
@@ -235,17 +157,18 @@ func (s *Stream) number() {
 }
 
 // check turns the statements into queries, and checks how the streams connect them.
-func (c *checker) check() *parse.Error {
+func (c *checker) check() {
 	if len(c.statements) == 0 {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
+	c.lower()
 	c.defaultPlacement()
 	remaining := slices.Clone(c.statements)
 	for len(remaining) > 0 && c.err == nil {
 		// A query is checked after all queries that write its input, so that their fields are known. Rows pass the
 		// queries in this order.
 		i := slices.IndexFunc(remaining, func(s *statement) bool {
-			return !slices.ContainsFunc(remaining, func(other *statement) bool { return s.reads(other.into.text) })
+			return !slices.ContainsFunc(remaining, func(other *statement) bool { return s.reads(other.into.text) || c.readsFaultsOf(s, other) })
 		})
 		if i < 0 {
 			c.fail(remaining[0].at, remaining[0].from.text+" gets what is made of it", "a program cannot go in circles: write to another stream")
@@ -261,7 +184,6 @@ func (c *checker) check() *parse.Error {
 	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {
 		c.fail(0, "the state of the placement '"+string(c.Placement)+"' moves between locations, so it cannot be local", "leave @App:state out, or write @App:placement('origin')")
 	}
-	return c.err
 }
 
 // query checks a statement and adds the resulting query to the program.
@@ -270,7 +192,6 @@ func (c *checker) query(s *statement) {
 		c.changes(s)
 		return
 	}
-	c.declaredWindows(s)
 	q := &Query{Into: c.stream(s.into.text), Rate: s.rate}
 	r := &resolver{checker: c, query: q}
 	if q.Into != nil && q.Into.form == formSource {
@@ -282,21 +203,13 @@ func (c *checker) query(s *statement) {
 	if c.err != nil {
 		return
 	}
-	q.Filter = r.plain(s.filters)
+	q.Filter = condition(r.plain(s.filters))
 	r.window(s)
 	r.events(s)
 	if q.Window == nil {
-		q.Filter = conjoin(q.Filter, r.plain(s.where))
+		q.Filter = conjoin(q.Filter, condition(r.plain(s.where)))
 	}
-	columns := s.columns
-	if s.all && (q.Pattern != nil || q.Join != nil || q.StreamJoin != nil) {
-		c.fail(s.at, "SELECT * takes the fields of one stream, and there are several", "write the columns, as in a.machine AS machine")
-	}
-	for i := 0; s.all && i < len(q.From.Fields); i++ {
-		n := name{q.From.Fields[i].Name, s.at}
-		columns = append(columns, selectColumn{n, &ast.Ref{Pos: at(n.at), Name: n.text}})
-	}
-	for _, w := range columns {
+	for _, w := range r.columns(s) {
 		if slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
 			c.fail(w.at, "the column "+w.text+" is there twice", "name one of them otherwise with AS")
 		}
@@ -306,7 +219,7 @@ func (c *checker) query(s *statement) {
 		r.where(s)
 	}
 	if s.having != nil {
-		q.Having = conjoin(q.Having, r.withColumns(s.having))
+		q.Having = conjoin(q.Having, condition(r.withColumns(s.having)))
 	}
 	if c.err != nil {
 		return
@@ -323,8 +236,31 @@ func (c *checker) query(s *statement) {
 		c.Streams = append(c.Streams, q.Into)
 	}
 	c.orderColumns(s, q)
+	for i := range q.Select {
+		q.Select[i].Expr = r.cast(q.Select[i].Expr, q.Into, i)
+	}
 	q.Into.written = true
 	c.Queries = append(c.Queries, q)
+}
+
+// columns returns the columns of a statement, with the fields of its input in place of *.
+func (r *resolver) columns(s *statement) (out []selectColumn) {
+	q := r.query
+	if !s.all {
+		return s.columns
+	}
+	if q.Pattern != nil || q.Join != nil && q.Join.Table != nil || q.StreamJoin != nil {
+		r.fail(s.at, "SELECT * takes the fields of one stream, and there are several", "write the columns, as in a.machine AS machine")
+	}
+	r.extended = r.extended || q.Join != nil
+	for _, f := range q.From.Fields {
+		e := ast.Expr(&ast.Ref{Pos: at(s.at), Name: f.Name})
+		if s.firstRow {
+			e = callOf(at(s.at), "first", e)
+		}
+		out = append(out, selectColumn{name{f.Name, s.at}, e})
+	}
+	return out
 }
 
 // from builds the input of a query.
@@ -351,6 +287,9 @@ func (c *checker) input(from name) *Stream {
 	case s == nil && strings.HasPrefix(from.text, "#"):
 		c.fail(from.at, "no query of the partition writes "+from.text, "write INSERT INTO "+from.text+" SELECT ... before")
 		return &Stream{}
+	case s == nil && strings.HasPrefix(from.text, faultPrefix):
+		c.fail(from.at, from.text[1:]+" has no fault stream", "declare it WITH (OnError.action = 'stream')")
+		return &Stream{}
 	case s == nil:
 		var known []string
 		for _, s := range c.Streams {
@@ -367,6 +306,14 @@ func (c *checker) input(from name) *Stream {
 
 // orderColumns puts the columns into the order of the output stream's fields.
 func (c *checker) orderColumns(s *statement, q *Query) {
+	if c.imported && len(q.Select) == len(q.Into.Fields) { // the reference system goes by position
+		for i, f := range q.Into.Fields {
+			if column := &q.Select[i]; q.Into.field(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
+				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", which has its position")
+				column.Name, c.extended = f.Name, true
+			}
+		}
+	}
 	var out []Column
 	for _, f := range q.Into.Fields {
 		i := slices.IndexFunc(q.Select, func(column Column) bool { return column.Name == f.Name })

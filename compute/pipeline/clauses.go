@@ -19,6 +19,8 @@ type joinClause struct {
 	filter         ast.Expr
 	unidirectional [2]bool // UNIDIRECTIONAL: only rows of this side produce results
 	on             ast.Expr
+	within         []ast.Expr // the times of a join with an aggregation
+	per            name       // its unit of time
 }
 
 // partition is PARTITION WITH (...) as it was written.
@@ -81,11 +83,16 @@ func (p *parser) join(s *statement) *joinClause {
 			j.alias = p.name("another name for " + j.other.text)
 		case p.acceptKeyword("UNIDIRECTIONAL"):
 			j.unidirectional[1] = true
+		case p.current.is("WITHIN"):
+			j.readPeriods(p)
+			return j
 		default:
 			p.unexpected("ON and a condition")
 		}
 	}
-	j.on = p.expr()
+	if j.on = p.expr(); p.current.is("WITHIN") {
+		j.readPeriods(p)
+	}
 	return j
 }
 
@@ -149,6 +156,10 @@ func (p *parser) changeClause(s *statement) {
 		}
 	}
 	s.change, s.into = c, p.name("the name of a table")
+	if p.acceptKeyword("FOR") {
+		s.readEvents(p)
+		p.extended = true
+	}
 	if c.kind == Patch && p.acceptKeyword("SET") {
 		for more := true; more && p.err == nil; more = p.accept(",") {
 			field := p.name("a field of " + s.into.text)
@@ -297,13 +308,13 @@ func secondsPeriod(text string) int64 {
 	return n * 1000
 }
 
-// events reads CURRENT EVENTS, EXPIRED EVENTS or ALL EVENTS, if one of them is next.
-func (p *parser) events() Events {
+// readEvents reads CURRENT EVENTS, EXPIRED EVENTS or ALL EVENTS, if one of them is next.
+func (s *statement) readEvents(p *parser) {
 	for events, keyword := range []string{CurrentEvents: "CURRENT", ExpiredEvents: "EXPIRED", AllEvents: "ALL"} {
 		if p.acceptKeyword(keyword) {
 			p.expectKeyword("EVENTS")
-			return Events(events)
+			s.events, p.extended = Events(events), p.extended || Events(events) != CurrentEvents
+			return
 		}
 	}
-	return CurrentEvents
 }

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -57,13 +58,16 @@ func (p *parser) each() *eachCall {
 
 // each builds the input of a query that iterates over a list or an object.
 func (r *resolver) each(s *statement) {
+	if strings.EqualFold(s.each.text, "json:tokenizeAsObject") {
+		s.each.text, r.extended = "json:tokenize", true
+	}
 	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.each.text) })
 	if i < 0 {
 		var known []string
 		for k := range tokenizers {
 			known = append(known, tokenizers[k].Signature())
 		}
-		r.fail(s.each.at, "unknown function "+shortened(s.each.text)+"() after a stream", "known are "+strings.Join(known, ", "))
+		r.fail(s.each.at, "unknown function "+shortened(s.each.text)+"() after a stream", cmp.Or(refusedFunction(s.each.text), "known are "+strings.Join(known, ", ")))
 		return
 	}
 	t := &tokenizers[i]

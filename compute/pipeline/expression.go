@@ -292,7 +292,11 @@ func (p *parser) numeral(t *token) ast.Expr {
 		}
 		v = value.Float(f)
 	}
-	return &ast.Literal{Pos: at(t.at), Value: v}
+	literal := &ast.Literal{Pos: at(t.at), Value: v}
+	if strings.ContainsAny(p.src[t.at:t.end], ".eEfFdD") {
+		p.fractions[literal] = true
+	}
+	return literal
 }
 
 // units maps the names of time units to their length in milliseconds.

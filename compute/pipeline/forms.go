@@ -23,6 +23,8 @@ var declarations = []Declaration{
 	{formStore, "CREATE STORE halls WITH (type = 'database') (_key STRING)", "The same as `CREATE TABLE`."},
 	{formWindow, "CREATE WINDOW recent (temperature DOUBLE) SLIDING_TIME(5 min)", "A [stream with a window](#create-window)."},
 	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come on a schedule](#create-trigger)."},
+	{formFunction, "CREATE FUNCTION twice[javascript] RETURN DOUBLE { return 2 * data[0]; }", "A [function in JavaScript](../guides/pipeline-calls.md)."},
+	{formAggregation, "CREATE AGGREGATION heat SELECT machine, max(temperature) AS peak FROM readings GROUP BY machine AGGREGATE EVERY hour ... year", "[Totals for several units of time](#create-aggregation), kept in collections."},
 }
 
 // formNames lists the words that can follow CREATE.
@@ -43,9 +45,13 @@ func Annotations() []Annotation { return slices.Clone(annotations) }
 var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
+	{"language", "@App:language('2')", "The [version of the language](../guides/pipeline-languages.md). The default is 1."},
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},
 	{"lateness", "@App:lateness('5 sec')", "How late events may come."},
 	{"late", "@App:late('late-readings')", "The stream that receives late events. Without it they are dropped. They are counted either way."},
+	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is no time."},
+	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
+	{"state", "@App:state('local')", "The state of the placement `origin` is not replicated, and is lost with its location. The default is `replicated`."},
 }
 
 func knownAnnotations() string {
@@ -69,7 +75,8 @@ type Clause struct {
 func Clauses() []Clause { return slices.Clone(clauses) }
 
 // Streams are declared before each example of a Clause.
-const Streams = `CREATE STREAM readings (machine STRING, temperature DOUBLE);
+const Streams = `@App:language('2')
+CREATE STREAM readings (machine STRING, temperature DOUBLE);
 CREATE STREAM doors (machine STRING, open BOOL);
 CREATE TABLE machines (_key STRING, most DOUBLE, readings LONG);
 `

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -25,7 +26,11 @@ type Function struct {
 }
 
 // Functions lists all functions by family.
-func Functions() []Function { return slices.Clone(functions) }
+func Functions() []Function {
+	all := slices.Concat(functions, addedFunctions)
+	slices.SortStableFunc(all, func(a, b Function) int { return strings.Compare(strings.ToLower(a.call()), strings.ToLower(b.call())) })
+	return all
+}
 
 func (f *Function) call() string {
 	if f.Family == "" {
@@ -119,21 +124,55 @@ func path(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// find looks a function up by name, ignoring case. The number of arguments selects among overloads.
-func find(name string, args int) (found *Function) {
-	for i := range functions {
-		f := &functions[i]
-		if !strings.EqualFold(f.call(), name) {
+// find looks up a function that all versions have.
+func find(name string, args int) *Function { return findIn(functions, name, args) }
+
+// findIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
+func findIn(table []Function, name string, args int) (found *Function) {
+	for i := range table {
+		f := &table[i]
+		if !strings.EqualFold(f.call(), name) || f.Family == conversionFamily && !strings.HasSuffix(name, f.Name) {
 			continue
 		}
-		if minArgs, maxArgs := f.arity(); args >= minArgs && (maxArgs < 0 || args <= maxArgs) {
+		if f.takes(args) {
 			return f
 		}
-		if found == nil {
-			found = f
-		}
+		found = cmp.Or(found, f)
 	}
 	return found
+}
+
+// takes reports whether the function exists and accepts a number of arguments.
+func (f *Function) takes(args int) bool {
+	if f == nil {
+		return false
+	}
+	minArgs, maxArgs := f.arity()
+	return args >= minArgs && (maxArgs < 0 || args <= maxArgs)
+}
+
+// function returns the function of a call in the program's language. If there is none, it records an error and returns nil.
+func (c *checker) function(e *ast.Call) *Function {
+	n := len(e.Args)
+	if f := findIn(language2Functions, e.Name, n); c.Language == 2 && f.takes(n) {
+		c.differs(f.call() + "() has other results")
+		return f
+	}
+	original := find(e.Name, n)
+	if original.takes(n) {
+		return original
+	}
+	added := findIn(addedFunctions, e.Name, n)
+	if added.takes(n) {
+		c.extended = true
+		return added
+	}
+	if f := cmp.Or(original, added); f != nil {
+		c.fail(e.Pos.Offset, f.call()+"() has the wrong number of arguments", "write "+f.Signature())
+	} else {
+		c.fail(e.Pos.Offset, "unknown function "+shortened(e.Name)+"()", cmp.Or(refusedFunction(e.Name), suggestion(e.Name)))
+	}
+	return nil
 }
 
 // suggestion names the functions that the author may have meant.
@@ -169,9 +208,10 @@ func shortName(call string) string {
 
 // allCalls names the functions and aggregates as programs call them.
 func allCalls() (out []string) {
-	for i := range functions {
-		out = append(out, functions[i].call())
+	for _, f := range Functions() {
+		out = append(out, f.call())
 	}
+	out = slices.Compact(out)
 	for _, t := range Aggregates() {
 		call, _, _ := strings.Cut(t.form, "(")
 		out = append(out, call)
@@ -216,7 +256,7 @@ var aggregateTable = map[string]Aggregate{
 	"distinctcount":   {form: "distinctCount(value)", args: 1, Doc: "How many different values there are.", Example: `distinctCount(v)`, Result: `3`},
 	"first":           {form: "first(value)", args: 1, Doc: "The value of the row that came first.", Example: `first(v)`, Result: `3`},
 	"last":            {form: "last(value)", args: 1, Doc: "The value of the row that came last. Selecting a field that is not in GROUP BY gives the same.", Example: `last(v)`, Result: `2`},
-	"list:collect":    {form: "list:collect(value)", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},
+	"list:collect":    {form: "list:collect(value, [distinct])", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came. With true, each value comes once.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},
 	"json:group":      {form: "json:group(value)", args: 1, kind: "collect", Doc: "The same as list:collect.", Example: `json:group(v)`, Result: `[3,1,2,2]`},
 	"str:groupconcat": {form: "str:groupConcat(value, [separator])", args: 2, defaultArgument: ",", kind: "collect", expression: "CONCAT_SEPARATOR(@other, @total)", Doc: "The values as one text, with a separator between them.", Example: `str:groupConcat(v, '-')`, Result: `"3-1-2-2"`},
 	"math:percentile": {form: "math:percentile(number, percent)", args: 2, kind: "collect", expression: "PERCENTILE(@total, @other)", Doc: "The percentile. The window keeps all values.", Example: `math:percentile(v, 50)`, Result: `2`},

@@ -14,27 +14,8 @@ const (
 	makeTable = "write CREATE TABLE name (...) and a query INSERT INTO name"
 )
 
-// foreignAnnotations and foreignSources map features of other systems to their equivalents here.
-var (
-	foreignAnnotations = map[string]string{
-		"sink":    "write CREATE SINK name WITH (type = 'http', ...) (...)",
-		"source":  "write CREATE SOURCE name (...)",
-		"store":   "write CREATE TABLE name (_key STRING, ...)",
-		"onerror": "leave it out: what cannot be handled goes to the stream of faults",
-		"purge":   "leave it out: a part goes when its windows and patterns hold nothing of it",
-	}
-	foreignSources = map[string]string{
-		"http":         "a stream takes messages over HTTP: leave the type out, and send them to POST /_api/streams/NAME/messages",
-		"http-service": "write a function in JavaScript, which can answer requests",
-		"kafka":        "publish the messages to a stream with a program of yours, and leave the type out",
-		"query-worker": "write a function in JavaScript with a schedule, which runs the query and publishes its result",
-		"trigger":      "write CREATE TRIGGER name EVERY 5 sec",
-	}
-)
-
 // foreign maps CREATE statements of other systems to their equivalents here.
 var foreign = map[string]string{
-	"AGGREGATION":  "write a query for each length of time: INSERT INTO hourly SELECT ... FROM readings WINDOW TUMBLING_TIME(1 hour) GROUP BY machine",
 	"INDEX":        makeIndex,
 	"UNIQUE":       makeIndex,
 	"SECONDARY":    makeIndex,
@@ -42,20 +23,7 @@ var foreign = map[string]string{
 	"MATERIALIZED": makeTable,
 	"OR":           "leave OR REPLACE out: a program that is deployed again replaces the one before",
 	"QUERY":        "save the query with selvedge worker save, and write CREATE SINK name WITH (type = 'query-worker', query.worker.name = '...') (...)",
-	"FUNCTION":     "use functions of the reference page, or write to a stream that a function in JavaScript handles",
 }
-
-// foreignOptions are options of other systems.
-var foreignOptions = map[string]string{
-	"batch.size": autoTuneHint, "num.consumers": autoTuneHint, "num.io.threads": autoTuneHint, "num.listener.threads": autoTuneHint, "receiver.queue.size": autoTuneHint, "subscription.type": autoTuneHint, "subscription.mode": autoTuneHint,
-	"collection.name": "write collection = 'name'",
-	"onerror.action":  "leave it out: rows that fail go to the stream of faults, and a sink that does not answer is tried again",
-	"priority":        "leave it out: a log has no priorities",
-	"sink.id":         "leave it out: write a function in JavaScript to use an answer",
-	"stream.type":     "write replication.type = 'local' or 'global'",
-}
-
-const autoTuneHint = "leave it out: pipelines adapt to the load"
 
 // foreignWords are SQL keywords that this language lacks.
 var foreignWords = map[string]string{
@@ -136,7 +104,7 @@ func fieldNames(fields []Field) (out []string) {
 // Warnings lists what the checker found, and the streams and collections that a program would create although its author may have meant existing ones: its inputs,
 // and outputs whose names resemble existing ones. The argument lists the streams and collections of the fabric.
 func (p *Program) Warnings(existing []string) (out []string) {
-	out = slices.Clone(p.warnings)
+	out = slices.Concat(p.warnings, p.languageWarnings())
 	for _, s := range p.Streams {
 		name, kind := s.Target, "stream"
 		if s.Table {

@@ -42,10 +42,10 @@ func (r *resolver) join(s *statement) {
 	if s.join == nil {
 		return
 	}
-	j.On = r.plain(s.join.on)
+	j.On = condition(r.plain(s.join.on))
 	if s.join.filter != nil {
 		r.stage = s.join.alias.text
-		j.On = conjoin(j.On, r.plain(s.join.filter))
+		j.On = conjoin(j.On, condition(r.plain(s.join.filter)))
 		r.stage = ""
 	}
 	if r.err != nil {

@@ -16,6 +16,7 @@ const (
 	quoted                // a name in backquotes
 	text                  // a string
 	number
+	code // the body of a function in JavaScript
 	sign // an operator or punctuation
 )
 
@@ -64,7 +65,14 @@ func scan(src string) (out []token, err *parse.Error) {
 			break
 		}
 		t := token{kind: endOfText, at: at, end: at}
-		if at < len(src) {
+		switch n := len(out); {
+		case at == len(src):
+		case src[at] == '{' && n > 1 && out[n-2].is("RETURN"):
+			t, err = scriptBody(src, at)
+		case src[at] == '!' && at+1 < len(src) && letter(src[at+1]) && n > 0 && (out[n-1].is("FROM") || out[n-1].is("JOIN") || out[n-1].is("STREAM")):
+			t, err = next(src, at+1)
+			t.text, t.at = faultPrefix+t.text, at
+		default:
 			t, err = next(src, at)
 		}
 		if out = append(out, t); t.kind == endOfText {

@@ -20,7 +20,7 @@ const maxGuardedNodes = 8 * maxExprNodes
 // strictFunctions are the functions of C8QL that give null in a pipeline if an argument is null.
 var strictFunctions = []string{
 	"ABS", "ACOS", "ASIN", "ATAN", "ATAN2", "CEIL", "COS", "DEGREES", "EXP", "FLOOR", "LOG", "LOG10", "LOG2", "POW", "RADIANS", "ROUND", "SIN", "SQRT", "TAN",
-	"CHAR_LENGTH", "CONTAINS", "LEFT", "LOWER", "REGEX_MATCHES", "REGEX_REPLACE", "REGEX_TEST", "REPEAT", "SPLIT", "STARTS_WITH", "SUBSTITUTE", "TO_HEX", "TO_STRING", "TRIM", "UPPER",
+	"CHAR_LENGTH", "CONTAINS", "LEFT", "LOWER", "REGEX_MATCHES", "REGEX_REPLACE", "REGEX_SPLIT", "REGEX_TEST", "REPEAT", "SPLIT", "STARTS_WITH", "SUBSTITUTE", "TO_HEX", "TO_STRING", "TRIM", "UPPER",
 	"DATE_ADD", "DATE_FORMAT", "DATE_SUBTRACT",
 }
 
@@ -32,6 +32,9 @@ func Lookup(name string) (*fn.Function, bool) {
 	if name == nullGuard {
 		first := func(_ *fn.Context, args []value.Value) value.Value { return args[0] }
 		return &fn.Function{Name: name, Eval: unlessNull(first, value.Null())}, true
+	}
+	if eval := native(name); eval != nil {
+		return &fn.Function{Name: name, Eval: eval}, true
 	}
 	original, ok := fn.Lookup(name)
 	if !ok {

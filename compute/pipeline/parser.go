@@ -27,20 +27,23 @@ const (
 	formTable  form = "TABLE"
 	formStore  form = "STORE"
 
-	formTrigger form = "TRIGGER"
-	formWindow  form = "WINDOW"
+	formTrigger     form = "TRIGGER"
+	formWindow      form = "WINDOW"
+	formFunction    form = "FUNCTION"
+	formAggregation form = "AGGREGATION"
 )
 
 // parser reads a program statement by statement. After the first error it is at the end of the text.
 type parser struct {
-	src      string
-	tokens   []token
-	current  token
-	previous token // the last token that was consumed
-	err      *parse.Error
-	depth    int  // of the current expression
-	nodes    int  // how many nodes the current expression has
-	extended bool // as in Program
+	src       string
+	tokens    []token
+	current   token
+	previous  token // the last token that was consumed
+	err       *parse.Error
+	depth     int               // of the current expression
+	nodes     int               // how many nodes the current expression has
+	extended  bool              // as in Program
+	fractions map[ast.Expr]bool // as in checker
 }
 
 // statement is INSERT INTO ... SELECT as it was written.
@@ -58,6 +61,7 @@ type statement struct {
 	filters, where ast.Expr
 	window         *windowCall
 	all            bool // SELECT *
+	firstRow       bool // * stands for the first row of a group, not the last
 	columns        []selectColumn
 	groups         []ast.Expr
 	having         ast.Expr
@@ -85,8 +89,9 @@ type selectColumn struct {
 
 type windowCall struct {
 	name
-	args   []argument
-	unique ast.Expr // the key of a unique window; nil for other windows
+	args      []argument
+	unique    ast.Expr // the key of a unique window; nil for other windows
+	unbounded bool     // it counts rows, without a limit
 }
 
 // argument is an argument of a window: a duration or an expression.
@@ -192,37 +197,11 @@ func (p *parser) program(c *checker) {
 		default:
 			p.unexpected("CREATE, INSERT INTO, UPDATE, DELETE or PARTITION")
 		}
-		if p.current.kind != endOfText {
+		if len(c.pending) > 0 {
+			p.fail(c.pending[0].at, "@"+c.pending[0].text+" has no stream or table", "write it before DEFINE STREAM or DEFINE TABLE")
+		}
+		if p.current.kind != endOfText && p.previous.kind != code {
 			p.expect(";")
-		}
-	}
-}
-
-// annotation reads @App:name('x') and the like.
-func (p *parser) annotation(c *checker) {
-	at := p.current.at
-	p.next()
-	namespace := p.name("a word after @")
-	option := name{at: namespace.at}
-	if p.accept(":") {
-		option = p.name("a name")
-	}
-	argument := ""
-	if p.accept("(") {
-		for !p.accept(")") && p.err == nil {
-			if p.current.kind == word { // name = 'value'
-				p.dotted()
-				p.expect("=")
-			}
-			argument = p.string()
-			if !p.isSign(")") {
-				p.expect(",")
-			}
-		}
-	}
-	if p.err == nil {
-		if hint := c.annotate(namespace.text, option.text, argument); hint != "" {
-			p.fail(at, "unknown annotation @"+namespace.text+":"+option.text+"('"+shortened(argument)+"')", hint)
 		}
 	}
 }
@@ -241,19 +220,12 @@ func (p *parser) string() string {
 func (p *parser) create(c *checker) {
 	s := &Stream{at: p.current.at}
 	for _, d := range declarations {
-		if d.form != formTrigger && p.current.is(string(d.form)) {
+		if d.form != formTrigger && d.form != formFunction && d.form != formAggregation && p.current.is(string(d.form)) {
 			s.form = d.form
 		}
 	}
 	if s.form == "" {
-		if p.acceptKeyword(string(formTrigger)) {
-			p.trigger(c)
-			return
-		}
-		if hint := foreign[strings.ToUpper(p.current.text)]; hint != "" {
-			p.fail(p.current.at, "unexpected "+p.current.String(), hint)
-		}
-		p.unexpected(formNames())
+		c.createOther(p)
 		return
 	}
 	p.next()
@@ -265,6 +237,9 @@ func (p *parser) create(c *checker) {
 		p.next()
 	}
 	n := p.name("a name")
+	if p.previous.kind == word && strings.HasPrefix(n.text, faultPrefix) {
+		p.fail(n.at, "a fault stream is not declared", "leave the statement out: OnError.action = 'stream' declares it")
+	}
 	s.Name, s.Target, s.at = n.text, n.text, n.at
 	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && !p.current.is("AS") {
 		switch {
@@ -274,9 +249,9 @@ func (p *parser) create(c *checker) {
 			p.fields(s)
 		case s.form == formWindow && s.Fields != nil && s.window == nil && p.current.kind == word:
 			s.window = p.window()
-			if p.acceptKeyword("OUTPUT") { // queries see only arriving rows, not expiring ones
+			if p.acceptKeyword("OUTPUT") {
 				if !p.acceptKeyword("ALL") && !p.acceptKeyword("CURRENT") {
-					p.fail(p.current.at, "rows that leave a window are not given", "leave OUTPUT out")
+					p.fail(p.current.at, "a query says which rows of a window it takes", "leave OUTPUT out, and write INSERT EXPIRED EVENTS INTO in the query")
 				}
 				p.expectKeyword("EVENTS")
 			}
@@ -299,7 +274,23 @@ func (p *parser) create(c *checker) {
 		}
 	}
 	if p.err == nil {
-		c.declare(p, s)
+		c.declareAnnotated(p, s)
+	}
+}
+
+// createOther reads a declaration that is not of a stream or table.
+func (c *checker) createOther(p *parser) {
+	switch hint := foreign[strings.ToUpper(p.current.text)]; {
+	case p.acceptKeyword(string(formTrigger)):
+		p.trigger(c)
+	case p.acceptKeyword(string(formFunction)):
+		c.readScript(p)
+	case p.acceptKeyword(string(formAggregation)):
+		c.readAggregation(p)
+	case hint != "":
+		p.fail(p.current.at, "unexpected "+p.current.String(), hint)
+	default:
+		p.unexpected(formNames())
 	}
 }
 
@@ -307,12 +298,7 @@ func (p *parser) fields(s *Stream) {
 	p.expect("(")
 	for p.err == nil {
 		n := p.name("the name of a field")
-		f := Field{Name: n.text}
-		for _, t := range []Type{String, Int, Long, Double, Float, Bool, Object} {
-			if p.current.is(string(t)) {
-				f.Type = t
-			}
-		}
+		f := Field{Name: n.text, Type: typeNamed(&p.current)}
 		if f.Type == "" {
 			want := "the type of " + shortened(n.text) + ": STRING, INT, LONG, DOUBLE, FLOAT, BOOL or OBJECT"
 			if t := foreignTypes[strings.ToUpper(p.current.text)]; t != "" {
@@ -336,6 +322,16 @@ func (p *parser) fields(s *Stream) {
 		}
 		p.expect(",")
 	}
+}
+
+// typeNamed returns the type that a token names, or the empty type.
+func typeNamed(name *token) Type {
+	for _, t := range []Type{String, Int, Long, Double, Float, Bool, Object} {
+		if name.is(string(t)) {
+			return t
+		}
+	}
+	return ""
 }
 
 // dotted reads the name of an option, such as map.type.
@@ -379,8 +375,10 @@ func (p *parser) insert(s *statement) *statement {
 	for p.err == nil && !p.isSign(";") && p.current.kind != endOfText && (s.part == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
-			s.events = p.events()
-			p.extended = p.extended || s.events != CurrentEvents
+			if p.acceptKeyword("EVENTS") { // short for CURRENT EVENTS
+				p.extended = true
+			}
+			s.readEvents(p)
 			p.expectKeyword("INTO")
 			s.into = p.input("the name of a stream or table")
 		case s.into.text == "" && (p.current.is("UPDATE") || p.current.is("DELETE")):
@@ -415,6 +413,9 @@ func (p *parser) inputClauses(s *statement) {
 		case p.accept("["):
 			s.filters = conjoin(s.filters, p.expr())
 			p.expect("]")
+		case s.window == nil && p.isSign("#") && p.tokens[0].is("UNIQUE"): // #unique:deduplicate(key, 1 min)
+			p.next()
+			s.window = p.window()
 		case s.each == nil && s.join == nil && p.isSign("#") && !p.tokens[0].is("WINDOW"):
 			s.each = p.each()
 		case s.window == nil && (p.isSign("#") || p.current.is("WINDOW")): // #window.time(5 sec)

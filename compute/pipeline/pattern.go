@@ -40,7 +40,7 @@ func (r *resolver) pattern(s *statement) {
 	for i := range p.Stages {
 		resolved, written := &p.Stages[i], &s.stages[i]
 		r.stage = resolved.Name
-		resolved.Filter = r.plain(written.filter)
+		resolved.Filter = condition(r.plain(written.filter))
 		r.checkReferences(i, written.filter)
 		if r.err != nil {
 			return
@@ -141,7 +141,9 @@ func (r *resolver) position(e *ast.Attribute) ast.Expr {
 	case from.fieldOf(owner.Name, e.Name) < 0:
 		r.fail(e.Pos.Offset, owner.Name+" has no field "+shortened(e.Name), "it has "+names(from.fieldsOf(owner.Name)))
 	default:
-		return &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}
+		out := &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}
+		r.callTypes[out] = from.Fields[from.fieldOf(owner.Name, e.Name)].Type.widened()
+		return out
 	}
 	return e
 }

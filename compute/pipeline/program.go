@@ -24,8 +24,10 @@ type Program struct {
 	LocalState  bool  // the state of the placement ByOrigin is not replicated
 	Scripts     []Script
 
-	extended bool     // it has syntax that versions without state tables refuse
-	warnings []string // found while checking
+	src              string
+	explicitLanguage bool     // the program declares its language
+	extended         bool     // it has syntax that versions without state tables refuse
+	warnings         []string // found while checking
 }
 
 // NeverIdle is the Idle of a program whose inputs hold the watermark until their next event.
@@ -104,6 +106,8 @@ type Stream struct {
 	inner            *partition
 	written, read    bool
 	stored, inferred bool
+	aggregated       bool        // a table of CREATE AGGREGATION
+	onError          bool        // it has OnError.action = 'stream'
 	lookupFields     []string    // the fields by which queries look up documents of the table; an empty one for all documents
 	keyName          string      // the name of the field Key, as it was written
 	timeName         string      // the name of the field Time, as it was written

@@ -45,6 +45,9 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 	if call, ok := e.(*ast.Call); ok {
 		kind := strings.ToLower(call.Name)
 		t, aggregate := aggregateTable[kind]
+		if kind == "list:collect" && len(call.Args) == 2 {
+			t.args, t.expression, r.extended = 2, "@other ? UNIQUE(@total) : @total", true
+		}
 		if aggregate {
 			if len(call.Args) != t.args && (kind != "count" || len(call.Args) > 1) && (t.defaultArgument == "" || len(call.Args) != 1) {
 				r.fail(call.Pos.Offset, call.Name+"() has the wrong number of arguments", "write "+t.form)
@@ -89,7 +92,7 @@ func (r *resolver) grouped(e ast.Expr) (ast.Expr, bool) {
 // tryPlain resolves an expression over a row of the input, or returns nil when it refers to anything else.
 func (r *resolver) tryPlain(e ast.Expr) ast.Expr {
 	c := *r.checker
-	c.err = nil
+	c.err, c.callTypes = nil, map[ast.Expr]Type{}
 	out := (&resolver{checker: &c, query: r.query}).plain(e)
 	if c.err != nil {
 		return nil
@@ -130,11 +133,11 @@ func (r *resolver) withColumns(e ast.Expr) ast.Expr {
 
 // where resolves WHERE in a query with a window. The condition filters input rows, or result rows if it refers to results.
 func (r *resolver) where(s *statement) {
-	if condition := r.tryPlain(s.where); condition != nil {
-		r.query.Filter = conjoin(r.query.Filter, condition)
+	if filter := r.tryPlain(s.where); filter != nil {
+		r.query.Filter = conjoin(r.query.Filter, condition(filter))
 		return
 	}
-	r.query.Having = r.withColumns(s.where)
+	r.query.Having = condition(r.withColumns(s.where))
 }
 
 // walk resolves an expression from its root. special resolves the nodes that it knows; the rest are fields of the input and functions.
@@ -168,6 +171,9 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 		}
 		return &ast.Attribute{Pos: e.Pos, Of: resolve(e.Of), Name: e.Name}
 	case *ast.Unary:
+		if e.Op == ast.OpNot && r.Language == 2 {
+			return callOf(e.Pos, logicNot, resolve(e.X))
+		}
 		return &ast.Unary{Pos: e.Pos, Op: e.Op, X: resolve(e.X)}
 	case *ast.Binary:
 		if e.Op == ast.OpEqual || e.Op == ast.OpNotEqual {
@@ -175,7 +181,7 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 				return row
 			}
 		}
-		return &ast.Binary{Pos: e.Pos, Op: e.Op, L: resolve(e.L), R: resolve(e.R)}
+		return r.binary(e.Pos, e.Op, resolve(e.L), resolve(e.R))
 	case *ast.Array:
 		items := make([]ast.Expr, len(e.Items))
 		for i := range items {
@@ -183,7 +189,7 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 		}
 		return &ast.Array{Pos: e.Pos, Items: items}
 	case *ast.Ternary:
-		return &ast.Ternary{Pos: e.Pos, Cond: resolve(e.Cond), Then: resolve(e.Then), Else: resolve(e.Else)}
+		return &ast.Ternary{Pos: e.Pos, Cond: condition(resolve(e.Cond)), Then: resolve(e.Then), Else: resolve(e.Else)}
 	case *ast.Call:
 		args := make([]ast.Expr, len(e.Args))
 		for i := range args {
@@ -220,20 +226,39 @@ func (r *resolver) call(e *ast.Call, args []ast.Expr) ast.Expr {
 	if strings.EqualFold(e.Name, "eventTimestamp") && len(args) == 0 {
 		return ref(e.Pos, r.query.From.EventTime)
 	}
-	f := find(e.Name, len(args))
-	if f == nil {
-		r.fail(e.Pos.Offset, "unknown function "+shortened(e.Name)+"()", suggestion(e.Name))
+	if i := r.script(e.Name); i >= 0 {
+		out := r.Scripts[i].call(e.Pos, args)
+		r.callTypes[out] = r.Scripts[i].Returns.widened()
+		return out
+	}
+	f := r.function(e)
+	if f == nil || r.err != nil {
 		return e
 	}
-	if minArgs, maxArgs := f.arity(); len(args) < minArgs || maxArgs >= 0 && len(args) > maxArgs {
-		r.fail(e.Pos.Offset, f.call()+"() has the wrong number of arguments", "write "+f.Signature())
-		return e
+	switch {
+	case f.Family == "time":
+		r.checkTimeArguments(f, args)
+	case f.Family == "pii":
+		r.checkPseudonym(e.Pos.Offset, args)
+	case r.Language == 1:
+	case f.Name == "between":
+		return callOf(e.Pos, logicBetween, args...)
+	case f.Name == "ifThenElse":
+		args[0] = condition(args[0])
+	case f.Definition == convertDefinition && r.resultType(f, args) == Object:
+		return args[0]
+	case f.Params == "json, path" && r.typeOf(args[0]) == String:
+		r.differs(parsesJSON)
+		args[0] = callOf(e.Pos, "JSON_PARSE", args[0])
 	}
 	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards
 	// maxExprNodes, because stored programs were checked without them.
 	out := f.apply(e.Pos, args)
 	if exceeds(out, maxGuardedNodes) || exceeds(withoutGuards(out), maxExprNodes) {
 		r.fail(e.Pos.Offset, fmt.Sprintf(tooLong, maxExprNodes)+" with what "+f.call()+"() stands for", "compute a part of it in a query before")
+	}
+	if r.Language == 2 {
+		r.callTypes[out] = r.resultType(f, args)
 	}
 	return out
 }

@@ -28,6 +28,7 @@ var options = []Option{
 	{"replication.type", "all", "replication.type = 'local'", "`global`, or `local` as with `CREATE TABLE LOCAL`."},
 	{"subscription.initial.position", "sources", "subscription.initial.position = 'Earliest'", "`Latest`, or `Earliest` for the messages that the stream has already."},
 	{"event.time", "streams, sources", "event.time = 'at'", "The field that has the time of the event, in Unix milliseconds or as a text of ISO 8601. The default is the `eventTime` of the message, or its time of publication."},
+	{"onerror.action", "all", "OnError.action = 'stream'", "With `stream`, a stream or source has a [fault stream](#fault-streams). `log` and `wait` name the default: failures go to the pipeline's faults, and sinks retry."},
 	{"key", "streams, sinks", "key = 'machine'", "The field whose value is the key of messages."},
 	{"prefix", "sinks of the type log", "prefix = 'hot'", "The prefix of each line."},
 	{"publisher.url", "sinks of the type http", "publisher.url = 'https://example.org/alarms/{{machine}}'", "Where each row is sent as JSON. The path can contain fields."},

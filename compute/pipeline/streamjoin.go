@@ -37,7 +37,7 @@ func (r *resolver) joinStreams(s *statement) {
 	for i, filter := range []ast.Expr{s.filters, j.filter} {
 		side := &m.Sides[i]
 		r.stage = names[i].text
-		side.Filter = r.plain(filter)
+		side.Filter = condition(r.plain(filter))
 		ast.Walk(side.Filter, func(e ast.Expr) bool {
 			if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != row.EventTime && (x.Var.ID < side.First || x.Var.ID >= side.First+len(side.From.Fields)) {
 				r.fail(filter.At().Offset, "the condition of "+names[i].text+" names a row of the other stream", "write it after ON")
@@ -46,7 +46,7 @@ func (r *resolver) joinStreams(s *statement) {
 		})
 	}
 	r.stage, s.filters = "", nil
-	if m.On = r.plain(j.on); r.err == nil {
+	if m.On = condition(r.plain(j.on)); r.err == nil {
 		m.findJoinKey(m.On)
 		m.On = row.guardKeys(m.On)
 	}
@@ -56,6 +56,9 @@ func (r *resolver) joinStreams(s *statement) {
 func (r *resolver) sideWindow(side *Side, w *windowCall) {
 	if w == nil {
 		return
+	}
+	if w.unique != nil {
+		r.fail(w.at, "the streams of a join have no unique windows", joinLatestHint)
 	}
 	i := r.windowNamed(w)
 	if i < 0 {

@@ -57,7 +57,19 @@ func (r *resolver) window(s *statement) {
 		r.windowSize(w, &call, form)
 	}
 	w.Shared = r.Language == 2 && w.Kind == LastRows && s.groups != nil
+	if (r.Language == 2 || form.Names[0] == "CRON") && (w.Kind == Tumbling || w.Kind == Batch) && !s.aggregates() && !hasAggregate(s.where) {
+		r.holdRows(s, w)
+		return
+	}
 	r.group(s, w)
+}
+
+// holdRows turns a tumbling window without aggregates into an output rate, which emits all rows at the end of the period.
+func (r *resolver) holdRows(s *statement, w *Window) {
+	if r.differs(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
+		r.fail(s.window.at, "this window needs a total or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
+	}
+	r.query.Rate = &Rate{Kind: RateAll, Every: w.Size, Events: w.Kind == Batch}
 }
 
 // Lengths of time in milliseconds.
@@ -75,15 +87,17 @@ func (r *resolver) windowSize(w *Window, call *windowCall, form *WindowForm) {
 	periodic := w.Kind == Tumbling || w.Kind == Hopping
 	if n := len(call.args) - 1; periodic && n > 0 {
 		if zone, ok := stringLiteral(call.args[n].expr); ok {
-			var err error
-			if w.Zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
-				r.fail(call.args[n].at, "unknown time zone "+shortened(zone), "write a name such as 'Europe/Berlin'")
-			}
+			w.Zone = r.zone(call.args[n].at, zone)
 			call.args, r.extended = call.args[:n], true
 		}
 	}
 	if w.Kind == Hopping && len(call.args) == 2 {
 		w.Hop, call.args, r.extended = call.args[1].ms, call.args[:1], true
+	}
+	if r.imported && !form.Rows && len(call.args) == 1 { // the reference system takes a number for milliseconds
+		if l, ok := call.args[0].expr.(*ast.Literal); ok && l.Value.Kind() == value.KindNumber && l.Value.Float64() <= maxDuration {
+			call.args, r.extended = []argument{{ms: int64(l.Value.Float64())}}, true
+		}
 	}
 	if w.Size = call.size(form.Rows); w.Size <= 0 || w.Kind == Hopping && w.Hop <= 0 {
 		r.fail(call.at, "the window needs its size", "write "+form.Form)
@@ -127,7 +141,7 @@ func (r *resolver) cron(w *Window, call *windowCall) {
 func (r *resolver) events(s *statement) {
 	w := r.query.Window
 	switch {
-	case s.events == CurrentEvents:
+	case s.events == CurrentEvents, s.events == AllEvents && s.window == nil && s.join == nil:
 	case w == nil || w.Kind != Sliding && w.Kind != LastRows:
 		r.fail(s.at, "rows expire only from sliding windows", "write WINDOW SLIDING_TIME(1 min) after the input, or INSERT INTO without EVENTS")
 	default:
@@ -163,6 +177,12 @@ func (r *resolver) windowNamed(w *windowCall) int {
 	i := slices.IndexFunc(windows, func(f WindowForm) bool {
 		return slices.ContainsFunc(f.Names, func(name string) bool { return strings.EqualFold(name, w.text) })
 	})
+	if w.unique != nil && (i < 0 || windows[i].Kind != Sliding && windows[i].Kind != LastRows) {
+		r.fail(w.at, "this unique window is not supported here", "write UNIQUE:TUMBLING_TIME(key, 1 min) or UNIQUE:SLIDING_LENGTH(key, 10) in a query without a join")
+	}
+	if hint := refusedWindows[strings.ToLower(w.text)]; hint != "" {
+		r.fail(w.at, "the window "+w.text+" is not supported here", hint)
+	}
 	if i < 0 {
 		var forms, names []string
 		for _, f := range windows {
@@ -177,23 +197,19 @@ func (r *resolver) windowNamed(w *windowCall) int {
 }
 
 // aggregates reports whether a query has aggregates or groups.
-func (s *statement) aggregates() (found bool) {
-	visit := func(e ast.Expr) {
-		ast.Walk(e, func(e ast.Expr) bool {
-			if call, ok := e.(*ast.Call); ok {
-				_, isAggregate := aggregateTable[strings.ToLower(call.Name)]
-				found = found || isAggregate
-			}
-			return true
-		})
-	}
-	for _, c := range s.columns {
-		visit(c.expr)
-	}
-	if s.having != nil {
-		visit(s.having)
-	}
-	return found || s.groups != nil
+func (s *statement) aggregates() bool {
+	return s.groups != nil || hasAggregate(s.having) || slices.ContainsFunc(s.columns, func(c selectColumn) bool { return hasAggregate(c.expr) })
+}
+
+func hasAggregate(e ast.Expr) (found bool) {
+	ast.Walk(e, func(e ast.Expr) bool {
+		if call, ok := e.(*ast.Call); ok {
+			_, isAggregate := aggregateTable[strings.ToLower(call.Name)]
+			found = found || isAggregate
+		}
+		return !found
+	})
+	return found
 }
 
 // group gives a query its window, and the keys of its groups.
@@ -208,6 +224,9 @@ func (r *resolver) group(s *statement, w *Window) {
 
 // size returns the only argument of a window as its size, or 0 if the argument is invalid.
 func (w *windowCall) size(rows bool) int64 {
+	if w.unbounded {
+		return 1 << 53
+	}
 	if len(w.args) != 1 {
 		return 0
 	}

@@ -11,6 +11,7 @@ import (
 // families are the headings, in order.
 var families = []struct{ name, title string }{
 	{"", "Core"}, {"str", "Text"}, {"math", "Numbers"}, {"time", "Time"}, {"json", "JSON"}, {"list", "Lists"}, {"map", "Objects"}, {"regex", "Regular expressions"}, {"geo", "Places"},
+	{"unitconversion", "Units"}, {"pii", "Pseudonyms"},
 }
 
 // declarations writes the sections about statements.
@@ -51,7 +52,7 @@ func Page() []byte {
 This page is generated from the declarations of the language (` + "`compute/pipeline`" + `), and a test runs the examples. [Pipelines](../guides/pipelines.md) says how
 programs use them.
 
-Names may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../guides/pipelines.md#missing-values) says what null gives.
+Names other than those of units may be written in any case. Arguments in square brackets are optional, and ` + "`...`" + ` marks one that may repeat. [Missing values](../guides/pipelines.md#missing-values) says what null gives.
 
 `)
 	declarations(&b)
@@ -90,6 +91,10 @@ Totals are the aggregate functions over the rows of a window. They ignore nulls.
 				fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", fn.Signature(), fn.Doc, fn.Example, fn.Result)
 			}
 		}
+	}
+	b.WriteString("\n## Functions in language 2\n\nThese replace the functions above that have the same name and number of arguments.\n\n| function | what it gives | example |\n| --- | --- | --- |\n")
+	for _, f := range pipeline.Language2Functions() {
+		fmt.Fprintf(&b, "| `%s` | %s | `%s` → `%s` |\n", f.Signature(), f.Doc, f.Example, f.Result)
 	}
 	return []byte(b.String())
 }

@@ -113,3 +113,11 @@ func (z *Zone) RuleAt(ms int64) Rule {
 	}
 	return r
 }
+
+// Location returns the zone as the standard library has it.
+func (z *Zone) Location() *time.Location {
+	if z == nil {
+		return time.UTC
+	}
+	return z.location
+}

@@ -1,0 +1,157 @@
+package pipeline
+
+import (
+	"slices"
+	"strings"
+)
+
+// annotationCall is an annotation as it was written.
+type annotationCall struct {
+	name
+	option   string    // what follows the colon
+	settings []setting // those of nested annotations have a prefix, as in map.type
+}
+
+// setting is an argument of an annotation. Its name is in lower case, or empty.
+type setting struct {
+	name
+	value string
+}
+
+// read reads @App:name('x'), @sink(type = 'log', @map(type = 'json')) and the like.
+func (a *annotationCall) read(p *parser) {
+	a.at = p.current.at
+	if p.next(); !p.enter(a.at) {
+		return
+	}
+	defer p.leave()
+	if a.text = p.name("a word after @").text; p.accept(":") {
+		a.option = p.name("a name").text
+	}
+	if !p.accept("(") {
+		return
+	}
+	for !p.accept(")") && p.err == nil {
+		if p.isSign("@") {
+			p.extended = true
+			var nested annotationCall
+			nested.read(p)
+			for _, s := range nested.settings {
+				s.text = strings.TrimSuffix(strings.ToLower(shortened(nested.text))+"."+s.text, ".")
+				a.settings = append(a.settings, s)
+			}
+		} else {
+			n := name{at: p.current.at}
+			if p.current.kind == word {
+				n.text = strings.ToLower(p.dotted().text)
+				p.expect("=")
+			}
+			a.settings = append(a.settings, setting{n, p.string()})
+		}
+		if !p.isSign(")") {
+			p.expect(",")
+		}
+	}
+}
+
+// ignoredAnnotations says why some annotations of the reference system have no effect.
+var ignoredAnnotations = map[string]string{
+	"purge":          "windows and patterns free their state, and running totals stay",
+	"async":          adaptsToLoad,
+	"app:instances":  "the placement says where a pipeline runs",
+	"app:playback":   "windows always go by the time of events",
+	"app:statistics": "pipelines always count their events",
+}
+
+// annotation reads an annotation and applies it, or keeps it for the declaration that follows.
+func (p *parser) annotation(c *checker) {
+	var a annotationCall
+	a.read(p)
+	written := strings.TrimSuffix(a.text+":"+a.option, ":")
+	argument := ""
+	if len(a.settings) > 0 {
+		argument = a.settings[len(a.settings)-1].value
+	}
+	switch lower := strings.ToLower(written); {
+	case p.err != nil:
+	case classicForms[lower] != "" || lower == "onerror":
+		a.text = lower
+		if c.pending = append(c.pending, a); !p.isSign("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
+			p.unexpected("DEFINE STREAM or DEFINE TABLE after @" + written)
+		}
+	case ignoredAnnotations[lower] != "":
+		c.ignore("@"+written, ignoredAnnotations[lower])
+	default:
+		if hint := c.annotate(a.text, a.option, argument); hint != "" {
+			p.fail(a.at, "unknown annotation @"+a.text+":"+a.option+"('"+shortened(argument)+"')", hint)
+		}
+	}
+}
+
+// annotate applies an annotation. For an invalid one it returns a hint that says what is valid.
+func (c *checker) annotate(annotation, option, text string) (hint string) {
+	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
+		return ""
+	}
+	if !strings.EqualFold(annotation, "app") {
+		if hint := refusedAnnotations[strings.ToLower(annotation)]; hint != "" {
+			return hint
+		}
+		return knownAnnotations()
+	}
+	switch strings.ToLower(option) {
+	case "name":
+		c.Name = text
+	case "description":
+		c.Description = text
+	case "qlversion":
+		c.imported = true
+		if text != "1" && text != "2" {
+			return "versions of the language are '1' and '2'"
+		}
+	case "placement":
+		c.explicitPlacement = true
+		if c.Placement = Placement(strings.ToLower(text)); !slices.Contains([]Placement{ByOrigin, ByKey, SingleLocation, Everywhere}, c.Placement) {
+			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
+		}
+	case "lateness":
+		c.Lateness, hint = durationIn(text)
+	case "language":
+		if text != "1" && text != "2" {
+			return "the language is '1' or '2'"
+		}
+		c.Language, c.explicitLanguage, c.extended = int(text[0]-'0'), true, true
+	case "idle":
+		if c.Idle, c.extended = NeverIdle, true; !strings.EqualFold(text, "never") {
+			c.Idle, hint = durationIn(text)
+		}
+	case "provisional":
+		c.extended = true
+		if c.Provisional, hint = durationIn(text); c.Provisional == 0 {
+			return "write a time such as '10 sec'"
+		}
+	case "state":
+		if c.LocalState, c.extended = text == "local", true; !c.LocalState && text != "replicated" {
+			return "the state is 'replicated' or 'local'"
+		}
+	case "late":
+		if c.Late = text; text == "" {
+			return "write the name of a stream"
+		}
+	default:
+		return knownAnnotations()
+	}
+	return hint
+}
+
+// durationIn reads a time in a string, in milliseconds. For an invalid one it returns a hint.
+func durationIn(text string) (ms int64, hint string) {
+	if tokens, err := scan(text); err == nil && len(tokens) > 1 {
+		p := &parser{src: text, tokens: tokens}
+		p.next()
+		if ms, _ = p.duration(); p.err == nil && p.current.kind == endOfText {
+			return ms, ""
+		}
+	}
+	return 0, "write a time such as '5 sec'"
+}

@@ -1,0 +1,66 @@
+package pipeline
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// classicForms has the declaration that each classic annotation stands for.
+var classicForms = map[string]form{"source": formSource, "sink": formSink, "store": formStore}
+
+// declareAnnotated declares a stream or table with the annotations that precede it. Each @sink after the first classic
+// annotation becomes a sink of its own, with a query that copies the rows.
+func (c *checker) declareAnnotated(p *parser, s *Stream) {
+	annotations := c.pending
+	c.pending = nil
+	slices.SortStableFunc(annotations, func(a, b annotationCall) int { return strings.Compare(b.text, a.text) }) // @source before @sink
+	var copies []*Stream
+	for i, a := range annotations {
+		target := s
+		switch kind := classicForms[a.text]; {
+		case kind == "":
+			for k := range a.settings {
+				a.settings[k].text = "onerror.action"
+			}
+		case i == 0 && kind == formStore && s.form == formStream:
+			c.ignore("@store before the stream "+s.Name, "it belongs before a table")
+			continue
+		case i == 0 && (s.form == formStream || s.form == formTable && kind == formStore):
+			s.form = kind
+		case kind == formSink && (s.form == formSink || s.form == formSource) && len(c.statements) < maxStatements:
+			target = &Stream{Name: s.Name + "_" + strconv.Itoa(i+1), Target: s.Name, at: a.at, form: formSink, Fields: s.Fields}
+			copies = append(copies, target)
+			c.statements = append(c.statements, &statement{at: a.at, all: true, from: name{s.Name, a.at}, into: name{target.Name, a.at}})
+		default:
+			p.fail(a.at, s.Name+" cannot have this @"+a.text, "write one @source before a stream, or one @store before a table")
+		}
+		a.apply(p, c, target)
+	}
+	for _, declared := range append([]*Stream{s}, copies...) {
+		if p.err == nil {
+			c.declare(p, declared)
+		}
+	}
+}
+
+// apply applies the settings of an annotation as options.
+func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
+	if c.extended = true; classicForms[a.text] != "" {
+		if c.classic, c.imported = true, true; !c.explicitLanguage {
+			c.Language = 2
+		}
+	}
+	kind := ""
+	if i := slices.IndexFunc(a.settings, func(o setting) bool { return o.text == "type" }); i >= 0 { // the other options depend on it
+		a.settings[0], a.settings[i] = a.settings[i], a.settings[0]
+		kind = a.settings[0].value
+	}
+	for _, o := range a.settings {
+		if o.text == "collection" && strings.EqualFold(kind, "c8streams") || o.text == "stream" && s.RepliesOf() != "" {
+			c.ignore("the option "+o.text, "the type "+kind+" does not use it")
+		} else if hint := c.option(s, o.text, o.value); hint != "" {
+			p.fail(o.at, s.Name+" cannot have "+o.text+" = '"+shortened(o.value)+"'", hint)
+		}
+	}
+}

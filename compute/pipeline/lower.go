@@ -1,0 +1,140 @@
+package pipeline
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// lower rewrites what has no operator of its own, before the statements are checked.
+func (c *checker) lower() {
+	for _, s := range slices.Clone(c.statements) {
+		c.declaredWindows(s)
+		if s.join != nil {
+			c.joinAggregation(s)
+		}
+		if s.window != nil {
+			c.lowerWindow(s)
+		}
+	}
+	for _, s := range slices.Clone(c.Streams) {
+		c.declareFaults(s)
+		if s.Connector != nil && len(s.Connector.Ignored) > 0 {
+			c.warn("these options of " + s.Name + " have no effect: " + shortenedList(s.Connector.Ignored))
+		}
+	}
+}
+
+// faultPrefix begins the name of a fault stream.
+const faultPrefix = "!"
+
+// declareFaults declares the fault stream of a stream. If no query reads it, failures stay faults of the pipeline.
+func (c *checker) declareFaults(s *Stream) {
+	faults := faultPrefix + s.Name
+	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) {
+		return
+	}
+	s.Faults = &Stream{Name: faults, Target: faultPrefix + s.Target, at: s.at, form: formSource, written: true, Fields: append(slices.Clone(s.Fields), Field{Name: "_error", Type: String})}
+	if c.stream(faults) != nil || s.field("_error") >= 0 {
+		c.fail(s.at, "the names "+faults+" and _error belong to the fault stream", "choose other names")
+	}
+	s.Faults.number()
+	c.Streams = append(c.Streams, s.Faults)
+}
+
+// readsFaultsOf reports whether a statement reads the rows on which another one fails.
+func (c *checker) readsFaultsOf(s, other *statement) bool {
+	reads := func(input name) bool {
+		source, isFaults := strings.CutPrefix(input.text, faultPrefix)
+		return isFaults && (other.reads(source) || other.into.text == source) && c.stream(source) != nil && c.stream(source).Faults != nil
+	}
+	return reads(s.from) || s.join != nil && reads(s.join.other) || slices.ContainsFunc(s.stages, func(st stage) bool { return reads(st.from) })
+}
+
+// lowerWindow rewrites a window that other windows can express.
+func (c *checker) lowerWindow(s *statement) {
+	w := *s.window // queries share the call of CREATE WINDOW
+	if c.Language == 2 {
+		s.window = &w
+	}
+	kind := strings.ToLower(w.text)
+	if w.unique != nil {
+		kind = "unique:" + kind
+	}
+	timed := func(window string) *windowCall { return &windowCall{name: name{window, w.at}, args: w.args} }
+	keys := []ast.Expr{w.unique}
+	isFirst := &ast.Binary{Pos: at(w.at), Op: ast.OpEqual, L: callOf(at(w.at), "count"), R: &ast.Literal{Pos: at(w.at), Value: value.Int(1)}}
+	switch kind {
+	case "delay":
+		c.precede(s, &statement{window: timed("SLIDING_TIME"), events: ExpiredEvents})
+	case "unique:deduplicate":
+		c.precede(s, &statement{window: timed("SLIDING_TIME"), groups: keys, having: isFirst})
+	case "unique:first", "unique:ever":
+		for _, a := range w.args {
+			if keys = append(keys, a.expr); a.expr == nil {
+				c.fail(a.at, "the arguments of this window are keys", "leave the time out")
+			}
+		}
+		if kind == "unique:ever" {
+			s.window = &windowCall{name: name{"SLIDING_LENGTH", w.at}, unique: callOf(at(w.at), "list:create", keys...), unbounded: true}
+			return
+		}
+		if s.events == AllEvents { // no row ever leaves
+			s.events = CurrentEvents
+		}
+		c.precede(s, &statement{groups: keys, having: isFirst})
+	case "unique:tumbling_time", "unique:timebatch", "unique:tumbling_first_time", "unique:firsttimebatch":
+		if c.precede(s, &statement{window: timed("TUMBLING_TIME"), groups: keys, firstRow: strings.Contains(kind, "first")}); s.aggregates() {
+			s.window = timed("TUMBLING_TIME")
+		}
+	case "externaltime", "sliding_external_time":
+		c.externalTime(s, timed("SLIDING_TIME"))
+	case "externaltimebatch", "tumbling_external_time":
+		c.externalTime(s, timed("TUMBLING_TIME"))
+	}
+}
+
+// precede replaces the window of a statement by a query between it and its input.
+func (c *checker) precede(s, first *statement) {
+	if s.join != nil || s.each != nil || s.stages != nil || s.events != CurrentEvents {
+		c.fail(s.window.at, "this window takes one plain stream and has no expired events", "write a query with only this window and INSERT INTO, and read its result")
+	}
+	between := "the rows of " + s.from.text + " for " + s.into.text
+	if s.part != nil {
+		between = "#" + between
+	}
+	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == between }) {
+		between += "'"
+	}
+	first.at, first.all, first.part, first.into = s.at, true, s.part, name{between, s.at}
+	first.from, first.alias, first.filters = s.from, s.alias, s.filters
+	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), first.into, nil, nil
+	c.statements, c.extended = append(c.statements, first), true
+}
+
+// externalTime makes the first argument of a window the event time of its input.
+func (c *checker) externalTime(s *statement, w *windowCall) {
+	var field *ast.Ref
+	if len(w.args) > 1 {
+		field, _ = w.args[0].expr.(*ast.Ref)
+	}
+	from := c.stream(s.from.text)
+	written := slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == s.from.text })
+	if field == nil || from == nil || written || from.field(field.Name) < 0 || from.timeName != "" && from.timeName != field.Name {
+		return // windowNamed refuses it
+	}
+	if from.timeName == "" {
+		from.timeName, from.Time = field.Name, from.field(field.Name)
+		c.warn(field.Name + " is the event time of " + from.Name + " in all queries")
+	}
+	if w.args = w.args[1:]; len(w.args) == 2 {
+		if _, isField := w.args[1].expr.(*ast.Ref); isField {
+			c.ignore("the start time of a window", "periods begin at multiples of their size")
+			w.args = w.args[:1]
+		}
+	}
+	s.window, c.extended = w, true
+}

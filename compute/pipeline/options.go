@@ -1,0 +1,120 @@
+package pipeline
+
+import (
+	"cmp"
+	"strings"
+)
+
+// option applies an option of a stream. For an invalid one it returns a hint that says what is valid.
+func (c *checker) option(s *Stream, option, text string) (hint string) {
+	table := s.form == formTable || s.form == formStore
+	option, text = c.canonicalOption(s, option, text)
+	if hint, known := s.sinkOption(option, text); known {
+		return hint
+	}
+	switch option {
+	case "type":
+		switch {
+		case s.form == formSource && text == "database":
+			s.ChangesOf = s.Target
+		case refusedTypes[strings.ToLower(text)] != "":
+			return refusedTypes[strings.ToLower(text)]
+		case table != (text == "database") || !table && text != "stream":
+			return map[bool]string{true: "the type is 'database'", false: "the type is 'stream', and of a source 'database' for the changes of a collection"}[table]
+		}
+	case "topic.field":
+		if s.topicName = text; s.form != formSource || text == "" {
+			return "write the name of a field in the options of CREATE SOURCE"
+		}
+	case "collection.type":
+		if text != "doc" {
+			return "write 'doc', and create a collection of another type before the deployment"
+		}
+	case "map.type":
+		if text != "json" {
+			return "messages are JSON: leave the option out"
+		}
+	case "stream", "stream.list", "collection":
+		if option == "collection" && !table && s.form != formSource || text == "" || strings.Contains(text, ",") {
+			return "a table has the option collection, a stream the option stream, each with one name"
+		}
+		if s.Target = text; option == "collection" && !table {
+			s.ChangesOf = text
+		}
+	case "replication.type":
+		if text != "global" && text != "local" {
+			return "it is 'global' or 'local'"
+		}
+		s.Local = text == "local"
+	case "subscription.initial.position":
+		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
+			return "it is 'Earliest' or 'Latest'"
+		}
+		c.Earliest = strings.EqualFold(text, "earliest")
+	default:
+		return c.otherOption(s, option, text)
+	}
+	return ""
+}
+
+// The reference system has other names for some options and types.
+var (
+	optionSynonyms = map[string]string{"collection.name": "collection", "stream.type": "replication.type", "source.type": "type", "sink.type": "type", "on.error": "onerror.action"}
+	typeSynonyms   = map[string]string{"c8streams": "stream", "c8db": "database", "logger": "log"}
+)
+
+// canonicalOption translates the reference system's spelling of an option.
+func (c *checker) canonicalOption(s *Stream, written, writtenText string) (option, text string) {
+	option, text = cmp.Or(optionSynonyms[written], written), writtenText
+	switch lower := strings.ToLower(text); {
+	case option == "type" && lower == "http" && s.form == formSource:
+		text = "stream"
+		c.warn(s.Name + " opens no port of its own: send its events to POST /_api/streams/" + s.Target + "/messages")
+	case option == "type":
+		text = cmp.Or(typeSynonyms[lower], lower)
+	case option == "map.type" && lower == "passthrough":
+		text = "json"
+	case option == "map.type", option == "replication.type", option == "collection.type":
+		text = lower
+	case strings.HasPrefix(option, "attributes."):
+		option = "map." + option
+	}
+	c.extended = c.extended || option != written || text != writtenText
+	return option, text
+}
+
+const adaptsToLoad = "pipelines adapt to the load"
+
+// ignoredOptions says why some options of the reference system have no effect.
+var ignoredOptions = map[string]string{
+	"batch.size": adaptsToLoad, "batch.flush.time.ms": adaptsToLoad, "num.consumers": adaptsToLoad, "num.io.threads": adaptsToLoad, "num.listener.threads": adaptsToLoad,
+	"receiver.queue.size": adaptsToLoad, "subscription.type": adaptsToLoad, "subscription.mode": adaptsToLoad,
+	"priority":     "a log has no priorities",
+	"receiver.url": "streams take messages at the address of the location",
+}
+
+// ignore warns of a setting that has no effect.
+func (p *Program) ignore(what, why string) {
+	p.extended = true
+	p.warn(what + " has no effect: " + why)
+}
+
+// otherOption applies an option that says nothing about where the rows of a stream are.
+func (c *checker) otherOption(s *Stream, option, text string) (hint string) {
+	switch {
+	case option == "onerror.action":
+		action := strings.ToLower(text)
+		if s.onError, c.extended = action == "stream", true; !s.onError && action != "log" && action != "wait" {
+			return "it is 'log', 'wait' or 'stream'"
+		}
+		return ""
+	case ignoredOptions[option] != "":
+		c.ignore("the option "+option, ignoredOptions[option])
+		return ""
+	case strings.HasPrefix(option, "map."):
+		return mappingHint
+	case strings.HasPrefix(option, "distribution."):
+		return distributionHint
+	}
+	return didYouMean(option, optionNames(), knownOptions())
+}

@@ -1,0 +1,63 @@
+package pipeline
+
+import (
+	"cmp"
+	"strings"
+)
+
+// These tables say what to write in place of the parts of the reference system's language that are refused. A test
+// requires each hint in docs/compat.md.
+
+const (
+	mappingHint      = "leave it out: declare the fields of the JSON messages, and reshape them in a query"
+	distributionHint = "write a sink for each destination, and a query with a condition for each"
+	joinLatestHint   = "write the rows to a table with the key as _key, and join that table"
+	bridgeHint       = "use the type 'kafka', 'mqtt' or 'http', or a stream that a client of yours serves"
+	serviceHint      = "write a function in JavaScript, which can answer requests"
+	scriptHint       = "declare a function in JavaScript with CREATE FUNCTION"
+	cacheHint        = "keep the values in a table, with UPDATE OR INSERT INTO and JOIN"
+	movementHint     = "compare consecutive places with a pattern and geo:contains() or geo:distance()"
+	shapeHint        = "combine geo:intersects(), geo:contains() and geo:distance()"
+	collectHint      = "select list:collect(), and pass the list to a function of CREATE FUNCTION"
+	foreverHint      = "write min() or max() in a query without a window"
+	finiteHint       = "write IS NULL: a result that is not a finite number is null"
+	plainWindowHint  = "write a window of a time or of a number of rows, such as SLIDING_TIME(1 min) or TUMBLING_LENGTH(10)"
+)
+
+var refusedAnnotations = map[string]string{"primarykey": "the key of a document is its field _key: write _key STRING", "index": makeIndex}
+
+// refusedTypes has types of sources and sinks.
+var refusedTypes = map[string]string{
+	"tcp": bridgeHint, "sse": bridgeHint, "jms": bridgeHint, "s3": bridgeHint, "googlepubsub": bridgeHint, "prometheus": bridgeHint, "kafkamultidc": bridgeHint,
+	"http-service": serviceHint, "http-service-response": serviceHint,
+	"inmemory": "write CREATE STREAM without a type",
+	"trigger":  "write CREATE TRIGGER name EVERY 5 sec",
+}
+
+var refusedWindows = map[string]string{
+	"sliding_expression": plainWindowHint, "expression": plainWindowHint, "tumbling_expression": plainWindowHint, "expressionbatch": plainWindowHint,
+	"sliding_time_length": plainWindowHint, "timelength": plainWindowHint, "tumbling": plainWindowHint, "batch": plainWindowHint,
+	"sort":  "write the rows to a table, and read that with a query that has SORT and LIMIT",
+	"delay": "delay the stream in a query of its own, and join its result",
+}
+
+// refusedFunctions has functions, and whole families with their colon.
+var refusedFunctions = map[string]string{
+	"cache:": cacheHint, "memcache:": cacheHint,
+	"js:": scriptHint, "sentiment:": scriptHint, "pol2cart": scriptHint, "json:setelement": scriptHint, "map:combinebykey": scriptHint,
+	"geo:crosses": movementHint, "geo:proximity": movementHint, "geo:stationary": movementHint, "geo:locationapproximate": movementHint,
+	"geo:touches": shapeHint, "geo:overlaps": shapeHint, "geo:closestpoints": shapeHint,
+	"map:collect": collectHint, "list:merge": collectHint, "json:groupasobject": collectHint, "frequency": collectHint,
+	"minforever": foreverHint, "maxforever": foreverHint, "math:isnan": finiteHint, "math:isinfinite": finiteHint,
+	"streamingml:": "send the rows to a model with a sink of the type 'http-call', and read its replies",
+	"reorder:":     "write event.time = 'field' in the options of the source, and @App:lateness('10 sec'): windows and patterns of language 2 sort their events",
+	"context:":     "write the value as a constant, and choose the locations of the pipeline when you deploy it",
+	"fx":           "write the rows to a stream that triggers the function",
+	"log":          "write the rows to a sink of the type 'log', or math:log() for a logarithm",
+}
+
+// refusedFunction returns the hint for a function of the reference system, or the empty text.
+func refusedFunction(name string) string {
+	name = strings.ToLower(name)
+	return cmp.Or(refusedFunctions[name], refusedFunctions[name[:strings.IndexByte(name, ':')+1]])
+}
