@@ -28,7 +28,7 @@ type encryption struct {
 
 // loadRing returns the key ring, which holds the data keys of the store in dir. The ring is nil for a plain store that is opened without a key.
 func loadRing(o Options, dir string, version int) (ring *encrypted.Ring, saved bool, err error) {
-	if version != encryptedVersion {
+	if version != encryptedVersion && version != firstEncryptedVersion {
 		if o.Keys == nil || o.Keys.Plain() {
 			return nil, false, nil
 		}

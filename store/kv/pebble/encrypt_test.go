@@ -112,11 +112,11 @@ func TestFirstKeyAndBack(t *testing.T) {
 		}
 		return strings.TrimSpace(string(text))
 	}
-	for i, step := range []struct{ keys, format string }{{testKey, "4"}, {other + "\n" + testKey, "4"}, {other, "4"}, {"none\n" + other, "3"}} {
+	for i, step := range []struct{ keys, format string }{{testKey, "6"}, {other + "\n" + testKey, "6"}, {other, "6"}, {"none\n" + other, "5"}} {
 		db = open(t, "store", keyed(f, step.keys))
 		mark(t, db, 20+i, 21+i)
 		settled(t, db)
-		if got := legible(t, f, "store"); step.format == "4" && len(got) > 0 {
+		if got := legible(t, f, "store"); step.format == "6" && len(got) > 0 {
 			t.Errorf("step %d: the marker is in %v", i, got)
 		}
 		marked(t, db, 21+i)
@@ -128,10 +128,31 @@ func TestFirstKeyAndBack(t *testing.T) {
 			t.Errorf("step %d: format %s", i, format())
 		}
 	}
-	for _, dir := range []string{"store", "copy33"} { // a copy in plain text wants no key either
+	for _, dir := range []string{"store", "copy53"} { // a copy in plain text wants no key either
 		db = open(t, dir, small(f))
 		marked(t, db, 24)
 		shut(t, db)
+	}
+}
+
+func TestEarlierFormatsAreRaised(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		options   pebble.Options
+		was, want string
+	}{{small(disk.Memory()), "3\n", "5\n"}, {locked(disk.Memory()), "4\n", "6\n"}} {
+		db, name := open(t, "store", c.options), "store/"+pebble.FormatFile
+		mark(t, db, 0, 2)
+		shut(t, db)
+		if err := disk.WriteAtomic(c.options.FS, name, []byte(c.was)); err != nil {
+			t.Fatal(err)
+		}
+		db = open(t, "store", c.options)
+		marked(t, db, 2)
+		shut(t, db)
+		if text, err := disk.ReadFile(c.options.FS, name, 10); err != nil || string(text) != c.want {
+			t.Errorf("format %q became %q, %v", c.was, text, err)
+		}
 	}
 }
 

@@ -18,9 +18,12 @@ import (
 //	2  entries of indexes have a version per type, which programs of before do not look at
 //	3  records of documents have counters with bounds, sealed fields and a mark of documents that references keep
 //	4  as 3, and files may be encrypted (package encrypted); only stores that have a key are of it
+//	5  as 3, with the cells of state tables and log records of version 3
+//	6  as 5, and files may be encrypted
 const (
-	FormatVersion    = 3
-	encryptedVersion = 4
+	FormatVersion         = 5
+	encryptedVersion      = 6
+	firstEncryptedVersion = 4
 )
 
 // FormatFile is the name of the file of each store that holds the version as decimal text and a line end.

@@ -131,7 +131,8 @@ func TestFormat(t *testing.T) {
 	name := filepath.Join(dir, "SELVEDGE-FORMAT")
 	for text, want := range map[string]error{
 		"4\n":  kv.ErrKey,
-		"5\n":  kv.ErrFormat,
+		"6\n":  kv.ErrKey,
+		"7\n":  kv.ErrFormat,
 		"99\n": kv.ErrFormat,
 		"0\n":  kv.ErrCorrupt,
 		"":     kv.ErrCorrupt,
@@ -150,7 +151,7 @@ func TestFormat(t *testing.T) {
 	if err := open(t, dir, small(nil)).Close(); err != nil {
 		t.Fatal(err)
 	}
-	if text, err := os.ReadFile(name); err != nil || string(text) != "3\n" {
+	if text, err := os.ReadFile(name); err != nil || string(text) != "5\n" {
 		t.Errorf("a store of format 1 is of format %q once it was opened, %v", text, err)
 	}
 	if err := os.Remove(name); err != nil {
