@@ -225,6 +225,11 @@ type Refuse struct {
 	Text   string
 }
 
+// trimmedText is the text of a Refuse with Trimmed. It is part of the protocol, since nothing else tells the receiver the position.
+func trimmedText(after clock.Time) string {
+	return "the log no longer holds what follows " + after.String()
+}
+
 // Bulk is false: control.
 func (Hello) Bulk() bool { return false }
 

@@ -256,7 +256,7 @@ func sendNext(m *Machine, p *peer, f *feed) bool {
 	switch {
 	case errors.Is(err, ErrTrimmed):
 		f.stuck = true
-		m.refuse(p, Trimmed, f.log, fmt.Sprintf("the log no longer holds what follows %s", f.at))
+		m.refuse(p, Trimmed, f.log, trimmedText(f.at))
 		return len(p.out.feeds) > 1
 	case errors.Is(err, ErrUnlinked) && f.log == m.cfg.Self:
 		m.reject(Forked, p.name, forkReason(p.name, f.at))
@@ -300,6 +300,9 @@ func (m *Machine) onPull(p *peer, pull Pull) {
 		}
 		return
 	}
+	if f != nil && f.stuck && pull.After > f.at { // the peer has what the stream could not send
+		f.at, f.stuck, f.due, p.out.due = pull.After, false, true, true
+	}
 	upTo := min(pull.UpTo, m.progress.Vector.At(pull.Origin))
 	if o := m.known(pull.Origin); o != nil && upTo == 0 {
 		upTo = min(pull.UpTo, o.end) // closed: applied to its end, and out of the vector
@@ -308,7 +311,7 @@ func (m *Machine) onPull(p *peer, pull Pull) {
 	for after < upTo && left > 0 {
 		data, last, err := m.store.Read(pull.Origin, after, min(left, m.cfg.BatchBytes))
 		if errors.Is(err, ErrTrimmed) {
-			m.refuse(p, Trimmed, pull.Origin, fmt.Sprintf("the log no longer holds what follows %s", after))
+			m.refuse(p, Trimmed, pull.Origin, trimmedText(after))
 			return
 		}
 		if errors.Is(err, ErrUnlinked) && pull.Origin == m.cfg.Self {

@@ -268,7 +268,7 @@ func (m *Machine) onRefuse(p *peer, r Refuse) {
 			m.reject(r.Reason, p.name, fmt.Sprintf("%s says: %s", p.name, r.Text))
 		}
 	case r.Reason == Trimmed:
-		m.pullFailed(p, r.Origin)
+		m.pullFailed(p, r.Origin, r.Text)
 	case r.Reason == WrongFabric:
 		m.alarm(AlarmRefused, p.name, r.Origin, r.Text)
 	default:

@@ -253,10 +253,15 @@ func (m *Machine) pullAnswered(o *origin, p *peer, msg Entries) {
 
 // pullFailed deals with a log that a peer no longer holds. When nobody else is
 // left to ask, only a snapshot helps.
-func (m *Machine) pullFailed(p *peer, id clock.Origin) {
+func (m *Machine) pullFailed(p *peer, id clock.Origin, text string) {
 	o := m.known(id)
 	if o == nil || o.state == member.Closed || m.joining() || m.sink.active {
 		return // of a closed log all is here, whatever an evicted location would send that has yet to hear of it
+	}
+	if text != trimmedText(o.tail) {
+		// The entries have come by another way, and cells leave a log as soon as all have them. This pull only tells the peer where to continue.
+		m.send(p, Pull{Origin: id, After: o.tail, UpTo: o.tail})
+		return
 	}
 	o.pull.active = false
 	o.pull.trimmed++

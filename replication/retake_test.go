@@ -117,3 +117,21 @@ func TestATrimmedLogThatIsClosedNeedsNoSnapshot(t *testing.T) {
 	w.run(500)
 	w.expect("a evicts b", "a commits end of 2", "b is rejected: evicted")
 }
+
+// A pull can arrive after its entries have come by another way and have left the log.
+func TestALatePullOfTrimmedEntriesNeedsNoSnapshot(t *testing.T) {
+	t.Parallel()
+	w := calmWorld(t, "a", "b")
+	b := w.site("b")
+	w.commits(5, "b")
+	w.run(500)
+	b.fake.durable.trimmed[b.fake.self] = b.fake.durable.vector.At(b.fake.self)
+	w.crash(b) // it remembers no batch
+	w.quiesce()
+	b.machine.Receive(w.instant(b), "a", replication.Pull{Origin: b.fake.self})
+	w.effects(b)
+	w.run(500)
+	w.commits(5, "b")
+	w.quiesce()
+	w.expect()
+}
