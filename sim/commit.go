@@ -107,7 +107,7 @@ func (c *commit) sequence(p *fabric.Prepared, wall int64) {
 	case err != nil:
 		s.broke("sequencing", err)
 		c.done(false, clock.Stamp{})
-	case p.Quiet && len(p.Puts) == 0: // it changes nothing
+	case p.Quiet && len(p.Puts)+len(p.Writers) == 0: // it changes nothing
 		c.done(true, clock.Stamp{})
 	default:
 		c.sequenced(p, stamp)

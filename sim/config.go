@@ -28,6 +28,7 @@ type Config struct {
 	Torn             bool          // also evict locations that go on writing, while some of the others are slow to learn of it
 	Away             bool          // also cut a location off for longer than messages are kept
 	Global           bool          // also run functions and pipelines, over subscriptions that all locations share
+	Cells            bool          // with Global: write state tables at random, in place of functions and pipelines
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty

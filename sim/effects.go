@@ -168,7 +168,7 @@ func (s *site) appendMember(change member.Change) (clock.Stamp, error) {
 // install keeps a chunk of a snapshot; after the last one the location opens it.
 func (s *site) install(e replication.InstallSnapshot) {
 	mark := fabric.SnapshotMark{ID: e.ID, Next: e.Index}
-	if _, err := fabric.Install(s.disk, fabricNumber, mark, e.Data, e.Last, e.Vector, s.self); err != nil {
+	if _, err := fabric.Install(snapshotTarget(s.w.mutant, s), fabricNumber, mark, e.Data, e.Last, e.Vector, s.self); err != nil {
 		s.broke("installing a snapshot", err)
 		return
 	}

@@ -53,6 +53,9 @@ func (w *world) finish() {
 	}
 	w.checkGlobal() // first: locations that pass a slice on for ever leave metadata, too
 	w.checkPipelines()
+	for _, k := range w.cellWriters {
+		k.checkFinal()
+	}
 	if why != "" {
 		w.fail(check.Metadata, w.anchor(), "%s", why)
 	}

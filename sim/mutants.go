@@ -110,6 +110,8 @@ func workerMutants() []Mutant {
 		{"early-slice", "now and then a pipeline stores its position and its windows before the rows", delivery},
 		{"kept-windows", "after a step that was not committed a pipeline goes on with the windows that it had made", delivery},
 		{"kept-cache", "after a step that was not committed a pipeline reads the cells of that step from its cache", delivery},
+		{"unlogged-cells", "the cells of a step are missing from its log entry", []check.Property{check.Convergence}},
+		{"uncopied-cells", "cells are missing from a snapshot", []check.Property{check.Convergence}},
 		{"silent-late", "a pipeline drops late messages without counting them", delivery},
 	}
 }

@@ -92,6 +92,8 @@ func profile(name string) (Config, uint64) {
 		cfg.Sparse = true
 	case "early-mark", "any-mark", "half-marked":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults, cfg.Torn = 10, 12*time.Second, 4, "none", true
+	case "unlogged-cells", "uncopied-cells":
+		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global, cfg.Cells = 5, 25*time.Second, 0.2, true, true
 	case "removal-wins", "forgotten-parent":
 		cfg.References = true
 	case "early-purge", "forgotten-losers":

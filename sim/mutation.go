@@ -57,6 +57,9 @@ func (w *world) tamperCommit(s *site, p *fabric.Prepared) {
 	if w.mutant == "forgotten-reads" {
 		p.Scanned = nil
 	}
+	if w.mutant == "unlogged-cells" {
+		unlogCells(p)
+	}
 	w.tamperRights(s, p)
 	if w.mutant != "insert-by-unsets" || len(p.Body) == 0 {
 		return

@@ -29,6 +29,12 @@ func (w *world) planShared(s *site) {
 	if !w.cfg.Global || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
 		return
 	}
+	if w.cfg.Cells {
+		if !slices.ContainsFunc(w.cellWriters, func(k *cellWriter) bool { return k.s == s }) {
+			w.cellWriters = append(w.cellWriters, newCellWriter(w.rng.split(), s))
+		}
+		return
+	}
 	w.planGlobal(s)
 	w.planPipelines(s)
 }
@@ -263,6 +269,11 @@ func (w *world) lastCheckpoint(s *site) (last clock.Time) {
 		}
 	}
 	for _, k := range w.pipelines {
+		if k.s == s {
+			last = max(last, k.lastCheckpoint)
+		}
+	}
+	for _, k := range w.cellWriters {
 		if k.s == s {
 			last = max(last, k.lastCheckpoint)
 		}

@@ -37,6 +37,7 @@ type Work struct {
 	Handled     uint64 `json:"handled" sim:"rare"`   // messages, by workers
 	Shared      uint64 `json:"shared" sim:"rare"`    // messages of the subscription that all locations share
 	Claimed     uint64 `json:"claimed" sim:"rare"`   // slices of it, by locations that handle them from then on
+	Cells       uint64 `json:"cells" sim:"rare"`     // written to state tables
 	Summed      uint64 `json:"summed" sim:"rare"`    // messages, by pipelines
 	Converted   uint64 `json:"converted" sim:"rare"` // records of pipelines, to cells
 	Late        uint64 `json:"late" sim:"rare"`      // messages that came when the window of a pipeline was closed

@@ -29,6 +29,7 @@ type world struct {
 	workers        []*worker
 	consumerGroups []*consumerGroup
 	pipelines      []*simPipeline
+	cellWriters    []*cellWriter
 	sent           []sentRequest // requests that other servers got
 	lone           bool          // see lastStep
 	digests        map[string]digested

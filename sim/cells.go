@@ -1,0 +1,145 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// In this workload, locations take the partitions of a subscription from each other and change their state tables at random. Each step stores
+// a summary of the table with the position. At every location and at any time, the cells must match the summary that it has.
+
+const cellKeys = 400 // enough for a deleted range to be logged as a range
+
+// cellWriter is one location's part in the workload.
+type cellWriter struct {
+	subscriber
+	busy map[string]bool // the partitions whose step is being committed
+}
+
+func newCellWriter(rng random, s *site) *cellWriter {
+	k := &cellWriter{subscriber: subscriber{subscriptionSpec: subscriptionSpec{tasksName, "cells", 2}, s: s, rng: rng}}
+	s.w.after(k.rng.between(500_000, 1_000_000), k.act)
+	return k
+}
+
+func (k *cellWriter) act() {
+	if k.s.w.healed {
+		return
+	}
+	defer k.s.w.after(k.rng.between(100_000, 400_000), k.act)
+	if !k.s.serves() || k.s.timing.bad {
+		return
+	}
+	if k.resetIfRestarted() {
+		k.busy = map[string]bool{}
+	}
+	v, coll, ok := k.open()
+	if !ok {
+		return
+	}
+	defer func() { _ = v.Close() }()
+	part := pick(&k.rng, k.all())
+	stored, owned := k.owned(v, part)
+	switch table := k.checkedTable(v, coll, stored); {
+	case table == nil || k.busy[part.Name]:
+	case owned:
+		k.step(table, coll, stored)
+	case k.rng.chance(5):
+		k.claim(k.statuses(v, part), func() {})
+	}
+}
+
+func (k *cellWriter) tableID(coll *fabric.Collection, p storedPartition) fabric.TableID {
+	return fabric.SubscriptionTable(fabric.SubscriptionKey(coll, k.name), k.name, p.Name)
+}
+
+// checkedTable opens the table of a partition. It returns nil if the cells are not those that the partition's last step has left.
+func (k *cellWriter) checkedTable(v *fabric.View, coll *fabric.Collection, p storedPartition) *state.Table {
+	table, err := k.core.Streams().Tables().Open(v, k.tableID(coll, p))
+	if err == nil && (len(p.state) > 0 || table.Bytes() > 0) {
+		if found := summarizeCells(table); !bytes.Equal(found, p.state) {
+			err = errors.Join(fmt.Errorf("it has %s, and its last step left %s", found, p.state), table.Err())
+		}
+	}
+	if err != nil {
+		k.s.w.fail(check.Convergence, k.s, "the state table of partition %s: %v", p.Name, err)
+		return nil
+	}
+	return table
+}
+
+func summarizeCells(table *state.Table) []byte {
+	var all []byte
+	table.Scan(nil, nil, func(key, value []byte) bool {
+		all = codec.AppendBytes(codec.AppendBytes(all, key), value)
+		return true
+	})
+	return fmt.Appendf(nil, "%d bytes with the hash %x", table.Bytes(), xxhash.Sum64(all))
+}
+
+func (k *cellWriter) step(table *state.Table, coll *fabric.Collection, p storedPartition) {
+	key := func() []byte { return fmt.Appendf(nil, "%03d", k.rng.below(cellKeys)) }
+	if k.rng.chance(10) {
+		table.DeleteRange(key(), nil)
+	}
+	for range k.rng.below(80) {
+		if k.rng.chance(20) {
+			table.Delete(key())
+		} else {
+			table.Put(key(), key()[k.rng.below(4):])
+		}
+	}
+	w := fabric.PositionWrite{Stream: k.stream, Partition: &fabric.PartitionWrite{Key: fabric.PartitionKey(k.name, p.Name), Term: p.term, State: summarizeCells(table)}}
+	w.Cells = []fabric.CellsWrite{{Table: k.tableID(coll, p), Changes: table.Changes()}}
+	k.busy[p.Name] = true
+	k.commit(fabric.Transaction{Positions: []fabric.PositionWrite{w}}, func(ok bool) {
+		if k.busy[p.Name] = false; ok {
+			k.s.w.count.Cells += uint64(len(w.Cells[0].Changes.Cells))
+		}
+	})
+}
+
+// checkFinal checks all tables at the end of a run, and that their cells have left the log.
+func (k *cellWriter) checkFinal() {
+	if !k.s.serves() || k.s.state.dead {
+		return
+	}
+	k.resetIfRestarted()
+	v := k.core.NewView(k.s.wall())
+	defer func() { _ = v.Close() }()
+	coll, _ := v.Collection(k.stream)
+	for _, part := range k.all() {
+		stored, _ := k.owned(v, part)
+		k.checkedTable(v, coll, stored)
+	}
+	if n := k.s.count(layout.NewKeys(fabricNumber).Space(nil, layout.Stripping), nil); n > 0 {
+		k.s.w.fail(check.Metadata, k.s, "%d log entries still have their cells", n)
+	}
+}
+
+// unlogCells is a mutant that leaves cells out of a log entry. The committing location still stores them.
+func unlogCells(p *fabric.Prepared) {
+	if changes, err := codec.DecodeChanges(p.Body); err == nil && len(p.Writers) > 0 {
+		p.Body = codec.AppendChanges(nil, slices.DeleteFunc(changes, func(c codec.Change) bool { return c.Kind == codec.Cells }))
+		p.Strippable, p.BodyHash = false, codec.BodyHash(p.Body)
+	}
+}
+
+// snapshotTarget returns the store into which a location installs snapshots.
+func snapshotTarget(mutant string, s *site) kv.DB {
+	if mutant != "uncopied-cells" {
+		return s.disk
+	}
+	return &tornDB{s.disk, func(key, value []byte) ([]byte, bool) { return value, key[layout.PrefixLen] != layout.Cells }}
+}
