@@ -69,7 +69,7 @@ func (s *Service) MeasureTenants() {
 	s.tenants.Forget(24 * time.Hour)
 }
 
-// storedBy estimates the size of a tenant's documents at this location, as JSON.
+// storedBy estimates the size of a tenant's documents at this location, as JSON, and adds that of its state tables.
 func storedBy(fabrics Fabrics, tenant string) (total int64) {
 	for _, listed := range fabrics.ListFabrics(tenant) {
 		f, err := fabrics.Fabric(tenant, listed.Name)
@@ -82,6 +82,8 @@ func storedBy(fabrics Fabrics, tenant string) (total int64) {
 				total += estimateSize(v, c.Name)
 			}
 		}
+		cells, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
+		total += cells
 		shut(v)
 	}
 	return total

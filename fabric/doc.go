@@ -5,7 +5,7 @@
 // (the simulator drives it so), while any number of goroutines read and prepare. A Fabric is a Core with the
 // goroutines that production needs: two of the commit pipeline (commitpipeline.go), which sequence what has queued and wait for the
 // disk, and one for upkeep.
-// Promises has the state and the operations of strong documents, invariants and bounded counters, Streams those of streams.
+// Promises has the state and the operations of strong documents, invariants and bounded counters, Streams those of streams, Tables those of state tables.
 // The parts are in the sub-folders: sequencer (order and stamps), schema, index, member (who takes part), changelog
 // (what each group changed), layout (the keys in the store), overlay (what an interactive transaction reads through),
 // rowset (what the query engine reads), points (time series), messages (streams).

@@ -95,6 +95,16 @@ func (ts *Tables) Bytes(v *View, id TableID) (int64, error) {
 	return decodeTableSize(data)
 }
 
+// TotalBytes returns the size of all tables of the fabric at this location.
+func (ts *Tables) TotalBytes(v *View) (total int64, err error) {
+	space := ts.core.keys.Space(nil, layout.Tables)
+	err = eachTable(v.Ground().Unnoted, space, layout.End(space), func(_ TableID, size int64) (bool, error) {
+		total += size
+		return true, nil
+	})
+	return total, err
+}
+
 func decodeTableSize(data []byte) (int64, error) {
 	r := codec.NewReader("table size", data)
 	return int64(r.Uvarint()), r.Done()

@@ -144,6 +144,8 @@ func limitKeys() []ConfigKey {
 		sizeKey("history-size", "1GiB", "How much log is kept for change feeds beyond what replication needs.", func(l *LimitsConfig) *int64 { return &l.HistorySize }),
 		durationKey("audit-age", "2160h", "How long entries of the [audit log](../operate/security.md#the-audit-log) are kept.", func(l *LimitsConfig) *time.Duration { return &l.AuditAge }),
 		sizeKey("cache", "256MiB", "Memory for caching what is on disk; what the memtables take is taken from it.", func(l *LimitsConfig) *int64 { return &l.Cache }),
+		sizeKey("state-cache", "64MiB", "Memory for caching the state of pipelines, subscriptions and incremental queries.", func(l *LimitsConfig) *int64 { return &l.StateCache }),
+		sizeKey("state-size", "10GiB", "Most state of one slice of a pipeline; beyond it, events that need new state are faults.", func(l *LimitsConfig) *int64 { return &l.StateSize }),
 		sizeKey("memtable", "64MiB", "Memory that collects writes before they go to sorted files.", func(l *LimitsConfig) *int64 { return &l.Memtable }),
 		sizeKey("disk-reserve", "256MiB", "Free disk space below which writes are refused.", func(l *LimitsConfig) *int64 { return &l.DiskReserve }),
 		durationKey("clock-offset", "2s", "How far this location's clock may be from the others before it stops taking writes.", func(l *LimitsConfig) *time.Duration { return &l.ClockOffset }),

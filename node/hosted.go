@@ -76,11 +76,12 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	limits := fabric.DefaultLimits()
 	limits.DocumentBytes = int(n.cfg.Limits.Document)
 	limits.TruncateBytes = int(n.cfg.Limits.Truncate)
+	limits.StateBytes = n.cfg.Limits.StateSize
 	limits.History = fabric.HistoryLimits{AgeMs: n.cfg.Limits.HistoryAge.Milliseconds(), Bytes: n.cfg.Limits.HistorySize}
 	var err error
 	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
-			RecentKeys: n.shared.recentKeys},
+			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache},
 		OnDurable: h.durable, OnFailure: n.storeFailed})
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)

@@ -30,6 +30,7 @@ func (l *LimitsConfig) fitInto(container int64) {
 	}
 	const smallestMemtable = 1 << 20
 	l.Cache = min(l.Cache, container/4)
+	l.StateCache = min(l.StateCache, container/16)
 	l.Memtable = min(l.Memtable, max(container/16, smallestMemtable))
 	for _, limit := range []*int64{&l.Query.Memory, &l.Query.CursorMemory, &l.Job.Memory} {
 		*limit = min(*limit, container/2)

@@ -28,6 +28,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -49,6 +50,7 @@ type shared struct {
 	env        env.Env
 	fs         disk.FS
 	cache      *pebble.Shared
+	stateCache *state.Cache
 	links      *mesh.Links    // emulated, nil in serve
 	exchange   *mesh.Exchange // of very many locations, else nil
 	plans      *replication.Plans
@@ -143,7 +145,7 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 		return nil, fmt.Errorf("%w: %s", ErrConfiguration, wrong[0])
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: pages}
-	s.cache = pebble.NewShared(cfg.Limits.Cache, openFiles)
+	s.cache, s.stateCache = pebble.NewShared(cfg.Limits.Cache, openFiles), state.NewCache(cfg.Limits.StateCache)
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, e.Clock, cfg.Logger)
 	last := func() {
 		s.cache.Close()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -75,4 +77,18 @@ func TestLimitsOfTenants(t *testing.T) {
 			t.Errorf("%d, Retry-After: %s", reply.status, reply.header.Get("Retry-After"))
 		}
 	})
+}
+
+func TestStateTablesCountAsStoredBytes(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"things"}`)
+	f, _ := w.Fabric("demo", "_system")
+	changes := state.Changes{Cells: []state.Cell{{Key: []byte("k"), Value: make([]byte, 9999)}}, Bytes: 10_000}
+	if _, err := f.Commit(t.Context(), fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.LocalTable("t"), Changes: changes}}}); err != nil {
+		t.Fatal(err)
+	}
+	w.server.service.MeasureTenants()
+	w.most.Store(&api.TenantLimits{StoredBytes: 10_000})
+	w.bad(429, 30046, "POST", base+"/document/things", `{}`)
 }
