@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/bench/nexmark"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
 const (
@@ -43,10 +44,16 @@ func nexmarkQueries(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// nexmarkPass runs all events through a pipeline, and encodes its state after
+// nexmarkPass runs all events through a pipeline, and commits its cells to memory after
 // each step.
 func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
-	run := plan.New()
+	var cells state.Memory
+	table := state.NewTable(state.NewCache(state.DefaultCacheBytes), 0)
+	table.Begin(&cells)
+	run, err := plan.Open(table, nil)
+	if err != nil {
+		return err
+	}
 	for len(events) > 0 {
 		out := run.Do(&flow.Step{Events: events[:min(len(events), nexmarkStep)], Now: events[0].At})
 		if len(out.Faults) > 0 {
@@ -55,8 +62,9 @@ func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 		if len(out.Late) > 0 {
 			return errors.New("events came late")
 		}
-		run.State()
+		cells.Apply(table.Changes())
+		table.Committed()
 		events = events[out.Taken:]
 	}
-	return nil
+	return run.Err()
 }

@@ -1,5 +1,7 @@
 package state
 
+import "strings"
+
 // Blocks begin small, because most steps touch few cells, and double up to these sizes.
 const (
 	maxBlockBytes   = 32 << 10
@@ -9,6 +11,7 @@ const (
 // arena allocates the values and entries of a step in blocks. It never reuses a block, so what it has handed out stays valid.
 type arena struct {
 	block   []byte
+	texts   *strings.Builder
 	entries []entry
 }
 
@@ -20,6 +23,19 @@ func (a *arena) copy(b []byte) []byte {
 	start := len(a.block)
 	a.block = append(a.block, b...)
 	return a.block[start:len(a.block):len(a.block)]
+}
+
+// text is copy for a string.
+func (a *arena) text(b []byte) string {
+	if a.texts == nil {
+		a.texts = &strings.Builder{}
+	}
+	if size := a.texts.Cap(); a.texts.Len()+len(b) > size {
+		a.texts.Reset()
+		a.texts.Grow(max(len(b), min(2*size+128, maxBlockBytes)))
+	}
+	a.texts.Write(b)
+	return a.texts.String()[a.texts.Len()-len(b):]
 }
 
 func (a *arena) newEntry() *entry {

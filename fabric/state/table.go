@@ -25,6 +25,7 @@ type Table struct {
 	reader      Reader
 	storedBytes int64 // the size of the committed cells
 	lastEntries int   // how many cells the last step has touched, as an estimate for the next one
+	misses      int   // see Misses
 	step
 }
 
@@ -32,6 +33,7 @@ type Table struct {
 type step struct {
 	arena   arena
 	entries map[string]*entry
+	last    *entry   // the one that was used last, since a write usually follows a read of its cell
 	recent  []*entry // those that were added since Begin
 	// A dirty entry is in sorted or in unsorted. Only a scan moves it into the tree, so a step without scans sorts once.
 	sorted   *btreemap.BTreeMap[string, *entry]
@@ -77,7 +79,7 @@ func (t *Table) Begin(reader Reader) {
 			delete(t.entries, e.key)
 		}
 	}
-	t.recent, t.scannedBytes = nil, 0
+	t.recent, t.last, t.scannedBytes = nil, nil, 0
 }
 
 // Get returns the value of a cell. It stays valid, and the caller must not change it.
@@ -91,7 +93,7 @@ func (t *Table) Put(key, value []byte) { t.set(t.load(key), t.arena.copy(value))
 
 // Insert is Put without a read, for a key that the store is known not to have.
 func (t *Table) Insert(key, value []byte) {
-	e := t.entries[string(key)]
+	e := t.entry(key)
 	if e == nil {
 		e = t.add(key, nil)
 	}
@@ -122,9 +124,17 @@ func (t *Table) load(key []byte) *entry {
 	return t.read(key)
 }
 
+// entry returns the step's entry of a key, or nil.
+func (s *step) entry(key []byte) *entry {
+	if s.last == nil || s.last.key != string(key) {
+		s.last = s.entries[string(key)]
+	}
+	return s.last
+}
+
 // inMemory returns the entry of a key, or nil if that takes a read of the store.
 func (t *Table) inMemory(key []byte) *entry {
-	if e := t.entries[string(key)]; e != nil {
+	if e := t.entry(key); e != nil {
 		return e
 	}
 	if t.deletedRange(key) != nil {
@@ -137,6 +147,7 @@ func (t *Table) inMemory(key []byte) *entry {
 }
 
 func (t *Table) read(key []byte) *entry {
+	t.misses++
 	e := t.add(key, nil)
 	value, found, err := t.reader.Get(t.arena.copy(key)) // with a copy, the keys of callers need not be on the heap
 	if t.fail(err); found && err == nil {
@@ -153,8 +164,8 @@ func (t *Table) add(key, value []byte) *entry {
 		t.lastEntries = 0
 	}
 	e := t.arena.newEntry()
-	e.key, e.value, e.stored = string(key), value, value != nil
-	t.entries[e.key], t.recent = e, append(t.recent, e)
+	e.key, e.value, e.stored = t.arena.text(key), value, value != nil
+	t.entries[e.key], t.last, t.recent = e, e, append(t.recent, e)
 	return e
 }
 
@@ -186,6 +197,9 @@ func (s *step) fail(err error) {
 
 // Err returns the first read error since the last commit. The writer must then call Discard.
 func (t *Table) Err() error { return t.err }
+
+// Misses counts the cells that were looked up in the store since the table was opened.
+func (t *Table) Misses() int { return t.misses }
 
 // Bytes returns the size of all keys and values, with the changes of the step.
 func (t *Table) Bytes() int64 { return t.storedBytes + t.growth }

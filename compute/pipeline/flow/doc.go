@@ -1,12 +1,12 @@
 // Package flow runs the programs that package pipeline has parsed. It turns events into rows, one step at a time.
 //
-// A Run is the state of one partition of the input: its open windows and its event time. It is pure: the caller stores State in the transaction
-// that stores the rows and the position in the stream, and continues with Resume.
+// A Run is the state of one partition of the input: its open windows and its event time. It is pure: the caller commits the changed cells
+// of its state table and its Header in the transaction that stores the rows and the position in the stream, and continues with Open.
 //
 // # Guarantees
 //
 //   - How events are divided into steps changes nothing: the rows are the same, in the same order, and so are the late events.
-//   - Storing the State and continuing with Resume does not change the results either.
+//   - Opening the stored state again does not change the results either, nor does the size of the cache.
 //   - An event that cannot be processed is a Fault, and does not affect the others.
 //
 // # Time
@@ -16,7 +16,11 @@
 // publication, and messages that do not fit their declaration, do not move it. The watermark is the slowest clock minus the lateness of
 // the program. A window closes when the watermark reaches its end. Further events for it are late: they are counted and dropped.
 //
-// # Limits
+// # State
 //
-// The windows of a partition take at most MaxStateBytes. Events that need more are faults.
+// A query is a chain of operators (operator.go). Each group, buffered row, distinct value, partial match and timer is one cell, whose key is
+// query id | slot of the operator | key space | the rest. The comment of each operator lists its key spaces. "part" there is the key of PARTITION WITH.
+// The cells take at most Run.MaxBytes, and events that need more are faults.
+//
+// New, Resume and State keep the same cells in memory, and store them as one record of at most MaxStateBytes (version1.go).
 package flow

@@ -6,11 +6,17 @@ import (
 )
 
 const (
-	// minPrefetchBytes is the size of a table from which its cells are unlikely to be all in the cache. Below it, decoding events twice does not pay.
-	minPrefetchBytes = 8 << 20
+	// eventsPerMiss is how rare cache misses may be for a prefetch to pay, since it decodes events a second time.
+	eventsPerMiss = 8
 	// maxPrefetchEvents bounds the work that is lost when a step ends early.
 	maxPrefetchEvents = 8192
 )
+
+// missCount is a reading of the counters from which the rate of cache misses follows.
+type missCount struct {
+	misses int
+	events uint64
+}
 
 // prefetcher is an operator that can tell which cell a row needs first.
 type prefetcher interface {
@@ -20,7 +26,12 @@ type prefetcher interface {
 
 // prefetch loads the cells that events will need from the operators that read them directly, so that cache misses are read in key order.
 func (r *Run) prefetch(events []Event) {
-	if len(events) < 2 || r.table.Bytes() < minPrefetchBytes {
+	if len(events) < 2 {
+		return
+	}
+	before := r.lastPrefetch
+	r.lastPrefetch = missCount{r.table.Misses(), r.Events}
+	if r.memory != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
 		return
 	}
 	var keys keyList

@@ -116,6 +116,8 @@ type Run struct {
 	texts     []byte          // the JSON text of the step's rows
 	rows      [][]value.Value // a row for each input
 	buffer    [][]value.Value // a row for each query
+
+	lastPrefetch missCount // when a step last chose whether to prefetch
 }
 
 // maxEventMemory limits what functions allocate for one event, or for one row of a window.
@@ -342,6 +344,10 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 	}
 	fields := r.buffer[number]
 	for i, field := range q.fields {
+		if q.emit != nil { // a second evaluation could give another UUID or random number
+			fields[i], _ = value.Lazy(r.out.Rows[len(r.out.Rows)-1].Text).Get(q.Select[i].Name)
+			continue
+		}
 		fields[i] = field(r.env, row)
 	}
 	if r.failed != nil {

@@ -132,7 +132,7 @@ func (o *sessions) takeOutOfOrder(m eventMeta) {
 		return
 	}
 	merged := near[0]
-	if !o.extend(merged, m, false) {
+	if len(near) > 1 && !o.canMerge(merged, near[1]) || !o.extend(merged, m, false) {
 		return
 	}
 	for _, s := range near {
@@ -145,6 +145,25 @@ func (o *sessions) takeOutOfOrder(m eventMeta) {
 		}
 	}
 	o.schedule(merged, isLatest)
+}
+
+// canMerge reports whether one step can move the items that merging two sessions moves. If not, it fails the current row.
+func (o *sessions) canMerge(earlier, later *session) bool {
+	size := 0
+	for i := range earlier.totals {
+		moved := &later.totals[i]
+		if earlier.totals[i].items.count < moved.items.count {
+			moved = &earlier.totals[i]
+		}
+		moved.items.each(&o.operatorBase, moved.storage, func(v value.Value) bool {
+			size += listItemSize(v)
+			return size < maxDirtyBytes
+		})
+	}
+	if size >= maxDirtyBytes {
+		o.r.fail(errTooManyCells)
+	}
+	return size < maxDirtyBytes
 }
 
 // advance emits the sessions that have ended, in order of their ends and keys.

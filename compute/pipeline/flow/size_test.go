@@ -3,7 +3,6 @@ package flow_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
@@ -83,7 +82,7 @@ func TestOneEventTouchesFewCells(t *testing.T) {
 func TestCacheMissesAreReadInKeyOrder(t *testing.T) {
 	t.Parallel()
 	run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM s GROUP BY k;"), nil)
-	run.do(0, deviceEvents(90, 1, 1, strings.Repeat("x", 100_000))...)
+	run.do(0, deviceEvents(50, 1, 1, "x")...)
 	run.store.gets = nil
 	if run.do(0, deviceEvents(50, 1, 1, "")...); len(run.store.gets) != 50 || !slices.IsSorted(run.store.gets) {
 		t.Errorf("%q", run.store.gets)
