@@ -1,0 +1,188 @@
+// Package circuit turns changes of documents into changes of the result of a query.
+//
+// A change is a row with the weight 1 or -1, as in DBSP. A circuit is a chain of operators with state (source, join, group and
+// top-k, which also serves DISTINCT). Between two of them lies a segment: the operations that look at one row alone.
+//
+// Each row has an ID that is unique at its place in the chain and sorts as the query orders its rows. Where the query leaves the
+// order open, the keys of the documents decide.
+//
+// # Guarantees
+//
+//   - After Flush, the changes so far add up to the result of the query over the documents that were set, in whatever order.
+//   - After Flush, all state is in the cells. Their keys begin with a byte below FreePrefix.
+//   - A row is retracted before another one with its ID is added.
+//
+// The package is pure.
+package circuit
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// Version changes with the layout of the cells or the plan of any query. Cells of another version must be rebuilt.
+	Version = 1
+	// FreePrefix is the least first byte of the keys that a circuit leaves to its caller.
+	FreePrefix = 0xf0
+)
+
+// ErrDamaged says that the cells are not those that the circuit wrote.
+var ErrDamaged = errors.New("the state of an incremental query is damaged")
+
+// Change adds a row to the result or retracts it.
+type Change struct {
+	ID      string
+	Value   value.Value
+	Weight  int64
+	Ordinal int // the number of the row among those of its document, if the circuit is a source alone
+}
+
+// Failure is a document or an intermediate row that the query cannot be evaluated for. It adds nothing to the result.
+type Failure struct {
+	Collection, Key string      // of a document
+	Row             value.Value // the values of an intermediate row, if Key is empty
+	Err             error       // nil when an earlier failure has ended
+}
+
+// Output receives what a circuit computes. An error stops the circuit.
+type Output interface {
+	Change(Change) error
+	Failure(Failure) error
+}
+
+// Host is what a circuit runs on.
+type Host interface {
+	// Yield is called often, and never during a scan, so the host may commit the cells. A new circuit cannot continue from such a
+	// commit. An error stops the circuit.
+	Yield() error
+	// Subquery returns the only row of a query that reads no collection. Its failure follows from text and bind alone, while err
+	// stops the circuit.
+	Subquery(text string, bind value.Value) (result value.Value, failure, err error)
+}
+
+// Circuit runs a plan. It belongs to one goroutine. After an error it must be dropped, with the cells that were not committed.
+type Circuit struct {
+	plan   *Plan
+	cells  aggregate.Cells
+	host   Host
+	output Output
+	inputs []receiver // where the rows of each source go
+	groups []*group   // in the order of the chain
+	err    error
+
+	// The evaluation of one segment for one row.
+	env       closure.Env
+	failure   error
+	allocated int
+}
+
+// row is what operators exchange. The plan knows what its values mean.
+type row struct {
+	id      string
+	values  []value.Value
+	ordinal int
+}
+
+// receiver is the input of an operator.
+type receiver func(r row, weight int64)
+
+// New returns a circuit that continues from the cells, which are empty at first.
+func New(plan *Plan, cells aggregate.Cells, host Host, output Output) *Circuit {
+	c := &Circuit{plan: plan, cells: cells, host: host, output: output, inputs: make([]receiver, len(plan.sources))}
+	next := c.emit
+	for i := len(plan.stages) - 1; i >= 0; i-- {
+		s := plan.stages[i]
+		next = s.operator.connect(c, c.through(s.then, next))
+	}
+	c.inputs[0] = next
+	c.resetEnv()
+	return c
+}
+
+// Set gives a document its present content, or null if it does not exist. Setting the same content again changes nothing.
+func (c *Circuit) Set(collection, key string, document value.Value) error {
+	for i, s := range c.plan.sources {
+		if s.collection == collection && c.err == nil {
+			s.set(c, key, document, c.inputs[i])
+		}
+	}
+	return c.err
+}
+
+// Flush passes on the changes that groups have gathered.
+func (c *Circuit) Flush() error {
+	for _, g := range c.groups {
+		g.flush()
+	}
+	return c.err
+}
+
+func (c *Circuit) emit(r row, weight int64) {
+	if c.yield() == nil {
+		c.stop(c.output.Change(Change{ID: r.id, Value: r.values[0], Weight: weight, Ordinal: r.ordinal}))
+	}
+}
+
+// through puts a segment before a receiver. A row fails alike when it is added and when it is retracted.
+func (c *Circuit) through(s *segment, next receiver) receiver {
+	return func(in row, weight int64) {
+		out, failure := s.evaluate(c, in, "")
+		if failure != nil && c.err == nil {
+			if weight < 0 {
+				failure = nil
+			}
+			c.stop(c.output.Failure(Failure{Row: value.Array(in.values...), Err: failure}))
+		}
+		for _, r := range out {
+			next(r, weight)
+		}
+	}
+}
+
+func (c *Circuit) stop(err error) {
+	if c.err == nil {
+		c.err = err
+	}
+}
+
+func (c *Circuit) fail(failure error) {
+	if c.failure == nil {
+		c.failure = failure
+	}
+}
+
+func (c *Circuit) yield() error {
+	if c.err == nil {
+		c.err = c.host.Yield()
+	}
+	return c.err
+}
+
+// grow accounts for memory that an expression is about to allocate.
+func (c *Circuit) grow(bytes int) error {
+	if c.allocated += bytes; bytes > maxAllocated || c.allocated > maxAllocated {
+		c.fail(fmt.Errorf("its expressions take more than %d MiB", maxAllocated>>20))
+	}
+	c.fail(c.yield())
+	return c.failure
+}
+
+// resetEnv forgets the values of constant expressions, which a failure may have spoiled.
+func (c *Circuit) resetEnv() {
+	c.env = closure.Env{Failed: &c.failure, Grow: c.grow, Task: c, Context: &fn.Context{Grow: c.grow, Fail: c.fail, Check: c.yield}}
+	c.plan.shape.Begin(&c.env, value.Null())
+}
+
+// appendKeys appends values so that equal ones give equal bytes, and no result is a prefix of another.
+func appendKeys(key []byte, values []value.Value) []byte {
+	for _, v := range values {
+		key = value.AppendKey(key, v)
+	}
+	return key
+}

@@ -1,0 +1,139 @@
+package circuit
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// draft is a segment whose projection is not known yet.
+type draft struct {
+	segment   *segment
+	variables []*ast.Variable // by slot
+	ops       []ast.Operation
+}
+
+func (d *draft) slot(v *ast.Variable) int { return slices.Index(d.variables, v) }
+
+func (d *draft) add(o ast.Operation) {
+	d.ops = append(d.ops, o)
+	if collectionOf(o) == "" { // a document comes in as a value of the row
+		d.variables = append(d.variables, ast.Declares(o)...)
+	}
+}
+
+// binds reports whether the draft has all variables of an expression.
+func (d *draft) binds(e ast.Expr) bool {
+	for v := range ast.Uses(e) {
+		if d.slot(v) < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// compile completes the segment, whose rows have the values of keys and then those of others.
+func (d *draft) compile(shape *closure.Shape, keys, others []ast.Expr) (err error) {
+	compiler := &closure.Compiler{Shape: shape, Slot: d.slot, Subquery: compileSubquery}
+	s := d.segment
+	s.slots, s.keys, s.steps = len(d.variables), len(keys), make([]step, len(d.ops))
+	for i, o := range d.ops {
+		if s.steps[i], err = compileStep(compiler, o); err != nil {
+			return err
+		}
+	}
+	s.outputs, err = compiler.Evals(slices.Concat(keys, others))
+	return err
+}
+
+func compileStep(c *closure.Compiler, o ast.Operation) (step, error) {
+	switch o := o.(type) {
+	case *ast.Filter:
+		holds, err := c.Test(o.Cond)
+		return filterStep(holds), err
+	case *ast.Let:
+		expression, err := c.Eval(o.Expr)
+		return letStep(c.Slot(o.Var), expression), err
+	case *ast.Sort:
+		var keys []ast.Expr
+		ast.Expressions(o, func(e ast.Expr) { keys = append(keys, e) })
+		values, err := c.Evals(keys)
+		return sortStep(o.Keys, values), err
+	case *ast.For:
+		if collectionOf(o) == "" {
+			array, err := c.Eval(o.In)
+			return unnestStep(c.Slot(o.Var), array), err
+		}
+	}
+	return documentStep, nil
+}
+
+// compileSubquery makes a query of a subquery over arrays, with its outer variables as parameters. The host runs it.
+func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error) {
+	body, bind, unnamed := &ast.Block{}, &ast.Object{}, map[*ast.Variable]ast.Expr{}
+	for i, v := range slices.SortedFunc(maps.Keys(ast.Uses(s)), func(a, b *ast.Variable) int { return a.ID - b.ID }) {
+		parameter := &ast.Param{Name: "v" + strconv.Itoa(i)}
+		bind.Members = append(bind.Members, ast.ObjectMember{Name: parameter.Name, Value: ref(v)})
+		if c.Slot(v) < 0 { // the element of an array expansion
+			unnamed[v] = parameter
+		} else {
+			body.Ops = append(body.Ops, &ast.Let{Var: v, Expr: parameter})
+		}
+	}
+	body.Ops = append(body.Ops, &ast.Return{Expr: ast.Substitute(s, unnamed)})
+	text := (&ast.Query{Body: body}).String()
+	if _, err := checkText(text, nil); err != nil {
+		return nil, err
+	}
+	parameters, err := c.Eval(bind)
+	return func(env *closure.Env, variables []value.Value) value.Value {
+		circuit := env.Task.(*Circuit)
+		result, failure, err := circuit.host.Subquery(text, parameters(env, variables))
+		circuit.stop(err)
+		circuit.fail(failure)
+		circuit.fail(circuit.grow(textSize(result, maxAllocated)))
+		return result
+	}, err
+}
+
+func checkText(text string, bind map[string]value.Value) (*check.Checked, error) {
+	parsed, err := parse.Query(text, parse.Limits{})
+	if err != nil {
+		return nil, err
+	}
+	return check.Query(parsed, check.Env{Bind: bind})
+}
+
+func ref(v *ast.Variable) ast.Expr { return &ast.Ref{Name: v.Name, Var: v} }
+
+// usedPart returns an expression for as much of a variable as the operations read, or nil if they do not use it.
+func usedPart(v *ast.Variable, ops []ast.Operation) ast.Expr {
+	whole, fields := false, &ast.Object{}
+	ast.WalkBlock(&ast.Block{Ops: ops}, nil, func(e ast.Expr) bool {
+		switch e := e.(type) {
+		case *ast.Ref:
+			whole = whole || e.Var == v
+		case *ast.Attribute:
+			if of, ok := e.Of.(*ast.Ref); ok && of.Var == v {
+				if !slices.ContainsFunc(fields.Members, func(m ast.ObjectMember) bool { return m.Name == e.Name }) {
+					fields.Members = append(fields.Members, ast.ObjectMember{Name: e.Name, Value: e})
+				}
+				return false
+			}
+		}
+		return !whole
+	})
+	switch {
+	case whole:
+		return ref(v)
+	case len(fields.Members) > 0:
+		return fields
+	}
+	return nil
+}

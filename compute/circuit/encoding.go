@@ -1,0 +1,56 @@
+package circuit
+
+import (
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// In cells, numbers are varints, texts follow their length, and a list of values is a JSON array.
+
+func appendText[T string | []byte](cell []byte, text T) []byte {
+	return append(binary.AppendVarint(cell, int64(len(text))), text...)
+}
+
+func encodeValues(values []value.Value) []byte { return value.AppendJSON(nil, value.OwnItems(values)) }
+
+// decodeValues returns a list of width values, which do not refer to text.
+func (c *Circuit) decodeValues(text []byte, width int) []value.Value {
+	values := value.Lazy(string(text)).Items()
+	if len(values) != width {
+		c.stop(ErrDamaged)
+		return make([]value.Value, width)
+	}
+	return values
+}
+
+// decoder reads a cell, and stops the circuit if it is damaged.
+type decoder struct {
+	circuit *Circuit
+	rest    []byte
+}
+
+func (d *decoder) damaged() {
+	d.rest = nil
+	d.circuit.stop(ErrDamaged)
+}
+
+func (d *decoder) number() int64 {
+	n, size := binary.Varint(d.rest)
+	if size <= 0 {
+		d.damaged()
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return n
+}
+
+func (d *decoder) text() (text []byte) {
+	n := d.number()
+	if n < 0 || n > int64(len(d.rest)) {
+		d.damaged()
+		return nil
+	}
+	text, d.rest = d.rest[:n], d.rest[n:]
+	return text
+}

@@ -1,0 +1,131 @@
+package circuit
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Plan is a compiled query. It does not change, so circuits may share it.
+type Plan struct {
+	Collections []string // those that it reads, each once
+
+	shape   closure.Shape
+	sources []*source // the first one begins the chain, and each other one is the right side of a join
+	stages  []stage
+}
+
+// stage is an operator with the segment after it.
+type stage struct {
+	operator operator
+	then     *segment
+}
+
+type operator interface {
+	// connect returns the input of the operator in a circuit.
+	connect(c *Circuit, next receiver) receiver
+}
+
+// CompileText is Compile for the text of a query and an object with its parameters.
+func CompileText(text string, bind value.Value) (plan *Plan, because string) {
+	parameters := map[string]value.Value{}
+	for _, m := range bind.Members() {
+		parameters[m.Name] = m.Value
+	}
+	checked, err := checkText(text, parameters)
+	if err != nil {
+		return nil, "it cannot be taken apart: " + err.Error()
+	}
+	return Compile(ast.RewriteBlock(checked.Query.Body, func(e ast.Expr) ast.Expr {
+		if p, ok := e.(*ast.Param); ok {
+			return &ast.Literal{Value: parameters[p.Name]}
+		}
+		return e
+	}))
+}
+
+// Compile returns the plan of a checked query without parameters, or else why the query has to be run again after each change.
+func Compile(body *ast.Block) (plan *Plan, because string) {
+	p := &planner{plan: &Plan{}, rest: flatten(body.Ops)}
+	if p.inspect(); p.because == "" {
+		p.begin()
+	}
+	for len(p.rest) > 0 && p.because == "" {
+		p.next()
+	}
+	if p.because != "" {
+		return nil, p.because
+	}
+	return p.plan, ""
+}
+
+// flatten splits filters at AND, and undoes the nesting by which package check keeps early variables visible after COLLECT.
+func flatten(ops []ast.Operation) (flat []ast.Operation) {
+	for _, o := range ops {
+		switch o := o.(type) {
+		case *ast.For:
+			if nested, ok := o.In.(*ast.Subquery); ok && o.Var.Internal {
+				return append(flat, flatten(nested.Body.Ops)...)
+			}
+		case *ast.Filter:
+			if and, ok := o.Cond.(*ast.Binary); ok && and.Op == ast.OpAnd {
+				flat = append(flat, flatten([]ast.Operation{&ast.Filter{Cond: and.L}, &ast.Filter{Cond: and.R}})...)
+				continue
+			}
+		}
+		flat = append(flat, o)
+	}
+	return flat
+}
+
+// collectionOf returns the collection that an operation loops over, or "".
+func collectionOf(o ast.Operation) string {
+	if loop, ok := o.(*ast.For); ok {
+		if in, ok := loop.In.(*ast.CollectionRef); ok {
+			return in.Collection.Name
+		}
+	}
+	return ""
+}
+
+// inspect refuses what depends on more than the documents of the outermost loops.
+func (p *planner) inspect() {
+	others := slices.DeleteFunc(slices.Clone(p.rest), func(o ast.Operation) bool { return collectionOf(o) != "" })
+	ast.WalkBlock(&ast.Block{Ops: others}, func(o ast.Operation) bool {
+		switch o.(type) {
+		case *ast.Modify, *ast.Upsert:
+			p.refuse("it writes")
+		case *ast.Traversal, *ast.PathSearch:
+			p.refuse("it walks along edges")
+		}
+		return true
+	}, func(e ast.Expr) bool {
+		switch e := e.(type) {
+		case *ast.CollectionRef:
+			p.refuse("it reads " + e.Collection.Name + " in a subquery or an expression")
+		case *ast.Call:
+			p.inspectCall(e.Name)
+		}
+		return true
+	})
+}
+
+func (p *planner) inspectCall(name string) {
+	switch f, known := fn.Lookup(name); {
+	case !known || f.Name == fn.Script || f.Name == "CALL" || f.Name == "APPLY":
+		p.refuse("it calls a function in JavaScript, or one that the data selects")
+	case f.Reads:
+		p.refuse("it calls a function that reads other documents")
+	case f.Deterministic:
+	case strings.HasPrefix(f.Name, "CURRENT_"):
+		p.refuse(f.Name + "() depends on the caller")
+	case f.Stable:
+		p.refuse("its result depends on the time")
+	default:
+		p.refuse(f.Name + "() has to be called in each run")
+	}
+}

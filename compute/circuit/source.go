@@ -1,0 +1,57 @@
+package circuit
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// source is a loop over a collection. It stores the rows that it has passed on for each document, and retracts those, so it needs
+// no earlier version of the document. A document without rows has no cell, and one that has failed has an empty one.
+//
+//	prefix | document key -> ID and values of each row
+type source struct {
+	prefix     byte
+	collection string
+	segment    *segment
+}
+
+func (s *source) set(c *Circuit, key string, document value.Value, next receiver) {
+	var added []row
+	var failure error
+	if !document.IsNull() {
+		added, failure = s.segment.evaluate(c, row{values: []value.Value{document}}, key)
+	}
+	var cell []byte
+	for _, r := range added {
+		cell = appendText(appendText(cell, r.id), encodeValues(r.values))
+	}
+	cellKey := append([]byte{s.prefix}, key...)
+	stored, found := c.cells.Get(cellKey)
+	if c.err == nil && (failure != nil || found && len(stored) == 0) {
+		c.stop(c.output.Failure(Failure{Collection: s.collection, Key: key, Err: failure}))
+	}
+	switch needed := len(added) > 0 || failure != nil; {
+	case found == needed && bytes.Equal(stored, cell):
+		return
+	case needed:
+		c.cells.Put(cellKey, cell)
+	default:
+		c.cells.Delete(cellKey)
+	}
+	unchanged := make([]bool, len(added))
+	for i, d := 0, (decoder{c, stored}); len(d.rest) > 0; i++ {
+		old := row{id: string(d.text()), values: c.decodeValues(d.text(), len(s.segment.outputs)), ordinal: i}
+		if i < len(added) && added[i].id == old.id && slices.EqualFunc(added[i].values, old.values, value.Identical) {
+			unchanged[i] = true
+		} else {
+			next(old, -1)
+		}
+	}
+	for i, r := range added {
+		if !unchanged[i] {
+			next(r, 1)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package circuit
+
+import (
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// retractable lists the aggregates of C8QL that a total can compute. LENGTH needs none, because each group counts its rows.
+var retractable = map[string]aggregate.Kind{
+	"SUM": aggregate.Sum, "AVERAGE": aggregate.Mean, "MIN": aggregate.Min, "MAX": aggregate.Max, "COUNT_DISTINCT": aggregate.Count,
+	"VARIANCE_POPULATION": aggregate.Variance, "VARIANCE_SAMPLE": aggregate.SampleVariance,
+	"STDDEV_POPULATION": aggregate.StdDev, "STDDEV_SAMPLE": aggregate.SampleStdDev,
+}
+
+// total is one aggregate of one group, with the rules of C8QL for nulls and types.
+type total struct {
+	numbers    aggregate.Accumulator
+	nonNumbers int64       // how many values are neither numbers nor null
+	extreme    value.Value // of MIN and MAX, as spelled returns it
+}
+
+func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
+	switch kind := t.numbers.Kind; {
+	case kind == aggregate.Count:
+		t.numbers.Add(v, values.Add(v, weight))
+	case v.IsNull():
+	case !kind.Invertible():
+		t.extreme = values.AddExtreme(kind, t.extreme, spelled(v), weight)
+	case v.Kind() == value.KindNumber:
+		t.numbers.Add(v, weight)
+	default:
+		t.nonNumbers += weight
+	}
+}
+
+// spelled wraps a value so that 1 and 1.0 differ. Otherwise the text of a minimum would depend on rows that are gone.
+func spelled(v value.Value) value.Value {
+	if value.Identical(v, Normalize(v)) {
+		return value.Array(v)
+	}
+	return value.Array(v, value.String(v.String()))
+}
+
+func (t *total) result(rows int64) value.Value {
+	switch extreme := t.extreme.Items(); {
+	case len(extreme) > 0:
+		return extreme[0]
+	case t.nonNumbers > 0:
+		return value.Null()
+	case t.numbers.Kind == aggregate.Sum && t.numbers.Count() == 0 && rows > 0:
+		return value.Int(0)
+	}
+	return t.numbers.Result()
+}
+
+func (t *total) append(cell []byte) []byte {
+	if !t.numbers.Kind.Invertible() {
+		return appendText(cell, value.AppendJSON(nil, t.extreme))
+	}
+	return t.numbers.Append(binary.AppendVarint(cell, t.nonNumbers))
+}
+
+func (t *total) decode(d *decoder) {
+	if !t.numbers.Kind.Invertible() {
+		t.extreme = value.Lazy(d.text())
+		return
+	}
+	t.nonNumbers = d.number()
+	var err error
+	if d.rest, err = t.numbers.Decode(d.rest); err != nil {
+		d.damaged()
+	}
+}
