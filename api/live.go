@@ -2,10 +2,14 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // The types of live queries.
@@ -46,7 +50,7 @@ func (l *liveCaller) SeesAll(collection string) bool {
 	return l.call.Rights == nil || l.call.Rights.Collection(collection).SeesAll()
 }
 
-func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row func(text []byte) error) error {
+func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row func(text []byte) error) (int64, error) {
 	s := l.service
 	call := *l.call // the call itself is long-lived, and so holds no share of the processor
 	defer l.call.work.BeginPart(ctx, &call.work)()
@@ -59,19 +63,28 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 		return call.reach(collection, false)
 	}))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { _ = run.Close() }() // closing only frees memory
 	for {
 		text, n, more, err := run.Next(ctx, nil, 1)
 		if err != nil {
-			return s.failedQuery(ctx, &call, nil, err)
+			return 0, s.failedQuery(ctx, &call, nil, err)
 		}
-		if n == 0 {
-			return nil
+		if n > 0 {
+			err = row(text)
 		}
-		if err := row(text); err != nil || !more {
-			return err
+		if err != nil || n == 0 || !more {
+			stats := run.Stats()
+			return stats.ScannedFull + stats.ScannedIndex, err
 		}
 	}
+}
+
+func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
+	s, rights, tenant := l.service, l.call.Rights, l.call.Tenant
+	return circuitrunner.Env{Engine: s.queries, Area: l.call.area(),
+		Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
+		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) { return UpkeepTurn(ctx, s, tenant) },
+	}, !slices.ContainsFunc(collections, func(name string) bool { return l.call.reach(name, false) != nil })
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
@@ -141,7 +142,10 @@ func (s *Service) ParseQuery(_ context.Context, _ *Call, text string) (*Parsed, 
 }
 
 // Explanation is how a query would be carried out.
-type Explanation = query.Explanation
+type Explanation struct {
+	*query.Explanation
+	RerunReason string // why a live query would run again after each change; empty if it is incremental
+}
 
 // Explain plans a query and does not run it; with all, it also tells what else was thought of. The costs are those of the
 // promises of collections that it writes to.
@@ -157,7 +161,8 @@ func (s *Service) Explain(ctx context.Context, c *Call, r *QueryRequest, all boo
 		return nil, nil, AsError(err)
 	}
 	costs, err := s.explainCosts(ctx, c, written)
-	return e, costs, err
+	_, because := livequery.Choose(c.Fabric, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options}, c.level.strong)
+	return &Explanation{e, because}, costs, err
 }
 
 // QueryInfo is a query that runs, or one that took long.

@@ -238,7 +238,14 @@ type Explanation struct {
 	Plan     json.RawMessage `json:"plan"`
 	Warnings []QueryWarning  `json:"warnings"`
 	// Costs are those of the promises of collections that the query writes to.
-	Costs []Cost `json:"costs"`
+	Costs  []Cost       `json:"costs"`
+	Upkeep *QueryUpkeep `json:"upkeep,omitempty"` // nil from older locations
+}
+
+// QueryUpkeep says how the result of a query follows changes when the query is live or materialized.
+type QueryUpkeep struct {
+	Incremental bool   `json:"incremental"`
+	Because     string `json:"because,omitempty"` // why it is run again instead
 }
 
 // Explain plans a query and does not run it.

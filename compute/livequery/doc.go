@@ -1,14 +1,18 @@
 // Package livequery runs queries whose results follow the data.
 //
 // A Query delivers its whole result once, and then the changes of it. Equal
-// queries of callers with equal rights share one execution. An execution has
-// no goroutine: one of the callers that wait in Next leads it.
+// queries of callers with equal rights share one execution. One of the callers
+// that wait in Next leads it.
 //
 // An execution runs again when its Watch signals a change. Each fabric with
 // watches has one dispatcher, which reads the change feed and matches each
 // commit against the conditions of all watches (package live). A commit
 // therefore costs time only for the queries that it can affect. Materialized
 // queries use watches too.
+//
+// Once a run has read many documents, the execution builds a circuit in the
+// background (incremental.go). The leader takes its results from there, and
+// runs the query whenever the circuit is not ready or has failed.
 //
 // # Guarantees
 //

@@ -21,25 +21,30 @@ const (
 // changes and runs the query on its own goroutine.
 type execution struct {
 	key       executionKey
-	refs      int // guarded by Registry.mu
+	refs      int             // guarded by Registry.mu
+	ctx       context.Context // ends with the last reference
+	stop      context.CancelFunc
 	watch     *Watch
 	leader    chan struct{} // holds an element while there is a leader
 	requested chan struct{} // holds an element while a query waits for its first result
 
-	mu      sync.Mutex
-	runs    uint64 // the number of runs that have begun
-	result  result
-	changed chan struct{} // closed when result is replaced
+	mu       sync.Mutex
+	runs     uint64 // the number of runs that have begun
+	attached bool   // a query has attached since the last run began
+	result   result
+	changed  chan struct{} // closed when result is replaced
 
 	// Only the leader uses these. The times are monotonic.
 	stale     bool          // the data may have changed since the last run
 	notBefore time.Duration // the end of the cooldown
 	refreshAt time.Duration // when Request.Every makes the result stale; 0 for never
 	reads     live.Reads
+	upkeep    upkeep
 }
 
 func newExecution(key executionKey, watch *Watch) *execution {
-	return &execution{key: key, watch: watch, leader: make(chan struct{}, 1), requested: make(chan struct{}, 1), changed: make(chan struct{})}
+	ctx, stop := context.WithCancel(context.Background())
+	return &execution{key: key, ctx: ctx, stop: stop, watch: watch, leader: make(chan struct{}, 1), requested: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // result is the outcome of a run.
@@ -87,10 +92,11 @@ func (e *execution) lead(ctx context.Context, q *Query) error {
 	}
 	e.mu.Lock()
 	e.runs++
-	number := e.runs
+	number, first := e.runs, e.attached
+	e.attached = false
 	e.mu.Unlock()
 	began := q.clock.Monotonic()
-	rows, read, err := q.run()
+	rows, read, err := e.evaluate(q, first)
 	if err != nil { // the error may concern this client alone, so the next leader tries at once
 		e.stale = true
 		e.requestRun()

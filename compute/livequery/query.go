@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -35,8 +36,11 @@ type Caller interface {
 	// SeesAll reports whether the client sees all documents and fields of a collection.
 	SeesAll(collection string) bool
 	// Run runs the query once. It calls reads, possibly from several goroutines, for each collection that the query reads,
-	// and row with the JSON text of each row. An error of row ends the run.
-	Run(ctx context.Context, reads func(collection string), row func(text []byte) error) error
+	// and row with the JSON text of each row. An error of row ends the run. It returns how many documents it has read.
+	Run(ctx context.Context, reads func(collection string), row func(text []byte) error) (scanned int64, err error)
+	// CircuitEnv returns the present rights and resources of the client, for use on any goroutine and after the client has gone.
+	// It returns false unless the client may read these collections.
+	CircuitEnv(collections []string) (circuitrunner.Env, bool)
 }
 
 // Scope holds everything besides the request that determines a result. Only queries with equal scopes share an execution.
@@ -109,14 +113,14 @@ func (q *Query) Next(ctx context.Context) (Message, error) {
 	}
 }
 
-// run runs the query once, and returns its rows and the collections that it read.
-func (q *Query) run() (rows []string, read map[string]bool, err error) {
+// run runs the query once, and returns its rows, and the collections and the number of documents that it read.
+func (q *Query) run() (rows []string, read map[string]bool, scanned int64, err error) {
 	ctx, cancel := context.WithTimeout(q.ctx, runTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	read = map[string]bool{}
 	bytes := 0
-	err = q.caller.Run(ctx, func(collection string) {
+	scanned, err = q.caller.Run(ctx, func(collection string) {
 		mu.Lock()
 		defer mu.Unlock()
 		read[collection] = true
@@ -127,5 +131,5 @@ func (q *Query) run() (rows []string, read map[string]bool, err error) {
 		rows = append(rows, string(text))
 		return nil
 	})
-	return rows, read, err
+	return rows, read, scanned, err
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -23,12 +24,14 @@ type keyLister struct {
 func (k *keyLister) Scope() livequery.Scope { return k.scope }
 func (k *keyLister) SeesAll(string) bool    { return true }
 
-func (k *keyLister) Run(_ context.Context, reads func(string), row func([]byte) error) error {
+func (k *keyLister) CircuitEnv([]string) (circuitrunner.Env, bool) { return circuitrunner.Env{}, false }
+
+func (k *keyLister) Run(_ context.Context, reads func(string), row func([]byte) error) (int64, error) {
 	k.runs++
 	reads("read")
 	v := k.scope.Fabric.View()
 	defer func() { _ = v.Close() }()
-	return v.Each("read", "", false, func(d fabric.Document) bool { return d.Key == k.hides || row([]byte(d.Key)) == nil })
+	return 0, v.Each("read", "", false, func(d fabric.Document) bool { return d.Key == k.hides || row([]byte(d.Key)) == nil })
 }
 
 type fixture struct {
@@ -37,8 +40,10 @@ type fixture struct {
 	registry livequery.Registry
 }
 
-func newFixture(t *testing.T) *fixture {
-	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+func newFixture(t *testing.T) *fixture { return newLimitedFixture(t, fabric.Limits{}) }
+
+func newLimitedFixture(t *testing.T, limits fabric.Limits) *fixture {
+	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1, Limits: limits}})
 	if err != nil {
 		t.Fatal(err)
 	}

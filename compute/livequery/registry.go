@@ -13,6 +13,7 @@ import (
 // Registry holds the executions of the live queries at a location. The zero value is ready for concurrent use.
 type Registry struct {
 	dispatchers Dispatchers
+	room        room
 
 	mu         sync.Mutex
 	executions map[executionKey]*execution
@@ -53,7 +54,7 @@ func (r *Registry) attach(q *Query, scope Scope) error {
 	r.release(q.execution)
 	q.execution, q.key, q.base = e, key, 0
 	e.mu.Lock()
-	q.seen = e.runs // an earlier run may lack what the client has written
+	q.seen, e.attached = e.runs, true // an earlier run may lack what the client has written
 	e.mu.Unlock()
 	e.requestRun()
 	return nil
@@ -75,6 +76,7 @@ func (r *Registry) release(e *execution) {
 	if e.refs--; e.refs > 0 {
 		return
 	}
+	e.stop()
 	e.watch.Close()
 	if r.executions[e.key] == e {
 		delete(r.executions, e.key)

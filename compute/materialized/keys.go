@@ -6,13 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/value"
 )
-
-func literal(n int) ast.Expr { return &ast.Literal{Value: value.Int(int64(n))} }
-
-func trueLiteral() ast.Expr { return &ast.Literal{Value: value.Bool(true)} }
 
 // The maximum length of a document key, and the bytes that it may have.
 const (
@@ -43,14 +38,6 @@ func Numbered(document string, number int) string {
 		return hashed(document) + suffix
 	}
 	return document + suffix
-}
-
-// Prefixed returns a key with a letter in front, which separates the kinds of documents in one collection.
-func Prefixed(letter, key string) string {
-	if len(letter)+len(key) > maxKeyBytes {
-		return letter + hashed(key)
-	}
-	return letter + key
 }
 
 // hashed replaces a text that is too long for a key. The result cannot collide with an escaped text, because escape encodes the
@@ -113,21 +100,26 @@ func (k *ResultKeys) Next(row value.Value) string {
 	if k.taken == nil {
 		k.taken = map[string]bool{}
 	}
-	keyField, _ := row.Get("_key")
-	key := keyField.Str()
-	switch {
-	case key == "":
-		key = hashed(string(value.AppendJSON(nil, row)))[1:]
-	case strings.Trim(key, keyAlphabet) != "":
-		key = escape(key, false)
-	}
-	if len(key) > maxKeyBytes {
-		key = hashed(key)
-	}
+	key, _ := resultKey(row)
 	unique := key
 	for n := 2; k.taken[unique]; n++ {
 		unique = Numbered(key, n)
 	}
 	k.taken[unique] = true
 	return unique
+}
+
+// resultKey returns the key of a row before duplicates are numbered, and whether the row names it.
+func resultKey(row value.Value) (key string, named bool) {
+	keyField, _ := row.Get("_key")
+	switch key = keyField.Str(); {
+	case key == "":
+		return hashed(string(value.AppendJSON(nil, row)))[1:], false
+	case strings.Trim(key, keyAlphabet) != "":
+		key = escape(key, false)
+	}
+	if len(key) > maxKeyBytes {
+		key = hashed(key)
+	}
+	return strings.Clone(key), true
 }

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/materialized"
-	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestPlans(t *testing.T) {
 	t.Parallel()
+	const keyedByResult = "incremental, with the keys of a full refresh"
 	for text, because := range map[string]string{
 		`FOR o IN orders RETURN o`: "",
 		`FOR o IN orders FILTER o.n > 1 LET x = o.n * 2 SORT x RETURN {x}`:               "",
@@ -22,16 +21,16 @@ func TestPlans(t *testing.T) {
 		`FOR o IN orders COLLECT city = o.city WITH COUNT INTO n RETURN {_key: city, n}`: "",
 		`FOR o IN orders COLLECT AGGREGATE s = SUM(o.n) RETURN s`:                        "",
 		`FOR o IN orders RETURN DISTINCT o.city`:                                         "",
-		`FOR o IN orders RETURN {_key: CONCAT(o.city, o.n)}`:                             "_key",
-		`FOR o IN orders COLLECT c = o.city, n = o.n RETURN {_key: c}`:                   "_key",
-		`FOR o IN orders LIMIT 10 RETURN o`:                                              "LIMIT",
-		`FOR o IN orders FOR p IN people FILTER p._key == o.by RETURN p`:                 "several",
-		`FOR o IN orders FOR p IN orders RETURN [o, p]`:                                  "several",
-		`FOR o IN orders RETURN LENGTH(FOR p IN people RETURN 1)`:                        "several",
+		`FOR o IN orders RETURN {_key: CONCAT(o.city, o.n)}`:                             keyedByResult,
+		`FOR o IN orders COLLECT c = o.city, n = o.n RETURN {_key: c}`:                   keyedByResult,
+		`FOR o IN orders LIMIT 10 RETURN o`:                                              keyedByResult,
+		`FOR o IN orders FOR p IN people FILTER p._key == o.by RETURN p`:                 keyedByResult,
+		`FOR o IN orders FOR p IN orders RETURN [o, p]`:                                  "equality",
+		`FOR o IN orders RETURN LENGTH(FOR p IN people RETURN 1)`:                        "subquery",
 		`FOR o IN orders COLLECT c = o.city INTO rows RETURN rows`:                       "INTO",
 		`FOR o IN orders COLLECT c = o.city AGGREGATE ns = PUSH(o.n) RETURN ns`:          "PUSH",
 		`FOR o IN orders COLLECT c = o.city AGGREGATE m = MEDIAN(o.n) RETURN m`:          "MEDIAN",
-		`FOR o IN orders COLLECT c = o.city RETURN DISTINCT 1`:                           "DISTINCT",
+		`FOR o IN orders COLLECT c = o.city RETURN DISTINCT 1`:                           keyedByResult,
 		`FOR o IN orders FILTER o.at > DATE_NOW() - 1000 RETURN o`:                       "time",
 		`FOR o IN orders RETURN DOCUMENT(o.by)`:                                          "function",
 		`FOR v IN 1..2 OUTBOUND "people/a" knows RETURN v`:                               "edges",
@@ -42,10 +41,12 @@ func TestPlans(t *testing.T) {
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", text, err)
-		case because == "" && (p.Source != "orders" || p.RefreshReason != ""):
-			t.Errorf("%s has to run again, because %s", text, p.RefreshReason)
-		case because != "" && (p.Source != "" || !strings.Contains(p.RefreshReason, because)):
-			t.Errorf("%s: source %q, because %q; want a reason with %s", text, p.Source, p.RefreshReason, because)
+		case because == "" || because == keyedByResult:
+			if p.Circuit == nil || p.Simple() != (because == "") {
+				t.Errorf("%s: simple is %v, the reason for refreshes %q", text, p.Simple(), p.RefreshReason)
+			}
+		case p.Circuit != nil || !strings.Contains(p.RefreshReason, because):
+			t.Errorf("%s: because %q; want a reason with %s", text, p.RefreshReason, because)
 		}
 	}
 	for text, want := range map[string]string{
@@ -82,73 +83,4 @@ func TestGroupKeys(t *testing.T) {
 		}
 		seen[key] = fmt.Sprint(values)
 	}
-}
-
-// Totals from which values were taken are those of the values that are left, to the last digit.
-func TestTotalsForget(t *testing.T) {
-	t.Parallel()
-	random := env.Seeded(1)
-	below := func(n int) int { return int(random.Uint64() % uint64(n)) }
-	for range 300 {
-		numbers := func() value.Value {
-			switch below(6) {
-			case 0:
-				return value.Null()
-			case 1:
-				return value.Int(int64(random.Uint64()))
-			case 2:
-				return value.Float(float64(below(1000)) / 1024 * 1e-9)
-			}
-			return value.Int(int64(below(100) - 50))
-		}
-		for _, function := range []string{"LENGTH", "SUM", "AVERAGE", "MIN", "MAX", "MEDIAN"} {
-			total := materialized.NewAggregate(function)
-			var kept, gone []value.Value
-			for range 1 + below(8) {
-				kept = append(kept, numbers())
-			}
-			for range below(8) {
-				gone = append(gone, numbers())
-			}
-			for _, v := range append(append([]value.Value{}, gone...), kept...) {
-				total.Add(v)
-			}
-			for _, v := range gone {
-				total.Remove(v)
-			}
-			total2 := materialized.ReadAggregate(function, parse(t, total.Value().String()))
-			total2.Stale = total.Stale
-			if total2.Stale {
-				renewal := total2.Recompute()
-				for _, v := range kept {
-					renewal.Add(v)
-				}
-				renewal.Done(&total2)
-			}
-			f, _ := fn.LookupAggregate(function)
-			want := f.New()
-			for _, v := range kept {
-				want.Add(v)
-			}
-			got := total2.Result(int64(len(kept)))
-			if near := value.Equal(got, want.Result()) || close(got, want.Result()); !near {
-				t.Fatalf("%s of %v, without %v: %v, want %v", function, kept, gone, got, want.Result())
-			}
-		}
-	}
-}
-
-// close allows the last digit of doubles: the aggregate of the query adds them with a compensation, and not exactly.
-func close(a, b value.Value) bool {
-	x, y := a.Float64(), b.Float64()
-	return a.Kind() == value.KindNumber && b.Kind() == value.KindNumber && (x-y)*(x-y) <= x*x*1e-30
-}
-
-func parse(t *testing.T, text string) value.Value {
-	t.Helper()
-	v, err := value.Parse([]byte(text), value.DefaultLimits)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return v
 }

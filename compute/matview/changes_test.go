@@ -100,7 +100,7 @@ func TestDefinitionsChange(t *testing.T) {
 		there.pull(p)
 		settled()
 		for _, at := range []*place{p, there} {
-			for _, c := range []string{"copy", matview.Prefix + "copy"} {
+			for _, c := range []string{"copy", matview.Catalogue + "_copy"} {
 				if _, still := at.fabric.Collection(c); still {
 					t.Errorf("%s still has %s", at.name, c)
 				}

@@ -14,8 +14,6 @@ import (
 const (
 	// Catalogue is the collection whose options define the materialized queries of a fabric. It has no documents.
 	Catalogue = reserved.Materialized
-	// Prefix begins the names of the state collections.
-	Prefix = Catalogue + "_"
 
 	queryOption = "query/" // plus the name; the value is a Definition
 	indexOption = "index/" // plus the name, a slash and the name of the index; the value is an IndexSpec
@@ -30,7 +28,7 @@ type Definition struct {
 
 // tag returns a marker that is stored with the collections of a query, to tell them from those of an earlier definition.
 func (d *Definition) tag() string {
-	// The version is that of the state format. Raising it rebuilds all views.
+	// Raising the version drops the rows of all views. The state has a version of its own, in the checkpoint.
 	return string(value.AppendJSON(nil, value.Object(value.Member{Name: "query", Value: value.String(d.Query)}, value.Member{Name: "version", Value: value.Int(1)})))
 }
 
@@ -47,9 +45,6 @@ func QueryOf(coll *fabric.Collection) string {
 	text, _ := tag.Get("query")
 	return text.Str()
 }
-
-// viewName returns the materialized query that a collection of rows or state belongs to.
-func viewName(collection string) string { return strings.TrimPrefix(collection, Prefix) }
 
 // Definitions lists the materialized queries of a fabric by name. It skips options that it cannot read, which a later version
 // may have written.

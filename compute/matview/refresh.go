@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
@@ -39,7 +40,7 @@ const (
 // runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when the mode has to
 // change.
 func (v *view) runRefreshes(ctx context.Context) error {
-	if err := v.ensureCollections(ctx); err != nil {
+	if err := v.dropCircuit(ctx); err != nil {
 		return err
 	}
 	watch, err := v.views.watches.Open(v.fabric)
@@ -50,6 +51,9 @@ func (v *view) runRefreshes(ctx context.Context) error {
 	clock := v.views.cfg.Clock
 	var reads map[string]bool
 	for {
+		if incremental, _ := v.mode(); incremental {
+			return nil
+		}
 		select {
 		case v.views.cfg.RefreshSlots <- struct{}{}:
 		case <-ctx.Done():
@@ -85,6 +89,17 @@ func (v *view) runRefreshes(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// dropCircuit leaves the view with its collection and no cells, which would not match the rows after a refresh.
+func (v *view) dropCircuit(ctx context.Context) error {
+	id, err := v.ensureCollection(ctx)
+	if err != nil {
+		return err
+	}
+	v.skipped = nil
+	v.publishSkipped()
+	return circuitrunner.DropTable(ctx, v.fabric, id)
 }
 
 // reads returns what to watch for a query that reads these collections.
@@ -135,7 +150,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 		row, exists := result[d.Key]
 		switch {
 		case !exists:
-			writes = append(writes, v.remove(v.name, d.Key))
+			writes = append(writes, v.remove(d.Key))
 		case bytes.Equal(value.AppendJSON(nil, row), d.Text):
 			delete(result, d.Key)
 		}
@@ -149,7 +164,14 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 		writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, result[key]))
 	}
 	for part := range slices.Chunk(writes, maxCommitRows) { // usually there is one part
-		if err := v.commit(ctx, part, nil); err != nil {
+		commit := func() error {
+			_, err := v.fabric.Commit(ctx, fabric.Transaction{Writes: part, Derived: true})
+			return err
+		}
+		if len(part) < len(writes) {
+			v.status.markIncomplete()
+		}
+		if err := v.commitRows(part, commit); err != nil {
 			return nil, err
 		}
 	}
@@ -168,7 +190,7 @@ func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]b
 			if write {
 				return fmt.Errorf("a materialized query only reads, this one writes to %s", collection)
 			}
-			if coll, exists := v.fabric.Collection(collection); c.Hidden(collection) || exists && coll.Derived {
+			if v.unreadable(collection) {
 				return fmt.Errorf("a materialized query cannot read %s", collection)
 			}
 			mu.Lock()
@@ -200,4 +222,19 @@ func (v *view) result(ctx context.Context) (map[string]value.Value, map[string]b
 	mu.Lock()
 	defer mu.Unlock()
 	return out, read, nil
+}
+
+// start waits for the tenant's share of the processor and starts a query. Unless it fails, the caller must call end.
+func (v *view) start(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
+	turn, release := v.views.cfg.Turn(ctx)
+	r.Turn = turn
+	if run, err = v.views.cfg.Queries.Start(ctx, r); err != nil {
+		release(0)
+		return nil, nil, err
+	}
+	return run, func() {
+		charged := run.Settled()
+		_ = run.Close() // closing only frees memory
+		release(charged)
+	}, nil
 }

@@ -11,7 +11,7 @@ import (
 type State struct {
 	Incremental bool    // changed documents are applied one by one; otherwise each change causes a full refresh
 	Because     string  // why it needs full refreshes
-	Complete    bool    // false during a build or rebuild
+	Complete    bool    // false during a build, and between the parts of a large change
 	Progress    float64 // of the build, in percent
 	Fault       string  // why it is not up to date
 	LeftOut     string  // the documents or rows that were skipped, and why
@@ -24,7 +24,7 @@ type status struct {
 	mu         sync.Mutex
 	state      State
 	order      uint64           // the rows include all commit groups up to this one
-	rebuilding bool             // the source was dropped and complete rows are being rebuilt, which readers wait for
+	rebuilding bool             // complete rows are being rebuilt or changed in parts, which readers wait for
 	watch      *livequery.Watch // signals the changes that can affect an incremental view; nil at first
 	changed    chan struct{}    // closed when state or order changes
 }
@@ -56,11 +56,11 @@ func (s *status) setWatch(watch *livequery.Watch) {
 	s.watch = watch
 }
 
-// markRebuilding makes readers wait for the coming build if the rows were complete before it.
-func (s *status) markRebuilding() {
+// markIncomplete records that the rows match no snapshot for now. If they were complete before, readers wait until they are again.
+func (s *status) markIncomplete() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rebuilding = s.rebuilding || s.state.Complete
+	s.rebuilding, s.state.Complete = s.rebuilding || s.state.Complete, false
 }
 
 // markCaughtUp records that the rows are complete and include all commit groups up to order.

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // retryPolicy returns the delays after consecutive failures.
@@ -36,12 +35,8 @@ type view struct {
 	advance    chan struct{} // holds an element when an idle view has to read the log
 
 	// Only the goroutine of the view uses these.
-	built   int               // documents scanned since the build began
-	skipped map[string]string // the reason for each skipped document or row
-	// The feed omits the text of a document that has changed again. The rows then match no snapshot until the later change is
-	// applied.
-	superseded     bool   // this step had such changes
-	supersededUpTo uint64 // the later changes are in commit groups up to this one
+	skipped  map[string]string // the reason for each skipped document or row
+	fallback fallback
 
 	mu      sync.Mutex
 	indexes []fabric.IndexSpec // as they are defined
@@ -88,13 +83,23 @@ func (v *view) fail(err error) {
 
 // mode reports whether the view can be maintained incrementally, and if not, why.
 func (v *view) mode() (incremental bool, reason string) {
-	if v.plan.Source == "" {
+	if v.plan.Circuit == nil {
 		return false, v.plan.RefreshReason
 	}
-	if coll, ok := v.fabric.Collection(v.plan.Source); ok && !coll.HoldsDocuments() {
-		return false, v.plan.Source + " holds no documents"
+	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until {
+		return false, v.fallback.because
 	}
-	return true, ""
+	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.unreadable); i >= 0 {
+		return false, "it cannot read " + v.plan.Circuit.Collections[i]
+	}
+	reason = circuitrunner.CheckSources(v.fabric, v.plan.Circuit)
+	return reason == "", reason
+}
+
+// unreadable reports whether materialized queries must not read a collection.
+func (v *view) unreadable(collection string) bool {
+	coll, exists := v.fabric.Collection(collection)
+	return v.views.cfg.Hidden(collection) || exists && coll.Derived
 }
 
 // maxSkipped is how many skipped documents and rows a view records.
@@ -119,16 +124,6 @@ func (v *view) clearSkipped(label string) {
 	}
 }
 
-// loadSkipped reads the skipped documents and rows from a stored checkpoint.
-func (v *view) loadSkipped(stored value.Value) {
-	v.skipped = map[string]string{}
-	skipped, _ := stored.Get("left")
-	for _, m := range skipped.Members() {
-		v.skipped[strings.Clone(m.Name)] = strings.Clone(m.Value.Str())
-	}
-	v.publishSkipped()
-}
-
 func (v *view) publishSkipped() {
 	text := ""
 	if skipped := slices.Sorted(maps.Keys(v.skipped)); len(skipped) > 0 {
@@ -140,44 +135,20 @@ func (v *view) publishSkipped() {
 	v.status.update(func(s *State) { s.LeftOut = text })
 }
 
-// stateCollection names the collection with the checkpoint, the contributions (what each source document adds to the result) and the aggregates.
-func (v *view) stateCollection() string { return Prefix + v.name }
-
-// ensureCollections creates the collections of the view. It first drops those of the other mode, whose rows have other keys.
-func (v *view) ensureCollections(ctx context.Context) error {
-	coll, exists := v.fabric.Collection(v.name)
-	if exists && !coll.Derived {
-		return fmt.Errorf("this location has another collection %s: drop it, or give the materialized query another name", v.name)
-	}
-	if exists {
-		_, hasCheckpoint, err := v.fabric.Get(ctx, v.stateCollection(), checkpointKey)
-		if err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
-			return err
-		}
-		if incremental, _ := v.mode(); hasCheckpoint != incremental {
-			for _, name := range []string{v.name, v.stateCollection()} {
-				if err := v.fabric.SchemaUpdate(ctx, fabric.DropCollection(name)); err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
-					return err
-				}
-			}
-		}
-	}
-	for _, name := range []string{v.stateCollection(), v.name} { // the rows come last, so that they never exist without their state
-		if _, exists := v.fabric.Collection(name); exists {
-			continue
-		}
-		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: true, System: name != v.name,
+// ensureCollection creates the collection of the rows, and returns the state table that goes with it.
+func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err error) {
+	if _, exists := v.fabric.Collection(v.name); !exists {
+		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
 			Extra: map[string]string{schema.ExtraMaterialized: v.definition.tag()}}
 		if _, err := v.fabric.CreateCollection(ctx, spec, nil); err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
-			return err
+			return id, err
 		}
 	}
-	if v.plan.NeedsRecomputation() {
-		if _, _, err := v.fabric.CreateIndex(ctx, v.stateCollection(), byGroup()); err != nil {
-			return err
-		}
+	coll, exists := v.fabric.Collection(v.name)
+	if !exists || !coll.Derived {
+		return id, fmt.Errorf("this location has another collection %s: drop it, or give the materialized query another name", v.name)
 	}
-	return v.reconcileIndexes(ctx)
+	return fabric.CollectionTable(coll, "circuit"), v.reconcileIndexes(ctx)
 }
 
 // setIndexes sets the defined indexes and applies them.

@@ -6,18 +6,17 @@
 //
 // # Guarantees
 //
-//   - The checkpoint, the contribution of each document and the rows change in one commit. A crash loses nothing and
+//   - The checkpoint, the cells of the circuit and the rows change in one commit. A crash loses nothing and
 //     counts nothing twice.
-//   - Transactions are applied whole, in the order in which this location applied them, once the first build is complete.
+//   - Transactions are applied whole, in the order in which this location applied them, while the rows are complete.
 //   - A fabric without materialized queries has no goroutine here.
 //   - If one location makes a collection and another one a materialized query of the same name at the same moment, the collection keeps the name
 //     and the query gets another one (collision.go).
 //
 // # Shapes
 //
-// Each query has a second local collection for its state, named Prefix plus the name of the query. The document "p" is the
-// checkpoint, "d" plus a document key is the contribution of that document, and "g" plus a group key has the aggregates of that
-// group.
+// Each incremental query has a local state table that goes with its collection (writer.go). A query with rows and no usable state
+// is rebuilt in that table, and its old rows stay readable until the swap (swap.go).
 package matview
 
 import (
@@ -57,8 +56,7 @@ type Config struct {
 // Views maintains the materialized queries of one fabric. It is safe for concurrent use.
 type Views struct {
 	cfg          Config
-	store        rows.Store // created with the first definition
-	visibleStore rows.Store // like store, but without the hidden collections
+	visibleStore rows.Store // without the hidden collections; created with the first definition
 	watches      livequery.Dispatchers
 	schema       atomic.Pointer[schema.Schema]     // as of the last Notify
 	catalogue    atomic.Pointer[fabric.Collection] // in that schema
@@ -115,7 +113,7 @@ func (v *Views) Notify() {
 		return
 	}
 	if !v.started {
-		v.started, v.store, v.visibleStore = true, rowset.New(v.cfg.Fabric, rowset.Options{}), rowset.New(v.cfg.Fabric, rowset.Options{Hidden: v.cfg.Hidden})
+		v.started, v.visibleStore = true, rowset.New(v.cfg.Fabric, rowset.Options{Hidden: v.cfg.Hidden})
 		v.work.Go(v.run)
 	}
 	select {
@@ -205,7 +203,8 @@ func (v *Views) reconcile() (done bool) {
 	return done && !v.hasCollision(v.cfg.Fabric.Schema()) // Notify did not see the views that have just started
 }
 
-// dropObsolete drops the collections of materialized queries whose definitions were removed or changed.
+// dropObsolete drops the collections of materialized queries whose definitions were removed or changed, and those in which
+// earlier versions kept their state.
 func (v *Views) dropObsolete(defined map[string]Definition) error {
 	snapshot := v.cfg.Fabric.View()
 	all := snapshot.Collections()
@@ -216,7 +215,7 @@ func (v *Views) dropObsolete(defined map[string]Definition) error {
 		if !coll.Derived {
 			continue
 		}
-		if d, ok := defined[viewName(coll.Name)]; ok && d.owns(coll) {
+		if d, ok := defined[coll.Name]; ok && d.owns(coll) {
 			continue
 		}
 		err := v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))

@@ -229,6 +229,8 @@ var queries = map[string]string{
 	"spread":   `FOR o IN orders COLLECT city = o.city AGGREGATE m = MEDIAN(o.total), d = COUNT_DISTINCT(o.total), u = SORTED_UNIQUE(o.items[*].sku) RETURN {city, m, d, u}`,
 	"top":      `FOR o IN orders SORT o.total DESC, o._key LIMIT 3 RETURN {key: o._key, total: o.total}`,
 	"joined":   `FOR o IN orders FOR c IN cities FILTER c._key == o.city RETURN {_key: CONCAT(c._key, "-", o._key), country: c.country}`,
+	"pairs":    `FOR a IN orders FOR b IN orders FILTER a.city == b.city COLLECT city = a.city AGGREGATE n = COUNT_DISTINCT(b.total) RETURN {city, n}`,
+	"nested":   `FOR o IN orders RETURN (FOR i IN o.items || [] COLLECT sku = i.sku INTO kept KEEP o RETURN [sku, kept[0].o.total])`,
 	"gathered": `FOR o IN orders COLLECT city = o.city INTO keys = o._key RETURN {city, keys: SORTED(keys)}`,
 }
 

@@ -298,7 +298,11 @@ func (q *request) explainQuery() error {
 		rules, _ := e.Plans[0].Get("rules")
 		stats = stats.With("rules", rules)
 	}
-	members := []value.Member{str("text", e.Text), member("stats", stats), member("warnings", warnings(e))}
+	upkeep := value.Object(member("incremental", value.Bool(true)))
+	if e.RerunReason != "" {
+		upkeep = value.Object(member("incremental", value.Bool(false)), str("because", e.RerunReason))
+	}
+	members := []value.Member{str("text", e.Text), member("stats", stats), member("warnings", warnings(e)), member("upkeep", upkeep)}
 	if len(costs) > 0 {
 		members = append(members, member("costs", costsValue(costs)))
 	}

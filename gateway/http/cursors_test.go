@@ -246,7 +246,7 @@ func TestQueryManagement(t *testing.T) {
 	w.bad(400, 10, "POST", base+"/query", `{"query":7}`)
 	for _, path := range []string{"/explain", "/query/explain"} {
 		plan := w.good(200, "POST", base+path, `{"query":"FOR d IN docs RETURN d","bindVars":{}}`)
-		if keysOf(plan) != "cacheable code error plan stats text warnings" || field(t, plan, "plan.nodes").Len() == 0 || field(t, plan, "text").Str() == "" {
+		if keysOf(plan) != "cacheable code error plan stats text upkeep warnings" || field(t, plan, "plan.nodes").Len() == 0 || field(t, plan, "text").Str() == "" {
 			t.Errorf("plan: %s", plan)
 		}
 		plans := w.good(200, "POST", base+path, `{"query":"FOR d IN docs RETURN d","options":{"allPlans":true}}`)

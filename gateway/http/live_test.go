@@ -226,3 +226,32 @@ func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
 	}
 	write.Wait()
 }
+
+// An incremental query sees neither the hidden rows nor the hidden fields of a role.
+func TestIncrementalLiveQueryKeepsToItsRole(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
+	w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..1200 INSERT {open: i > 100, secret: i} INTO orders"}`)
+	w.good(200, "PUT", base+"/role/clerk", `{"collections":{"orders":["read"]},"fields":{"orders":{"hide":["secret"]}},"rows":{"orders":"d.open == true"}}`)
+	key := field(t, w.good(201, "POST", "/_api/key", `{"keyid":"till"}`), "key").Str()
+	w.good(200, "PUT", base+"/key/till/roles", `["clerk"]`)
+	feed, _ := live(t, w.listen(), key, "query="+url.QueryEscape("FOR o IN orders COLLECT AGGREGATE n = COUNT(), s = MAX(o.secret) RETURN [n, s]"))
+	rows := liveRows{}
+	expect := func(n int) {
+		t.Helper()
+		_, message := event(t, feed)
+		if rows.take(t, message); len(rows) != 1 || string(rows[0]) != fmt.Sprintf("[%d,null]", n) {
+			t.Fatalf("the rows are %s, want %d orders and no secret", rows, n)
+		}
+	}
+	expect(1100)
+	for n := 1101; n < 1500; n++ { // until a change needs no run
+		runs := w.server.service.Figures().Started
+		w.good(202, "POST", base+"/document/orders", `[{"open":false,"secret":1},{"open":true,"secret":2}]`)
+		if expect(n); w.server.service.Figures().Started == runs {
+			return
+		}
+	}
+	t.Error("the query did not become incremental")
+}

@@ -96,7 +96,7 @@ var shapes = map[string]string{
 	"Plan": `{nodes: [{...}], rules: [string], collections: [{name: string, type: string}], variables: [{...}], estimatedCost: number,
 		estimatedNrItems: number, isModificationQuery: boolean}`,
 	"Explanation": `{...Ok, plan?: Plan, plans?: [Plan], text: string, warnings: [Warning], stats: {rulesExecuted: integer, rulesSkipped: integer, plansCreated: integer,
-		peakMemoryUsage: integer, executionTime: number}, cacheable?: boolean, costs?: [Cost]}`,
+		peakMemoryUsage: integer, executionTime: number}, cacheable?: boolean, costs?: [Cost], upkeep?: {incremental: boolean, because?: string}}`,
 	"RunningQuery": `{id: string, database: string, user: string, query: string, bindVars: {...}, started: string, runTime: number, state: string, stream: boolean,
 		modificationQuery: boolean, peakMemoryUsage: integer, exitCode?: integer, warnings?: integer}`,
 	"QueryProperties": `{...Ok, enabled: boolean, trackSlowQueries: boolean, trackBindVars: boolean, maxSlowQueries: integer, slowQueryThreshold: number,

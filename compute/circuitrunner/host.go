@@ -1,0 +1,92 @@
+package circuitrunner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// yieldsPerTurn is how long a circuit works before it lets other tenants have the processor.
+const yieldsPerTurn = 8192
+
+// host is the circuit.Host of a runner. It holds the tenant's turn while the circuit computes.
+type host struct {
+	runner  *Runner
+	store   rows.Store      // for subqueries; nil before the first
+	ctx     context.Context // of the step
+	turn    rows.Turn
+	endTurn func(charged time.Duration)
+	charged time.Duration // by subqueries, during the turn
+	yields  int           // during the turn
+}
+
+func (h *host) begin(ctx context.Context) {
+	h.ctx, h.charged, h.yields = ctx, 0, 0
+	h.turn, h.endTurn = h.runner.env.Turn(ctx)
+}
+
+func (h *host) end() { h.endTurn(h.charged) }
+
+func (h *host) commitPart(p Progress) error {
+	h.end()
+	defer h.begin(h.ctx)
+	return h.runner.sink.Commit(h.ctx, p)
+}
+
+func (h *host) Yield() error {
+	r := h.runner
+	switch h.yields++; {
+	case r.table.Bytes() > r.table.stored.core.Streams().Tables().MaxBytes():
+		return ErrNoRoom
+	case r.holds(2):
+		return h.commitPart(Progress{Read: r.progress.Read})
+	case h.yields == yieldsPerTurn:
+		r.table.Release()
+		h.end()
+		h.begin(h.ctx)
+	}
+	return h.ctx.Err()
+}
+
+func (h *host) Subquery(text string, bind value.Value) (result value.Value, failure, err error) {
+	result, err = h.evaluate(text, bind)
+	var e *query.Error
+	if errors.As(err, &e) && e.Number != query.NumberBusy && e.Number != query.NumberKilled && e.Number != query.NumberInternal {
+		return result, err, nil
+	}
+	return result, nil, err
+}
+
+func (h *host) evaluate(text string, bind value.Value) (value.Value, error) {
+	if h.store == nil {
+		h.store = emptyStore{rowset.New(h.runner.fabric, rowset.Options{Hidden: func(string) bool { return true }})}
+	}
+	env := &h.runner.env
+	run, err := env.Engine.Start(h.ctx, query.Request{Text: text, Bind: bind, Fabric: env.Area, Store: h.store, Turn: h.turn})
+	if err != nil {
+		return value.Null(), err
+	}
+	defer func() { _ = run.Close() }() // closing only frees memory
+	list, _, err := run.Values(h.ctx, 1)
+	if h.charged += run.Settled(); err != nil {
+		return value.Null(), err
+	}
+	return list[0], nil
+}
+
+// emptyStore wraps a store that hides all collections. Its queries need not wait until their snapshot is durable.
+type emptyStore struct{ rows.Store }
+
+func (s emptyStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+	snapshot, err := s.Store.Snapshot(ctx)
+	return emptySnapshot{snapshot}, err
+}
+
+type emptySnapshot struct{ rows.Snapshot }
+
+func (emptySnapshot) Settle(context.Context) error { return nil }

@@ -1,0 +1,284 @@
+// Package circuitrunner feeds a circuit with the documents and the change feed of a fabric, for live and materialized queries.
+//
+// A build scans the sources in key order and applies their changes in between, so a long one does not lose its position in the
+// log. A scan reads ahead of that position. The result is exact once the position has passed all that was read ahead: it is then
+// that of the query after one transaction, in the order in which this location applied them.
+package circuitrunner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A step ends with the transaction in which it reaches one of these limits.
+const (
+	stepDocuments = 1000
+	stepBytes     = 4 << 20
+)
+
+// A larger change is committed in parts of this size, between two documents. The changes of one document are divided at twice
+// the size.
+const (
+	PartRows  = 20_000
+	PartBytes = 16 << 20
+)
+
+var (
+	// ErrRebuild says that the circuit has to be built anew, from an empty table.
+	ErrRebuild = errors.New("the changes of a collection cannot be followed any further")
+	// ErrNoRoom says that the table has reached its limit.
+	ErrNoRoom = errors.New("its state is larger than the limit for a state table")
+)
+
+// Env has the rights and resources that a circuit runs with.
+type Env struct {
+	// Show returns what the query may see of a document, or false for nothing. Nil shows everything.
+	Show func(collection string, document value.Value) (value.Value, bool)
+	// Turn waits for a share of the processor, which the tenant pays for.
+	Turn func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	// Engine runs subqueries over arrays. Area identifies the fabric in it.
+	Engine *query.Engine
+	Area   string
+}
+
+// Sink keeps the result of a circuit.
+type Sink interface {
+	circuit.Output
+	// Pending returns how much of the result waits for Commit.
+	Pending() (rows, bytes int)
+	// Commit ends a step, or a part of one. It must commit at least one cell unless the progress is exact.
+	Commit(ctx context.Context, p Progress) error
+}
+
+// Progress says what the cells of a circuit include. The zero value begins a build.
+type Progress struct {
+	Position string `json:"position"` // in the log; empty if the cells have a part of a document's changes, and cannot be resumed
+	Scanned  int    `json:"scanned"`  // how many collections the build has finished
+	After    string `json:"after"`    // the last key that it has read of the next one
+	Read     int64  `json:"read"`     // how many documents it has read
+	Exact    bool   `json:"exact"`
+}
+
+// Runner runs one circuit. It belongs to one goroutine at a time, and must not be used after an error.
+type Runner struct {
+	Feed *fabric.Feed // for waiting; only the runner polls it
+
+	env      Env
+	fabric   *fabric.Fabric
+	plan     *circuit.Plan
+	table    *Table
+	sink     Sink
+	circuit  *circuit.Circuit
+	host     *host
+	progress Progress
+	exactAt  uint64 // all that earlier steps have read ahead is in commit groups up to this one
+
+	// The current step.
+	documents, bytes int
+	ahead            bool // it has read ahead of its position, or omitted a change that a later one supersedes
+}
+
+// New returns a runner that continues from the progress that was committed with the table.
+func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*Runner, error) {
+	r := &Runner{env: env, fabric: table.stored.fabric, plan: plan, table: table, sink: sink, progress: from}
+	token, err := fabric.ParseToken(from.Position)
+	if err != nil {
+		return nil, ErrRebuild
+	}
+	r.Feed, err = table.stored.core.ChangesOnly(token, func(name string) bool { return slices.Contains(plan.Collections, name) })
+	if fabric.CodeOf(err) == fabric.HistoryGone || err == nil && !r.Feed.Continues() {
+		return nil, ErrRebuild
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r.progress.Position = r.Feed.Opened().String(); !from.Exact {
+		r.exactAt = r.fabric.NewestOrder()
+	}
+	r.host = &host{runner: r}
+	r.circuit = circuit.New(plan, table, r.host, sink)
+	return r, nil
+}
+
+// CheckSources returns why the changes of a plan's collections cannot be followed, or "". A missing collection counts as empty.
+func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (because string) {
+	for _, name := range plan.Collections {
+		if coll, exists := f.Collection(name); exists && !coll.HoldsDocuments() {
+			return name + " holds no documents"
+		}
+	}
+	return ""
+}
+
+// SourceSize estimates how many documents the build of a plan reads.
+func SourceSize(f *fabric.Fabric, plan *circuit.Plan) (documents int64) {
+	view := f.View()
+	defer func() { _ = view.Close() }() // it was only read
+	for _, name := range plan.Collections {
+		if coll, exists := view.Collection(name); exists {
+			n, _ := view.Estimate(coll) // the build reports an unreadable store
+			documents += n
+		}
+	}
+	return documents
+}
+
+// Exact reports whether the result was exact after the last step.
+func (r *Runner) Exact() bool { return r.progress.Exact }
+
+// Step applies the next transactions and the next documents of a build. It reports whether nothing is left to do.
+func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
+	defer r.table.Release()
+	r.documents, r.bytes, r.ahead, r.progress.Exact = 0, 0, false, false
+	r.host.begin(ctx)
+	drained, err := r.compute()
+	r.host.end()
+	switch {
+	case r.table.Err() != nil: // other errors may follow from this one
+		return false, r.table.Err()
+	case fabric.CodeOf(err) == fabric.HistoryGone:
+		return false, ErrRebuild
+	case err != nil:
+		return false, err
+	}
+	r.progress.Exact = !r.ahead && r.Feed.Read() >= r.exactAt
+	if err := r.sink.Commit(ctx, r.progress); err != nil {
+		return false, err
+	}
+	if r.ahead { // all that the step has seen was committed before its cells, so it is in the log by now
+		r.exactAt = r.fabric.NewestOrder()
+	}
+	return drained && r.progress.Exact, nil
+}
+
+func (r *Runner) compute() (drained bool, err error) {
+	if CheckSources(r.fabric, r.plan) != "" {
+		return false, ErrRebuild
+	}
+	if drained, err = r.follow(); err != nil {
+		return false, err
+	}
+	if r.progress.Scanned < len(r.plan.Collections) {
+		if err := r.scan(r.plan.Collections[r.progress.Scanned]); err != nil {
+			return false, err
+		}
+	}
+	return drained, r.circuit.Flush()
+}
+
+// follow applies whole transactions from the feed.
+func (r *Runner) follow() (drained bool, err error) {
+	for r.documents < stepDocuments && r.bytes < stepBytes && !r.table.Full() {
+		m, found, err := r.Feed.Poll()
+		if err != nil {
+			return false, err
+		}
+		if !found {
+			r.progress.Position = r.Feed.Place().String()
+			return true, nil
+		}
+		for i := range m.Changes {
+			if err := r.apply(&m.Changes[i]); err != nil {
+				return false, err
+			}
+		}
+		r.progress.Position = m.Token.String()
+	}
+	return false, nil
+}
+
+func (r *Runner) apply(change *fabric.FeedChange) error {
+	text := change.Document
+	switch {
+	case change.Type == "drop" || change.Type == "points":
+		return ErrRebuild
+	case change.Type == "write" && text == nil: // a later message has the text
+		r.ahead = true
+		return nil
+	case text != nil && r.expired(change.Collection, text):
+		text = nil
+	}
+	return r.set(change.Collection, change.Key, text)
+}
+
+// expired reports whether a document has expired. The feed reports no expiry for a document that was merged after its time.
+func (r *Runner) expired(collection string, text []byte) bool {
+	coll, ok := r.fabric.Collection(collection)
+	if !ok || !coll.Expiring() {
+		return false
+	}
+	view := r.fabric.View()
+	defer func() { _ = view.Close() }() // it was only read
+	return view.Expired(coll, value.Lazy(text))
+}
+
+// scan applies the next documents of a build.
+func (r *Runner) scan(collection string) error {
+	var keys []string
+	var texts [][]byte
+	size, more, p := 0, false, &r.progress
+	view := r.fabric.View()
+	err := view.Each(collection, p.After, false, func(d fabric.Document) bool {
+		if more = len(keys) == stepDocuments || size > stepBytes; !more {
+			keys, texts, size = append(keys, d.Key), append(texts, d.AppendServed(nil)), size+len(d.Text)
+		}
+		return !more
+	})
+	_ = view.Close() // it was only read
+	if err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
+		return err
+	}
+	r.ahead = true
+	for i, key := range keys {
+		if err := r.set(collection, key, texts[i]); err != nil {
+			return err
+		}
+		p.After, p.Read = key, p.Read+1
+	}
+	if !more {
+		p.Scanned, p.After = p.Scanned+1, ""
+	}
+	return nil
+}
+
+// set passes a document to the circuit, or with a nil text its removal.
+func (r *Runner) set(collection, key string, text []byte) error {
+	if r.holds(1) { // a restart repeats the transaction, which changes nothing for the documents before this one
+		if err := r.circuit.Flush(); err != nil {
+			return err
+		}
+		if err := r.host.commitPart(r.progress); err != nil {
+			return err
+		}
+	}
+	r.documents, r.bytes = r.documents+1, r.bytes+len(text)
+	return r.circuit.Set(collection, key, r.visible(collection, text))
+}
+
+// visible returns a document as the query sees it, or null.
+func (r *Runner) visible(collection string, text []byte) value.Value {
+	if text == nil {
+		return value.Null()
+	}
+	if r.env.Show == nil {
+		return value.Lazy(text)
+	}
+	if shown, ok := r.env.Show(collection, value.Lazy(text)); ok {
+		return shown
+	}
+	return value.Null()
+}
+
+// holds reports whether the uncommitted changes fill a number of parts.
+func (r *Runner) holds(parts int) bool {
+	count, bytes := r.sink.Pending()
+	return count >= parts*PartRows || bytes+r.table.DirtyBytes() >= parts*PartBytes
+}

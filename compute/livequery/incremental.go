@@ -1,0 +1,187 @@
+package livequery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+)
+
+const (
+	// buildAbove is how many documents a run must read for a circuit to be worth its state.
+	buildAbove = 1000
+	// buildFactor delays a build until it reads at most so many times as much as the runs so far, which may have used an index.
+	buildFactor = 10
+)
+
+// Choose returns the plan of the circuit that can keep a live query up to date, or else why the query is run again after changes.
+func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, because string) {
+	switch plan, because = circuit.CompileText(r.Text, r.Bind); {
+	case plan == nil:
+	case strong:
+		because = "it asks for strong reads"
+	case r.Options.FailOnWarning:
+		because = "it has the option failOnWarning"
+	case slices.ContainsFunc(plan.Collections, func(name string) bool { return strings.HasPrefix(name, "_") }):
+		because = "it reads a system collection"
+	default:
+		because = circuitrunner.CheckSources(f, plan)
+	}
+	if because != "" {
+		return nil, because
+	}
+	return plan, ""
+}
+
+// upkeep decides whether an execution gets its next result from a circuit or from a run. Only the leader uses it.
+type upkeep struct {
+	circuit   *liveCircuit  // nil for none
+	scanned   int64         // documents that runs have read since the last build
+	failures  int           // of circuits
+	notBefore time.Duration // the earliest next build, in monotonic time
+}
+
+// evaluate returns the present rows, and the collections that a run has read for them. They may be the first of a client.
+func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[string]bool, err error) {
+	u := &e.upkeep
+	if u.circuit != nil && q.caller.Scope() == e.key.Scope && (!first || !u.circuit.readsViews()) {
+		rows, ready, err := u.circuit.rows()
+		if ready {
+			return rows, nil, nil
+		}
+		if err != nil { // if the query itself fails, the run says how
+			u.drop(q, err)
+		}
+	}
+	rows, read, scanned, err := q.run()
+	if u.scanned += scanned; err == nil && u.circuit == nil && scanned > buildAbove && q.clock.Monotonic() >= u.notBefore {
+		e.build(q)
+	}
+	return rows, read, err
+}
+
+func (u *upkeep) drop(q *Query, cause error) {
+	if u.circuit = nil; !errors.Is(cause, circuitrunner.ErrRebuild) {
+		u.failures++
+		u.notBefore = q.clock.Monotonic() + backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(u.failures)
+	}
+}
+
+// build starts a circuit in the background, if the query can have one.
+func (e *execution) build(q *Query) {
+	u, f := &e.upkeep, e.key.Fabric
+	plan, _ := Choose(f, q.request, e.key.Strong)
+	if plan == nil || circuitrunner.SourceSize(f, plan) > buildFactor*u.scanned {
+		return
+	}
+	env, readable := q.caller.CircuitEnv(plan.Collections)
+	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.room.admit() {
+		return
+	}
+	u.scanned, u.circuit = 0, &liveCircuit{fabric: f, plan: plan, room: &q.registry.room, requests: make(chan chan<- answer), ended: make(chan struct{})}
+	go u.circuit.run(e.ctx, env)
+}
+
+// liveCircuit is the circuit of an execution. Its goroutine builds it, and then brings it up to date whenever the leader asks.
+type liveCircuit struct {
+	fabric   *fabric.Fabric
+	plan     *circuit.Plan
+	room     *room
+	requests chan chan<- answer // has a receiver while the circuit is built and has no backlog
+	ended    chan struct{}
+	err      error // why it has ended
+}
+
+// answer has the present rows, unless the circuit could not compute them soon.
+type answer struct {
+	rows  []string
+	ready bool
+	err   error // ends the circuit
+}
+
+// readsViews reports whether a source is a materialized query. Only a run waits until that has the writes of a new client.
+func (c *liveCircuit) readsViews() bool {
+	return slices.ContainsFunc(c.plan.Collections, func(name string) bool {
+		coll, exists := c.fabric.Collection(name)
+		return exists && coll.Derived
+	})
+}
+
+// rows returns a result that includes all durable commits. An error says that the circuit has ended.
+func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
+	reply := make(chan answer, 1)
+	select {
+	case c.requests <- reply:
+		a := <-reply
+		return a.rows, a.ready, a.err
+	case <-c.ended:
+		return nil, false, c.err
+	default:
+		return nil, false, nil
+	}
+}
+
+func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
+	defer close(c.ended)
+	s := &scratch{room: c.room, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
+	defer s.close(ctx)
+	if s.table, c.err = circuitrunner.OpenTable(c.fabric, s.id); c.err != nil {
+		return
+	}
+	var runner *circuitrunner.Runner
+	for runner, c.err = circuitrunner.New(env, c.plan, s.table, s, circuitrunner.Progress{}); c.err == nil; {
+		if c.err = c.catchUp(ctx, runner); c.err == nil {
+			c.err = c.serve(ctx, runner, s)
+		}
+	}
+}
+
+// catchUp builds the circuit, or applies a backlog of changes.
+func (c *liveCircuit) catchUp(ctx context.Context, runner *circuitrunner.Runner) (err error) {
+	for current := false; !current && err == nil; {
+		select {
+		case c.room.building <- struct{}{}:
+			current, err = c.advance(ctx, runner)
+			<-c.room.building
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// serve answers the leader. It returns nil when the circuit has a backlog.
+func (c *liveCircuit) serve(ctx context.Context, runner *circuitrunner.Runner, s *scratch) error {
+	for {
+		select {
+		case reply := <-c.requests:
+			current, err := c.advance(ctx, runner)
+			if !current || len(s.rows) > maxRows || s.bytes > maxBytes {
+				reply <- answer{err: err}
+				return err
+			}
+			reply <- answer{rows: slices.Clone(s.rows), ready: true}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// advance takes a few steps, and reports whether the result then has all that was durable before them.
+func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner) (current bool, err error) {
+	const steps = 8
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
+	defer cancel()
+	wanted := c.fabric.NewestOrder()
+	for i := 0; i < steps && !current && err == nil; i++ {
+		_, err = runner.Step(ctx)
+		current = err == nil && runner.Exact() && runner.Feed.Read() >= wanted
+	}
+	return current, err
+}

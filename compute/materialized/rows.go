@@ -1,0 +1,144 @@
+package materialized
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/query/aggregate"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Rows that take their keys from the result need these cells to number duplicates as ResultKeys does:
+//
+//	duplicatesPrefix | key              -> how many rows have it; negative for a hash of their content
+//	duplicatesPrefix | key | 0 | row ID -> the row, if it names the key
+const (
+	duplicatesPrefix = circuit.FreePrefix
+	// FreePrefix is the least first byte of the keys that neither the circuit nor Rows uses.
+	FreePrefix = duplicatesPrefix + 1
+)
+
+// Limits for the rows that name one key, because a change of one of them can renumber all.
+const (
+	maxDuplicates     = 64
+	maxDuplicateBytes = 16 << 20
+)
+
+// ErrKeys says that only a full refresh can assign the keys of the rows.
+var ErrKeys = errors.New("the _key values of its rows collide")
+
+// Rows turns the changes of a plan's circuit into changes of documents.
+type Rows struct {
+	Plan  *Plan
+	Cells aggregate.Cells               // those of the circuit
+	Write func(key string, text []byte) // a nil text removes the document; the last call for a key counts
+}
+
+// Change applies one change of the result.
+func (r *Rows) Change(c circuit.Change) error {
+	if r.Plan.keys == fromResult {
+		return r.changeNumbered(c)
+	}
+	pair := c.Value.Items()
+	key := pair[0].Str()
+	switch r.Plan.keys {
+	case fromDocumentAndOrdinal:
+		key = Numbered(key, c.Ordinal)
+	case fromGroup:
+		var values []value.Value
+		for _, v := range pair[0].Items() {
+			values = append(values, circuit.Normalize(v))
+		}
+		key = GroupKey(values)
+	}
+	r.Write(strings.Clone(key), textAfter(pair[1], c.Weight))
+	return nil
+}
+
+func textAfter(row value.Value, weight int64) []byte {
+	if weight < 0 {
+		return nil
+	}
+	return value.AppendJSON(nil, Row(row))
+}
+
+func countCell(key string) []byte { return append([]byte{duplicatesPrefix}, key...) }
+
+func (r *Rows) count(key string) (rows int, named bool) {
+	cell, _ := r.Cells.Get(countCell(key))
+	n, _ := binary.Varint(cell)
+	return int(max(n, -n)), n > 0
+}
+
+// nthKey returns the key of the nth row with one key, counting from 1.
+func nthKey(key string, n int) string {
+	if n == 1 {
+		return key
+	}
+	return Numbered(key, n)
+}
+
+func (r *Rows) changeNumbered(c circuit.Change) error {
+	key, named := resultKey(c.Value)
+	before, wasNamed := r.count(key)
+	after := before + int(c.Weight)
+	if before > 0 && named != wasNamed || named && after > maxDuplicates || after > before && r.taken(key, after) {
+		return fmt.Errorf("%w: %s", ErrKeys, key)
+	}
+	switch {
+	case after == 0:
+		r.Cells.Delete(countCell(key))
+	case named:
+		r.Cells.Put(countCell(key), binary.AppendVarint(nil, int64(after)))
+	default:
+		r.Cells.Put(countCell(key), binary.AppendVarint(nil, -int64(after)))
+	}
+	text, last := textAfter(c.Value, c.Weight), max(before, after)
+	if r.Write(nthKey(key, last), text); !named { // rows with one hash are equal
+		return nil
+	}
+	space := append(countCell(key), 0)
+	if cell := append(space, c.ID...); text == nil {
+		r.Cells.Delete(cell)
+	} else {
+		r.Cells.Put(cell, text)
+	}
+	if last == 1 {
+		return nil
+	}
+	return r.renumber(key, space)
+}
+
+// renumber writes all rows that name a key, in the order of the result.
+func (r *Rows) renumber(key string, space []byte) error {
+	n, size := 0, 0
+	r.Cells.Scan(space, state.PrefixEnd(space), func(_, text []byte) bool {
+		n, size = n+1, size+len(text)
+		r.Write(nthKey(key, n), append([]byte(nil), text...))
+		return size <= maxDuplicateBytes
+	})
+	if size > maxDuplicateBytes {
+		return fmt.Errorf("%w: %s", ErrKeys, key)
+	}
+	return nil
+}
+
+// taken reports whether the nth row with a key would get the key of another row, as the second "a" and the first "a:2" do.
+func (r *Rows) taken(key string, n int) bool {
+	if n > 1 {
+		others, _ := r.count(Numbered(key, n))
+		return others > 0
+	}
+	colon := strings.LastIndexByte(key, ':')
+	if colon < 0 {
+		return false
+	}
+	number, _ := strconv.Atoi(key[colon+1:]) // 0 if it is none
+	others, _ := r.count(key[:colon])
+	return number > 1 && number <= others
+}

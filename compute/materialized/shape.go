@@ -1,0 +1,114 @@
+package materialized
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+)
+
+// keyOrigin says where the rows of a query get their keys. Applications read rows by key, so it must never change for a query.
+type keyOrigin int
+
+const (
+	fromResult keyOrigin = iota // see ResultKeys
+	fromDocument
+	fromDocumentAndOrdinal
+	fromGroup
+)
+
+// shape holds the parts of a simple query: one over a single collection that groups at most once.
+type shape struct {
+	ops      []ast.Operation // without SORT and RETURN
+	document *ast.Variable
+	unnests  bool
+	collect  *ast.Collect
+	last     *ast.Return
+}
+
+// withKeys rewrites a simple query to return pairs of what makes the key and the row. It returns other queries as they are.
+func withKeys(body *ast.Block) (*ast.Block, keyOrigin) {
+	s, simple := shapeOf(body)
+	if !simple {
+		return body, fromResult
+	}
+	named := keyMember(s.last.Expr)
+	switch {
+	case s.collect != nil:
+		groups := s.collect.Groups
+		if s.last.Distinct || named != nil && (len(groups) != 1 || !ast.Same(named, ref(groups[0].Var))) {
+			return body, fromResult
+		}
+		values := &ast.Array{}
+		for _, g := range groups {
+			values.Items = append(values.Items, ref(g.Var))
+		}
+		return s.returning(values, s.last.Expr), fromGroup
+	case s.last.Distinct:
+		row := &ast.Variable{}
+		s.ops = append(s.ops, &ast.Collect{Groups: []ast.Group{{Var: row, Expr: s.last.Expr}}})
+		return s.returning(&ast.Array{Items: []ast.Expr{ref(row)}}, ref(row)), fromGroup
+	}
+	key := &ast.Attribute{Of: ref(s.document), Name: "_key"}
+	switch {
+	case named != nil && (s.unnests || !ast.Same(named, key)):
+		return body, fromResult
+	case s.unnests:
+		return s.returning(key, s.last.Expr), fromDocumentAndOrdinal
+	}
+	return s.returning(key, s.last.Expr), fromDocument
+}
+
+func shapeOf(body *ast.Block) (s shape, simple bool) {
+	for _, o := range body.Ops {
+		switch o := o.(type) {
+		case *ast.For:
+			switch _, source := o.In.(*ast.CollectionRef); {
+			case s.collect != nil || source && s.document != nil:
+				return s, false
+			case source:
+				s.document = o.Var
+			default:
+				s.unnests = true
+			}
+		case *ast.Collect:
+			if s.collect != nil || slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool { return !isSimple(a) }) {
+				return s, false
+			}
+			s.collect = o
+		case *ast.Let, *ast.Filter:
+		case *ast.Sort: // the rows are found by key, and have no other order
+			continue
+		case *ast.Return:
+			s.last = o
+			return s, s.document != nil
+		default:
+			return s, false
+		}
+		s.ops = append(s.ops, o)
+	}
+	return s, false
+}
+
+func isSimple(a ast.Aggregate) bool {
+	f, _ := fn.LookupAggregate(a.Func)
+	return slices.Contains([]string{"LENGTH", "SUM", "AVERAGE", "MIN", "MAX"}, f.Name)
+}
+
+func (s *shape) returning(key, row ast.Expr) *ast.Block {
+	return &ast.Block{Ops: append(s.ops, &ast.Return{Expr: &ast.Array{Items: []ast.Expr{key, row}}})}
+}
+
+func ref(v *ast.Variable) ast.Expr { return &ast.Ref{Name: v.Name, Var: v} }
+
+// keyMember returns the _key member of an object literal, or nil.
+func keyMember(e ast.Expr) ast.Expr {
+	if o, ok := e.(*ast.Object); ok {
+		for _, m := range o.Members {
+			if m.Computed == nil && m.Name == "_key" {
+				return m.Value
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package matview_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// stepwise restarts the maintenance. The returned function lets it work until it next asks for the processor.
+func (p *place) stepwise() (step func()) {
+	p.views.Load().Close()
+	turns := make(chan struct{}, 1)
+	views := matview.New(matview.Config{Fabric: p.fabric, Area: "test", Queries: p.engine, Clock: env.RealClock(),
+		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
+			select {
+			case <-turns:
+			case <-ctx.Done():
+			}
+			return nil, func(time.Duration) {}
+		}})
+	p.views.Store(views)
+	views.Notify()
+	return func() {
+		turns <- struct{}{}
+		synctest.Wait()
+	}
+}
+
+// Earlier versions kept the state in a second collection.
+func TestOldRowsStayReadableUntilTheSwap(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		const text, oldState = "FOR o IN orders COLLECT c = o.c WITH COUNT INTO n RETURN {n}", matview.Catalogue + "_counts"
+		p.views.Load().Close()
+		p.define("counts", text)
+		for _, name := range []string{oldState, "counts"} {
+			_, err := p.fabric.CreateCollection(p.Context(), fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
+				System: name == oldState, Extra: map[string]string{schema.ExtraMaterialized: `{"query":"` + text + `","version":1}`}}, nil)
+			p.check(err)
+		}
+		_, err := p.fabric.Commit(p.Context(), fabric.Transaction{Derived: true, Writes: []fabric.Write{
+			fabric.NewWrite(fabric.Insert, oldState, "ggone", parse(p, `{"n":7,"t":[],"v":["gone"]}`)),
+			fabric.NewWrite(fabric.Insert, "counts", "gone", parse(p, `{"n":7}`))}})
+		p.check(err)
+		p.put("orders", "a", `{"c":"new"}`)
+		p.stepwise()()
+		if p.want("counts", "gone"); p.state("counts").Complete {
+			p.Error("the old rows count as complete")
+		}
+		p.put("orders", "b", `{"c":"later"}`)
+		p.crash(0)
+		p.want("counts", "later", "new")
+		if _, left := p.fabric.Collection(oldState); left || !p.state("counts").Complete {
+			p.Errorf("the old state is left: %v; %+v", left, p.state("counts"))
+		}
+	})
+}
+
+// One document has more partners than a commit takes, and the location crashes between two parts.
+func TestLargeChangesComeInParts(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		const orders = 40
+		p.collection("cities")
+		for i := range orders {
+			p.put("orders", fmt.Sprint(i), fmt.Sprintf(`{"city":"Oslo","n":%d}`, i))
+		}
+		p.define("joined", "FOR o IN orders FOR c IN cities FILTER c._key == o.city RETURN {_key: o._key, text: c.text}")
+		settled()
+		step := p.stepwise()
+		p.commit(fabric.NewWrite(fabric.Insert, "cities", "Oslo", value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("x", 450_000))})))
+		step()
+		if _, keys := p.rows("joined"); len(keys) == 0 || len(keys) == orders || p.state("joined").Complete {
+			p.Errorf("%d rows after the first part: %+v", len(keys), p.state("joined"))
+		}
+		p.crash(0)
+		s := p.state("joined")
+		if _, keys := p.rows("joined"); len(keys) != orders || !s.Complete || !s.Incremental {
+			p.Errorf("%d rows at the end: %+v", len(keys), s)
+		}
+	})
+}
+
+// A filter on the time forces full refreshes, whose keys applications know.
+func TestCircuitsKeepTheKeysOfRefreshes(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		for name, row := range map[string]string{"named": "{_key: o.k, n: o.n}", "hashed": "o.k"} {
+			p.define(name, "FOR o IN orders SORT o.n, o._key LIMIT 5 RETURN "+row)
+			p.define(name+"_refreshed", "FOR o IN orders FILTER DATE_NOW() > 0 SORT o.n, o._key LIMIT 5 RETURN "+row)
+		}
+		compare := func(name string, incremental bool) {
+			p.Helper()
+			s := p.state(name)
+			const pairs = "FOR r IN %s RETURN [r._key, r.n, r.value]"
+			if got, want := p.result(fmt.Sprintf(pairs, name)), p.result(fmt.Sprintf(pairs, name+"_refreshed")); !slices.Equal(got, want) || s.Incremental != incremental {
+				p.Fatalf("%s has %s, want %s: %+v", name, got, want, s)
+			}
+		}
+		random := env.Seeded(1)
+		for range 40 {
+			p.put("orders", fmt.Sprint(random.Uint64()%8), fmt.Sprintf(`{"k":"k %d","n":%d}`, random.Uint64()%3, random.Uint64()%9))
+			compare("named", true)
+			compare("hashed", true)
+		}
+		for i, key := range []string{"a", "a", "a:2"} {
+			p.put("orders", fmt.Sprint(i), fmt.Sprintf(`{"k":%q,"n":-1}`, key))
+		}
+		compare("named", false)
+		time.Sleep(time.Minute)
+		p.put("orders", "2", `{"k":"b","n":-1}`)
+		compare("named", true)
+	})
+}
+
+func TestAFailingRowFailsARanking(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		p.define("first", "FOR o IN orders FOR i IN o.items SORT i LIMIT 1 RETURN {_key: i}")
+		p.put("orders", "a", `{"items":7}`)
+		if s := p.state("first"); s.Incremental || !strings.Contains(s.Fault, "array expected") {
+			p.Errorf("%+v", s)
+		}
+		p.put("orders", "a", `{"items":["y","x"]}`)
+		p.want("first", "x")
+	})
+}

@@ -1,0 +1,194 @@
+package matview
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The cells of a view besides those of its plan:
+//
+//	checkpointCell       -> the checkpoint, as JSON
+//	stagedPrefix | _key  -> a row of a rebuild
+const (
+	checkpointCell = materialized.FreePrefix + iota
+	stagedPrefix
+)
+
+// checkpointEveryGroups is how often an idle view stores its checkpoint, so that a restart finds its position in the log.
+const checkpointEveryGroups = 10_000
+
+var errRowFailed = errors.New("a row cannot be computed incrementally")
+
+// checkpoint says what the cells and rows of a view include. It is committed with them.
+type checkpoint struct {
+	circuitrunner.Progress
+	Version int               `json:"version"` // circuit.Version
+	Staging bool              `json:"staging"` // the collection has old rows, and the new ones wait in cells
+	Skipped map[string]string `json:"skipped"`
+}
+
+func (c *checkpoint) complete() bool { return c.Exact && !c.Staging }
+
+// writer stores the result of a circuit as the rows of a view.
+type writer struct {
+	materialized.Rows
+	view         *view
+	table        *circuitrunner.Table
+	checkpoint   checkpoint
+	storedAt     uint64            // the newest commit group when the checkpoint was stored
+	pending      map[string][]byte // the rows of the next commit by key; nil removes one
+	pendingBytes int
+}
+
+// openWriter reads the checkpoint of a view, or begins a build if there is none.
+func openWriter(v *view, id fabric.TableID) (*writer, error) {
+	table, err := circuitrunner.OpenTable(v.fabric, id)
+	if err != nil {
+		return nil, err
+	}
+	defer table.Release()
+	w := &writer{view: v, table: table, pending: map[string][]byte{}}
+	w.Rows = materialized.Rows{Plan: v.plan, Cells: table, Write: w.write}
+	if cell, found := table.Get([]byte{checkpointCell}); !found {
+		old, err := w.storedKeys("", 1)
+		if err != nil {
+			return nil, err
+		}
+		w.checkpoint = checkpoint{Version: circuit.Version, Staging: len(old) > 0}
+	} else if json.Unmarshal(cell, &w.checkpoint) != nil || w.checkpoint.Version != circuit.Version || w.checkpoint.Position == "" {
+		return nil, circuitrunner.ErrRebuild
+	}
+	v.skipped = w.checkpoint.Skipped
+	v.publishSkipped()
+	return w, table.Err()
+}
+
+func (w *writer) write(key string, text []byte) {
+	switch {
+	case !w.checkpoint.Staging:
+		w.addPending(key, text)
+	case text == nil:
+		w.table.Delete(stagedCell(key))
+	default:
+		w.table.Put(stagedCell(key), text)
+	}
+}
+
+func (w *writer) addPending(key string, text []byte) {
+	w.pendingBytes += len(text) - len(w.pending[key])
+	w.pending[key] = text
+}
+
+func (w *writer) Pending() (rows, bytes int) { return len(w.pending), w.pendingBytes }
+
+// Failure leaves out a document or group of a simple query. In other queries a missing row could make further ones wrong, so a
+// full refresh decides.
+func (w *writer) Failure(f circuit.Failure) error {
+	label := "the document " + f.Collection + "/" + f.Key
+	if f.Key == "" {
+		label = fmt.Sprintf("the group %.200s", f.Row)
+	}
+	switch {
+	case f.Err == nil:
+		w.view.clearSkipped(label)
+	case w.Plan.Simple():
+		w.view.markSkipped(label, f.Err)
+	default:
+		return fmt.Errorf("%w: %w", errRowFailed, f.Err)
+	}
+	return nil
+}
+
+func (w *writer) Commit(ctx context.Context, p circuitrunner.Progress) error {
+	v := w.view
+	unchanged := p.Exact && w.checkpoint.Exact && w.table.DirtyBytes() == 0 && len(w.pending) == 0
+	if unchanged && v.fabric.NewestOrder() < w.storedAt+checkpointEveryGroups {
+		return nil
+	}
+	if w.checkpoint.Progress = p; !p.Exact {
+		percent := min(99, 100*float64(p.Read)/float64(max(1, circuitrunner.SourceSize(v.fabric, v.plan.Circuit))))
+		v.status.markIncomplete()
+		v.status.update(func(s *State) { s.Progress = percent })
+	}
+	return w.commitPending(ctx)
+}
+
+// commitPending commits the pending rows, the cells and the checkpoint together.
+func (w *writer) commitPending(ctx context.Context) error {
+	writes, err := w.takePending()
+	if err != nil {
+		return err
+	}
+	w.storedAt = w.view.fabric.NewestOrder()
+	return w.view.commitRows(writes, func() error {
+		w.checkpoint.Skipped = w.view.skipped
+		cell, err := json.Marshal(w.checkpoint)
+		if err != nil {
+			return err
+		}
+		w.table.Put([]byte{checkpointCell}, cell)
+		return w.table.Commit(ctx, writes)
+	})
+}
+
+// takePending returns writes for the pending rows that differ from the stored ones.
+func (w *writer) takePending() (writes []fabric.Write, err error) {
+	v := w.view
+	snapshot := v.fabric.View()
+	defer func() { _ = snapshot.Close() }() // it was only read
+	for _, key := range slices.Sorted(maps.Keys(w.pending)) {
+		stored, _, err := snapshot.Get(v.name, key)
+		switch text := w.pending[key]; {
+		case err != nil:
+			return nil, err
+		case bytes.Equal(text, stored.Text):
+			v.clearSkipped(rowLabel(key))
+		case text == nil:
+			writes = append(writes, v.remove(key))
+		default:
+			writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, value.Lazy(text)))
+		}
+	}
+	w.pending, w.pendingBytes = map[string][]byte{}, 0
+	return writes, nil
+}
+
+func rowLabel(key string) string { return "the row " + key }
+
+func (v *view) remove(key string) fabric.Write {
+	w := fabric.NewWrite(fabric.Remove, v.name, key, value.Null())
+	w.IgnoreAbsent = true
+	return w
+}
+
+// commitRows calls commit until the fabric takes the writes. It replaces each row that cannot be stored by its removal.
+func (v *view) commitRows(writes []fabric.Write, commit func() error) error {
+	for i := 0; i < len(writes) && len(v.skipped) > 0; i++ {
+		v.clearSkipped(rowLabel(writes[i].Key))
+	}
+	for {
+		err := commit()
+		var refused *fabric.Error
+		if !errors.As(err, &refused) || refused.Index < 0 || refused.Index >= len(writes) || writes[refused.Index].Op == fabric.Remove {
+			return err
+		}
+		switch w := &writes[refused.Index]; refused.Code {
+		case fabric.TooLarge, fabric.BadDocument, fabric.BadKey, fabric.BadArgument:
+			v.markSkipped(rowLabel(w.Key), err)
+			*w = v.remove(w.Key)
+		default:
+			return err
+		}
+	}
+}
