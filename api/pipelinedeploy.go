@@ -48,9 +48,10 @@ func ProgramName(text string) (string, error) {
 // Deploy creates a pipeline, or replaces its program. The caller has to administer the fabric, because the pipeline may read and write all streams
 // and collections in it.
 func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (PipelineInfo, error) {
+	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // declaring consumes nothing
 	plan, err := checkPipeline(c, &r)
 	if err == nil && r.Active {
-		err = p.checkSinkQueries(ctx, c, r.Text)
+		err = cmp.Or(p.checkSinkQueries(ctx, c, r.Text), pipelinerunner.CheckScripts(ctx, env, plan.Program))
 	}
 	if err != nil {
 		return PipelineInfo{}, err
@@ -89,7 +90,6 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, AsError(err)
 	}
 	c.committed(&receipt)
-	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // declaring consumes nothing
 	d.DeclareOutbox(ctx, env)
 	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandoned), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return PipelineInfo{}, err

@@ -42,8 +42,9 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 		}
 	}
 	out := PipelineTrial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: nameWarnings(c, plan.Program)}
-	if len(messages) == 0 {
-		return out, nil
+	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // a trial consumes nothing
+	if err := pipelinerunner.CheckScripts(ctx, env, plan.Program); err != nil || len(messages) == 0 {
+		return out, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
 	defer cancel()
@@ -54,7 +55,7 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 		name, _ := messages[i].Properties.Get("stream")
 		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Payload: messages[i].Payload}
 	}
-	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Now: p.service.Now(), Random: p.service.rand.Uint64}); err != nil {
+	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Now: p.service.Now(), Random: p.service.rand.Uint64, Env: env}); err != nil {
 		return PipelineTrial{}, err
 	}
 	c.saw(c.Fabric.Seen())

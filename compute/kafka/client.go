@@ -40,7 +40,7 @@ const (
 	retryTimeout = 3 * time.Second // short, so that a failure shows in the status; the caller tries again
 	callTimeout  = 30 * time.Second
 
-	maxResponseBytes = 32 << 20 // also of a batch after decompression
+	maxResponseBytes = 16 << 20 // also of a batch after decompression
 )
 
 // Config is what a Source or Sink needs to reach its cluster.
@@ -84,7 +84,7 @@ func newClient(cfg Config, options ...kgo.Opt) (c *client, err error) {
 	// This package builds some requests itself, in the form of these versions. Later brokers accept them.
 	c.Client, err = kgo.NewClient(append(options, kgo.MaxVersions(kversion.V3_7_0()), kgo.WithContext(ctx), kgo.SeedBrokers(cfg.Servers...), kgo.Dialer(c.dial),
 		kgo.ClientID("selvedge"), kgo.DisableClientMetrics(), kgo.RetryTimeout(retryTimeout), kgo.MetadataMinAge(time.Second/4),
-		kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.MaxDecompressBatchBytes(maxResponseBytes))...)
+		kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(maxResponseBytes))...)
 	if err != nil {
 		c.abort()
 		return nil, err

@@ -28,11 +28,12 @@ const (
 // Source reads topics. It merges their partitions by the timestamps of the records, so that the events of a backlog are not late.
 // It belongs to one goroutine.
 type Source struct {
-	client    *client
-	offsets   Offsets // after the records that Take has given
-	queues    map[partitionID]*queue
-	lost      []string      // for the next call of Lost
-	refreshAt time.Duration // monotonic
+	client       *client
+	decompressor *decompressor
+	offsets      Offsets // after the records that Take has given
+	queues       map[partitionID]*queue
+	lost         []string      // for the next call of Lost
+	refreshAt    time.Duration // monotonic
 }
 
 // queue holds the records of a partition that are fetched and not yet given.
@@ -60,12 +61,16 @@ func sizeOf(r *kgo.Record) int {
 
 // OpenSource connects to a cluster and continues from offsets, which are nil for a new source.
 func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) {
-	c, err := newClient(cfg, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxPartitionBytes(partitionBytes))
+	d, err := newDecompressor()
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{client: c, offsets: from.clone(), queues: map[partitionID]*queue{}}
+	c, err := newClient(cfg, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxPartitionBytes(partitionBytes), kgo.WithDecompressor(d))
+	if err != nil {
+		return nil, err
+	}
+	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}}
 	if err := s.refreshIfDue(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -120,7 +125,9 @@ func (s *Source) Wait(ctx context.Context) error {
 	waitCtx, cancel := context.WithTimeout(ctx, pollWait)
 	defer cancel()
 	var err error
-	s.client.PollFetches(waitCtx).EachPartition(func(p kgo.FetchTopicPartition) {
+	fetches := s.client.PollFetches(waitCtx)
+	s.decompressor.bytes.Store(0)
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if err == nil && !errors.Is(p.Err, context.DeadlineExceeded) {
 			err = s.enqueue(&p)
 		}
@@ -145,7 +152,7 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		delete(s.queues, id)
 		s.refreshAt = min(s.refreshAt, s.client.cfg.Clock.Monotonic()+fetchWait)
 		return nil
-	case p.Err != nil:
+	case p.Err != nil && !errors.Is(p.Err, errFetchLater):
 		return fmt.Errorf("%s: %w", id, p.Err)
 	}
 	for _, r := range p.Records {

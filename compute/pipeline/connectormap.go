@@ -45,6 +45,7 @@ func (m *mapping) option(option, setting string) (hint string, known bool) {
 	case option == "type" && strings.EqualFold(setting, "passThrough"):
 	case option == "type":
 		m.text, hint = either(setting, "text", "json")
+	case option == "enclosing.element" && setting == "$.*": // the elements of an array or the content of the envelope, as by default
 	case option == "enclosing.element":
 		m.enclosing, hint = memberPath(setting)
 	case option == "attributes":

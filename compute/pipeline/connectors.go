@@ -21,6 +21,9 @@ const (
 // maxStreamName is the longest name of a stream in the fabric, in bytes.
 const maxStreamName = 64
 
+// maxKafkaStreams limits the sources and sinks of Kafka in a program, since each has its own connections and buffers.
+const maxKafkaStreams = 10
+
 // Connector holds the options of a source or sink of Kafka, of a source of replies, or of a sink that can have one.
 type Connector struct {
 	Kafka        *Kafka   // nil for the others
@@ -187,6 +190,8 @@ func (c *checker) linkConnector(s *Stream) {
 		c.fail(s.at, s.Name+" needs a stream that is named after the pipeline", "write @App:name('...') above the program")
 	case c.Placement == Everywhere || s.Local:
 		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
+	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:
+		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka", maxKafkaStreams), "list several topics in a source, or write topic = '{{field}}' in a sink")
 	case s.form == formSink && s.Input:
 		c.fail(s.at, s.Name+" is a sink that no query writes", "read a topic with CREATE SOURCE")
 	}

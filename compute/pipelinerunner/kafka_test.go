@@ -147,8 +147,8 @@ func TestKafkaSourceStarts(t *testing.T) {
 	for options, want := range map[string][]string{
 		`, optional.configuration = 'auto.offset.reset:latest, max.poll.records:5'`: {"9"},
 		`, topic.offsets.map = 'in=0', partition.no.list = '0'`:                     {"2", "3", "9"},
-		`, optional.configuration = 'group.id:g'`:                                   {"3", "9"},
-		`, map.attributes = "v = 'trp:offset'"`:                                     {"0", "1", "2", "3"},
+		`, group.id = 'g'`:                      {"3", "9"},
+		`, map.attributes = "v = 'trp:offset'"`: {"0", "1", "2", "3"},
 	} {
 		b, l := newBroker(t), onNetwork(t, loopback)
 		b.produce(0, `{"v":1}`, `{"v":2}`, `{"v":3}`)

@@ -15,8 +15,8 @@ func TestRepliesOfSavedQueries(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.saveQuery("count", `FOR i IN 1..@n RETURN @n == 3 ? i : {i}`)
 		l.deploy(`@App:name('p') CREATE STREAM s (n LONG);
-CREATE SINK ask WITH (type = 'restql-call', restql.name = 'count', sink.id = 'c') (n LONG);
-CREATE SOURCE got WITH (type = 'restql-call-response', sink.id = 'c') (i LONG);
+@sink(type = 'restql-call', restql.name = 'count', sink.id = 'c') define stream ask (n long);
+@source(type = 'restql-call-response', sink.id = 'c', @map(type = 'json')) define stream got (i long);
 INSERT INTO ask SELECT n FROM s; INSERT INTO out SELECT i FROM got[i < 3 OR i == 1200];`)
 		l.publish("s", `{"n":2}`, `{"n":3}`, `{"n":10001}`, `{"n":1200}`)
 		l.pass(time.Second)

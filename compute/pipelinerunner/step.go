@@ -135,8 +135,12 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	if writer != nil {
 		writer.attach(&step)
 	}
+	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
+	if scripts.err != nil {
+		return false, scripts.err
+	}
 	if out == nil {
 		return more, err
 	}

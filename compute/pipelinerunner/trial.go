@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -47,6 +48,7 @@ type TrialInput struct {
 	View      *fabric.View
 	Now       int64 // Unix milliseconds
 	Random    func() uint64
+	Env       compute.Env // for the functions of the program
 }
 
 // TrialMessage is a message of a trial.
@@ -86,7 +88,11 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 				return errcode.Fail(errcode.DeadlineExceeded, "the trial took too long, after %d of %d messages: give fewer of them, or make windows and joins narrower", len(messages)-len(events), len(messages))
 			}
 			step.Events = events[:min(len(events), trialStepMessages)]
+			scripts := attachScripts(ctx, &in.Env, "", plan.Program, &step)
 			r := run.Do(&step)
+			if scripts.err != nil {
+				return errcode.From(scripts.err)
+			}
 			t.add(r, len(messages)-len(events))
 			if events = events[r.Taken:]; !r.More && len(events) == 0 {
 				break

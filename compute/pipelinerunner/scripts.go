@@ -1,0 +1,123 @@
+package pipelinerunner
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Limits of the JavaScript of a program, besides those of the sandbox for each call.
+const (
+	scriptStepTime   = 100 * time.Millisecond // after so much, a step takes no further event, and gives back the tenant's turn
+	scriptEventTime  = 10 * time.Second       // of computing, for an event that causes many calls
+	maxArgumentBytes = 4 << 20
+)
+
+// scriptCalls runs the JavaScript functions of a program during one step.
+type scriptCalls struct {
+	ctx       context.Context
+	env       *compute.Env
+	pipeline  string // empty in a trial, which shares no variables with a running pipeline
+	declared  []pipeline.Script
+	functions map[string]*sandbox.Function
+
+	elapsed, computed time.Duration
+	err               error // the sandbox has failed through no fault of an event, so the step must not be committed
+}
+
+// attachScripts lets a step call the functions of a program. The caller checks the field err after the step.
+func attachScripts(ctx context.Context, env *compute.Env, name string, program *pipeline.Program, step *flow.Step) *scriptCalls {
+	s := &scriptCalls{ctx: ctx, env: env, pipeline: name, declared: program.Scripts}
+	if len(s.declared) > 0 {
+		s.functions = map[string]*sandbox.Function{}
+		step.Script, step.Overdue = s.call, func() bool { return s.err != nil || s.elapsed >= scriptStepTime }
+	}
+	return s
+}
+
+// scriptFunction wraps a body in a module. The constructor Function leaves strict mode, because programs of the reference system
+// assign to variables that they do not declare.
+func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Script) *sandbox.Function {
+	source := "const run = new Function('data', " + value.String(script.Body).String() + ")\nexport default (...data) => run(data) ?? null"
+	return &sandbox.Function{Key: fmt.Sprintf("%s/%s/pipeline/%s/%s/%x", env.Tenant, env.Name, pipelineName, script.Name, sha256.Sum256([]byte(source))),
+		Name: script.Name + ".js", Owner: env.Tenant, Export: "default", Source: func() (string, error) { return source, nil }}
+}
+
+// call implements flow.Step.Script.
+func (s *scriptCalls) call(name string, args []value.Value) ([]byte, error) {
+	i := slices.IndexFunc(s.declared, func(d pipeline.Script) bool { return d.Name == name })
+	event := value.AppendJSON(nil, value.Array(args...))
+	switch {
+	case s.err != nil:
+		return nil, s.err
+	case i < 0:
+		return nil, fmt.Errorf("the program declares no function %s", name)
+	case len(event) > maxArgumentBytes:
+		return nil, fmt.Errorf("the arguments of %s have %d bytes, at most %d are allowed", name, len(event), maxArgumentBytes)
+	case s.computed > scriptEventTime:
+		return nil, fmt.Errorf("functions have computed for more than %s for one event: call %s for fewer rows", scriptEventTime, name)
+	}
+	if s.functions[name] == nil {
+		s.functions[name] = scriptFunction(s.env, s.pipeline, &s.declared[i])
+	}
+	start := s.env.Clock.Monotonic()
+	result, err := s.env.Sandbox.Run(s.ctx, s.functions[name], event, scriptHost{})
+	s.elapsed, s.computed = s.elapsed+s.env.Clock.Monotonic()-start, s.computed+result.Time
+	if err == nil {
+		return result.Value, nil
+	}
+	byCode, err := scriptError(s.ctx, name, err)
+	if !byCode {
+		s.err = err
+	}
+	return nil, err
+}
+
+// scriptError describes an error of the sandbox, and reports whether the function has caused it.
+func scriptError(ctx context.Context, name string, cause error) (byCode bool, err error) {
+	var thrown *quickjs.Error
+	switch {
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case errors.As(cause, &thrown) && thrown.Reason != quickjs.Canceled:
+		withoutPosition := quickjs.Error{Reason: thrown.Reason, Name: thrown.Name, Message: thrown.Message} // the position is that of the wrapper
+		return true, fmt.Errorf("the function %s: %w", name, &withoutPosition)
+	}
+	return false, errcode.Fail(errcode.Overloaded, "the function %s cannot run now: %v", name, cause)
+}
+
+// CheckScripts refuses a program with a function that is not valid JavaScript.
+func CheckScripts(ctx context.Context, env compute.Env, program *pipeline.Program) error {
+	for i := range program.Scripts {
+		if _, err := env.Sandbox.Run(ctx, scriptFunction(&env, "", &program.Scripts[i]), nil, scriptHost{}); err != nil {
+			byCode, err := scriptError(ctx, program.Scripts[i].Name, err)
+			if byCode {
+				return errcode.Fail(errcode.PipelineInvalid, "%v", err)
+			}
+			return errcode.From(err)
+		}
+	}
+	return nil
+}
+
+// scriptHost is the host of the functions of a program, which have no database.
+type scriptHost struct{}
+
+// Ask implements quickjs.Host.
+func (scriptHost) Ask(string, []byte) []byte {
+	return (&quickjs.Failure{Message: "a function of a pipeline has no database: join a table, and pass its fields"}).Answer()
+}
+
+// Alive implements quickjs.Host.
+func (scriptHost) Alive() {}
