@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/naive"
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
@@ -31,6 +34,31 @@ func TestQuestionsAreQueries(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s gives %s, want %s", text, got, want)
+		}
+	}
+}
+
+// TestQuestionsHaveTheMeaningsOfPrograms runs the C8QL of each expression over one document.
+func TestQuestionsHaveTheMeaningsOfPrograms(t *testing.T) {
+	t.Parallel()
+	for i, language := range []string{"", language2} {
+		p := mustRead(t, language+"CREATE STREAM s "+sampleFields+"; CREATE TABLE docs "+sampleFields+"; FROM s INSERT INTO docs")
+		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}}, meanings...) {
+			text, _, err := p.Ask("SELECT " + m[0] + " AS x FROM docs")
+			if err != nil {
+				t.Fatalf("%s: %v", m[0], err)
+			}
+			parsed, err := parse.Query(strings.Replace(text, "@@table", "["+sampleRow+"]", 1), parse.Limits{})
+			if err != nil {
+				t.Fatalf("%s: %v", m[0], err)
+			}
+			checked, err := check.Query(parsed, check.Env{})
+			if err != nil {
+				t.Fatalf("%s: %v", m[0], err)
+			}
+			if got, err := naive.Run(t.Context(), checked, nil, nil, fn.Context{}); err != nil || len(got) != 1 || got[0].String() != "["+m[1+i]+"]" {
+				t.Errorf("%s%s gives %v, %v, want %s", language, m[0], got, err, m[1+i])
+			}
 		}
 	}
 }

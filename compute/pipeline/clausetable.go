@@ -13,7 +13,7 @@ FROM readings[machine IN ('saw', 'press') AND NOT (temperature BETWEEN 20 AND 30
 		[]string{`0 readings {"machine": "saw", "temperature": 25}`, `1000 readings {"machine": "press", "temperature": 95}`, `2000 readings {"machine": "oven"}`, `3000 readings {"machine": "owl"}`},
 		[]string{`some {"machine":"press","state":"hot"}`, `some {"machine":"oven","state":"unknown"}`}},
 	{"Joins of streams", "a WINDOW SLIDING_TIME(5 sec) JOIN b WINDOW SLIDING_TIME(1 min) ON a.k == b.k",
-		"Each arriving row is joined with the rows in the window of the other stream. `SLIDING_LENGTH(1)` keeps the last row of a stream. A stream without `WINDOW` keeps none, so only its own rows start a join. `LEFT`, `RIGHT` and `FULL JOIN` emit a row with nulls if an arriving row finds no match.",
+		"Each arriving row is joined with the rows in the window of the other stream. `SLIDING_LENGTH(1)` keeps the last row of a stream. A stream without `WINDOW` keeps none, so only its own rows start a join. `LEFT`, `RIGHT` and `FULL JOIN` emit a row with nulls for a row without a match: in language 2 once no partner can come, in language 1 when the row arrives.",
 		`INSERT INTO cold SELECT d.machine AS machine, r.temperature AS temperature
 FROM doors[open == true] AS d JOIN readings WINDOW SLIDING_TIME(5 sec) AS r ON d.machine == r.machine;`,
 		[]string{`1000 readings {"machine": "oven", "temperature": 200}`, `4000 doors {"machine": "oven", "open": true}`, `7000 doors {"machine": "oven", "open": true}`},
@@ -86,6 +86,29 @@ INSERT INTO most SELECT max(temperature) AS most FROM lastTwo;
 INSERT INTO during SELECT d.machine AS machine, r.temperature AS temperature FROM doors AS d JOIN lastTwo AS r ON d.machine == r.machine;`,
 		[]string{`0 readings {"machine": "saw", "temperature": 50}`, `1 readings {"machine": "saw", "temperature": 20}`, `2 readings {"machine": "press", "temperature": 30}`, `3 doors {"machine": "saw"}`},
 		[]string{`most {"most":50}`, `most {"most":50}`, `most {"most":30}`, `during {"machine":"saw","temperature":20}`}},
+	{"Expired events", "INSERT EXPIRED EVENTS INTO name ...",
+		"A sliding window emits a row when a row leaves it, with the fields of that row and the totals without it. `ALL EVENTS` emits arriving rows too. `UPDATE` and `DELETE` take `FOR EXPIRED EVENTS` after the table.",
+		`INSERT EXPIRED EVENTS INTO gone SELECT machine, count() AS remaining FROM readings WINDOW SLIDING_TIME(3 sec);`,
+		[]string{`0 readings {"machine": "saw", "temperature": 1}`, `1000 readings {"machine": "press", "temperature": 2}`},
+		[]string{`gone {"machine":"saw","remaining":1}`, `gone {"machine":"press","remaining":0}`}},
+	{"DELAY", "WINDOW DELAY(5 sec)",
+		"Each row arrives so much later in event time.",
+		`INSERT INTO later SELECT machine FROM readings WINDOW DELAY(1500 ms);
+INSERT INTO now SELECT machine FROM readings;`,
+		[]string{`0 readings {"machine": "saw", "temperature": 1}`, `1000 readings {"machine": "press", "temperature": 2}`},
+		[]string{`now {"machine":"saw"}`, `now {"machine":"press"}`, `later {"machine":"saw"}`, `later {"machine":"press"}`}},
+	{"Unique windows", "WINDOW UNIQUE:EVER(key)",
+		"The window holds one row for each key. `UNIQUE:EVER(key, ...)`, `UNIQUE:SLIDING_TIME(key, 5 sec)`, `UNIQUE:SLIDING_LENGTH(key, 10)` and `UNIQUE:TUMBLING_TIME(key, 5 sec)` keep the latest row. `UNIQUE:FIRST(key, ...)` and `UNIQUE:TUMBLING_FIRST_TIME(key, 5 sec)` keep the first. `UNIQUE:DEDUPLICATE(key, 5 sec)` drops a row if any row had its key in that time.",
+		`INSERT INTO heat SELECT sum(temperature) AS total FROM readings WINDOW UNIQUE:EVER(machine);`,
+		[]string{`0 readings {"machine": "saw", "temperature": 1}`, `1000 readings {"machine": "press", "temperature": 2}`, `2000 readings {"machine": "saw", "temperature": 4}`},
+		[]string{`heat {"total":1}`, `heat {"total":3}`, `heat {"total":6}`}},
+	{"Fault streams", "FROM !name",
+		"With `OnError.action = 'stream'`, a row on which a query fails goes to the queries that read `!name`, with the message in the field `_error`. A message that does not fit the declaration stays a fault of the pipeline.",
+		`CREATE STREAM jobs WITH (OnError.action = 'stream') (size LONG);
+INSERT INTO bars SELECT str:replaceAll(str:repeat('#', size), '#', str:repeat('#', size)) AS bar FROM jobs;
+INSERT INTO failed SELECT size, _error IS NOT NULL AS explained FROM !jobs;`,
+		[]string{`0 jobs {"size": 2}`, `1 jobs {"size": 100000}`},
+		[]string{`bars {"bar":"####"}`, `failed {"explained":true,"size":100000}`}},
 	{"CREATE TRIGGER", "CREATE TRIGGER name EVERY 5 sec",
 		"A stream that emits rows on a schedule, with the field `triggered_time`. `WITH (expression = '0 * * * *')` is a [schedule](../guides/functions.md#schedules) in UTC, or in the time zone that it begins with, as in `'CRON_TZ=Asia/Tokyo @daily'`. `WITH (expression = 'start')` comes once, when the pipeline is deployed. A program that reads triggers has the placement `one` or `everywhere`.",
 		`CREATE TRIGGER begin WITH (expression = 'start');

@@ -155,7 +155,7 @@ func (f *Function) takes(args int) bool {
 func (c *checker) function(e *ast.Call) *Function {
 	n := len(e.Args)
 	if f := findIn(language2Functions, e.Name, n); c.Language == 2 && f.takes(n) {
-		c.differs(f.call() + "() has other results")
+		c.differs(f.call() + "() can have other results")
 		return f
 	}
 	original := find(e.Name, n)

@@ -183,6 +183,9 @@ func FuzzRead(f *testing.F) {
 	f.Add("CREATE WINDOW w (v INT) time(5 sec) output all events; INSERT INTO w SELECT CASE WHEN value IN (1, 2) THEN 1 ELSE NULL END AS v FROM s#list:tokenize(l) AS e WHERE value NOT LIKE 'a%' AND e.index BETWEEN 1 AND 2;")
 	f.Add("CREATE TABLE t (m STRING); CREATE STREAM s (m STRING); UPDATE OR INSERT INTO t SET m = m ON t.m == m SELECT * FROM s; INSERT INTO o SELECT t.m AS m FROM t[m != 'a'] LEFT JOIN s ON t.m > s.m OR t IS NULL;")
 	f.Add("CREATE SOURCE s (a OBJECT); INSERT INTO b SELECT a.b.c AS d, -a / 2 % 3 AS e FROM s WHERE NOT a IS NOT NULL OR true;")
+	f.Add(classicProgram)
+	f.Add(aggregationProgram + "WITHIN '2026-01-** **:**:**' PER 'months'")
+	f.Add(language2 + "define function f[js] return int { return /}/.test('{') } define stream s with (OnError.action = 'stream') (v int); from !s#window.unique:first(v) select f(v) / 2 != v as x insert all events into o;")
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := pipeline.Read(text)
 		if err == nil && (len(p.Queries) == 0 || p.Queries[0].From == nil || p.Queries[0].Into == nil) {

@@ -38,8 +38,9 @@ func TestClauseExamples(t *testing.T) {
 }
 
 func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, apart bool) (rows []string) {
-	run, tables := plan.New(), map[string]value.Value{"press": parsed(t, `{"_key": "press", "most": 10, "readings": 7}`)}
+	run, tables := onCells(t, plan, nil), map[string]value.Value{"press": parsed(t, `{"_key": "press", "most": 10, "readings": 7}`)}
 	step := func(upto int64, events ...flow.Event) {
+		run.table.Begin(&run.store)
 		out := run.Do(&flow.Step{Events: events, Upto: upto, Now: 5, Find: findIn(tables)})
 		for _, f := range out.Faults {
 			t.Error(f)
@@ -51,11 +52,8 @@ func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, apart bool) 
 				keep(tables, row.Change, doc)
 			}
 		}
-		if apart {
-			var err error
-			if run, err = plan.Resume(run.State()); err != nil {
-				t.Fatal(err)
-			}
+		if run.commit(); apart {
+			run.reopen()
 		}
 	}
 	if !apart {

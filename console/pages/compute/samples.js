@@ -66,6 +66,7 @@ export const samples = [
     id: 'filter', kind: 'pipeline', name: 'alarms', title: 'Filter a stream',
     about: 'Readings that are too high go to a stream of their own.',
     code: script(`
+      @App:language('2')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO alarms
@@ -78,6 +79,7 @@ export const samples = [
     id: 'window', kind: 'pipeline', name: 'averages', title: 'Add up over time',
     about: 'A window: the average temperature of each machine, every ten seconds.',
     code: script(`
+      @App:language('2')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO averages
@@ -91,6 +93,7 @@ export const samples = [
     id: 'pattern', kind: 'pipeline', name: 'jumps', title: 'Find a pattern',
     about: 'A machine that gets more than 20 degrees hotter within a minute.',
     code: script(`
+      @App:language('2')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO jumps
@@ -103,6 +106,7 @@ export const samples = [
     id: 'join', kind: 'pipeline', name: 'limits', title: 'Join documents',
     about: 'Compares each reading with the limit that the document of its machine has.',
     code: script(`
+      @App:language('2')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
       CREATE TABLE machines (_key STRING, most DOUBLE);
 
@@ -131,6 +135,7 @@ export const blank = {
   pipeline: {
     kind: 'pipeline', name: '',
     code: script(`
+      @App:language('2')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO names
