@@ -148,7 +148,13 @@ func (u *upsert) add(field name, inserted, updated ast.Expr) {
 
 // partial returns a sum, minimum, maximum or last value that documents keep, for a new document or an existing one.
 func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
-	field := fmt.Sprintf("AGG_%s_%08x", kind, crc32.ChecksumIEEE([]byte(ast.String(of)))) // the same after columns are added or moved
+	text := ast.String(ast.Rewrite(of, func(e ast.Expr) ast.Expr {
+		if u.parser.fractions[e] { // v / 2.0 differs from v / 2
+			return callOf(u.pos, string(Double), e)
+		}
+		return e
+	}))
+	field := fmt.Sprintf("AGG_%s_%08x", kind, crc32.ChecksumIEEE([]byte(text))) // the same after columns are added or moved
 	old, merged := u.stored(field), ast.Expr(&ast.Ref{Pos: u.pos, Name: field})
 	switch kind {
 	case "sum":

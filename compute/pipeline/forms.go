@@ -24,7 +24,7 @@ var declarations = []Declaration{
 	{formWindow, "CREATE WINDOW recent (temperature DOUBLE) SLIDING_TIME(5 min)", "A [stream with a window](#create-window)."},
 	{formTrigger, "CREATE TRIGGER tick EVERY 5 sec", "A stream whose [rows come on a schedule](#create-trigger)."},
 	{formFunction, "CREATE FUNCTION twice[javascript] RETURN DOUBLE { return 2 * data[0]; }", "A [function in JavaScript](../guides/pipeline-calls.md)."},
-	{formAggregation, "CREATE AGGREGATION heat SELECT machine, max(temperature) AS peak FROM readings GROUP BY machine AGGREGATE EVERY hour ... year", "[Totals for several units of time](../guides/pipelines.md#named-aggregations), kept in collections."},
+	{formAggregation, "CREATE AGGREGATION peaks SELECT max(a) AS peak FROM s AGGREGATE EVERY hour ... year", "[Totals for several units of time](../guides/pipelines.md#named-aggregations), kept in collections."},
 }
 
 // formNames lists the words that can follow CREATE.

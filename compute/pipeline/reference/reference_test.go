@@ -27,8 +27,9 @@ func TestPageIsCurrent(t *testing.T) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("docs/reference/pipelines.md is not what the functions declare (%v): run go test ./compute/pipeline/reference -update", err)
 	}
+	common, _, _ := strings.Cut(string(want), "## Functions in language 2")
 	for _, f := range pipeline.Functions() {
-		if n := strings.Count(string(want), "| `"+f.Signature()+"` |"); n != 1 {
+		if n := strings.Count(common, "| `"+f.Signature()+"` |"); n != 1 {
 			t.Errorf("%s is there %d times", f.Signature(), n)
 		}
 	}
