@@ -164,6 +164,7 @@ func (streamKind) truncate(m *merging, _ *schema.Collection, _ clock.Stamp, _ cl
 
 func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepared) {
 	delete(c.streams.tails, dropped.Number)
+	c.streams.counters.Delete(dropped.Number)
 	space := c.keys.MessageSpace(dropped.Number)
 	if found, err := c.take(space, layout.End(space), 1); dropped.Stream == nil && err == nil && len(found) == 0 {
 		return // each range that is deleted makes reads slower until the store is flushed

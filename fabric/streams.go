@@ -28,6 +28,7 @@ type Streams struct {
 	core     *Core
 	fabric   *Fabric // nil for a Core that the caller drives itself
 	watchers streamWatchers
+	counters sync.Map // a *streamCounter by the number of its stream
 	// awaitsWatermark is set while expired messages wait for the watermark, which keeps the fabric from being idle.
 	awaitsWatermark atomic.Bool
 	// strippable is set once every member reads log entries whose messages can be stripped.

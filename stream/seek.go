@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -19,8 +20,8 @@ const (
 	latestPrefix = FromLatest + "-" // a number of messages follows
 )
 
-// MaxCountedBatches bounds the work of counting a backlog.
-const MaxCountedBatches = 100_000
+// maxLatest is the largest N of latest-N.
+const maxLatest = 100_000
 
 // Seek returns the offset of the last message before a place. The place is FromEarliest (or empty), FromLatest, latest-N for the last N
 // messages, a time of arrival at this location, or the id of a message, which names the place after that message.
@@ -41,8 +42,8 @@ func seek(v *fabric.View, coll *fabric.Collection, from string) (after subscript
 	}
 	if text, ok := strings.CutPrefix(from, latestPrefix); ok {
 		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil || n > MaxCountedBatches {
-			return after, errcode.Fail(errcode.BadParameter, "%s is not a position in a stream: latest-N is from latest-0 to latest-%d", errcode.Quote(from), MaxCountedBatches)
+		if err != nil || n > maxLatest {
+			return after, errcode.Fail(errcode.BadParameter, "%s is not a position in a stream: latest-N is from latest-0 to latest-%d", errcode.Quote(from), maxLatest)
 		}
 		return beforeLast(v, coll, int64(n))
 	}
@@ -89,17 +90,19 @@ func beforeLast(v *fabric.View, coll *fabric.Collection, n int64) (after subscri
 	return after, err
 }
 
-// CountAfter counts the messages after an offset, in at most MaxCountedBatches batches.
-func CountAfter(v *fabric.View, coll *fabric.Collection, after subscription.ID) (n int64, err error) {
-	left := MaxCountedBatches
+// CountAfter counts the messages after an offset.
+func CountAfter(v *fabric.View, coll *fabric.Collection, after subscription.ID) (int64, error) {
+	later, err := fabric.MessageCount{From: after.Number + 1, Selections: []messages.Selection{{}}}.Run(v, coll)
+	if err != nil {
+		return 0, err
+	}
+	n := later[0]
 	err = v.Batches(coll, after.Number, func(b fabric.Batch) bool {
-		first, end := int64(b.First), int64(b.End())
-		if b.Number == after.Number {
-			first = min(max(first, int64(after.Index)+1), end)
+		if b.Number != after.Number {
+			return false
 		}
-		n += end - first
-		left--
-		return left > 0
+		n += max(0, int64(b.End())-max(int64(b.First), int64(after.Index)+1))
+		return b.Divided()
 	})
 	return n, err
 }

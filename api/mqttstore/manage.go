@@ -3,8 +3,6 @@ package mqttstore
 import (
 	"cmp"
 	"context"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -141,32 +139,22 @@ func (n *Session) isIn(in *Stream) bool {
 	return slices.ContainsFunc(n.head.Subscriptions, func(s Subscription) bool { return s.Stream == in.Name })
 }
 
-// addBacklogs adds the messages after each position to the description with that index. It counts from the newest position backward, so that
-// it reads a batch once for all sessions.
+// addBacklogs adds the messages after each position to the description with that index.
 func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, positions map[int]subscription.ID) error {
 	v, coll, err := in.log.Open()
 	if err != nil {
 		return err
 	}
 	defer closeView(v)
-	total, end := int64(0), uint64(math.MaxUint64) // total counts the messages of the batches from end on
-	for _, i := range slices.SortedFunc(maps.Keys(positions), func(a, b int) int { return cmp.Compare(positions[b].Number, positions[a].Number) }) {
-		after, passed, left := positions[i], int64(0), stream.MaxCountedBatches
-		err := v.Batches(coll, after.Number, func(b fabric.Batch) bool {
-			size := int64(b.End()) - int64(b.First)
-			if b.Number == after.Number {
-				passed = min(max(int64(after.Index)+1-int64(b.First), 0), size)
-			}
-			if b.Number < end {
-				total += size
-			}
-			left--
-			return b.Number < end && left > 0
-		})
+	counts := map[subscription.ID]int64{} // many sessions have the same position
+	for i, after := range positions {
+		if _, known := counts[after]; !known {
+			counts[after], err = stream.CountAfter(v, coll, after)
+		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		out[i].Backlog, end = out[i].Backlog+total-passed, after.Number
+		out[i].Backlog += counts[after]
 	}
 	return nil
 }

@@ -1,19 +1,23 @@
 package partition
 
 import (
-	"math"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// Backlog counts the messages of a partition that a checkpoint does not cover, in at most stream.MaxCountedBatches batches.
+// Backlog counts the messages of a partition that a checkpoint does not cover.
 func Backlog(v *fabric.View, coll *fabric.Collection, p Partition, c Checkpoint) (int64, error) {
 	counts, err := countBacklogs(v, coll, []Partition{p}, []Checkpoint{c})
-	return counts[0], err
+	if err != nil {
+		return 0, err
+	}
+	return counts[0], nil
 }
 
 // Backlogs is Backlog for several partitions at their stored checkpoints.
@@ -30,39 +34,54 @@ func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []P
 }
 
 func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, checkpoints []Checkpoint) ([]int64, error) {
-	counts := make([]int64, len(all))
-	pending := map[uint64]bool{} // numbers of the batches with unhandled messages
-	first, last := uint64(math.MaxUint64), uint64(0)
-	err := v.EachStamp(coll, func(s clock.Stamp, number uint64) bool {
-		for i := range all {
-			if all[i].spans(s.Origin) && !checkpoints[i].HasAll(s) {
-				pending[number], first, last = true, min(first, number), max(last, number)
-				break
-			}
+	var uncovered fabric.MessageCount
+	pending := map[clock.Stamp]bool{} // the batches that a checkpoint covers in part
+	for i, p := range all {
+		if p.groups != 0 && p.groups != messages.KeyGroups {
+			return nil, fmt.Errorf("a subscription has %d key groups, want %d", p.groups, messages.KeyGroups)
 		}
-		return len(pending) < stream.MaxCountedBatches
-	})
-	if err != nil || len(pending) == 0 {
-		return counts, err
+		uncovered.Selections = append(uncovered.Selections, messages.Selection{Origin: p.Origin, Keyed: p.groups != 0, Group: int(p.group), After: checkpoints[i].Done})
+		for _, run := range checkpoints[i].Pending {
+			pending[run.Stamp] = true
+		}
 	}
-	err = v.Batches(coll, first, func(b fabric.Batch) bool {
-		if !pending[b.Number] {
-			return b.Number <= last
-		}
-		r, m := codec.ReadMessages(b.Data), codec.Message{}
-		for index := b.First; r.Next(&m); index++ {
-			if i := indexOf(all, b.Stamp.Origin, m.Key); i >= 0 {
-				if done, _ := checkpoints[i].Has(b.Stamp, index); !done {
+	counts, err := uncovered.Run(v, coll)
+	if err != nil {
+		return nil, err
+	}
+	for _, stamp := range slices.SortedFunc(maps.Keys(pending), clock.Stamp.Compare) {
+		err := eachKey(v, coll, stamp, func(index uint32, key []byte) bool {
+			if i := indexOf(all, stamp.Origin, key); i >= 0 && checkpoints[i].Done.Covers(stamp) {
+				if done, _ := checkpoints[i].Has(stamp, index); !done {
 					counts[i]++
 				}
 			}
+			return true
+		})
+		if err != nil {
+			return nil, err
 		}
-		return true
+	}
+	return counts, nil
+}
+
+// eachKey visits the keys of what the stream still has of a batch, until visit returns false.
+func eachKey(v *fabric.View, coll *fabric.Collection, stamp clock.Stamp, visit func(index uint32, key []byte) bool) error {
+	number, found, err := v.BatchOf(coll, stamp)
+	if err != nil || !found {
+		return err
+	}
+	return v.Batches(coll, number, func(b fabric.Batch) bool {
+		r, m, more := codec.ReadMessages(b.Data), codec.Message{}, b.Number == number
+		for index := b.First; more && r.Next(&m); index++ {
+			more = visit(index, m.Key)
+		}
+		return more && b.Divided()
 	})
-	return counts, err
 }
 
 // indexOf returns the index of the partition that holds a message, or -1. The origin identifies the location that published it.
 func indexOf(all []Partition, origin clock.Origin, key []byte) int {
-	return slices.IndexFunc(all, func(p Partition) bool { return p.Holds(origin, key) })
+	group := messages.KeyGroup(key)
+	return slices.IndexFunc(all, func(p Partition) bool { return p.spans(origin) && (p.groups == 0 || int(p.group) == group) })
 }

@@ -27,13 +27,15 @@ type numberedRun struct {
 // Begin returns the position at which this location continues from a checkpoint, and the failed attempts of the messages after it.
 func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoint) (*Tracker, subscription.Position, map[subscription.ID]uint16, error) {
 	t := &Tracker{Partition: p, start: start, done: start.Done}
-	_, next, err := v.Bounds(coll)
+	first, next, err := v.Bounds(coll)
+	visited, highest := uint64(0), uint64(0)
 	if t.next = next; err == nil {
 		err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
 			if number < t.next && p.spans(stamp.Origin) && !start.HasAll(stamp) {
 				t.next = number
 			}
-			return true
+			visited, highest = visited+1, max(highest, number)
+			return t.next == next || first+visited <= highest // without a gap in the visited numbers, no lower one can follow
 		})
 	}
 	if err != nil {

@@ -1,0 +1,251 @@
+package messages
+
+import (
+	"hash/fnv"
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// KeyGroups is the number of groups into which keys are divided.
+const KeyGroups = 16
+
+// KeyGroup returns the group of a key. It is the same at every location.
+func KeyGroup(key []byte) int {
+	h := fnv.New32a()
+	_, _ = h.Write(key)
+	return int(h.Sum32() % KeyGroups)
+}
+
+// Selection is a subset of the messages of a stream. The zero value has all.
+type Selection struct {
+	Origin clock.Origin // 0 for any
+	Keyed  bool         // only the keys of Group
+	Group  int
+	After  clock.Vector // only the batches that it does not cover
+}
+
+const (
+	fanout = 16 // the batches of a leaf, and the children of any other span
+	// A leaf is remembered only if it has so many messages or bytes. That bounds both the memory and what a count has to read.
+	heavyMessages = 256
+	heavyBytes    = 256 << 10
+)
+
+// Counter counts messages in logarithmic time. It remembers sums over a tree of batch numbers, each from the first count that needs
+// it, so publishing pays nothing. It belongs to one goroutine at a time.
+type Counter struct {
+	Log       Log
+	Truncated clock.Stamp // earlier batches do not count
+
+	spans    map[span]*summary
+	first    uint64 // spans before this number are forgotten
+	surveyed bool   // the times of the spans were read from the index of stamps
+}
+
+// span is a range of batch numbers. Its size is a power of fanout, and divides from.
+type span struct{ from, size uint64 }
+
+func (s span) end() uint64 { return s.from + s.size }
+
+type summary struct {
+	origins []originSummary
+	counted bool // else it has only times
+	head    Head // when it was counted
+}
+
+type originSummary struct {
+	origin         clock.Origin
+	oldest, newest clock.Time
+	messages       [KeyGroups]int64
+}
+
+func (s *summary) add(o *originSummary) {
+	i := slices.IndexFunc(s.origins, func(have originSummary) bool { return have.origin == o.origin })
+	if i < 0 {
+		s.origins = append(s.origins, *o)
+		return
+	}
+	to := &s.origins[i]
+	to.oldest, to.newest = min(to.oldest, o.oldest), max(to.newest, o.newest)
+	for group, n := range o.messages {
+		to.messages[group] += n
+	}
+}
+
+func summaryOf(stamp clock.Stamp) originSummary {
+	return originSummary{origin: stamp.Origin, oldest: stamp.Time, newest: stamp.Time}
+}
+
+func (s *Selection) has(o clock.Origin, t clock.Time) bool {
+	return (s.Origin == 0 || s.Origin == o) && t > s.After.At(o)
+}
+
+// intact reports whether upkeep has deleted nothing of a span.
+func (h *Head) intact(s span) bool {
+	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number)
+}
+
+// Count returns the number of messages of each selection in the batches from a number on.
+func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int64, error) {
+	head, err := c.Log.Head(r)
+	if err != nil {
+		return nil, err
+	}
+	tail, err := c.Log.Tail(r)
+	if err != nil {
+		return nil, err
+	}
+	if c.spans == nil {
+		c.spans = map[span]*summary{}
+	}
+	if head.First > c.first {
+		c.first = head.First
+		maps.DeleteFunc(c.spans, func(s span, _ *summary) bool { return s.end() <= c.first })
+	}
+	if !c.surveyed && slices.ContainsFunc(selections, func(s Selection) bool { return len(s.After) > 0 }) {
+		if err := c.survey(r, tail.Next); err != nil {
+			return nil, err
+		}
+	}
+	w := countWalk{Counter: c, reader: r, head: head, from: from, end: tail.Next, next: max(from, head.First), selections: selections,
+		counts: make([]int64, len(selections))}
+	root := span{0, fanout}
+	for root.size < tail.Next {
+		root.size *= fanout
+	}
+	w.visit(root)
+	return w.counts, w.err
+}
+
+// survey learns the times of the spans without reading messages, so that the first count skips those that are handled.
+func (c *Counter) survey(r kv.Reader, end uint64) error {
+	found := map[span]*summary{}
+	err := c.Log.Stamps(r, func(stamp clock.Stamp, number uint64) bool {
+		o := summaryOf(stamp)
+		for size := uint64(fanout * fanout); number-number%size+size <= end; size *= fanout {
+			s := span{number - number%size, size}
+			if found[s] == nil {
+				found[s] = &summary{}
+			}
+			found[s].add(&o)
+		}
+		return true
+	})
+	if err == nil {
+		maps.Copy(found, c.spans)
+		c.spans, c.surveyed = found, true
+	}
+	return err
+}
+
+// countWalk is one count. It visits spans in ascending order.
+type countWalk struct {
+	*Counter
+	reader     kv.Reader
+	head       Head
+	from, end  uint64
+	next       uint64 // no batch before this number is left to visit
+	selections []Selection
+	counts     []int64
+	err        error
+}
+
+// visit counts a span and returns its summary.
+func (w *countWalk) visit(s span) *summary {
+	whole := s.from >= w.from && s.end() <= w.end
+	if s.end() <= w.next || s.from >= w.end || w.err != nil {
+		return &summary{counted: true}
+	}
+	if known := w.spans[s]; known != nil && whole {
+		known.counted = known.counted && (known.head == w.head || known.head.intact(s) && w.head.intact(s))
+		if w.countFrom(known) {
+			return known
+		}
+	}
+	sum, remember := &summary{counted: true, head: w.head}, true
+	if s.size == fanout {
+		remember = w.readLeaf(s, sum)
+	} else {
+		for child := (span{s.from, s.size / fanout}); child.from < s.end(); child.from += child.size {
+			part := w.visit(child)
+			for i := range part.origins {
+				sum.add(&part.origins[i])
+			}
+			sum.counted = sum.counted && part.counted
+		}
+	}
+	if whole && remember && w.err == nil {
+		w.spans[s] = sum
+	}
+	return sum
+}
+
+// countFrom counts from a summary, and reports whether that is possible: no selection may begin within it.
+func (w *countWalk) countFrom(sum *summary) bool {
+	for i := range sum.origins {
+		o := &sum.origins[i]
+		for k := range w.selections {
+			if s := &w.selections[k]; s.has(o.origin, o.newest) && (!sum.counted || !s.has(o.origin, o.oldest)) {
+				return false
+			}
+		}
+	}
+	for i := range sum.origins {
+		w.count(&sum.origins[i])
+	}
+	return true
+}
+
+func (w *countWalk) count(o *originSummary) {
+	for i := range w.selections {
+		switch s := &w.selections[i]; {
+		case !s.has(o.origin, o.oldest):
+		case s.Keyed:
+			w.counts[i] += o.messages[s.Group]
+		default:
+			for _, n := range o.messages {
+				w.counts[i] += n
+			}
+		}
+	}
+}
+
+// readLeaf counts the batches of a leaf and adds them to its summary.
+func (w *countWalk) readLeaf(s span, sum *summary) (heavy bool) {
+	from, messages, bytes := max(s.from, w.next), uint32(0), 0
+	w.next = w.end
+	w.err = w.Log.Each(w.reader, from, func(b *Batch) bool {
+		if b.Number >= s.end() {
+			w.next = b.Number
+			return false
+		}
+		if !b.Stamp.Less(w.Truncated) {
+			messages, bytes = messages+b.End()-b.First, bytes+len(b.Data)
+			o := w.summarize(b)
+			w.count(&o)
+			sum.add(&o)
+		}
+		return true
+	})
+	return messages >= heavyMessages || bytes >= heavyBytes
+}
+
+// summarize sums up one record. It decodes a large batch only once.
+func (c *Counter) summarize(b *Batch) originSummary {
+	if known := c.spans[span{b.Number, 1}]; known != nil && !b.part {
+		return known.origins[0]
+	}
+	o, r, m := summaryOf(b.Stamp), codec.ReadMessages(b.Data), codec.Message{}
+	heavy := r.Messages >= heavyMessages
+	for r.Next(&m) {
+		o.messages[KeyGroup(m.Key)]++
+	}
+	if heavy && !b.part {
+		c.spans[span{b.Number, 1}] = &summary{origins: []originSummary{o}}
+	}
+	return o
+}

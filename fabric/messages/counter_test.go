@@ -1,0 +1,140 @@
+package messages
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// testLog is a stream of three origins that counts its scans.
+type testLog struct {
+	kv.DB
+	t      *testing.T
+	rng    *rand.Rand
+	log    Log
+	last   uint64
+	newest clock.Vector
+	scans  int
+}
+
+func newTestLog(t *testing.T) *testLog {
+	return &testLog{DB: memory.New(memory.Options{}), t: t, rng: rand.New(rand.NewPCG(1, 2)), log: Log{Keys: layout.NewKeys(1), Collection: 100}}
+}
+
+func (l *testLog) Scan(from, to []byte) (kv.Iterator, error) {
+	l.scans++
+	return l.DB.Scan(from, to)
+}
+
+func (l *testLog) check(err error) {
+	if l.t.Helper(); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *testLog) write(puts []sequencer.Put) {
+	b := l.NewBatch()
+	for _, p := range puts {
+		if p.Value == nil {
+			b.Delete(p.Key)
+		} else {
+			b.Set(p.Key, p.Value)
+		}
+	}
+	_, err := l.Apply(b)
+	l.check(err)
+}
+
+func (l *testLog) publish(batches int) {
+	var puts []sequencer.Put
+	for range batches {
+		n, origin := 1+l.rng.IntN(3)+l.rng.IntN(100)/99*heavyMessages, clock.Origin(1+l.rng.IntN(3))
+		data := codec.AppendMessagesHead(nil, codec.Producer{}, n)
+		for range n {
+			data = codec.AppendMessage(data, &codec.Message{Key: []byte{byte(l.rng.Int())}})
+		}
+		l.last++
+		l.newest.Raise(origin, l.newest.At(origin)+1)
+		b := l.log.NewBatch(clock.Stamp{Time: l.newest.At(origin), Origin: origin}, data)
+		b.Number(l.last, 1)
+		puts = append(puts, b.Puts()...)
+	}
+	l.write(puts)
+}
+
+// expire stores a head, and deletes what upkeep might have deleted on the way there.
+func (l *testLog) expire(h Head) {
+	puts := []sequencer.Put{l.log.SetHead(h)}
+	l.check(l.log.Each(l, 0, func(b *Batch) bool {
+		if b.Number < h.First || b.Number < h.Compacted.Number && l.rng.IntN(4) == 0 {
+			puts = append(puts, l.log.Deletes(b)...)
+		}
+		return true
+	}))
+	l.write(puts)
+}
+
+func (l *testLog) selection() Selection {
+	s := Selection{Origin: clock.Origin(l.rng.IntN(3)), Keyed: l.rng.IntN(2) == 0, Group: l.rng.IntN(KeyGroups)}
+	for o := range clock.Origin(l.rng.IntN(4)) {
+		s.After.Raise(o+1, 1+clock.Time(l.rng.Int64N(int64(l.newest.At(o+1)))))
+	}
+	return s
+}
+
+func TestCounterAgreesWithAScan(t *testing.T) {
+	t.Parallel()
+	l, head := newTestLog(t), Head{}
+	l.publish(3000)
+	c := Counter{Log: l.log, Truncated: clock.Stamp{Time: 20}}
+	for round := range 90 {
+		switch l.publish(l.rng.IntN(40)); {
+		case round%5 < 4:
+		case round < 45:
+			head.First += l.rng.Uint64N(200)
+			l.expire(head)
+		default:
+			head.Since, head.Compacted.Number = 1, max(head.First, head.Compacted.Number)+1+l.rng.Uint64N(300)
+			l.expire(head)
+		}
+		from, selections, want := l.rng.Uint64N(l.last)*l.rng.Uint64N(2), []Selection{l.selection(), l.selection()}, make([]int64, 2)
+		l.check(l.log.Each(l, from, func(b *Batch) bool {
+			for r, m := codec.ReadMessages(b.Data), (codec.Message{}); r.Next(&m) && !b.Stamp.Less(c.Truncated); {
+				for i, s := range selections {
+					if !s.After.Covers(b.Stamp) && (s.Origin == 0 || s.Origin == b.Stamp.Origin) && (!s.Keyed || s.Group == KeyGroup(m.Key)) {
+						want[i]++
+					}
+				}
+			}
+			return true
+		}))
+		if got, err := c.Count(l, from, selections); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("round %d, from %d, %+v: %v, %v; want %v", round, from, selections, got, err, want)
+		}
+	}
+}
+
+func TestCounterReadsLittleOfALongStream(t *testing.T) {
+	t.Parallel()
+	l := newTestLog(t)
+	l.publish(100)
+	early := l.newest.Clone()
+	l.publish(10_000)
+	c := Counter{Log: l.log}
+	scans := func(after clock.Vector) int {
+		l.scans = 0
+		_, err := c.Count(l, 0, []Selection{{After: after}})
+		l.check(err)
+		return l.scans
+	}
+	if handled, first, again := scans(l.newest), scans(early), scans(early); max(handled, again) > 2*fanout+2 {
+		t.Errorf("%d scans without a backlog, %d for the first count of one, %d for the second", handled, first, again)
+	}
+}

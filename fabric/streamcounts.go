@@ -1,0 +1,43 @@
+package fabric
+
+import (
+	"sync"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/messages"
+)
+
+// MessageCount asks how many messages of each selection a stream has in the batches from a number on.
+type MessageCount struct {
+	From       uint64
+	Selections []messages.Selection
+}
+
+// streamCounter is the counter that all views of a stream share.
+type streamCounter struct {
+	mu      sync.Mutex
+	spec    StreamSpec // the counter starts again when it changes, because compaction may have run in between
+	counter messages.Counter
+}
+
+// Run counts in a view. It reads the messages that no count has read since the fabric was opened, and few others.
+func (q MessageCount) Run(v *View, stream *Collection) ([]int64, error) {
+	r, err := v.stream(stream)
+	if err != nil {
+		return nil, err
+	}
+	shared, _ := v.core.streams.counters.LoadOrStore(stream.Number, &streamCounter{})
+	c := shared.(*streamCounter)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counter.Log.Collection != stream.Number || c.counter.Truncated != r.truncated || c.spec != *stream.Stream {
+		c.spec, c.counter = *stream.Stream, messages.Counter{Log: r.Log, Truncated: r.truncated}
+	}
+	return c.counter.Count(r.Reader, q.From, q.Selections)
+}
+
+// Truncated returns the stamp of the last truncation of a stream, which has removed the messages with lower stamps.
+func (*Streams) Truncated(v *View, stream *Collection) (clock.Stamp, error) {
+	r, err := v.stream(stream)
+	return r.truncated, err
+}
