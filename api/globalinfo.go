@@ -47,7 +47,7 @@ func (s Streams) withGlobal(c *Call, v *fabric.View, coll *fabric.Collection, on
 
 func (s Streams) describeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, g *partition.Subscription) (SubscriptionInfo, error) {
 	out := SubscriptionInfo{Name: g.Name, SubscriptionSpec: g.Spec}
-	skipped, err := v.Skipped(coll, g.ID)
+	skipped, err := g.Skipped(v, coll)
 	if err != nil {
 		return out, err
 	}

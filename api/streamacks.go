@@ -79,8 +79,9 @@ func (ref *subscriptionRef) receipt(lease, messageID string) (stream.Receipt, er
 	if ref.global != nil {
 		return ref.coordinator.Receipt(ref.global, lease, messageID)
 	}
-	id, err := ref.Locate(messageID)
-	return stream.Receipt{Holder: ref.Holder(ref.coordinator.Subscriptions(), lease), ID: id}, err
+	holder := ref.Holder(ref.coordinator.Subscriptions(), lease)
+	id, err := ref.LocateFor(holder.Consumer(), messageID)
+	return stream.Receipt{Holder: holder, ID: id}, err
 }
 
 // publish adds messages to the transaction.

@@ -184,9 +184,8 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		if r, visitErr = stream.DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		info := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.Spec, Skipped: int64(p.Skipped), Consumers: coordinator.Subscriptions().Consumers(l.Cursor(p.Name).Key())}
-		info.Backlog, visitErr = stream.CountAfter(v, coll, r.Position.Upto)
-		info.Backlog += int64(len(r.Position.Left))
+		info := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.Spec, Consumers: coordinator.Subscriptions().Consumers(l.Cursor(p.Name).Key())}
+		info.Backlog, info.Skipped, visitErr = l.Backlog(v, coll, &p, &r)
 		out = append(out, info)
 		return visitErr == nil
 	})

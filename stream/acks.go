@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
-	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
 // PositionWriter is a delivery.Stream whose position can be part of another transaction.
 type PositionWriter interface {
-	// PositionWrites returns the writes that store a position. The caller calls committed if they were committed.
-	PositionWrites(p *subscription.Position) (writes []fabric.PositionWrite, committed func(), err error)
+	// CommitWrites returns the writes that store a position and its parked cells. The caller calls committed if they were committed.
+	CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error)
 }
 
 // Acks are the messages that one transaction acknowledges. The zero value is empty.
@@ -100,7 +100,7 @@ func (g *ackGroup) prepare(ctx context.Context) (writes []fabric.PositionWrite, 
 	if err != nil {
 		return nil, nil, err
 	}
-	writes, onCommit, err := pending.Stream.(PositionWriter).PositionWrites(&pending.Position)
+	writes, onCommit, err := pending.Stream.(PositionWriter).CommitWrites(pending.Commit)
 	if err != nil {
 		pending.Finish(false)
 		return nil, nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -63,7 +64,9 @@ type Cursor struct {
 	Log
 	Subscription string
 	Record
-	passed uint64 // batches before this number are acknowledged, and counted in Done
+	passed uint64      // batches before this number are acknowledged, and counted in Done
+	parked ParkedTable // set by Load
+	moved  bool        // Seek was called, so the next transaction drops the parked messages
 }
 
 // Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
@@ -80,6 +83,7 @@ func (c *Cursor) Load() (found bool, err error) {
 	}
 	defer closeView(v)
 	c.ID = coll.ID()
+	c.parked = c.parkedTable(coll, c.Subscription)
 	var visitErr error
 	err = v.Positions(coll, func(p fabric.Position) bool {
 		if p.Name != c.Subscription {
@@ -130,6 +134,7 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	if err != nil {
 		return err
 	}
+	c.moved = true
 	c.Done, c.Position, c.passed = nil, subscription.Position{Upto: after}, after.Number
 	if after.Index == math.MaxUint32 && from == FromLatest {
 		c.Done = c.Fabric.Seen()
@@ -139,35 +144,36 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 
 // Start returns what package delivery needs to run the loaded subscription. A window of 0 is DefaultWindow.
 func (c *Cursor) Start(window int) delivery.Start {
-	return delivery.Start{Stream: c, Config: c.Spec.DeliveryConfig(window), Position: c.Position}
+	return delivery.Start{Stream: c, Config: c.Spec.DeliveryConfig(window), Position: c.Position, Parked: c.parked}
 }
 
 // Store implements delivery.Stream.
-func (c *Cursor) Store(ctx context.Context, position []byte, dead []delivery.Message) error {
-	p, err := subscription.DecodePosition(position)
+func (c *Cursor) Store(ctx context.Context, commit *parking.Commit, dead []delivery.Message) error {
+	writes, committed, err := c.CommitWrites(commit)
 	if err != nil {
 		return err
 	}
-	c.Position = p
-	t, err := c.Transaction()
-	if err != nil {
-		return err
-	}
+	t := fabric.Transaction{Positions: writes}
 	if t.Messages, err = c.DeadLetters(ctx, c.Subscription, &c.Spec, dead); err != nil {
 		return err
 	}
 	if _, err = c.Fabric.Commit(ctx, t); err != nil {
 		return fmt.Errorf("storing the position of %s: %w", c.Subscription, CommitError(err))
 	}
+	committed()
 	return nil
 }
 
-// PositionWrites implements PositionWriter.
-func (c *Cursor) PositionWrites(p *subscription.Position) (writes []fabric.PositionWrite, committed func(), err error) {
+// CommitWrites implements PositionWriter.
+func (c *Cursor) CommitWrites(commit *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
 	next := *c
-	next.Position = *p
+	next.Position = commit.Position
 	t, err := next.Transaction()
-	return t.Positions, func() { c.Record, c.passed = next.Record, next.passed }, err
+	if err != nil {
+		return nil, nil, err
+	}
+	t.Positions[0].Cells = c.parked.Writes(commit)
+	return t.Positions, func() { c.Done, c.Position, c.passed = next.Done, next.Position, next.passed }, nil
 }
 
 // Transaction returns the transaction that stores the record.
@@ -190,6 +196,9 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 	c.passed = max(c.passed, needed)
 	data, encodeErr := c.encode()
 	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, Passed: needed, Data: data}}
+	if c.moved {
+		c.moved, t.Positions[0].Cells = false, []fabric.CellsWrite{{Table: fabric.PositionTable(coll, c.Subscription), Drop: true}}
+	}
 	return t, errors.Join(err, encodeErr)
 }
 

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -19,6 +21,7 @@ type PullRequest struct {
 	Window   int           // the subscription's window if it has no consumer yet; 0 for DefaultWindow
 	Lease    time.Duration // unacknowledged messages are delivered again after this time
 	Wait     time.Duration // how long to wait for the first message
+	Linger   time.Duration // see delivery.Config
 }
 
 // PullResult is the result of a pull.
@@ -90,7 +93,9 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 	out, key := PullResult{Type: c.Spec.Type}, c.Key()
 	k, err := subscriptions.Join(ctx, key, r.Max, c.Spec.Mode(), func() (delivery.Start, error) {
 		err := reload()
-		return c.Start(r.Window), err
+		start := c.Start(r.Window)
+		start.Config.Linger = r.Linger
+		return start, err
 	})
 	if err != nil {
 		return PullResult{}, Translate(err)
@@ -130,9 +135,23 @@ type Acknowledgement struct {
 
 // Acknowledge applies an acknowledgement for a consumer of the stream. It becomes durable in the background, or with Flush.
 func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
-	id, err := l.Locate(a.ID)
+	id, err := l.LocateFor(k, a.ID)
 	if err != nil {
 		return err
+	}
+	return a.Apply(k, id)
+}
+
+// Apply is Log.Acknowledge for a message that is located.
+func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err error) {
+	if !id.Recalled() && !k.Holds(id) { // the machine cannot tell a parked message from one that is done
+		ref, _ := ParseRef(a.ID)
+		switch parked, err := k.IsParked(ref); {
+		case parked && (a.Failed || a.Released):
+			return nil
+		case parked || err != nil:
+			return Translate(cmp.Or(err, delivery.ErrNotHeld))
+		}
 	}
 	switch {
 	case a.Released:
@@ -189,7 +208,12 @@ func (c *Cursor) checkAcknowledged(lease string, list []Acknowledgement) error {
 		if err != nil {
 			return err
 		}
-		pending := slices.ContainsFunc(c.Position.Left, func(l subscription.Left) bool { return l.ID == id })
+		ref, _ := ParseRef(list[i].ID)
+		parked, err := parking.CopyIn(c.parked, ref)
+		if err != nil {
+			return Translate(err)
+		}
+		pending := parked != nil || slices.ContainsFunc(c.Position.Left, func(l subscription.Left) bool { return l.ID == id })
 		if list[i].Failed || pending || c.Position.Upto.Less(id) {
 			return AtIndex(i, LeaseExpired(lease, list[i].ID))
 		}

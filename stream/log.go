@@ -141,7 +141,7 @@ func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 	var m codec.Message
 	for r.Next(&m) {
 		out = append(out, delivery.Message{ID: subscription.ID{Number: b.Number, Index: b.First + uint32(len(out))}, Stamp: b.Stamp, Key: m.Key,
-			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: TagAt(r.Producer.Name, len(out))})
+			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: delivery.TagAt(r.Producer.Name, len(out))})
 	}
 	return out, r.Err()
 }
@@ -183,3 +183,6 @@ func (l Log) Locate(id string) (subscription.ID, error) {
 	}
 	return subscription.ID{Number: number, Index: index}, nil
 }
+
+// Producer returns the producer under which a batch with these tags is published.
+func Producer(tags []delivery.Tag) codec.Producer { return delivery.Producer(tags) }

@@ -1,6 +1,11 @@
 package stream
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
 
 // TopicsStream holds the MQTT topics that have no stream of their own.
 const TopicsStream = "mqtt"
@@ -23,4 +28,13 @@ func TopicOf(stream, key string) string {
 		return key
 	}
 	return stream + "/" + key
+}
+
+// HasOwnStream reports whether a topic belongs to another stream than TopicsStream, regardless of any caller's rights.
+func HasOwnStream(f *fabric.Fabric, topic string) bool {
+	name, _ := SplitTopic(topic, func(name string) bool {
+		in, ok := f.Collection(name)
+		return ok && in.Stream != nil && !reserved.Hidden(name)
+	})
+	return name != TopicsStream
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
 const (
@@ -168,12 +169,28 @@ type GroupMessage struct {
 func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
 	m, err := g.next(ctx)
 	if err == nil {
-		return &GroupMessage{Message: g.stream.message(&m.Message), group: g, receipt: m.Receipt}, nil
+		return &GroupMessage{Message: g.message(m.Message), group: g, receipt: m.Receipt}, nil
 	}
 	if _, exists := g.store.StreamOf(g.stream.ID); !exists {
 		return nil, ErrGone
 	}
 	return nil, translate(err)
+}
+
+// message converts a message so that a session can load it again. One that was parked gets back its place in the stream, or carries
+// its content if it has outlived the retention.
+func (g *Group) message(m delivery.Message) Message {
+	out := g.stream.message(&m)
+	if !m.ID.Recalled() {
+		return out
+	}
+	coll, ok := g.store.fabric.Collection(g.stream.Name)
+	if id, err := g.stream.log.Locate(stream.MessageID(&m)); err == nil && ok && coll.Stream != nil && g.store.clock.WallMs()-m.Stamp.Time.Millis() < coll.Stream.Kept().Milliseconds() {
+		out.id = id
+	} else {
+		out.copy = string(m.Copy())
+	}
+	return out
 }
 
 func (g *Group) next(ctx context.Context) (m stream.LeasedMessage, err error) {

@@ -69,7 +69,7 @@ func holdsOf(p *Progress) holds {
 		}
 	}
 	for i := range p.Flights {
-		if f := &p.Flights[i]; !f.Released && !f.retained {
+		if f := &p.Flights[i]; !f.Released && !f.retained && f.copy == "" {
 			add(holdScope{f.Stream, f.numbering}, f.id.Number)
 		}
 	}
@@ -120,6 +120,7 @@ func (s holdScope) key(number uint64, session string) string {
 //	ref      = 0 | index                                   in the same batch as the ref before it
 //	         | 1 | stream | stamp | numbering | number | index
 //	         | 2 | stream | stamp | key                    a retained message
+//	         | 3 | stream | stamp | index | copy           a message that has outlived its stream's retention
 //	stream   = 0 | ID, or its place from 1 among the IDs that came before
 const progressVersion = 1
 
@@ -127,6 +128,7 @@ const (
 	refSameBatch = iota
 	refBatch
 	refRetained
+	refCopy
 )
 
 const (
@@ -224,6 +226,12 @@ func (e *progressEncoder) ref(r *Ref) {
 		e.stream(r.Stream)
 		e.data = codec.AppendStamp(e.data, r.stamp)
 		e.text(r.key)
+	case r.copy != "":
+		e.numbers(refCopy)
+		e.stream(r.Stream)
+		e.data = codec.AppendStamp(e.data, r.stamp)
+		e.numbers(uint64(r.id.Index))
+		e.text(r.copy)
 	case e.last == *r:
 		e.numbers(refSameBatch, uint64(r.id.Index))
 	default:
@@ -310,6 +318,9 @@ func (d *progressDecoder) ref() Ref {
 	case refBatch:
 		d.last = Ref{Stream: d.stream(), stamp: d.Stamp(), numbering: d.Uvarint32()}
 		d.last.id.Number, d.last.id.Index = d.Uvarint(), d.Uvarint32()
+	case refCopy:
+		d.last = Ref{Stream: d.stream(), stamp: d.Stamp()}
+		d.last.id.Index, d.last.copy = d.Uvarint32(), d.String()
 	case refRetained:
 		d.last = Ref{Stream: d.stream(), stamp: d.Stamp(), retained: true, key: d.String()}
 	default:

@@ -122,6 +122,7 @@ type Ref struct {
 	numbering uint32
 	retained  bool
 	key       string // of a retained message
+	copy      string // of a message that a group had parked, and which the stream may have deleted
 }
 
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
@@ -267,6 +268,12 @@ func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
 }
 
 func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
+	if r.copy != "" {
+		decoded, err := delivery.DecodeCopy([]byte(r.copy))
+		m := s.message(&decoded)
+		m.Ref = *r
+		return &m, err
+	}
 	if l.first.Stream != r.Stream || l.first.stamp != r.stamp {
 		v, in, err := s.log.Open()
 		if err != nil {

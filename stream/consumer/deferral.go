@@ -60,7 +60,7 @@ func (r *round) run(ctx context.Context, maxBatch int) error {
 	for _, receipt := range receipts {
 		receipt.Release()
 	}
-	for _, receipt := range receipts { // a subscription without consumers is loaded again, which frees its window of acknowledged messages
+	for _, receipt := range receipts {
 		receipt.EndLease()
 	}
 	return err

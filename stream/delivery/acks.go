@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -16,12 +17,11 @@ type Ack struct {
 // PendingAcks holds the position that a subscription will have once a transaction has acknowledged some messages. The transaction stores the position,
 // and Finish reports the outcome. Until then no other position of the subscription is stored, and those messages go to no other consumer.
 type PendingAcks struct {
-	Stream   Stream
-	Position subscription.Position
+	Stream Stream
+	*parking.Commit
 
 	runner *runner
 	acks   []Ack
-	change uint64
 }
 
 // PrepareAcks reserves messages for a transaction. A caller that prepares several subscriptions does so in the order of their names.
@@ -70,9 +70,13 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 			return nil, ErrNotHeld
 		}
 	}
-	x := &PendingAcks{Stream: s.stream, runner: s, acks: acks}
-	x.Position, x.change = s.machine.Position()
-	return x, nil
+	s.machine.Tick(s.clock.Monotonic())
+	c, err := s.lot.Prepare(s.clock.WallMs(), nil)
+	if err != nil {
+		s.finishAcks(acks, false)
+		return nil, err
+	}
+	return &PendingAcks{Stream: s.stream, Commit: c, runner: s, acks: acks}, nil
 }
 
 func (s *runner) finishAcks(acks []Ack, committed bool) {
@@ -85,14 +89,15 @@ func (s *runner) finishAcks(acks []Ack, committed bool) {
 func (x *PendingAcks) Finish(committed bool) {
 	s := x.runner
 	s.mu.Lock()
-	unchanged := s.machine.Change() == x.change
+	unchanged := s.machine.Change() == x.Change
 	s.finishAcks(x.acks, committed)
 	if committed {
 		if unchanged {
-			x.change = s.machine.Change()
+			x.Change = s.machine.Change()
 		}
-		s.machine.Stored(x.change)
-		s.releaseWaiters(x.change)
+		s.lot.Committed(x.Commit)
+		s.machine.Stored(x.Change)
+		s.releaseWaiters(x.Change)
 	}
 	s.mu.Unlock()
 	<-s.storing

@@ -43,6 +43,13 @@ func (c *Consumer) take(d subscription.Delivery) {
 
 func (c *Consumer) holds(id subscription.ID) bool { return c.runner.machine.Holds(c.number, id) }
 
+// Holds reports whether the consumer has a message and has not acknowledged it.
+func (c *Consumer) Holds(id subscription.ID) bool {
+	c.runner.mu.Lock()
+	defer c.runner.mu.Unlock()
+	return c.holds(id)
+}
+
 // pop returns the next delivery that the consumer still holds.
 func (c *Consumer) pop() (subscription.Delivery, bool, error) {
 	c.runner.mu.Lock()
@@ -79,7 +86,7 @@ func (c *Consumer) Try() (Delivery, bool, error) {
 		if !ok || err != nil {
 			return Delivery{}, false, err
 		}
-		m, found, err := c.runner.reader.message(d.ID)
+		m, found, err := c.runner.message(d.ID)
 		if err != nil {
 			_ = c.Fail(d.ID, 0) // else the message would wait for a timeout
 			return Delivery{}, false, err
@@ -147,7 +154,10 @@ func (c *Consumer) DoneUpTo(id subscription.ID) error {
 
 // Fail asks for another delivery, after this delay at least. It counts as a failed attempt.
 func (c *Consumer) Fail(id subscription.ID, delay time.Duration) error {
-	return c.acknowledge(id, func(m *subscription.Machine) error { return m.Fail(id, delay) })
+	return c.acknowledge(id, func(m *subscription.Machine) error {
+		m.Tick(c.runner.clock.Monotonic()) // the wait begins now
+		return m.Fail(id, delay)
+	})
 }
 
 // Release gives a message back, so that any consumer can receive it at once. It does not count as a failed attempt.

@@ -12,7 +12,8 @@
 //   - Only the consumer that received a message last can acknowledge it.
 //   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
 //     or Subscriptions is closed; a crash before that leads to another delivery.
-//   - Memory: the numbers of the messages in the window, and about cacheBytes of messages for each subscription.
+//   - Memory: the numbers of the messages in the window, and about cacheBytes of messages for each subscription. Messages that wait
+//     for a time are parked outside the window (package parking).
 //
 // # Errors
 //
@@ -28,6 +29,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -77,8 +79,8 @@ type Stream interface {
 	Read(from uint64, visit func(number uint64, messages []Message) bool) error
 	// Changed returns a channel that is closed when there may be more to read than before the call.
 	Changed() <-chan struct{}
-	// Store makes a position durable, and publishes dead messages in the same transaction.
-	Store(ctx context.Context, position []byte, dead []Message) error
+	// Store makes a position and its parked cells durable, and publishes dead messages in the same transaction.
+	Store(ctx context.Context, c *parking.Commit, dead []Message) error
 }
 
 // Config is what a consumer asks of its subscription.
@@ -86,6 +88,9 @@ type Config struct {
 	subscription.Config
 	// StoreInterval is the least time between two stored positions, unless a caller waits for one.
 	StoreInterval time.Duration
+	// Linger keeps a subscription that has read ahead running for so long after its last consumer. The next one then joins it without
+	// a new Start, so this suits only consumers that always bring the same.
+	Linger time.Duration
 	// Wanted selects the messages for consumers; the others count as acknowledged. Nil selects all.
 	Wanted func(m *Message) bool
 	// Moved, unless nil, reports that the Stream can no longer store positions. It is called before a further consumer joins and in

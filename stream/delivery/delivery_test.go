@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -67,14 +68,14 @@ func (l *log) Changed() <-chan struct{} {
 	return l.changed
 }
 
-func (l *log) Store(_ context.Context, position []byte, dead []Message) error {
+func (l *log) Store(_ context.Context, c *parking.Commit, dead []Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stores++
 	if l.broken != nil {
 		return l.broken
 	}
-	l.position = position
+	l.position = c.Position.Append(nil)
 	for _, m := range dead {
 		l.dead = append(l.dead, string(m.Payload))
 	}

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -19,7 +20,8 @@ type reader struct {
 	wanted func(m *Message) bool // nil for all
 
 	mu    sync.Mutex
-	cache []batch // cached batches, in the order in which they were read
+	cache map[uint64]batch
+	order []uint64 // the numbers of the cached batches, in the order in which they were read
 	bytes int
 }
 
@@ -31,16 +33,17 @@ type batch struct {
 
 // keep caches a batch, and evicts the oldest ones if the cache is full.
 func (r *reader) keep(b batch) {
-	if slices.ContainsFunc(r.cache, func(cached batch) bool { return cached.number == b.number }) {
+	if _, cached := r.cache[b.number]; cached {
 		return
 	}
-	r.cache = append(r.cache, b)
-	r.bytes += b.bytes
-	n := 0
-	for ; n < len(r.cache)-1 && r.bytes > cacheBytes; n++ {
-		r.bytes -= r.cache[n].bytes
+	if r.cache == nil {
+		r.cache = map[uint64]batch{}
 	}
-	r.cache = slices.Delete(r.cache, 0, n)
+	r.cache[b.number], r.order, r.bytes = b, append(r.order, b.number), r.bytes+b.bytes
+	for ; len(r.order) > 1 && r.bytes > cacheBytes; r.order = r.order[1:] {
+		r.bytes -= r.cache[r.order[0]].bytes
+		delete(r.cache, r.order[0])
+	}
 }
 
 func newBatch(number uint64, messages []Message) batch {
@@ -73,11 +76,9 @@ func (r *reader) readAndKeep(from uint64, visit func(uint64, []Message) bool) er
 func (r *reader) message(id subscription.ID) (Message, bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i := range r.cache {
-		if r.cache[i].number == id.Number {
-			m, ok := r.cache[i].find(id)
-			return m, ok, nil
-		}
+	if b, cached := r.cache[id.Number]; cached {
+		m, ok := b.find(id)
+		return m, ok, nil
 	}
 	var found Message
 	ok, bytes := false, 0
@@ -94,10 +95,9 @@ func (r *reader) message(id subscription.ID) (Message, bool, error) {
 }
 
 func (b *batch) find(id subscription.ID) (Message, bool) {
-	for i := range b.messages {
-		if b.messages[i].ID == id {
-			return b.messages[i], true
-		}
+	i := sort.Search(len(b.messages), func(i int) bool { return !b.messages[i].ID.Less(id) })
+	if i == len(b.messages) || b.messages[i].ID != id {
+		return Message{}, false
 	}
-	return Message{}, false
+	return b.messages[i], true
 }

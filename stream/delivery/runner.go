@@ -3,11 +3,11 @@ package delivery
 import (
 	"context"
 	"errors"
-	"hash/fnv"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -18,6 +18,7 @@ type runner struct {
 	name   string
 	stream Stream
 	reader reader
+	parked parking.Source
 	config Config
 	clock  env.Clock
 	kick   chan struct{} // holds one element when the goroutine has something to do
@@ -27,12 +28,14 @@ type runner struct {
 
 	mu           sync.Mutex
 	machine      *subscription.Machine
+	lot          *parking.Lot
 	consumers    map[uint64]*Consumer
 	endErr       error // why no consumer can join any more; nil while the subscription runs
 	repositioned bool  // the subscription ends in the next round, so that it can be changed
 	moved        bool  // the subscription ends in the next round, because Config.Moved returned true
 	waiters      []flushWaiter
-	dead         []Message // messages that the position counts as done but that are not yet in the dead-letter stream
+	dead         []Message     // messages that the position counts as done but that are not yet in the dead-letter stream
+	leftAt       time.Duration // when a consumer last left
 	storedAt     time.Duration
 	stored       uint64 // the machine's change number in the last stored position
 	skipped      uint64 // how many changes since then only skipped unwanted messages
@@ -87,7 +90,7 @@ func (s *runner) run(ctx context.Context) {
 			s.storeFinal(ctx)
 			return
 		}
-		if more && s.hasRoom() {
+		if s.canFill(more, err != nil) {
 			continue
 		}
 		s.signalCaughtUp()
@@ -125,87 +128,6 @@ func (s *runner) signalCaughtUp() {
 	}
 }
 
-// hasRoom reports whether the window takes further messages.
-func (s *runner) hasRoom() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, _, limit := s.machine.Wanted()
-	return limit > 0
-}
-
-// fill offers the machine the messages that it wants, and reports whether there may be more.
-func (s *runner) fill() (more bool, err error) {
-	s.mu.Lock()
-	s.round++
-	s.machine.Tick(s.clock.Monotonic())
-	pending, after, limit := s.machine.Wanted()
-	s.mu.Unlock()
-	var messages []Message
-	switch {
-	case len(pending) > 0:
-		for _, id := range pending {
-			m, ok, err := s.reader.message(id)
-			if err != nil {
-				return false, err
-			}
-			if ok {
-				messages = append(messages, m)
-			}
-		}
-		more = true
-	case limit > 0 && (s.end != after || after == subscription.ID{}):
-		if messages, more, err = s.reader.after(after, limit); err != nil {
-			return false, err
-		}
-		if len(messages) > 0 {
-			after = messages[len(messages)-1].ID
-		}
-		if !more && s.config.Wanted == nil { // a filtered stream does not signal every change
-			s.end = after
-		}
-		if len(messages) == 0 {
-			return false, nil
-		}
-	default:
-		return false, nil
-	}
-	offered := make([]subscription.Message, 0, len(messages))
-	now, skipped := s.clock.WallMs(), uint64(0)
-	for i := range messages {
-		m := &messages[i]
-		offer := subscription.Message{ID: m.ID, Key: hashOf(m.Key)}
-		if m.Due != 0 {
-			offer.Delay = time.Duration(max(0, min(m.Due-now, maxDelay))) * time.Millisecond
-		}
-		if s.config.Wanted != nil && !s.config.Wanted(m) {
-			if i < len(messages)-1 && len(pending) == 0 {
-				continue // the last message is offered even if unwanted, to show how far the stream was read
-			}
-			offer.Done, offer.Delay = true, 0
-			skipped++
-		}
-		offered = append(offered, offer)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.machine.Offer(offered)
-	s.skipped += skipped
-	return more, nil
-}
-
-// maxDelay is a year in milliseconds. It keeps sums of delays within a Duration.
-const maxDelay = 365 * 24 * 3600 * 1000
-
-// hashOf hashes a message key. It returns 0 only for an empty key.
-func hashOf(key []byte) uint64 {
-	if len(key) == 0 {
-		return 0
-	}
-	h := fnv.New64a()
-	_, _ = h.Write(key)
-	return max(1, h.Sum64())
-}
-
 // deliver hands messages to consumers, and collects those for the dead-letter stream.
 func (s *runner) deliver() error {
 	s.mu.Lock()
@@ -223,7 +145,7 @@ func (s *runner) deliver() error {
 			continue
 		}
 		s.mu.Unlock()
-		m, found, err := s.reader.message(d.ID)
+		m, found, err := s.message(d.ID)
 		s.mu.Lock()
 		if err != nil {
 			return errors.Join(err, s.machine.Fail(d.ID, storeRetryDelay))
@@ -243,6 +165,9 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	defer s.mu.Unlock()
 	now := s.clock.Monotonic()
 	wait := s.endLeases(now)
+	if len(s.consumers) == 0 && s.config.Linger > 0 {
+		wait = min(wait, s.config.Linger)
+	}
 	if s.config.Wanted != nil {
 		wait = min(wait, skippedStoreInterval) // the stream may signal only wanted messages
 	}
@@ -252,15 +177,14 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if *failed != nil {
 		return min(wait, storeRetryDelay)
 	}
-	if !s.machine.Unstored() && len(s.dead) == 0 {
+	if at, ok := s.lot.RecallAt(); ok {
+		wait = min(wait, parking.Until(at, s.clock.WallMs()))
+	}
+	if !s.lot.Unstored() && len(s.dead) == 0 {
 		s.releaseWaiters(^uint64(0))
 		return wait
 	}
-	interval := s.config.StoreInterval
-	if s.machine.Change()-s.stored == s.skipped && len(s.dead) == 0 {
-		interval = max(interval, skippedStoreInterval)
-	}
-	if due := s.storedAt + interval; due > now && len(s.waiters) == 0 && len(s.consumers) > 0 {
+	if due := s.storeDue(now); due > now && len(s.waiters) == 0 && len(s.consumers) > 0 {
 		return min(wait, due-now)
 	}
 	if *failed = s.store(ctx); *failed != nil {
@@ -269,30 +193,52 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	return 0 // the failed attempts are stored, so their messages can be delivered again
 }
 
+// storeDue returns when unstored changes are stored, unless a caller waits for them.
+func (s *runner) storeDue(now time.Duration) time.Duration {
+	due := s.storedAt + s.config.StoreInterval
+	if at, ok := s.lot.StoreBy(); ok {
+		return min(due, now+parking.Until(at, s.clock.WallMs()))
+	}
+	if s.machine.Change()-s.stored == s.skipped && len(s.dead) == 0 && !s.machine.MayPark() {
+		return max(due, s.storedAt+skippedStoreInterval)
+	}
+	return due
+}
+
 // skippedStoreInterval is the minimum time between two stored positions that differ only in unwanted messages.
 const skippedStoreInterval = time.Minute
 
 // store makes the position durable. It releases mu while it waits.
 func (s *runner) store(ctx context.Context) error {
+	defer s.lockStoring()()
+	return s.write(ctx)
+}
+
+// lockStoring acquires the lock s.storing for a caller that holds mu, which it releases while it waits.
+func (s *runner) lockStoring() (unlock func()) {
 	s.mu.Unlock()
 	s.storing <- struct{}{}
-	defer func() { <-s.storing }()
 	s.mu.Lock()
-	return s.write(ctx)
+	return func() { <-s.storing }
 }
 
 // write does the work of store. The caller holds the lock s.storing.
 func (s *runner) write(ctx context.Context) error {
-	p, change := s.machine.Position()
-	dead, skipped := s.dead, s.skipped
+	s.machine.Tick(s.clock.Monotonic())
+	c, err := s.lot.Prepare(s.clock.WallMs(), s.copyOf)
+	if err != nil {
+		return err
+	}
+	change, dead, skipped := c.Change, s.dead, s.skipped
 	s.mu.Unlock()
-	err := s.stream.Store(ctx, p.Append(nil), dead)
+	err = s.stream.Store(ctx, c, dead)
 	s.mu.Lock()
 	s.storedAt = s.clock.Monotonic()
 	if err != nil {
 		return err
 	}
 	s.dead = s.dead[len(dead):]
+	s.lot.Committed(c)
 	s.machine.Stored(change)
 	s.stored, s.skipped = change, s.skipped-skipped
 	s.releaseWaiters(change)
@@ -334,10 +280,18 @@ func (s *runner) remove(c *Consumer, vanished bool) {
 		return
 	}
 	delete(s.consumers, c.number)
+	s.leftAt = s.clock.Monotonic()
+	s.machine.Tick(s.leftAt) // the wait for a retry begins now
 	s.machine.Leave(c.number, vanished)
 	c.err, c.queue = ErrLeft, nil
 	c.wake()
 	s.wake()
+}
+
+// lingers reports whether a subscription without consumers waits for the next one. The caller holds mu.
+func (s *runner) lingers() bool {
+	_, _, room := s.machine.Wanted()
+	return room < s.config.Window && s.clock.Monotonic() < s.leftAt+s.config.Linger
 }
 
 // finish ends the subscription after a permanent error or its last consumer, and reports whether it did. Without an error it first waits until
@@ -349,7 +303,7 @@ func (s *runner) finish(err error) bool {
 		s.endErr = err
 	} else if s.repositioned {
 		s.endErr = ErrRepositioned
-	} else if len(s.consumers) == 0 && (err != nil || !s.machine.HasExhausted()) {
+	} else if len(s.consumers) == 0 && (err != nil || !s.lingers() && !s.machine.HasExhausted()) {
 		s.endErr = ErrLeft
 	}
 	if s.endErr == nil {
@@ -370,7 +324,7 @@ func (s *runner) storeFinal(ctx context.Context) {
 	<-s.storing
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.machine.Unstored() && len(s.dead) == 0 {
+	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.lot.Unstored() && len(s.dead) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -34,6 +35,9 @@ func (s Scan) Run(read ReadFunc, buffer []Message) (Scanned, error) {
 		from++
 	}
 	err := read(from, func(number uint64, batch []Message) bool {
+		if s.Wanted == nil {
+			out.Messages = slices.Grow(out.Messages, min(len(batch), s.MaxMessages))
+		}
 		for i := range batch {
 			m := &batch[i]
 			if !s.After.Less(m.ID) || s.Wanted != nil && !s.Wanted(m) {

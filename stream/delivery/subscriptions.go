@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -22,7 +23,7 @@ type Subscriptions struct {
 
 	mu   sync.Mutex
 	open map[string]*runner
-	// retries keeps the backoff of failed messages while their subscription has no consumers.
+	// retries keeps the backoff of failed messages that are not parked while their subscription has no consumers.
 	retries map[string]retrySchedule
 	next    atomic.Uint64 // number of the last consumer
 }
@@ -54,6 +55,7 @@ type Start struct {
 	Config   Config
 	Position subscription.Position
 	Failed   map[subscription.ID]uint16 // failed attempts of messages after the position
+	Parked   parking.Source             // nil keeps all waiting messages in the window
 }
 
 // errEnding reports that a subscription is shutting down. The caller waits for that and starts it again.
@@ -80,7 +82,11 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.machine = subscription.New(initial.Config.Config, initial.Position)
 			s.machine.Delay(b.retriesOf(name))
 			s.machine.Tried(initial.Failed)
-		} else if len(s.consumers) == 0 || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
+			s.parked = initial.Parked
+			if s.lot, err = parking.Open(s.parked, s.machine); err != nil {
+				return err
+			}
+		} else if len(s.consumers) == 0 && !s.lingers() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
 			return errEnding
 		}
 		if s.config.Mode != mode {
@@ -105,6 +111,8 @@ func (b *Subscriptions) WhileIdle(ctx context.Context, name string, change func(
 		case created:
 			return change()
 		case len(s.consumers) == 0: // the last one has just left
+			s.config.Linger = 0
+			s.wake()
 			return errEnding
 		}
 		return ErrBusy

@@ -20,7 +20,7 @@ func Backlog(v *fabric.View, coll *fabric.Collection, p Partition, c Checkpoint)
 	return counts[0], nil
 }
 
-// Backlogs is Backlog for several partitions at their stored checkpoints.
+// Backlogs is Backlog for several partitions at their stored checkpoints, with their parked messages.
 func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []Partition) ([]int64, error) {
 	checkpoints := make([]Checkpoint, len(all))
 	for i, p := range all {
@@ -30,7 +30,15 @@ func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []P
 		}
 		checkpoints[i] = r.Checkpoint
 	}
-	return countBacklogs(v, coll, all, checkpoints)
+	counts, err := countBacklogs(v, coll, all, checkpoints)
+	for i := range counts {
+		parked, err := s.parked(all[i]).Summary(v, coll)
+		if err != nil {
+			return nil, err
+		}
+		counts[i] += parked.Messages
+	}
+	return counts, err
 }
 
 func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, checkpoints []Checkpoint) ([]int64, error) {

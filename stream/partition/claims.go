@@ -3,6 +3,7 @@ package partition
 import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -14,6 +15,7 @@ type Status struct {
 	Home       clock.Origin
 	Term       string // empty if no location has claimed it
 	Checkpoint Checkpoint
+	Overdue    parking.Summary // of the parked messages if one of them is due, else zero
 }
 
 // OwnedBy reports whether a location owns the partition.

@@ -6,12 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
-	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
 // The lease of a pull names one consumer for each partition that gave messages: PARTITION:CONSUMER, separated by commas.
@@ -28,47 +26,79 @@ func (c *Coordinator) Holder(s *Subscription, p Partition, lease string) stream.
 	return h
 }
 
-// Receipt returns the receipt for a message of a lease.
+// Receipt returns the receipt for a message of a lease. It names no consumer if the lease has none in the message's partition.
 func (c *Coordinator) Receipt(s *Subscription, lease, messageID string) (stream.Receipt, error) {
-	p, id, err := s.locate(messageID)
+	return c.receipt(s, lease, c.consumers(s, lease), messageID)
+}
+
+// leaseholder is a consumer whose lease has not ended.
+type leaseholder struct {
+	holder   stream.Holder
+	consumer *delivery.Consumer
+}
+
+func (c *Coordinator) consumers(s *Subscription, lease string) (out []leaseholder) {
+	for _, p := range s.Partitions() {
+		if h := c.Holder(s, p, lease); h.Number != 0 {
+			if k := h.Consumer(); k != nil {
+				out = append(out, leaseholder{h, k})
+			}
+		}
+	}
+	return out
+}
+
+// receipt asks the consumers first, because finding the partition of a message in the stream means decoding its batch.
+func (c *Coordinator) receipt(s *Subscription, lease string, consumers []leaseholder, messageID string) (stream.Receipt, error) {
+	ref, err := stream.ParseRef(messageID)
+	if err != nil {
+		return stream.Receipt{}, err
+	}
+	for _, k := range consumers {
+		if id, recalled := k.consumer.Recalled(ref); recalled {
+			return stream.Receipt{Holder: k.holder, ID: id}, nil
+		}
+	}
+	id, err := s.Log.Locate(messageID)
+	if err != nil {
+		return stream.Receipt{}, err
+	}
+	for _, k := range consumers {
+		if k.consumer.Holds(id) {
+			return stream.Receipt{Holder: k.holder, ID: id}, nil
+		}
+	}
+	p, err := s.partitionOf(ref)
 	return stream.Receipt{Holder: c.Holder(s, p, lease), ID: id}, err
 }
 
-// locate returns the partition of a message and its offset at this location. The partition has no name if its batch lacks the message.
-func (s *Subscription) locate(messageID string) (p Partition, id subscription.ID, err error) {
-	if id, err = s.Log.Locate(messageID); err != nil {
-		return p, id, err
-	}
+// partitionOf returns the partition of a message. It has no name if the stream lacks the message.
+func (s *Subscription) partitionOf(ref parking.Ref) (p Partition, err error) {
 	v, coll, err := s.Log.Open()
 	if err != nil {
-		return p, id, stream.Translate(err)
+		return p, stream.Translate(err)
 	}
 	defer closeView(v)
 	all := s.Partitions()
-	err = v.Batches(coll, id.Number, func(b fabric.Batch) bool {
-		r, m := codec.ReadMessages(b.Data), codec.Message{}
-		for index := b.First; b.Number == id.Number && r.Next(&m); index++ {
-			if index == id.Index {
-				if i := indexOf(all, b.Stamp.Origin, m.Key); i >= 0 {
-					p = all[i]
-				}
-				return false
-			}
+	err = eachKey(v, coll, ref.Stamp, func(index uint32, key []byte) bool {
+		if index != ref.Index {
+			return true
 		}
-		return b.Number == id.Number
+		if i := indexOf(all, ref.Stamp.Origin, key); i >= 0 {
+			p = all[i]
+		}
+		return false
 	})
-	if err != nil {
-		return p, id, errcode.From(err)
-	}
-	return p, id, nil
+	return p, stream.Translate(err)
 }
 
 // AcknowledgeLease applies acknowledgements of pulled messages and makes them durable. It tries all, and returns the first error.
 func (c *Coordinator) AcknowledgeLease(ctx context.Context, s *Subscription, lease string, list []stream.Acknowledgement) error {
 	var first error
 	var consumers []*delivery.Consumer
+	holders := c.consumers(s, lease)
 	for i := range list {
-		k, err := c.acknowledge(s, lease, list[i])
+		k, err := c.acknowledge(s, lease, holders, list[i])
 		if err != nil && first == nil {
 			first = stream.AtIndex(i, err)
 		}
@@ -83,34 +113,45 @@ func (c *Coordinator) AcknowledgeLease(ctx context.Context, s *Subscription, lea
 }
 
 // acknowledge returns the consumer that took the acknowledgement, or nil if the lease has ended.
-func (c *Coordinator) acknowledge(s *Subscription, lease string, a stream.Acknowledgement) (*delivery.Consumer, error) {
-	p, id, err := s.locate(a.ID)
+func (c *Coordinator) acknowledge(s *Subscription, lease string, holders []leaseholder, a stream.Acknowledgement) (*delivery.Consumer, error) {
+	r, err := c.receipt(s, lease, holders, a.ID)
 	if err != nil {
 		return nil, err
 	}
-	if k := c.Holder(s, p, lease).Consumer(); k != nil {
-		return k, s.Log.Acknowledge(k, a)
+	if k := r.Consumer(); k != nil {
+		return k, a.Apply(k, r.ID)
 	}
 	if a.Released {
 		return nil, nil // the end of the lease has released it
 	}
 	// A client whose reply was lost repeats an acknowledgement that is stored already.
+	ref, _ := stream.ParseRef(a.ID)
+	done, err := s.isDone(ref)
+	if err == nil && (a.Failed || !done) {
+		err = stream.LeaseExpired(lease, a.ID)
+	}
+	return nil, stream.Translate(err)
+}
+
+// isDone reports whether the acknowledgement of a message is stored.
+func (s *Subscription) isDone(ref parking.Ref) (bool, error) {
+	p, err := s.partitionOf(ref)
+	if err != nil {
+		return false, err
+	}
 	v, _, err := s.Log.Open()
 	if err != nil {
-		return nil, stream.Translate(err)
+		return false, err
 	}
 	defer closeView(v)
 	_, doc, err := s.term(v, p)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	checkpoint, _, err := fabric.CheckpointIn(doc, "reached")
-	if err != nil {
-		return nil, err
+	if passed, _ := checkpoint.Has(ref.Stamp, ref.Index); !passed || err != nil {
+		return false, err
 	}
-	stamp, _, err := stream.ParseMessageID(a.ID)
-	if done, _ := checkpoint.Has(stamp, id.Index); err == nil && (a.Failed || !done) {
-		err = stream.LeaseExpired(lease, a.ID)
-	}
-	return nil, err
+	parked, err := parking.CopyIn(s.parked(p), ref)
+	return parked == nil, err
 }

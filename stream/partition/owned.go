@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
@@ -25,8 +26,9 @@ type Owned struct {
 	spec       stream.Spec // as of the last Set.Open, because a declaration can change within a term
 	self       clock.Origin
 	term       string
-	current    *Tracker // as of Position
-	checkpoint string   // the checkpoint for Position, in its stored form
+	current    *Tracker                   // as of Position
+	checkpoint string                     // the checkpoint for Position, in its stored form
+	failed     map[subscription.ID]uint16 // the attempts in the checkpoint at which this location began
 }
 
 // Verify fails with delivery.ErrStalePosition if another location is the partition's home (its only writer), or a later term has begun.
@@ -49,7 +51,8 @@ func (o *Owned) Read(from uint64, visit func(number uint64, messages []delivery.
 // Changed implements delivery.Stream.
 func (o *Owned) Changed() <-chan struct{} { return o.Log.Changed() }
 
-// PositionWrites implements stream.PositionWriter. It returns one write, which the fabric refuses after the term has ended.
+// PositionWrites returns one write, which stores a position and which the fabric refuses after the term has ended. The caller calls
+// committed after its commit.
 func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.PositionWrite, committed func(), err error) {
 	v, coll, err := o.Log.Open()
 	if err != nil {
@@ -61,17 +64,21 @@ func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.Positi
 	return []fabric.PositionWrite{w}, func() { o.current, o.Position, o.checkpoint = next, *p, fabric.CheckpointText(&checkpoint) }, err
 }
 
+// CommitWrites implements stream.PositionWriter.
+func (o *Owned) CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
+	if writes, committed, err = o.PositionWrites(&c.Position); err == nil {
+		writes[0].Cells = o.sub.parked(o.Partition).Writes(c)
+	}
+	return writes, committed, err
+}
+
 // Store implements delivery.Stream.
-func (o *Owned) Store(ctx context.Context, position []byte, dead []delivery.Message) error {
-	p, err := subscription.DecodePosition(position)
+func (o *Owned) Store(ctx context.Context, c *parking.Commit, dead []delivery.Message) error {
+	writes, committed, err := o.CommitWrites(c)
 	if err != nil {
 		return err
 	}
-	writes, committed, err := o.PositionWrites(&p)
-	if err != nil {
-		return err
-	}
-	if len(dead) == 0 && fabric.CheckpointText(&writes[0].Partition.Checkpoint) == o.checkpoint {
+	if len(dead)+len(writes[0].Cells) == 0 && fabric.CheckpointText(&writes[0].Partition.Checkpoint) == o.checkpoint {
 		committed() // the position has passed only messages of other partitions
 		return nil
 	}

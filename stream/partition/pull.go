@@ -3,15 +3,18 @@ package partition
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
 // Pull leases messages of the partitions that this location owns. While it waits, it claims partitions that have stalled elsewhere.
@@ -19,9 +22,13 @@ func (c *Coordinator) Pull(ctx context.Context, s *Subscription, r stream.PullRe
 	return (&puller{set: c.Set(s), request: r}).run(ctx)
 }
 
+// workerLinger bridges the gap between two pulls of a worker, so that it reads each batch once.
+const workerLinger = 50 * time.Millisecond
+
 // PullAsWorker pulls from a local or global subscription for a function or pipeline. A worker pulls again right after each lease, so it
 // keeps the partition of its location in between.
 func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, streamName, subscription string, r stream.PullRequest) (stream.PullResult, error) {
+	r.Linger = workerLinger
 	l, err := stream.OpenLog(f, streamName)
 	if err != nil {
 		return stream.PullResult{}, err
@@ -40,11 +47,14 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 	return cursor.Pull(ctx, c.subscriptions, r, cursor.LoadExisting)
 }
 
-// puller is one pull. It has a consumer in each owned partition.
+// puller is one pull. It has a consumer in each owned partition, unless the first ones fill it.
 type puller struct {
 	set     *Set
 	request stream.PullRequest
 	worker  bool
+
+	// Each key group reads all messages to find its own. So a pull begins with one group, in turn, and adds others while it has room.
+	turn, breadth int
 
 	ready     chan struct{} // shared by all consumers
 	consumers []partitionConsumer
@@ -61,6 +71,7 @@ type partitionConsumer struct {
 
 func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
 	p.ready = make(chan struct{}, 1)
+	p.turn, p.breadth = int(p.set.pulls.Add(1)%KeyGroups), 1
 	out := stream.PullResult{Type: p.set.sub.Spec.Type, Global: true}
 	err := p.collect(ctx)
 	var lease []string
@@ -90,6 +101,10 @@ func (p *puller) collect(ctx context.Context) error {
 			return err
 		}
 		caughtUp, err := p.take()
+		if err == nil && caughtUp && p.breadth < p.set.sub.Count && !p.full() {
+			p.breadth *= 4
+			continue
+		}
 		if err != nil || caughtUp && (len(p.messages) > 0 || waitCtx.Err() != nil) {
 			return err
 		}
@@ -108,6 +123,19 @@ func (p *puller) collect(ctx context.Context) error {
 	}
 }
 
+func (p *puller) full() bool {
+	return len(p.messages) >= p.request.Max || p.bytes >= p.request.MaxBytes
+}
+
+// partitions lists the partitions that the pull reads so far.
+func (p *puller) partitions() []Partition {
+	all := p.set.sub.Partitions()
+	if p.set.sub.Count != KeyGroups {
+		return all
+	}
+	return slices.Concat(all[p.turn:], all[:p.turn])[:min(p.breadth, len(all))]
+}
+
 // join adds a consumer to each owned partition in which this pull has none yet, and polls the partitions of other owners.
 func (p *puller) join(ctx context.Context) error {
 	sub, coordinator := p.set.sub, p.set.coordinator
@@ -117,7 +145,7 @@ func (p *puller) join(ctx context.Context) error {
 	if err := sub.Verify(); err != nil {
 		return stream.Translate(err)
 	}
-	for _, part := range sub.Partitions() {
+	for _, part := range p.partitions() {
 		if slices.ContainsFunc(p.consumers, func(k partitionConsumer) bool { return k.partition.Name == part.Name }) {
 			continue
 		}
@@ -148,15 +176,16 @@ func (p *puller) join(ctx context.Context) error {
 // start opens a partition for its first consumer.
 func (p *puller) start(part Partition) (delivery.Start, error) {
 	busy, ended := p.set.occupancy(part, p.worker)
-	o, failed, err := p.set.open(part, busy)
+	o, err := p.set.Open(part, busy)
 	if err != nil {
 		return delivery.Start{}, err
 	}
 	config := p.set.sub.Spec.DeliveryConfig(p.request.Window)
 	config.Wanted = func(m *delivery.Message) bool { return o.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }
 	config.Moved = func() bool { return errors.Is(o.Verify(), delivery.ErrStalePosition) }
-	config.Ended = ended
-	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: failed}, nil
+	config.Ended, config.Linger = ended, p.request.Linger
+	maps.DeleteFunc(o.failed, func(id subscription.ID, _ uint16) bool { return !o.Position.Upto.Less(id) })
+	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failed), Parked: p.set.sub.parked(part)}, nil
 }
 
 // occupancy returns busy, which reports whether this location keeps a partition, and ended, which is called after its last consumer has
@@ -185,7 +214,7 @@ func (p *puller) take() (caughtUp bool, err error) {
 		_, read := k.Ready()
 		caughtUp = caughtUp && read
 		holder := stream.Holder{Subscriptions: p.set.coordinator.subscriptions, Key: p.set.sub.Key(k.partition), Number: k.Number()}
-		for len(p.messages) < p.request.Max && p.bytes < p.request.MaxBytes {
+		for !p.full() {
 			d, ok, err := k.Try()
 			if errors.Is(err, delivery.ErrStalePosition) {
 				k.moved = true

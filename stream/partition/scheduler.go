@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
 const (
@@ -64,7 +65,7 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 		if len(wanted) > 0 && (s.Home != home || !misplaced) {
 			continue
 		}
-		if !m.due(s.Partition, s.Checkpoint, now, m.Preferred(s.Partition) == self, misplaced) {
+		if !m.due(s, now, m.Preferred(s.Partition) == self, misplaced) {
 			continue
 		}
 		if wanted, home = append(wanted, s.Partition), s.Home; !misplaced {
@@ -121,9 +122,10 @@ type Watch struct {
 
 // remotePartition is a partition that this location may have to claim.
 type remotePartition struct {
-	checkpoint string        // as last seen; progress restarts the timeout
-	claimAt    time.Duration // monotonic
-	claims     int           // claims attempted since the last progress
+	checkpoint string          // as last seen; progress restarts the timeout
+	overdue    parking.Summary // likewise
+	claimAt    time.Duration   // monotonic
+	claims     int             // claims attempted since the last progress
 }
 
 // Observe takes in the messages that have arrived since the last call.
@@ -146,18 +148,19 @@ func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Co
 // Due reports whether it is time to claim a partition with a backlog: at once for its preferred location, after stallTimeout without progress
 // for others, and then again with backoff.
 func (w *Watch) Due(p Partition, c Checkpoint, now time.Duration, preferred bool) bool {
-	return w.due(p, c, now, preferred, false)
+	return w.due(&Status{Partition: p, Checkpoint: c}, now, preferred, false)
 }
 
-func (w *Watch) due(p Partition, c Checkpoint, now time.Duration, preferred, evenIfIdle bool) bool {
-	if !evenIfIdle && !w.hasBacklog(p, &c) {
+func (w *Watch) due(s *Status, now time.Duration, preferred, evenIfIdle bool) bool {
+	p, c := s.Partition, s.Checkpoint
+	if !evenIfIdle && s.Overdue.Messages == 0 && !w.hasBacklog(p, &c) {
 		w.Forget(p)
 		return false
 	}
 	text := fabric.CheckpointText(&c)
 	r := w.remote[p.Name]
-	if r == nil || r.checkpoint != text {
-		if r = (&remotePartition{checkpoint: text, claimAt: now}); !preferred {
+	if r == nil || r.checkpoint != text || r.overdue != s.Overdue {
+		if r = (&remotePartition{checkpoint: text, overdue: s.Overdue, claimAt: now}); !preferred {
 			r.claimAt += stallTimeout
 		}
 		if w.remote == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
-	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
 // Set is a location's handle of the partitions of one subscription. It runs their Scheduler, and is safe for concurrent use.
@@ -22,7 +21,8 @@ type Set struct {
 
 // setState is shared by all Sets of a subscription, and outlives the requests of its consumers.
 type setState struct {
-	requesting atomic.Bool // the claim of a Request is in flight
+	requesting atomic.Bool   // the claim of a Request is in flight
+	pulls      atomic.Uint32 // counts the pulls, which begin at different key groups
 
 	mu        sync.Mutex
 	scheduler Scheduler
@@ -72,6 +72,9 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 	var statuses []Status
 	for _, p := range s.sub.Partitions() {
 		status, err := s.sub.Status(v, p)
+		if err == nil && !status.OwnedBy(s.sub.self()) {
+			err = status.ReadOverdue(v, coll, s.sub.parked(p), s.coordinator.cfg.Clock.WallMs())
+		}
 		if err != nil {
 			return err
 		}
@@ -137,22 +140,16 @@ func (s *Set) Idle() { s.sub.Log.Core.Promises().RecheckPins() }
 // Open returns a partition that this location owns, or fails with delivery.ErrStalePosition. It returns the same Owned until another location or
 // term has advanced the partition. While busy is true, only the preferred location can take the partition away; busy must not wait for a commit.
 func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
-	o, _, err := s.open(p, busy)
-	return o, err
-}
-
-// open is Open that also returns the failed attempts of the messages after the position, if it has read them from the checkpoint.
-func (s *Set) open(p Partition, busy func() bool) (o *Owned, failed map[subscription.ID]uint16, err error) {
 	self := s.sub.self()
 	home, homeErr := s.sub.Home(p) // read before the view opens, so that the view has all commits of the previous owner
 	v, coll, err := s.sub.Log.Open()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer closeView(v)
 	r, doc, err := s.sub.header(v, p)
 	if err != nil || homeErr != nil || home != self || r.Term == "" {
-		return nil, nil, errors.Join(delivery.ErrStalePosition, err, homeErr)
+		return nil, errors.Join(delivery.ErrStalePosition, err, homeErr)
 	}
 	s.mu.Lock()
 	preferred, o := s.scheduler.Preferred(p), s.owned[p.Name]
@@ -162,11 +159,11 @@ func (s *Set) open(p Partition, busy func() bool) (o *Owned, failed map[subscrip
 	stored, _ := doc.Get("reached")
 	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
-		if o.Tracker, o.Position, failed, err = Begin(v, coll, p, r.Checkpoint); err != nil {
-			return nil, nil, err
+		if o.Tracker, o.Position, o.failed, err = Begin(v, coll, p, r.Checkpoint); err != nil {
+			return nil, err
 		}
 		if o.State, err = fabric.StateIn(doc); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		o.current = o.Tracker
 		s.mu.Lock()
@@ -174,5 +171,5 @@ func (s *Set) open(p Partition, busy func() bool) (o *Owned, failed map[subscrip
 		s.mu.Unlock()
 	}
 	o.spec = s.sub.Spec
-	return o, failed, nil
+	return o, nil
 }

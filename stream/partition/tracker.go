@@ -88,25 +88,38 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 		return Checkpoint{}, nil, err
 	}
 	var pending []fabric.MessageRun
-	for _, l := range p.Left {
-		stamp, found, err := stampOf(v, coll, l.ID.Number)
-		if err != nil {
-			return Checkpoint{}, nil, err
+	stamp, found := clock.Stamp{}, false
+	for i, l := range p.Left {
+		if i == 0 || l.ID.Number != p.Left[i-1].ID.Number {
+			if stamp, found, err = stampOf(v, coll, l.ID.Number); err != nil {
+				return Checkpoint{}, nil, err
+			}
 		}
 		if found {
 			pending = append(pending, fabric.MessageRun{Stamp: stamp, First: l.ID.Index, Last: l.ID.Index, Failed: l.Failed})
 		}
 	}
-	for i := uint64(p.Upto.Index) + 1; i < end && t.spans(last.Stamp.Origin); i++ {
-		if done, failed := t.start.Has(last.Stamp, uint32(i)); !done {
-			pending = append(pending, fabric.MessageRun{Stamp: last.Stamp, First: uint32(i), Last: uint32(i), Failed: failed})
-		}
+	if uint64(p.Upto.Index)+1 < end && t.spans(last.Stamp.Origin) {
+		pending = t.appendUnhandled(pending, fabric.MessageRun{Stamp: last.Stamp, First: p.Upto.Index + 1, Last: uint32(end - 1)})
 	}
 	advanced.ahead = slices.DeleteFunc(slices.Clone(t.ahead), func(a numberedRun) bool { return a.number <= p.Upto.Number })
 	for _, a := range advanced.ahead {
 		pending = append(pending, a.run)
 	}
 	return Checkpoint{Done: advanced.done, Pending: mergeRuns(pending)}, &advanced, nil
+}
+
+// appendUnhandled appends the parts of a run that were not handled when the tracker began.
+func (t *Tracker) appendUnhandled(runs []fabric.MessageRun, of fabric.MessageRun) []fabric.MessageRun {
+	if !t.start.Done.Covers(of.Stamp) {
+		return append(runs, of)
+	}
+	for _, r := range t.start.Pending {
+		if r.First, r.Last = max(r.First, of.First), min(r.Last, of.Last); r.Stamp == of.Stamp && r.First <= r.Last {
+			runs = append(runs, r)
+		}
+	}
+	return runs
 }
 
 // At returns the checkpoint that covers all messages up to an offset.

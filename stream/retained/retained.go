@@ -183,7 +183,7 @@ func decode(d *fabric.Document) Message {
 	m.Properties, _ = doc.Get("properties")
 	if text, ok := doc.Get("tag"); ok {
 		tag, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no tag
-		m.Tag = stream.TagAt(string(tag), 0)
+		m.Tag = delivery.TagAt(string(tag), 0)
 	}
 	if payload, ok := doc.Get("payload"); ok {
 		m.Payload, _ = base64.StdEncoding.DecodeString(payload.Str())

@@ -90,6 +90,7 @@ func (m *Machine) Leave(number uint64, vanished bool) {
 		it, number := &m.items[i], m.first+uint64(i)
 		switch {
 		case it.consumer != c:
+			m.mayPark = m.mayPark || it.state == delayed
 		case it.state == committing:
 			m.release(it)
 		case it.state == sent && vanished:
@@ -119,8 +120,8 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		}
 		it := m.at(number)
 		var c *consumer
-		parked := m.blocked.park(it.key, number)
-		if !parked {
+		held := m.blocked.hold(it.key, number)
+		if !held {
 			if c = m.choose(it); c == nil {
 				return Delivery{}, false
 			}
@@ -130,7 +131,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		} else {
 			m.unexamined++
 		}
-		if parked {
+		if held {
 			m.unbind(number)
 			continue
 		}
@@ -140,6 +141,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 			continue
 		}
 		it.state, it.consumer, it.delivered, it.last = sent, c, true, c.number
+		it.timedOut = false
 		c.inFlight++
 		if m.Timeout > 0 {
 			it.until = m.now + m.Timeout
@@ -147,25 +149,6 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		}
 		return Delivery{Consumer: c.number, ID: it.id, Failed: it.failed}, true
 	}
-}
-
-// candidate finds the first message that can be delivered.
-func (m *Machine) candidate() (number uint64, repeated, ok bool) {
-	if m.unsorted {
-		slices.Sort(m.redeliver)
-		m.redeliver, m.unsorted = slices.Compact(m.redeliver), false
-	}
-	for ; len(m.redeliver) > 0; m.redeliver = m.redeliver[1:] {
-		if number = m.redeliver[0]; number >= m.first && m.at(number).state == ready {
-			return number, true, true
-		}
-	}
-	for ; m.unexamined < m.first+uint64(len(m.items)); m.unexamined++ {
-		if m.at(m.unexamined).state == ready {
-			return m.unexamined, false, true
-		}
-	}
-	return 0, false, false
 }
 
 // choose returns the consumer that should receive a message, or nil if none can at the moment.
@@ -219,21 +202,6 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// unqueue hands as many of a consumer's queued messages back to Next as the consumer has room for.
-func (m *Machine) unqueue(c *consumer) {
-	n := min(len(c.queue), max(0, c.limit-c.inFlight))
-	m.repeat(c.queue[:n]...)
-	c.queue = c.queue[n:]
-}
-
-// repeat queues messages for Next to examine again, ahead of those that it has not examined yet.
-func (m *Machine) repeat(numbers ...uint64) {
-	for _, number := range numbers {
-		m.unsorted = m.unsorted || len(m.redeliver) > 0 && m.redeliver[len(m.redeliver)-1] >= number
-		m.redeliver = append(m.redeliver, number)
-	}
-}
-
 // unbind detaches a waiting message from the consumer of its key. The next message in the consumer's queue takes its place.
 func (m *Machine) unbind(number uint64) {
 	it := m.at(number)
@@ -261,6 +229,7 @@ func (m *Machine) release(it *item) {
 		}
 	}
 	if it.state == sent || it.state == committing {
+		m.mayPark = m.mayPark || m.blocked[it.key] != nil
 		c.inFlight--
 		m.unqueue(c)
 	}
@@ -270,13 +239,13 @@ func (m *Machine) release(it *item) {
 func (m *Machine) Done(id ID) error {
 	number, ok := m.find(id)
 	switch {
-	case !ok && m.lastOffered.Less(id):
+	case !ok && !id.Recalled() && m.lastOffered.Less(id):
 		return ErrUndelivered
 	case !ok:
 		return nil
 	}
 	it := m.at(number)
-	if !it.delivered && it.state != deadLettering {
+	if !it.delivered && it.state != deadLettering && it.state != parking {
 		return ErrUndelivered
 	}
 	m.finish(it)
@@ -284,20 +253,21 @@ func (m *Machine) Done(id ID) error {
 	return nil
 }
 
-// DoneUpTo acknowledges a message and all that were delivered before it.
+// DoneUpTo acknowledges a message and all that were delivered before it, except failed ones that are to be parked.
 func (m *Machine) DoneUpTo(id ID) error {
 	if m.Mode != Exclusive && m.Mode != Failover {
 		return ErrCumulative
 	}
-	if number, ok := m.find(id); m.lastOffered.Less(id) || ok && !m.at(number).delivered {
+	number, ok := m.find(id)
+	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered {
 		return ErrUndelivered
 	}
 	for i := range m.items {
 		it := &m.items[i]
-		if id.Less(it.id) {
+		if ok && m.first+uint64(i) > number || !ok && id.Less(it.id) {
 			break
 		}
-		if it.delivered {
+		if refused := m.Parks && !it.timedOut && it.failed > 0 && it.state != sent; it.delivered && (!refused || it.id == id) {
 			m.finish(it)
 		}
 	}
@@ -313,8 +283,11 @@ func (m *Machine) finish(it *item) {
 			m.repeat(m.blocked.unblock(it.key, number)...)
 		}
 		m.release(it)
+		if it.state != parking { // the stored position has passed a parked message
+			m.changes++
+		}
 		it.state = done
-		m.changes++
+		m.finished++
 	}
 }
 
@@ -357,4 +330,17 @@ func (m *Machine) resume(number uint64, it *item) {
 		m.repeat(m.blocked.unblock(it.key, number)...)
 		m.repeat(number)
 	}
+}
+
+// Demand returns how many more messages the consumers have room for, or 0 while the window has messages for Next to examine.
+func (m *Machine) Demand() (room int) {
+	if _, _, ok := m.candidate(); ok {
+		return 0
+	}
+	for _, c := range m.consumers {
+		if room += max(0, c.limit-c.inFlight); m.Mode == Failover {
+			break
+		}
+	}
+	return room
 }

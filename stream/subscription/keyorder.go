@@ -7,7 +7,7 @@ type blockedKeys map[uint64]*blockedKey
 
 type blockedKey struct {
 	awaiting []uint64 // failed messages that cannot be delivered yet, in order
-	parked   []uint64 // later messages, which Next has set aside
+	held     []uint64 // later messages, which Next has set aside
 }
 
 // block records that a message awaits a retry.
@@ -26,8 +26,8 @@ func (b blockedKeys) block(key, number uint64) {
 }
 
 // unblock records that a message is done or can be delivered. If it was the first of its key that awaited a retry, unblock
-// returns the parked messages. Next parks them again if they follow another message that awaits a retry.
-func (b blockedKeys) unblock(key, number uint64) (parked []uint64) {
+// returns the held messages. Next holds them again if they follow another message that awaits a retry.
+func (b blockedKeys) unblock(key, number uint64) (held []uint64) {
 	k := b[key]
 	if k == nil {
 		return nil
@@ -40,17 +40,17 @@ func (b blockedKeys) unblock(key, number uint64) (parked []uint64) {
 		delete(b, key)
 	}
 	if at == 0 {
-		parked, k.parked = k.parked, nil
+		held, k.held = k.held, nil
 	}
-	return parked
+	return held
 }
 
-// park sets a message aside if an earlier one of its key awaits a retry, and reports whether it did.
-func (b blockedKeys) park(key, number uint64) bool {
+// hold sets a message aside if an earlier one of its key awaits a retry, and reports whether it did.
+func (b blockedKeys) hold(key, number uint64) bool {
 	k := b[key]
 	if k == nil || k.awaiting[0] >= number {
 		return false
 	}
-	k.parked = append(k.parked, number)
+	k.held = append(k.held, number)
 	return true
 }

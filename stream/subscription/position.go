@@ -36,7 +36,7 @@ func (a ID) compare(b ID) int {
 
 func sortIDs(list []ID) { slices.SortFunc(list, ID.compare) }
 
-// Position says which messages are done: all up to Upto, but not those in Left.
+// Position says which messages are done or parked: all up to Upto, but not those in Left.
 type Position struct {
 	Upto ID
 	Left []Left // in order
@@ -48,20 +48,32 @@ type Left struct {
 	Failed uint16 // the number of failed attempts
 }
 
-// Position returns what has to be stored, and the number of the latest change in it.
-func (m *Machine) Position() (p Position, change uint64) {
+// Position returns what has to be stored, and the number of the latest change in it. It passes the parked messages, whose cells are
+// committed with it.
+func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
 	for id, failed := range m.pendingAttempts {
 		p.Left = append(p.Left, Left{id, failed})
 	}
 	slices.SortFunc(p.Left, func(a, b Left) int { return a.ID.compare(b.ID) })
+	leaves := make(map[ID]bool, len(parked))
+	for _, id := range parked {
+		leaves[id] = true
+	}
+	passed := func(it *item) bool { return it.countsAsDone() || it.state == parking && leaves[it.id] }
+	untouched := func(it *item) bool {
+		return it.id.Recalled() || !passed(it) && it.failed == 0 && m.doneUpTo.Less(it.id)
+	}
 	last := len(m.items) - 1
-	for last >= 0 && !m.items[last].countsAsDone() && m.items[last].failed == 0 && m.doneUpTo.Less(m.items[last].id) {
+	for last >= 0 && untouched(&m.items[last]) {
 		last--
 	}
 	for i := range m.items[:last+1] {
 		it := &m.items[i]
-		if !it.countsAsDone() {
+		if it.id.Recalled() {
+			continue
+		}
+		if !passed(it) {
 			p.Left = append(p.Left, Left{it.id, it.failed})
 		}
 		if p.Upto.Less(it.id) {

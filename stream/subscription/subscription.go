@@ -6,6 +6,8 @@
 //   - tells it of consumers, of acknowledgements and of the time: Join, Allow, Leave, Done, Fail, Tick;
 //   - sends what Next returns, and stores what Position returns, followed by Stored.
 //
+// Package parking stands between the runner and the machine, and takes waiting messages out of the window: Park.
+//
 // # Guarantees
 //
 //   - A message is delivered until a consumer acknowledges it or it has used up its attempts. Then Next returns it once more, for
@@ -50,15 +52,18 @@ type Config struct {
 	Backoff    time.Duration // the wait before the second delivery; doubles with each failed attempt
 	MaxBackoff time.Duration
 	Attempts   uint16 // deliveries before a message goes to the dead-letter stream; 0 for any number
-	Window     int    // messages in memory: delivered, delayed, or waiting
+	Window     int    // unfinished messages in memory: delivered, delayed, or waiting
+	Parks      bool   // Park selects the messages that wait for a time
 }
 
 // Message is what the machine needs to know of a message.
 type Message struct {
-	ID    ID
-	Key   uint64        // hash of its key; 0 for none
-	Delay time.Duration // before its first delivery
-	Done  bool          // no consumer wants this message, nor the earlier ones that were not offered
+	ID      ID
+	Key     uint64        // hash of its key; 0 for none
+	Delay   time.Duration // before its first delivery, or before the retry of a recalled message
+	Failed  uint16        // attempts of a recalled message
+	Parking Parking       // selects it as Park does
+	Done    bool          // no consumer wants this message, nor the earlier ones that were not offered
 }
 
 // Delivery is a message for a consumer, or for the dead-letter stream.
@@ -85,6 +90,7 @@ const (
 	failedUnstored       // the failed attempt is not stored yet
 	deadLettering        // on its way to the dead-letter stream
 	committing           // a transaction that acknowledges it is being committed
+	parking              // it leaves the window when its cells are committed
 	done
 )
 
@@ -97,6 +103,8 @@ type item struct {
 	change    uint64    // in state failedUnstored, the change that must be stored before the message proceeds
 	failed    uint16
 	state     state
+	parking   Parking
+	timedOut  bool   // its last delivery has ended with a timeout
 	delivered bool   // at least once
 	last      uint64 // the consumer that it was delivered to last
 }
@@ -116,7 +124,7 @@ type owner struct {
 
 const never = time.Duration(1<<63 - 1)
 
-// Machine is the state of a subscription or partition. Messages are numbered in the order in which they were offered.
+// Machine is the state of a subscription or partition.
 type Machine struct {
 	Config
 	now       time.Duration
@@ -125,19 +133,15 @@ type Machine struct {
 	owners    map[uint64]*owner
 	blocked   blockedKeys
 
-	items      []item        // the window, in order; the first is not done
-	first      uint64        // number of items[0]
-	unexamined uint64        // number of the first message that Next has not examined
-	redeliver  []uint64      // messages before unexamined that can be delivered
-	unsorted   bool          // redeliver is not sorted
-	dead       []uint64      // messages in state deadLettering that Next has not returned
-	wake       time.Duration // no item is due before this time
+	window
+	mayPark bool          // see MayPark
+	dead    []uint64      // messages in state deadLettering that Next has not returned
+	wake    time.Duration // no item is due before this time
 
 	pendingAttempts map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
 	laterAttempts   map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
 	retries         Retries       // when the failed messages may be delivered again
 	lastOffered     ID            // the last message that was offered
-	doneUpTo        ID            // all messages up to this one are done, except those in pendingAttempts and in the window
 	changes         uint64        // counts the changes of the position
 	stored          uint64        // the last change that is stored
 	unstored        []uint64      // items in state failedUnstored, in the order of their changes
@@ -148,7 +152,7 @@ type Retries map[ID]time.Duration
 
 // New starts a machine at a stored position. The zero Position is the beginning of the stream.
 func New(c Config, p Position) *Machine {
-	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, lastOffered: p.Upto, doneUpTo: p.Upto}
+	m := &Machine{Config: c, wake: never, owners: map[uint64]*owner{}, lastOffered: p.Upto, window: window{doneUpTo: p.Upto, numbers: map[ID]uint64{}}}
 	if c.Mode == KeyShared {
 		m.blocked = blockedKeys{}
 	}
@@ -168,35 +172,43 @@ func (m *Machine) Wanted() (pending []ID, after ID, limit int) {
 		pending = append(pending, id)
 	}
 	sortIDs(pending)
-	return pending, m.lastOffered, max(0, m.Window-len(m.items))
+	return pending, m.lastOffered, max(0, m.Window-len(m.items)+m.finished)
 }
 
-// Offer takes the messages that Wanted asked for, in order. Those that the stream has deleted are left out.
+// Offer takes the messages that Wanted asked for, in order. Those that the stream has deleted are left out. If Wanted
+// lists no pending messages, Offer also takes recalled ones.
 func (m *Machine) Offer(messages []Message) {
 	if len(m.pendingAttempts) > len(messages) {
 		m.changes++ // messages that the stream has deleted drop out of the position
 	}
 	for _, msg := range messages {
-		it := item{id: msg.ID, key: msg.Key, failed: max(m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		it := item{id: msg.ID, key: msg.Key, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
 		delete(m.laterAttempts, msg.ID)
+		if it.until = m.retries[msg.ID]; it.failed == 0 || msg.ID.Recalled() {
+			it.until = m.now + msg.Delay
+		}
 		switch {
 		case msg.Done:
 			it.state = done
+			m.finished++
 			m.changes++
+		case msg.Parking != NotParked:
+			it.state, it.parking = parking, msg.Parking
 		case m.Attempts > 0 && it.failed >= m.Attempts:
 			it.state = deadLettering
 			m.dead = append(m.dead, m.first+uint64(len(m.items)))
 		case msg.Delay > 0 && it.failed == 0:
 			it.state = delayed
-			it.until = m.now + msg.Delay
 			m.wake = min(m.wake, it.until)
-		case it.failed > 0 && m.retries[msg.ID] > m.now:
-			it.state, it.until = delayed, m.retries[msg.ID]
+		case it.failed > 0 && it.until > m.now:
+			it.state = delayed
 			m.wake = min(m.wake, it.until)
 			m.blocked.block(it.key, m.first+uint64(len(m.items)))
 		}
+		m.mayPark = m.mayPark || it.state == delayed || m.blocked[it.key] != nil
+		m.numbers[it.id] = m.first + uint64(len(m.items))
 		m.items = append(m.items, it)
-		if m.lastOffered.Less(msg.ID) {
+		if !msg.ID.Recalled() && m.lastOffered.Less(msg.ID) {
 			m.lastOffered = msg.ID
 		}
 	}
@@ -214,7 +226,7 @@ func (m *Machine) Tried(attempts map[ID]uint16) { m.laterAttempts = attempts }
 func (m *Machine) Retries() Retries {
 	out := maps.Clone(m.retries)
 	for i := range m.items {
-		if it := &m.items[i]; it.failed > 0 && (it.state == delayed || it.state == failedUnstored) {
+		if it := &m.items[i]; it.failed > 0 && !it.id.Recalled() && it.wait(m.now) > 0 {
 			if out == nil {
 				out = Retries{}
 			}
@@ -224,28 +236,11 @@ func (m *Machine) Retries() Retries {
 	return out
 }
 
-func (m *Machine) at(number uint64) *item { return &m.items[number-m.first] }
-
-// find returns the number of a message in the window.
-func (m *Machine) find(id ID) (number uint64, ok bool) {
-	low, high := 0, len(m.items)
-	for low < high {
-		if mid := (low + high) / 2; m.items[mid].id.Less(id) {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	return m.first + uint64(low), low < len(m.items) && m.items[low].id == id
-}
-
-// trim drops the leading messages of the window that are done.
+// trim drops the leading messages of the window that are done, and the other done ones once they are as many as half a window.
 func (m *Machine) trim() {
 	n := 0
 	for ; n < len(m.items) && m.items[n].state == done; n++ {
-		if m.doneUpTo.Less(m.items[n].id) {
-			m.doneUpTo = m.items[n].id
-		}
+		m.forget(m.items[n].id)
 	}
 	m.items = m.items[n:]
 	m.first += uint64(n)
@@ -253,15 +248,22 @@ func (m *Machine) trim() {
 	if len(m.items) == 0 && len(m.pendingAttempts) == 0 {
 		m.doneUpTo = m.lastOffered
 	}
+	if m.finished <= m.Window/2 {
+		return
+	}
+	lists := []*[]uint64{&m.dead, &m.unstored}
+	for _, c := range m.consumers {
+		lists = append(lists, &c.queue)
+	}
+	for _, k := range m.blocked {
+		lists = append(lists, &k.awaiting, &k.held)
+	}
+	m.compact(lists)
 }
 
 // Tick advances the time. Messages whose delay or timeout has ended can be delivered again.
 func (m *Machine) Tick(now time.Duration) {
 	m.now = max(m.now, now)
-	// One long delay must not stop the messages that follow a window later. The other modes hold numbers of messages in further queues.
-	if m.Mode == Shared && len(m.items) >= max(m.Window, 1) && m.items[0].state == delayed {
-		m.items = compact(m.items, m.first, &m.unexamined, &m.redeliver, &m.dead, &m.unstored)
-	}
 	if m.now < m.wake {
 		return
 	}
@@ -278,6 +280,7 @@ func (m *Machine) Tick(now time.Duration) {
 			}
 		case it.state == sent && m.Timeout > 0 && it.until <= m.now:
 			m.fail(number, 0)
+			it.timedOut = true
 		case it.state == delayed, it.state == sent && m.Timeout > 0:
 			m.wake = min(m.wake, it.until)
 		}

@@ -1,14 +1,11 @@
-package stream
+package delivery
 
 import (
 	"encoding/binary"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
-	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/messages"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
 // The tags of a batch are stored as the name of its producer: tagFormat, then a byte of flags and the client (u64) for each message. Properties
@@ -27,8 +24,8 @@ const (
 )
 
 // Producer returns the producer of a batch whose first messages have these tags.
-func Producer(tags []delivery.Tag) codec.Producer {
-	for len(tags) > 0 && tags[len(tags)-1] == (delivery.Tag{}) {
+func Producer(tags []Tag) codec.Producer {
+	for len(tags) > 0 && tags[len(tags)-1] == (Tag{}) {
 		tags = tags[:len(tags)-1]
 	}
 	if len(tags) == 0 {
@@ -55,21 +52,12 @@ func Producer(tags []delivery.Tag) codec.Producer {
 }
 
 // TagAt returns the tag of the message with an index in the batch of a producer.
-func TagAt(producer string, index int) delivery.Tag {
+func TagAt(producer string, index int) Tag {
 	tags, ok := strings.CutPrefix(producer, tagFormat)
 	if !ok || len(tags) < (index+1)*tagBytes {
-		return delivery.Tag{}
+		return Tag{}
 	}
 	tag := tags[index*tagBytes:]
-	return delivery.Tag{MQTT: tag[0]&tagMQTT != 0, QoS: tag[0] & tagQoS, Retain: tag[0]&tagRetain != 0, Shadowed: tag[0]&tagShadowed != 0,
+	return Tag{MQTT: tag[0]&tagMQTT != 0, QoS: tag[0] & tagQoS, Retain: tag[0]&tagRetain != 0, Shadowed: tag[0]&tagShadowed != 0,
 		Fault: tag[0]&tagFault != 0, Client: binary.BigEndian.Uint64([]byte(tag[1:tagBytes]))}
-}
-
-// HasOwnStream reports whether a topic belongs to another stream than TopicsStream, regardless of any caller's rights.
-func HasOwnStream(f *fabric.Fabric, topic string) bool {
-	name, _ := SplitTopic(topic, func(name string) bool {
-		in, ok := f.Collection(name)
-		return ok && in.Stream != nil && !reserved.Hidden(name)
-	})
-	return name != TopicsStream
 }

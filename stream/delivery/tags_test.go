@@ -1,14 +1,12 @@
-package stream
+package delivery
 
 import (
 	"testing"
-
-	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
 func TestTagsKeepTheirFormat(t *testing.T) {
 	t.Parallel()
-	tags := []delivery.Tag{{}, {MQTT: true, QoS: 2, Retain: true, Client: 0x0102}, {MQTT: true, Shadowed: true}, {}}
+	tags := []Tag{{}, {MQTT: true, QoS: 2, Retain: true, Client: 0x0102}, {MQTT: true, Shadowed: true}, {}}
 	const sample = "\x01" + "\x00\x00\x00\x00\x00\x00\x00\x00\x00" + "\x0e\x00\x00\x00\x00\x00\x00\x01\x02" + "\x14\x00\x00\x00\x00\x00\x00\x00\x00"
 	if got := Producer(tags).Name; got != sample {
 		t.Errorf("the producer is %q", got)

@@ -1,0 +1,66 @@
+package delivery
+
+import (
+	"cmp"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/stream/parking"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Ref returns what identifies the message at every location.
+func (m *Message) Ref() parking.Ref { return parking.Ref{Stamp: m.Stamp, Index: m.ID.Index} }
+
+// Copy encodes the message, without its stamp and ID, as a batch of one.
+func (m *Message) Copy() []byte {
+	data := codec.AppendMessagesHead(make([]byte, 0, m.size()), Producer([]Tag{m.Tag}), 1)
+	return codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+}
+
+// DecodeCopy is the inverse of Message.Copy. The message shares the memory of data.
+func DecodeCopy(data []byte) (Message, error) {
+	r, m := codec.ReadMessages(data), codec.Message{}
+	r.Next(&m)
+	return Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: TagAt(r.Producer.Name, 0)}, r.Err()
+}
+
+func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
+	m, found, err := s.reader.message(id)
+	if !found || err != nil {
+		return parking.Copy{}, err
+	}
+	return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.Copy()}, nil
+}
+
+// message reads a message of the window from the stream or from its copy. The caller does not hold mu.
+func (s *runner) message(id subscription.ID) (m Message, found bool, err error) {
+	if !id.Recalled() {
+		return s.reader.message(id)
+	}
+	s.mu.Lock()
+	ref, recalled := s.lot.Ref(id)
+	s.mu.Unlock()
+	if !recalled {
+		return m, false, nil
+	}
+	data, err := parking.CopyIn(s.parked, ref)
+	if data == nil {
+		return m, false, err
+	}
+	m, damage := DecodeCopy(data)
+	m.ID, m.Stamp = id, ref.Stamp
+	return m, true, cmp.Or(err, damage)
+}
+
+// Recalled returns the ID under which a message has returned from parking, if it has.
+func (c *Consumer) Recalled(ref parking.Ref) (subscription.ID, bool) {
+	c.runner.mu.Lock()
+	defer c.runner.mu.Unlock()
+	return c.runner.lot.ID(ref)
+}
+
+// IsParked reports whether the subscription has a copy of a message.
+func (c *Consumer) IsParked(ref parking.Ref) (bool, error) {
+	data, err := parking.CopyIn(c.runner.parked, ref)
+	return data != nil, err
+}

@@ -1,0 +1,123 @@
+package delivery
+
+import (
+	"hash/fnv"
+
+	"github.com/selvedge-db/selvedge/stream/parking"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// fill offers the machine the messages that it wants, and reports whether the stream may have more. It reads only when a consumer has
+// room: a subscription starts again for each pull, which would otherwise pay for a whole window.
+func (s *runner) fill() (more bool, err error) {
+	s.mu.Lock()
+	s.round++
+	s.machine.Tick(s.clock.Monotonic())
+	pending, after, limit := s.machine.Wanted()
+	demand, recalls := s.machine.Demand(), s.recallDue()
+	s.mu.Unlock()
+	if len(pending) > 0 {
+		err := s.fillPending(pending)
+		return err == nil, err
+	}
+	if recalls {
+		if first, err := s.recall(); first || err != nil {
+			return err == nil, err
+		}
+	}
+	switch {
+	case s.end == after && after != subscription.ID{}:
+		return false, nil
+	case limit == 0 || demand == 0:
+		return true, nil
+	}
+	messages, more, err := s.reader.after(after, limit)
+	if err == nil && len(messages) > 0 {
+		after, err = messages[len(messages)-1].ID, s.offer(messages, false)
+	}
+	if err != nil {
+		return false, err
+	}
+	if !more && s.config.Wanted == nil { // a filtered stream does not signal every change
+		s.end = after
+	}
+	return more && len(messages) > 0, nil
+}
+
+// fillPending offers the messages that the stored position has left unacknowledged.
+func (s *runner) fillPending(pending []subscription.ID) error {
+	var messages []Message
+	for _, id := range pending {
+		m, ok, err := s.reader.message(id)
+		if err != nil {
+			return err
+		}
+		if ok {
+			messages = append(messages, m)
+		}
+	}
+	return s.offer(messages, true)
+}
+
+func (s *runner) offer(messages []Message, pending bool) error {
+	var offered []parking.Message
+	now, skipped := s.clock.WallMs(), uint64(0)
+	for i := range messages {
+		m := &messages[i]
+		offer := subscription.Message{ID: m.ID}
+		switch {
+		case s.config.Wanted == nil || s.config.Wanted(m):
+			offer.Key, offer.Delay = hashOf(m.Key), parking.Until(m.Due, now)
+		case i < len(messages)-1 && !pending:
+			continue // the last message is offered even if unwanted, to show how far the stream was read
+		default:
+			offer.Done = true
+			skipped++
+		}
+		offered = append(offered, parking.Message{Message: offer, Ref: m.Ref()})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lot.OfferNeedsCommit() {
+		defer s.lockStoring()()
+	}
+	err := s.lot.Offer(offered, now)
+	if err == nil {
+		s.skipped += skipped
+	}
+	return err
+}
+
+// recallDue reports whether consumers wait for parked messages whose time has come. The caller holds mu.
+func (s *runner) recallDue() bool {
+	at, ok := s.lot.RecallAt()
+	return ok && at <= s.clock.WallMs()
+}
+
+func (s *runner) recall() (first bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.lockStoring()()
+	if s.hasMoved() {
+		return false, ErrStalePosition
+	}
+	return s.lot.Recall(s.clock.WallMs())
+}
+
+// canFill reports whether fill has work to do at once. more is its last result.
+func (s *runner) canFill(more, failed bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, _, limit := s.machine.Wanted()
+	return more && limit > 0 && s.machine.Demand() > 0 || !failed && s.recallDue()
+}
+
+// hashOf hashes a message key. It returns 0 only for an empty key.
+func hashOf(key []byte) uint64 {
+	if len(key) == 0 {
+		return 0
+	}
+	h := fnv.New64a()
+	_, _ = h.Write(key)
+	return max(1, h.Sum64())
+}

@@ -1,0 +1,92 @@
+package stream
+
+import (
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// ParkedTable is the state table with the parked messages of a local subscription or a partition.
+type ParkedTable struct {
+	Log        Log
+	ID         fabric.TableID
+	Replicated bool
+}
+
+// ReadParked implements parking.Source.
+func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
+	v, coll, err := t.Log.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	view, err := t.In(v, coll)
+	if err != nil {
+		return err
+	}
+	return read(view)
+}
+
+// In returns the table as a view shows it. Of the Log it needs only the Core.
+func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+	streams := t.Log.Core.Streams()
+	table, err := streams.Tables().Open(v, t.ID)
+	if err != nil {
+		return nil, err
+	}
+	view := &parking.View{Table: table, Accepts: table.Bytes() < streams.Tables().MaxBytes() && (!t.Replicated || streams.Tables().Replicates())}
+	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
+		view.KeepMs = 2 * coll.Stream.Kept().Milliseconds()
+	}
+	view.Truncated, err = streams.Truncated(v, coll)
+	return view, err
+}
+
+// Summary describes the parked messages in a view.
+func (t ParkedTable) Summary(v *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
+	view, err := t.In(v, coll)
+	if err != nil {
+		return parking.Summary{}, err
+	}
+	return view.Summary()
+}
+
+// Writes returns the cells of a commit, which go with the write of its position.
+func (t ParkedTable) Writes(c *parking.Commit) []fabric.CellsWrite {
+	if c.Cells.Empty() && !c.Drop {
+		return nil
+	}
+	return []fabric.CellsWrite{{Table: t.ID, Changes: c.Cells, Drop: c.Drop}}
+}
+
+func (l Log) parkedTable(coll *fabric.Collection, subscription string) ParkedTable {
+	return ParkedTable{Log: l, ID: fabric.PositionTable(coll, subscription)}
+}
+
+// Backlog counts the messages that a local subscription has not acknowledged, and those that expired before it did.
+func (l Log) Backlog(v *fabric.View, coll *fabric.Collection, p *fabric.Position, r *Record) (backlog, skipped int64, err error) {
+	parked, err := l.parkedTable(coll, p.Name).Summary(v, coll)
+	if err != nil {
+		return 0, 0, err
+	}
+	backlog, err = CountAfter(v, coll, r.Position.Upto)
+	return backlog + int64(len(r.Position.Left)) + parked.Messages, int64(p.Skipped) + parked.Skipped, err
+}
+
+// ParseRef is ParseMessageID for package parking.
+func ParseRef(messageID string) (parking.Ref, error) {
+	stamp, index, err := ParseMessageID(messageID)
+	return parking.Ref{Stamp: stamp, Index: index}, err
+}
+
+// LocateFor is Locate for a message that a consumer has received. A recalled message has another ID than in the stream, which may no
+// longer have it. k may be nil.
+func (l Log) LocateFor(k *delivery.Consumer, messageID string) (subscription.ID, error) {
+	if ref, err := ParseRef(messageID); err == nil && k != nil {
+		if id, recalled := k.Recalled(ref); recalled {
+			return id, nil
+		}
+	}
+	return l.Locate(messageID)
+}

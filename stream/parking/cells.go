@@ -1,0 +1,222 @@
+package parking
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// The cells of a lot. Numbers in keys are big-endian, those in values varints, and times Unix milliseconds.
+//
+//	h                    version | messages | queues | skipped | sequence | first timer | newest stamp
+//	m | stamp | index    the copy of a message
+//	t | time | sequence  the entry of a message that waits alone, or of the first one in a queue
+//	k | hash of key      of a queue: its timer | its last sequence
+//	q | hash | sequence  the entry of a message in a queue
+//
+//	timer = time | sequence
+//	entry = timer | stamp | index | hash of key | failed attempts | since | queued
+//
+// Only the first message of a queue has a timer, so a retry costs the same however many messages wait behind it.
+const (
+	headerCell  = 'h'
+	copyCells   = 'm'
+	timerCells  = 't'
+	queueCells  = 'k'
+	queuedCells = 'q'
+
+	formatVersion = 1
+)
+
+// Ref identifies a message at every location.
+type Ref struct {
+	Stamp clock.Stamp
+	Index uint32
+}
+
+func (r Ref) cell() []byte {
+	return binary.BigEndian.AppendUint32(codec.AppendStamp([]byte{copyCells}, r.Stamp), r.Index)
+}
+
+// timer orders messages by their time, and then in the order in which they were parked.
+type timer struct {
+	at       int64
+	sequence uint64
+}
+
+// never is later than all timers.
+const never = math.MaxInt64
+
+func (t timer) cell() []byte {
+	return binary.BigEndian.AppendUint64(state.AppendTime([]byte{timerCells}, t.at), t.sequence)
+}
+
+func (t timer) append(to []byte) []byte {
+	return codec.AppendUvarint(codec.AppendVarint(to, t.at), t.sequence)
+}
+
+func readTimer(r *codec.Reader) timer { return timer{r.Varint(), r.Uvarint()} }
+
+func earlier(a, b timer) timer {
+	if a.at < b.at || a.at == b.at && a.sequence < b.sequence {
+		return a
+	}
+	return b
+}
+
+type header struct {
+	messages, queues, skipped int64
+	sequence                  uint64      // the last one that was given to a message
+	first                     timer       // scans begin here, after the tombstones of earlier timers
+	newest                    clock.Stamp // no message has a higher one
+}
+
+func (h *header) encode() []byte {
+	data := []byte{formatVersion}
+	for _, n := range []int64{h.messages, h.queues, h.skipped} {
+		data = codec.AppendVarint(data, n)
+	}
+	return codec.AppendStamp(h.first.append(codec.AppendUvarint(data, h.sequence)), h.newest)
+}
+
+// emptied returns the header after all messages were removed.
+func (h *header) emptied() header {
+	return header{skipped: h.skipped, sequence: h.sequence, first: timer{at: never}}
+}
+
+// entry is what the machine needs to know of a parked message.
+type entry struct {
+	timer
+	ref    Ref
+	key    uint64
+	failed uint16
+	since  int64 // when it was first parked or due, whichever is later
+	queued bool
+}
+
+func (e *entry) cell() []byte {
+	if e.queued {
+		return queuedCell(e.key, e.sequence)
+	}
+	return e.timer.cell()
+}
+
+func (e *entry) encode() []byte {
+	data := codec.AppendStamp(e.timer.append(make([]byte, 0, 64)), e.ref.Stamp)
+	for _, n := range []uint64{uint64(e.ref.Index), e.key, uint64(e.failed)} {
+		data = codec.AppendUvarint(data, n)
+	}
+	if data = codec.AppendVarint(data, e.since); e.queued {
+		return append(data, 1)
+	}
+	return append(data, 0)
+}
+
+// queue describes the messages of one key.
+type queue struct {
+	head timer  // it has the sequence of the first message
+	last uint64 // no message has a higher sequence
+}
+
+func (q queue) encode() []byte { return codec.AppendUvarint(q.head.append(nil), q.last) }
+
+func queueCell(key uint64) []byte { return binary.BigEndian.AppendUint64([]byte{queueCells}, key) }
+
+func queuedCell(key, sequence uint64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{queuedCells}, key), sequence)
+}
+
+// View is the committed state of a lot and its stream. Like the reads of a table, its own remember their first error.
+type View struct {
+	Table     *state.Table // without changes
+	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
+	KeepMs    int64        // how long a message is kept after it was first parked or due; 0 for no limit
+	Accepts   bool         // further messages may be parked
+
+	damage error
+}
+
+func (v *View) err() error { return errors.Join(v.damage, v.Table.Err()) }
+
+func (v *View) decoded(r *codec.Reader) bool {
+	if v.damage == nil {
+		v.damage = r.Done()
+	}
+	return v.damage == nil
+}
+
+func (v *View) header() (h header) {
+	data, found := v.Table.Get([]byte{headerCell})
+	if !found {
+		return h.emptied()
+	}
+	r := codec.NewReader("header of parked messages", data)
+	if r.Byte() != formatVersion {
+		r.FailNewer("unknown version")
+	}
+	h = header{r.Varint(), r.Varint(), r.Varint(), r.Uvarint(), readTimer(&r), r.Stamp()}
+	v.decoded(&r)
+	return h
+}
+
+func (v *View) queue(key uint64) (q queue, found bool) {
+	data, found := v.Table.Get(queueCell(key))
+	if !found {
+		return q, false
+	}
+	r := codec.NewReader("queue of parked messages", data)
+	q = queue{readTimer(&r), r.Uvarint()}
+	return q, v.decoded(&r)
+}
+
+func (v *View) eachTimer(from timer, visit func(entry) bool) {
+	v.eachEntry(from.cell(), []byte{timerCells + 1}, visit)
+}
+
+func (v *View) eachQueued(key, from uint64, visit func(entry) bool) {
+	v.eachEntry(queuedCell(key, from), queuedCell(key, math.MaxUint64), visit)
+}
+
+func (v *View) eachEntry(from, to []byte, visit func(entry) bool) {
+	v.Table.Scan(from, to, func(_, data []byte) bool {
+		r := codec.NewReader("parked message", data)
+		e := entry{readTimer(&r), Ref{r.Stamp(), r.Uvarint32()}, r.Uvarint(), uint16(r.Uvarint32()), r.Varint(), r.Byte() == 1}
+		return v.decoded(&r) && visit(e)
+	})
+}
+
+// CopyIn returns the copy of a message, or nil if the message is not parked. The source may be nil.
+func CopyIn(source Source, ref Ref) (data []byte, err error) {
+	if source == nil {
+		return nil, nil
+	}
+	err = source.ReadParked(func(v *View) error {
+		if !ref.Stamp.Less(v.Truncated) {
+			data, _ = v.Table.Get(ref.cell())
+		}
+		return v.err()
+	})
+	return data, err
+}
+
+// Summary describes a lot.
+type Summary struct {
+	Messages int64
+	Skipped  int64 // messages that expired while they were parked
+	Due      int64 // when the first message can be delivered, in Unix milliseconds; valid if there are Messages
+}
+
+// Summary reads one cell, unless a truncation has removed only some of the messages.
+func (v *View) Summary() (Summary, error) {
+	h := v.header()
+	if h.newest.Less(v.Truncated) {
+		h = h.emptied()
+	} else if !v.Truncated.IsZero() {
+		v.Table.Scan([]byte{copyCells}, Ref{Stamp: v.Truncated}.cell(), func(_, _ []byte) bool { h.messages--; return true })
+	}
+	return Summary{Messages: h.messages, Skipped: h.skipped, Due: h.first.at}, v.err()
+}

@@ -1,0 +1,259 @@
+package parking
+
+import (
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// maxLeaving is the number of messages that are worth a commit of their own.
+const maxLeaving = 2000
+
+// Unstored reports whether the position or the cells have changed since the last commit.
+func (l *Lot) Unstored() bool {
+	return l.machine.Unstored() || l.machine.MayPark() || l.leaving.messages > 0 || l.void
+}
+
+// StoreBy returns the time, in Unix milliseconds, from which deliveries wait for the next commit.
+func (l *Lot) StoreBy() (at int64, ok bool) {
+	if l.evicting || l.leaving.messages > min(maxLeaving, l.machine.Window/2) {
+		return 0, true
+	}
+	return l.leaving.due, l.leaving.messages > 0
+}
+
+// Copy is a message of the stream in the form in which it is parked.
+type Copy struct {
+	Ref  Ref
+	Due  int64  // Unix milliseconds; 0 for none
+	Data []byte // nil if the stream has deleted the message
+}
+
+// Commit is what one transaction has to store.
+type Commit struct {
+	Position subscription.Position
+	Change   uint64 // for Machine.Stored
+	Drop     bool   // the table is deleted before Cells are applied
+	Cells    state.Changes
+
+	header   header
+	earliest timer                     // of the timers that were set
+	parked   []subscription.Unfinished // they leave the window
+	finished []subscription.ID         // recalled messages that are done
+	updated  map[subscription.ID]entry // recalled messages that stay in the window with another failed attempt
+}
+
+// Prepare returns the next commit. It reads the messages that it parks with copyOf, until the commit is full. With a nil copyOf it parks
+// only recalled messages, which keeps the transactions of consumers small.
+func (l *Lot) Prepare(nowMs int64, copyOf func(subscription.ID) (Copy, error)) (*Commit, error) {
+	c := &Commit{header: l.header, earliest: timer{at: never}}
+	unfinished := l.machine.Park()
+	l.countLeaving(unfinished, nowMs)
+	if l.source != nil && (len(unfinished)+len(l.recalled) > 0 || l.void || !l.machine.Parks) {
+		err := l.source.ReadParked(func(v *View) error {
+			l.refresh(v)
+			c.header, c.Drop, c.updated = l.header, l.void, map[subscription.ID]entry{}
+			w := writer{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, touched: map[uint64]*queue{}, postponed: map[uint64]bool{}}
+			return w.write(unfinished)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	parked := make([]subscription.ID, len(c.parked))
+	for i := range parked {
+		parked[i] = c.parked[i].ID
+	}
+	c.Position, c.Change = l.machine.Position(parked...)
+	return c, nil
+}
+
+func (l *Lot) countLeaving(unfinished []subscription.Unfinished, nowMs int64) {
+	l.leaving = leaving{byKey: map[uint64]int{}}
+	for _, u := range unfinished {
+		if u.Parking != subscription.NotParked {
+			l.leaving.add(u.Parking, u.Key, nowMs+u.Wait.Milliseconds())
+			l.evicting = l.evicting || l.recalled[u.ID].queued
+		}
+	}
+}
+
+// Committed records that a commit is durable, and frees the room of the messages that it has parked.
+func (l *Lot) Committed(c *Commit) {
+	l.header, l.void, l.evicting = c.header, false, false
+	l.unread = earlier(l.unread, c.earliest)
+	for id, e := range c.updated {
+		l.remember(id, e)
+	}
+	for _, id := range c.finished {
+		l.forget(id)
+	}
+	for _, u := range c.parked {
+		l.forget(u.ID)
+		_ = l.machine.Done(u.ID) // it accepts every message that Park has selected
+		if l.leaving.messages--; u.Parking == subscription.ParkedByKey {
+			l.leaving.byKey[u.Key]--
+		}
+	}
+}
+
+// writer derives the cells of a commit from the machine. It changes nothing of the lot, so a failed commit leaves no trace.
+type writer struct {
+	*Commit
+	lot       *Lot
+	view      *View
+	nowMs     int64
+	copyOf    func(subscription.ID) (Copy, error)
+	touched   map[uint64]*queue // the queues whose timers have to be set again, by key
+	postponed map[uint64]bool   // keys with a message that has to wait for a later commit
+}
+
+func (w *writer) write(unfinished []subscription.Unfinished) error {
+	open := map[subscription.ID]bool{}
+	for _, u := range unfinished {
+		e, recalled := w.lot.recalled[u.ID]
+		open[u.ID] = true
+		switch byKey := u.Parking == subscription.ParkedByKey; {
+		case byKey && !e.queued && w.postponed[u.Key]:
+		case recalled:
+			w.update(u, e)
+		case u.ID.Recalled(): // a truncation has removed it
+			w.leave(u)
+		case w.copyOf == nil || w.view.Table.Full():
+			w.postponed[u.Key] = w.postponed[u.Key] || byKey
+		default:
+			if err := w.add(u); err != nil {
+				return err
+			}
+		}
+	}
+	for id, e := range w.lot.recalled {
+		if !open[id] {
+			w.finish(id, e)
+		}
+	}
+	for key, q := range w.touched {
+		w.setTimer(key, q)
+	}
+	if w.view.Table.DirtyBytes() > 0 || w.Drop {
+		from := earlier(w.header.first, w.earliest)
+		w.header.first = timer{at: never}
+		w.view.eachTimer(from, func(e entry) bool { w.header.first = e.timer; return false })
+		w.view.Table.Put([]byte{headerCell}, w.header.encode())
+	}
+	w.Cells = w.view.Table.Changes()
+	return w.view.err()
+}
+
+func (w *writer) leave(u subscription.Unfinished) {
+	if u.Parking != subscription.NotParked {
+		w.parked = append(w.parked, u)
+	}
+}
+
+// timeOf returns when a message may be delivered.
+func (w *writer) timeOf(u subscription.Unfinished) int64 {
+	return w.nowMs + (u.Wait + time.Millisecond - 1).Milliseconds()
+}
+
+// add parks a message of the stream.
+func (w *writer) add(u subscription.Unfinished) error {
+	m, err := w.copyOf(u.ID)
+	if w.leave(u); err != nil || m.Data == nil || m.Ref.Stamp.Less(w.view.Truncated) {
+		return err
+	}
+	w.header.messages++
+	w.header.sequence++
+	e := entry{timer{w.timeOf(u), w.header.sequence}, m.Ref, u.Key, u.Failed, max(w.nowMs, m.Due), u.Parking == subscription.ParkedByKey}
+	if u.Failed == 0 && !e.queued {
+		e.at = min(m.Due, never-1)
+	}
+	if w.header.newest.Less(m.Ref.Stamp) {
+		w.header.newest = m.Ref.Stamp
+	}
+	w.view.Table.Insert(m.Ref.cell(), m.Data)
+	w.view.Table.Insert(e.cell(), e.encode())
+	w.touch(e)
+	return nil
+}
+
+// update stores what has become of a recalled message. Its copy stays as it is.
+func (w *writer) update(u subscription.Unfinished, old entry) {
+	e := old
+	if u.Failed != e.failed {
+		e.failed, e.at = u.Failed, w.timeOf(u)
+		e.queued = e.queued || w.lot.ordered(e.key) // after a restart, only a queue holds back the rest of its key
+	}
+	if u.Parking != subscription.NotParked {
+		e.queued = u.Parking == subscription.ParkedByKey
+	} else if e == old {
+		return
+	}
+	if e.queued != old.queued {
+		w.header.sequence++
+		e.sequence = w.header.sequence
+	}
+	if e != old {
+		w.remove(old)
+		w.view.Table.Put(e.cell(), e.encode())
+	}
+	w.touch(e)
+	if w.leave(u); u.Parking == subscription.NotParked {
+		w.updated[u.ID] = e
+	}
+}
+
+// finish removes a recalled message that is done.
+func (w *writer) finish(id subscription.ID, e entry) {
+	w.remove(e)
+	w.view.Table.Delete(e.ref.cell())
+	w.finished = append(w.finished, id)
+	if w.header.messages--; w.lot.expired[id] {
+		w.header.skipped++
+	}
+}
+
+func (w *writer) remove(e entry) {
+	if w.view.Table.Delete(e.cell()); e.queued {
+		w.touch(e)
+	}
+}
+
+// touch makes Recall look at the timer that leads to an entry. A queue has no timer from here until setTimer.
+func (w *writer) touch(e entry) {
+	if !e.queued {
+		w.earliest = earlier(w.earliest, e.timer)
+		return
+	}
+	if w.touched[e.key] == nil {
+		q, found := w.view.queue(e.key)
+		if found {
+			w.view.Table.Delete(q.head.cell())
+		} else {
+			q.head = e.timer
+			w.header.queues++
+		}
+		w.touched[e.key] = &q
+	}
+	w.touched[e.key].last = max(w.touched[e.key].last, e.sequence)
+}
+
+// setTimer gives the first message of a queue its timer, or removes an empty queue.
+func (w *writer) setTimer(key uint64, q *queue) {
+	var head entry
+	w.view.eachQueued(key, q.head.sequence, func(e entry) bool { head = e; return false })
+	switch {
+	case !head.queued:
+		w.view.Table.Delete(queueCell(key))
+		w.header.queues--
+		return
+	case head.sequence == q.head.sequence:
+		head.at = max(head.at, q.head.at)
+	default:
+		head.at = max(head.at, w.nowMs) // a long queue takes turns with the other timers
+	}
+	q.head, w.earliest = head.timer, earlier(w.earliest, head.timer)
+	w.view.Table.Put(queueCell(key), q.encode())
+	w.view.Table.Put(head.timer.cell(), head.encode())
+}

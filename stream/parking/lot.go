@@ -1,0 +1,221 @@
+// Package parking keeps the waiting messages of a subscription in a state table, so that they take no room in its window.
+//
+// A message is parked while it is not due, while it awaits a retry, and in a key-shared subscription while an earlier message of its key
+// is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done.
+//
+// A Lot is a step machine beside a subscription.Machine, without goroutine or clock. Its runner passes new messages through Offer, calls
+// Recall when RecallAt says so, and stores what Prepare returns in one transaction, followed by Committed. A failed commit needs no call.
+//
+// # Guarantees
+//
+//   - A position passes a message only in the commit that parks it.
+//   - The cells mean the same at every location, and after a snapshot.
+//   - The cells hold a copy of the message, so it depends neither on the retention of its stream, which can be shortened, nor on compaction.
+//   - A queue holds the earliest messages of its key that are due and not done. Others are delivered only once all of it is in the window.
+//   - Memory and the work for a message do not depend on the number of parked messages.
+package parking
+
+import (
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// Source gives access to the cells of a lot. It is safe for concurrent use.
+type Source interface {
+	// ReadParked calls read with a view that has the last commit of the lot.
+	ReadParked(read func(*View) error) error
+}
+
+// Lot is the parked messages of a subscription or partition. It belongs to the goroutine of its machine.
+type Lot struct {
+	source  Source // nil for a subscription that parks nothing
+	machine *subscription.Machine
+	header  header // as committed
+	void    bool   // a truncation has removed all messages, and the next commit drops their cells
+
+	unread   timer // Recall has seen all earlier timers
+	recalled map[subscription.ID]entry
+	ids      map[Ref]subscription.ID  // of the recalled messages
+	expired  map[subscription.ID]bool // recalled only to be removed
+	queues   map[uint64]recalledQueue // by key
+	recalls  uint64                   // numbers the recalled messages
+
+	leaving  leaving
+	evicting bool // recalled messages of a queue are leaving, so later ones must not be recalled
+}
+
+// recalledQueue is the beginning of a queue that is in the window.
+type recalledQueue struct {
+	messages int
+	last     uint64 // the sequence up to which the queue is recalled
+}
+
+// leaving describes the messages that are selected for parking and not committed.
+type leaving struct {
+	messages int
+	byKey    map[uint64]int // those that go to queues
+	due      int64          // none of them could be delivered before this time
+}
+
+func (g *leaving) add(how subscription.Parking, key uint64, due int64) {
+	if g.messages++; g.messages == 1 || due < g.due {
+		g.due = due
+	}
+	if how == subscription.ParkedByKey {
+		g.byKey[key]++
+	}
+}
+
+// Open returns the lot of a machine that has just started. With a nil source all messages stay in the window.
+func Open(source Source, machine *subscription.Machine) (*Lot, error) {
+	l := &Lot{source: source, machine: machine, leaving: leaving{byKey: map[uint64]int{}}}
+	l.reset(l.header.emptied())
+	if source == nil {
+		return l, nil
+	}
+	return l, source.ReadParked(func(v *View) error {
+		l.reset(v.header())
+		err := v.err()
+		l.refresh(v)
+		return err
+	})
+}
+
+func (l *Lot) reset(h header) {
+	l.header, l.unread = h, h.first
+	l.recalled, l.ids = map[subscription.ID]entry{}, map[Ref]subscription.ID{}
+	l.expired, l.queues = map[subscription.ID]bool{}, map[uint64]recalledQueue{}
+}
+
+// refresh takes in what has happened outside the lot.
+func (l *Lot) refresh(v *View) {
+	l.machine.Parks = v.Accepts
+	if l.header.messages > 0 && l.header.newest.Less(v.Truncated) {
+		l.void = true
+		l.reset(l.header.emptied())
+	}
+	if l.void {
+		v.Table = state.NewTable(state.NewCache(0), 0)
+		v.Table.Begin(&state.Memory{})
+	}
+}
+
+// Message is a message of the stream.
+type Message struct {
+	subscription.Message
+	Ref Ref
+}
+
+// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall and Prepare always have to.
+func (l *Lot) OfferNeedsCommit() bool {
+	return l.machine.Mode == subscription.KeyShared && len(l.recalled) > 0
+}
+
+// Offer is Machine.Offer. It selects for parking the messages that are not due, and those whose key is parked.
+func (l *Lot) Offer(messages []Message, nowMs int64) error {
+	reads := l.header.queues > 0
+	for i := 0; i < len(messages) && !reads && l.header.messages > 0; i++ {
+		reads = !l.header.newest.Less(messages[i].Ref.Stamp)
+	}
+	if !reads {
+		l.offer(messages, nil, nowMs)
+		return nil
+	}
+	return l.source.ReadParked(func(v *View) error {
+		queues := map[uint64]queue{}
+		for i := range messages {
+			m := &messages[i]
+			if !m.Done && !l.header.newest.Less(m.Ref.Stamp) {
+				_, m.Done = v.Table.Get(m.Ref.cell()) // a position goes back when a snapshot is installed
+			}
+			l.loadQueue(v, m.Key, queues)
+		}
+		if v.err() == nil {
+			l.offer(messages, queues, nowMs)
+		}
+		return v.err()
+	})
+}
+
+func (l *Lot) ordered(key uint64) bool { return key != 0 && l.machine.Mode == subscription.KeyShared }
+
+func (l *Lot) loadQueue(v *View, key uint64, into map[uint64]queue) {
+	if l.header.queues > 0 && l.ordered(key) {
+		if q, found := v.queue(key); found {
+			into[key] = q
+		}
+	}
+}
+
+func (l *Lot) offer(messages []Message, queues map[uint64]queue, nowMs int64) {
+	offered := make([]subscription.Message, len(messages))
+	for i := range messages {
+		offered[i] = l.route(messages[i].Message, queues[messages[i].Key], nowMs)
+	}
+	l.machine.Offer(offered)
+}
+
+// route decides whether a message from outside the queues may stay in the window. q is the queue of its key, or zero.
+func (l *Lot) route(m subscription.Message, q queue, nowMs int64) subscription.Message {
+	behindQueue := l.queues[m.Key].last < q.last
+	behind := behindQueue || l.leaving.byKey[m.Key] > 0
+	switch {
+	case m.Done:
+	case m.Delay > 0 && (behind || l.machine.Parks):
+		m.Parking = subscription.ParkedAlone
+		l.leaving.add(m.Parking, m.Key, nowMs+m.Delay.Milliseconds())
+	case behindQueue:
+		m.Parking = subscription.ParkedByKey
+		l.leaving.add(m.Parking, m.Key, q.head.at)
+	case behind:
+		m.Parking = subscription.ParkedByKey
+		l.leaving.add(m.Parking, m.Key, l.leaving.due)
+	}
+	return m
+}
+
+// maxWaitMs is a year. It keeps sums of waits within a Duration.
+const maxWaitMs = 365 * 24 * 3600 * 1000
+
+// Until returns the wait for a time in Unix milliseconds, from zero to a year.
+func Until(at, nowMs int64) time.Duration {
+	return time.Duration(min(max(at, nowMs)-nowMs, maxWaitMs)) * time.Millisecond
+}
+
+// ID returns the ID that a message has in the machine if it is recalled.
+func (l *Lot) ID(ref Ref) (id subscription.ID, recalled bool) {
+	id, recalled = l.ids[ref]
+	return id, recalled
+}
+
+// Ref is the inverse of ID.
+func (l *Lot) Ref(id subscription.ID) (ref Ref, recalled bool) {
+	e, recalled := l.recalled[id]
+	return e.ref, recalled
+}
+
+// remember records that a message is in the window.
+func (l *Lot) remember(id subscription.ID, e entry) {
+	if q := l.queues[e.key]; e.queued && !l.recalled[id].queued {
+		l.queues[e.key] = recalledQueue{q.messages + 1, max(q.last, e.sequence)}
+	}
+	l.recalled[id], l.ids[e.ref] = e, id
+}
+
+// forget records that a message has left the window.
+func (l *Lot) forget(id subscription.ID) {
+	e, ok := l.recalled[id]
+	if !ok {
+		return
+	}
+	delete(l.recalled, id)
+	delete(l.ids, e.ref)
+	delete(l.expired, id)
+	if q := l.queues[e.key]; e.queued && q.messages == 1 {
+		delete(l.queues, e.key)
+	} else if e.queued {
+		l.queues[e.key] = recalledQueue{q.messages - 1, q.last}
+	}
+}

@@ -1,0 +1,90 @@
+package parking
+
+import "github.com/selvedge-db/selvedge/stream/subscription"
+
+// minRecall shares the cost of a scan among several messages when consumers have room for few.
+const minRecall = 64
+
+// RecallAt returns when Recall next has work to do, in Unix milliseconds, unless something else happens first.
+func (l *Lot) RecallAt() (at int64, ok bool) {
+	return l.unread.at, l.unread.at != never && !l.evicting && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
+}
+
+// Recall offers the machine parked messages whose time has come. The machine must have no pending messages to ask for. first reports that
+// more are due and should go before the stream's. Retries do not, because enough of them would keep new messages waiting for ever.
+func (l *Lot) Recall(nowMs int64) (first bool, err error) {
+	if at, ok := l.RecallAt(); !ok || at > nowMs {
+		return false, nil
+	}
+	err = l.source.ReadParked(func(v *View) error {
+		l.refresh(v)
+		r := recall{Lot: l, view: v, nowMs: nowMs, limit: min(max(l.machine.Demand(), minRecall), l.machine.Window-len(l.recalled))}
+		unread := timer{at: never}
+		v.eachTimer(l.unread, func(e entry) bool {
+			if e.at > nowMs || !r.fire(e) {
+				unread = e.timer
+			}
+			return unread.at == never
+		})
+		if l.machine.Offer(r.messages); v.err() == nil {
+			l.unread, first = unread, unread.at <= nowMs && !r.retries
+		}
+		return v.err()
+	})
+	return first, err
+}
+
+// recall is one call of Recall.
+type recall struct {
+	*Lot
+	view     *View
+	nowMs    int64
+	limit    int
+	messages []subscription.Message
+	retries  bool // one of the messages has failed before
+}
+
+// fire recalls the messages of a timer, and reports whether there was room for all.
+func (r *recall) fire(e entry) (all bool) {
+	if !e.queued {
+		return r.take(e)
+	}
+	q, _ := r.view.queue(e.key)
+	all = true
+	r.view.eachQueued(e.key, max(e.sequence, r.queues[e.key].last+1), func(queued entry) bool {
+		all = r.take(queued)
+		return all
+	})
+	if have, ok := r.queues[e.key]; ok && all && r.view.err() == nil {
+		r.queues[e.key] = recalledQueue{have.messages, q.last} // the message with that sequence may be done
+	}
+	return all
+}
+
+func (r *recall) take(e entry) bool {
+	if _, recalled := r.ids[e.ref]; recalled {
+		return true
+	}
+	queues := map[uint64]queue{}
+	if !e.queued {
+		r.loadQueue(r.view, e.key, queues)
+	}
+	if len(r.messages) == r.limit || r.view.err() != nil {
+		return false
+	}
+	r.recalls++
+	id := subscription.ID{Number: subscription.FirstRecalled + r.recalls, Index: e.ref.Index}
+	m := subscription.Message{ID: id, Key: e.key, Failed: e.failed, Done: e.ref.Stamp.Less(r.view.Truncated)}
+	if e.failed > 0 {
+		m.Delay, r.retries = Until(e.at, r.nowMs), true
+	}
+	if !m.Done && r.view.KeepMs > 0 && r.nowMs-e.since > r.view.KeepMs {
+		m.Done, r.expired[id] = true, true
+	}
+	if !e.queued {
+		m = r.route(m, queues[e.key], r.nowMs)
+	}
+	r.remember(id, e)
+	r.messages = append(r.messages, m)
+	return true
+}

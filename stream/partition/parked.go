@@ -1,0 +1,36 @@
+package partition
+
+import (
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// parked returns the table with the parked messages of a partition.
+func (s *Subscription) parked(p Partition) stream.ParkedTable {
+	return stream.ParkedTable{Log: s.Log, ID: fabric.SubscriptionTable(s.key, s.ID, "parked/"+p.Name), Replicated: true}
+}
+
+// ReadOverdue sets Overdue. The checkpoint has passed parked messages, so it does not show that they wait for a consumer.
+func (s *Status) ReadOverdue(v *fabric.View, coll *fabric.Collection, table stream.ParkedTable, nowMs int64) error {
+	parked, err := table.Summary(v, coll)
+	if parked.Messages > 0 && parked.Due <= nowMs {
+		s.Overdue = parked
+	}
+	return err
+}
+
+// Skipped counts the messages that expired before they were handled: in the stream at this location, or while they were parked.
+func (s *Subscription) Skipped(v *fabric.View, coll *fabric.Collection) (uint64, error) {
+	skipped, err := v.Skipped(coll, s.ID)
+	if err != nil {
+		return 0, err
+	}
+	for _, p := range s.Partitions() {
+		parked, err := s.parked(p).Summary(v, coll)
+		if err != nil {
+			return 0, err
+		}
+		skipped += uint64(parked.Skipped)
+	}
+	return skipped, nil
+}

@@ -1,0 +1,106 @@
+package subscription
+
+import "time"
+
+// FirstRecalled is the lowest ID.Number of a message that has returned from parking. No batch has such a number.
+const FirstRecalled = 1 << 63
+
+// Recalled reports whether a message has returned from parking. Positions do not mention it, because its cells stand for it until it is done.
+func (a ID) Recalled() bool { return a.Number >= FirstRecalled }
+
+// Parking says whether a message leaves the window, and where it then waits.
+type Parking uint8
+
+// The kinds of parking.
+const (
+	NotParked   Parking = iota
+	ParkedAlone         // until its time
+	ParkedByKey         // until its time, and behind the other messages of its key that are parked in this way
+)
+
+// Unfinished is a message whose state belongs in cells: it is to be parked, or it was recalled.
+type Unfinished struct {
+	ID      ID
+	Key     uint64
+	Failed  uint16
+	Wait    time.Duration // until it may be delivered
+	Parking Parking
+}
+
+// MayPark reports whether Park may select further messages although the position is unchanged.
+func (m *Machine) MayPark() bool { return m.Parks && m.mayPark }
+
+// Park selects the messages that leave the window. It returns them, those that were selected before, and the recalled messages that are
+// not done, in order. A selected message is never delivered from the window again. The caller passes those whose cells it commits to
+// Position, and after the commit to Done.
+func (m *Machine) Park() (out []Unfinished) {
+	m.mayPark = false
+	keys := m.keysToPark()
+	for i := range m.items {
+		it := &m.items[i]
+		switch {
+		case it.countsAsDone():
+			continue
+		case it.state == parking:
+		case m.waitsLong(it) && (it.failed == 0 || m.blocked[it.key] == nil):
+			it.park(ParkedAlone)
+		case keys[it.key]:
+			m.unbind(m.first + uint64(i))
+			it.park(ParkedByKey)
+		}
+		if it.state == parking || it.id.Recalled() {
+			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failed, Wait: it.wait(m.now), Parking: it.parking})
+		}
+	}
+	for key, parked := range keys {
+		if parked {
+			delete(m.blocked, key)
+		}
+	}
+	return out
+}
+
+// keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages: that one may
+// come back, and would have to be parked between the others.
+func (m *Machine) keysToPark() map[uint64]bool {
+	if len(m.blocked) == 0 {
+		return nil
+	}
+	keys := map[uint64]bool{}
+	for i := range m.items {
+		it := &m.items[i]
+		if m.blocked[it.key] == nil || it.state == done || it.state == parking || it.state == delayed && it.failed == 0 {
+			continue
+		}
+		if parks, seen := keys[it.key]; !seen {
+			keys[it.key] = m.waitsLong(it)
+		} else if parks {
+			keys[it.key] = it.state == ready || it.state == delayed || it.state == failedUnstored
+		}
+	}
+	return keys
+}
+
+// waitsLong reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
+// because a slow consumer may still acknowledge it.
+func (m *Machine) waitsLong(it *item) bool {
+	if !m.Parks || it.wait(m.now) == 0 || m.Attempts > 0 && it.failed >= m.Attempts {
+		return false
+	}
+	return !it.timedOut || len(m.items)-m.finished > m.Window/2 || m.consumer(it.last) == nil
+}
+
+// wait returns how long the message may not be delivered.
+func (it *item) wait(now time.Duration) time.Duration {
+	if it.state != delayed && it.state != failedUnstored && it.state != parking {
+		return 0
+	}
+	return max(0, it.until-now)
+}
+
+func (it *item) park(how Parking) {
+	if it.state == ready {
+		it.until = 0 // it may be the timeout of an earlier delivery
+	}
+	it.state, it.parking, it.delivered, it.last = parking, how, false, 0
+}

@@ -1,0 +1,88 @@
+package subscription
+
+import "slices"
+
+// window holds the messages that a machine has in memory, and the order in which it examines them. Messages are numbered in the order
+// in which they were offered.
+type window struct {
+	items      []item        // in order; the first is not done
+	numbers    map[ID]uint64 // of the items
+	finished   int           // how many items are done
+	first      uint64        // number of items[0]
+	unexamined uint64        // number of the first message that Next has not examined
+	redeliver  []uint64      // messages before unexamined that can be delivered
+	unsorted   bool          // redeliver is not sorted
+	doneUpTo   ID            // all messages up to this one are done or parked, except the items and Machine.pendingAttempts
+}
+
+func (w *window) at(number uint64) *item { return &w.items[number-w.first] }
+
+// find returns the number of a message.
+func (w *window) find(id ID) (number uint64, ok bool) {
+	number, ok = w.numbers[id]
+	return number, ok
+}
+
+// forget accounts for a done message that leaves the window.
+func (w *window) forget(id ID) {
+	delete(w.numbers, id)
+	w.finished--
+	if !id.Recalled() && w.doneUpTo.Less(id) {
+		w.doneUpTo = id
+	}
+}
+
+// compact drops the done messages. It renumbers the kept ones in the lists, and removes the others from them.
+func (w *window) compact(lists []*[]uint64) {
+	kept := make([]item, 0, len(w.items))
+	numbers := make([]uint64, len(w.items)+1) // for each old index, the new number of the first kept message from there on
+	for i, it := range w.items {
+		if numbers[i] = w.first + uint64(len(kept)); it.state == done {
+			w.forget(it.id)
+		} else {
+			kept, w.numbers[it.id] = append(kept, it), numbers[i]
+		}
+	}
+	numbers[len(w.items)] = w.first + uint64(len(kept))
+	for _, list := range append(lists, &w.redeliver) {
+		*list = slices.DeleteFunc(*list, func(number uint64) bool { return number < w.first || w.at(number).state == done })
+		for i, number := range *list {
+			(*list)[i] = numbers[number-w.first]
+		}
+	}
+	w.items, w.unexamined = kept, numbers[w.unexamined-w.first]
+}
+
+// candidate finds the first message that can be delivered.
+func (w *window) candidate() (number uint64, repeated, ok bool) {
+	if w.unsorted {
+		slices.Sort(w.redeliver)
+		w.redeliver, w.unsorted = slices.Compact(w.redeliver), false
+	}
+	for ; len(w.redeliver) > 0; w.redeliver = w.redeliver[1:] {
+		if number = w.redeliver[0]; number >= w.first && w.at(number).state == ready {
+			return number, true, true
+		}
+	}
+	for ; w.unexamined < w.first+uint64(len(w.items)); w.unexamined++ {
+		if w.at(w.unexamined).state == ready {
+			return w.unexamined, false, true
+		}
+	}
+	return 0, false, false
+}
+
+// unqueue hands as many of a consumer's queued messages back to Next as the consumer has room for.
+func (w *window) unqueue(c *consumer) {
+	n := min(len(c.queue), max(0, c.limit-c.inFlight))
+	w.repeat(c.queue[:n]...)
+	c.queue = c.queue[n:]
+}
+
+// repeat queues messages for Next to examine again, ahead of those that it has not examined yet.
+func (w *window) repeat(numbers ...uint64) {
+	for _, number := range numbers {
+		w.unsorted = w.unsorted || len(w.redeliver) > 0 && w.redeliver[len(w.redeliver)-1] >= number
+		w.redeliver = append(w.redeliver, number)
+	}
+}
