@@ -17,7 +17,7 @@ func (w *world) commitAck(ack Ack, committed bool) error {
 		return err
 	}
 	if committed {
-		if err := w.Store(w.Context(), x.Position.Append(nil), nil); err != nil {
+		if err := w.Store(w.Context(), x.Commit, nil); err != nil {
 			w.Fatal(err)
 		}
 	}
@@ -61,7 +61,7 @@ func TestSettle(t *testing.T) {
 		left := make(chan struct{})
 		go func() { other.Leave(false); w.subscriptions.Close(); close(left) }()
 		synctest.Wait()
-		if err := w.Store(t.Context(), x.Position.Append(nil), nil); err != nil {
+		if err := w.Store(t.Context(), x.Commit, nil); err != nil {
 			t.Fatal(err)
 		}
 		x.Finish(true)

@@ -1,0 +1,302 @@
+package parking
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
+
+// world runs a lot and its machine over a stream in memory. The message with index i is alone in the batch i+1.
+type world struct {
+	config   subscription.Config
+	rng      *rand.Rand
+	mutant   string
+	nowMs    int64
+	messages []published
+	cells    state.Memory
+	position subscription.Position
+	accepts  bool
+	written  int // cells
+	err      error
+
+	machine *subscription.Machine
+	lot     *Lot
+	held    []subscription.Delivery
+	pending *Commit
+	acked   []bool // as of pending
+}
+
+type published struct {
+	key            uint64
+	due, retryAt   int64
+	held           bool
+	acked, durable bool // of its acknowledgement
+}
+
+func (w *world) ReadParked(read func(*View) error) error {
+	table := state.NewTable(state.NewCache(0), w.cells.Bytes())
+	table.Begin(&w.cells)
+	return read(&View{Table: table, Accepts: w.accepts})
+}
+
+func (w *world) check(err error) { w.err = errors.Join(w.err, err) }
+
+func refOf(id subscription.ID) Ref {
+	return Ref{Stamp: clock.Stamp{Time: clock.Time(id.Number), Origin: 1}}
+}
+
+func (w *world) indexOf(id subscription.ID) int {
+	if ref, recalled := w.lot.Ref(id); recalled {
+		return int(ref.Stamp.Time) - 1
+	}
+	return int(id.Number) - 1
+}
+
+func (w *world) restart() {
+	w.machine, w.held, w.pending = subscription.New(w.config, w.position), nil, nil
+	var err error
+	w.lot, err = Open(w, w.machine)
+	w.check(errors.Join(err, w.machine.Join(1, 3), w.machine.Join(2, 2)))
+	for i := range w.messages {
+		m := &w.messages[i]
+		m.acked, m.held, m.retryAt = m.durable, false, 0
+	}
+	w.pass(0)
+}
+
+func (w *world) pass(ms int64) {
+	w.nowMs += ms
+	w.machine.Tick(time.Duration(w.nowMs) * time.Millisecond)
+}
+
+func (w *world) fill() {
+	if w.pending != nil && (w.lot.OfferNeedsCommit() || len(w.pending.parked) > 0) {
+		return
+	}
+	ids, after, limit := w.machine.Wanted()
+	if len(ids) == 0 {
+		if w.pending == nil {
+			_, err := w.lot.Recall(w.nowMs)
+			w.check(err)
+		}
+		for n := after.Number + 1; n <= uint64(len(w.messages)) && len(ids) < limit; n++ {
+			ids = append(ids, subscription.ID{Number: n})
+		}
+	}
+	var list []Message
+	for _, id := range ids {
+		m := w.messages[id.Number-1]
+		list = append(list, Message{subscription.Message{ID: id, Key: m.key, Delay: Until(m.due, w.nowMs)}, refOf(id)})
+	}
+	if w.mutant == "a key overtakes its retry" {
+		w.lot.offer(list, nil, w.nowMs)
+		return
+	}
+	w.check(w.lot.Offer(list, w.nowMs))
+}
+
+func (w *world) deliver() {
+	for d, ok := w.machine.Next(); ok; d, ok = w.machine.Next() {
+		i := w.indexOf(d.ID)
+		m := &w.messages[i]
+		if m.acked || m.held || w.nowMs < max(m.due, m.retryAt) {
+			w.check(fmt.Errorf("at %d, message %d is delivered: %+v", w.nowMs, i, *m))
+		}
+		waits := func(e published) bool { return e.key == m.key && e.due == 0 && !e.acked && !e.held }
+		if w.lot.ordered(m.key) && m.due == 0 && slices.ContainsFunc(w.messages[:i], waits) {
+			w.check(fmt.Errorf("message %d overtakes %d", i, slices.IndexFunc(w.messages, waits)))
+		}
+		m.held, w.held = true, append(w.held, d)
+	}
+}
+
+// answer fails a held message if delayMs is positive, releases it if that is negative, and else acknowledges it.
+func (w *world) answer(i int, delayMs int64) {
+	id := w.held[i].ID
+	m := &w.messages[w.indexOf(id)]
+	switch m.held, w.held = false, slices.Delete(w.held, i, i+1); {
+	case delayMs > 0:
+		m.retryAt = w.nowMs + delayMs
+		w.check(w.machine.Fail(id, time.Duration(delayMs)*time.Millisecond))
+	case delayMs < 0:
+		w.machine.Release(id)
+	default:
+		m.acked = true
+		w.check(w.machine.Done(id))
+	}
+}
+
+func (w *world) prepare(copies bool) {
+	copyOf := func(id subscription.ID) (Copy, error) {
+		return Copy{refOf(id), w.messages[id.Number-1].due, []byte("x")}, nil
+	}
+	if !copies {
+		copyOf = nil
+	}
+	var err error
+	w.pending, err = w.lot.Prepare(w.nowMs, copyOf)
+	w.check(err)
+	w.acked = w.acked[:0]
+	for _, m := range w.messages {
+		w.acked = append(w.acked, m.acked)
+	}
+}
+
+func (w *world) commit() {
+	c := w.pending
+	if c == nil {
+		return
+	}
+	if w.mutant != "a position without its cells" {
+		w.cells.Apply(c.Cells)
+	}
+	w.position, w.pending, w.written = c.Position, nil, w.written+len(c.Cells.Cells)
+	w.lot.Committed(c)
+	w.machine.Stored(c.Change)
+	for i, acked := range w.acked {
+		w.messages[i].durable = acked
+	}
+}
+
+// round does what a runner does, and answers all deliveries.
+func (w *world) round(delayMs func(index int) int64) {
+	w.fill()
+	for w.deliver(); len(w.held) > 0; {
+		w.answer(0, delayMs(w.indexOf(w.held[0].ID)))
+	}
+	if w.lot.Unstored() {
+		w.prepare(true)
+		w.commit()
+	}
+}
+
+func (w *world) step() {
+	switch n := w.rng.IntN(100); {
+	case n < 12:
+		w.messages = append(w.messages, published{key: w.rng.Uint64N(4), due: w.rng.Int64N(4) / 3 * (w.nowMs + w.rng.Int64N(100))})
+	case n < 27:
+		w.fill()
+	case n < 42:
+		w.deliver()
+	case n < 67 && len(w.held) > 0:
+		w.answer(w.rng.IntN(len(w.held)), []int64{0, 0, 0, -1, 2, 40}[w.rng.IntN(6)])
+	case n < 75:
+		w.pass(w.rng.Int64N(6))
+	case n < 85:
+		w.prepare(n < 82) // an earlier commit that is pending has failed
+	case n < 98:
+		w.commit()
+	case n < 99:
+		w.accepts = w.rng.IntN(5) > 0
+	default:
+		w.restart()
+	}
+}
+
+// runSeed returns the violations of a random run. Some runs begin as an earlier version, which parks nothing.
+func runSeed(seed uint64, mutant string) error {
+	modes := []subscription.Mode{subscription.KeyShared, subscription.Shared, subscription.KeyShared, subscription.Failover}
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), mutant: mutant, nowMs: 1, accepts: seed%5 > 0}
+	w.config = subscription.Config{Mode: modes[seed%4], Window: 2 + w.rng.IntN(20)}
+	w.restart()
+	for i := 0; i < 600 && w.err == nil; i++ {
+		w.step()
+	}
+	w.commit()
+	for i := 0; i < 200 && w.err == nil; i++ {
+		w.pass(10)
+		w.round(func(int) int64 { return 0 })
+	}
+	if i := slices.IndexFunc(w.messages, func(m published) bool { return !m.durable }); i >= 0 && w.err == nil {
+		return fmt.Errorf("message %d is lost", i)
+	}
+	if h := w.lot.header; w.err == nil && (w.cells.Len() > 1 || h.messages != 0 || h.queues != 0 || len(w.lot.ids)+len(w.lot.queues) > 0) {
+		return fmt.Errorf("%d cells are left, with the header %+v", w.cells.Len(), h)
+	}
+	return w.err
+}
+
+func TestRandomRuns(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(testsize.Of(300, 10_000)) {
+		if err := runSeed(seed, ""); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+func TestMutantsFail(t *testing.T) {
+	t.Parallel()
+	for mutant, want := range map[string]string{"a position without its cells": "is lost", "a key overtakes its retry": "overtakes"} {
+		caught := false
+		for seed := uint64(0); seed < 20 && !caught; seed++ {
+			caught = strings.Contains(fmt.Sprint(runSeed(seed, mutant)), want)
+		}
+		if !caught {
+			t.Errorf("%s: no run fails", mutant)
+		}
+	}
+}
+
+// blockedWorld has a delayed message, and some messages of a key whose first one keeps failing.
+func blockedWorld(queued int) (w *world, retry func()) {
+	w = &world{nowMs: 1, accepts: true, config: subscription.Config{Mode: subscription.KeyShared, Window: 100}}
+	w.messages = append(slices.Repeat([]published{{key: 7}}, queued), published{due: 5000})
+	w.restart()
+	retry = func() {
+		for range 20 {
+			w.round(func(index int) int64 { return max(-1, int64(100-index*1000)) })
+		}
+		w.pass(100)
+	}
+	retry()
+	return w, retry
+}
+
+func TestARetryDoesNotRewriteItsQueue(t *testing.T) {
+	t.Parallel()
+	w, retry := blockedWorld(1000)
+	w.written = 0
+	if retry(); w.err != nil || w.written != 5 || w.lot.header.messages != 1001 || len(w.lot.recalled) > 0 {
+		t.Errorf("a retry writes %d cells; %d messages are parked, %d in memory: %v", w.written, w.lot.header.messages, len(w.lot.recalled), w.err)
+	}
+}
+
+func TestCellsKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	const sample = `SAMPLE`
+	w, _ := blockedWorld(2)
+	got := ""
+	w.check(w.cells.Scan(nil, nil, false, func(key, value []byte) bool { got += fmt.Sprintf("\n%c%x=%x", key[0], key[1:], value); return true }))
+	if got != sample || w.err != nil {
+		t.Errorf("the cells are%s\n%v", got, w.err)
+	}
+}
+
+// FuzzDamagedCell checks that no value of a cell makes a lot panic or loop.
+func FuzzDamagedCell(f *testing.F) {
+	f.Add(uint8(0), []byte{2})
+	f.Add(uint8(7), (&entry{queued: true}).encode())
+	f.Fuzz(func(_ *testing.T, skip uint8, value []byte) {
+		w, _ := blockedWorld(2)
+		damaged := state.Cell{Value: value}
+		w.check(w.cells.Scan(nil, nil, false, func(key, _ []byte) bool { damaged.Key = slices.Clone(key); skip--; return skip != 255 }))
+		w.cells.Apply(state.Changes{Cells: []state.Cell{damaged}})
+		w.restart()
+		w.pass(5000)
+		w.fill()
+		for d, ok := w.machine.Next(); ok; d, ok = w.machine.Next() {
+			w.check(w.machine.Done(d.ID))
+		}
+		w.prepare(true)
+	})
+}
