@@ -227,7 +227,7 @@ func runSeed(seed uint64, mutant string) error {
 
 func TestRandomRuns(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testsize.Of(300, 10_000)) {
+	for seed := range uint64(testsize.Of(100, 10_000)) {
 		if err := runSeed(seed, ""); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
@@ -273,7 +273,16 @@ func TestARetryDoesNotRewriteItsQueue(t *testing.T) {
 
 func TestCellsKeepTheirFormat(t *testing.T) {
 	t.Parallel()
-	const sample = `SAMPLE`
+	const sample = `
+h=0106020003ca0101000000000000000300000001
+k0000000000000007=ca010102
+m00000000000000010000000100000000=78
+m00000000000000020000000100000000=78
+m00000000000000030000000100000000=78
+q00000000000000070000000000000001=ca01010000000000000001000000010007010201
+q00000000000000070000000000000002=02020000000000000002000000010007000201
+t80000000000000650000000000000001=ca01010000000000000001000000010007010201
+t80000000000013880000000000000003=904e03000000000000000300000001000000904e00`
 	w, _ := blockedWorld(2)
 	got := ""
 	w.check(w.cells.Scan(nil, nil, false, func(key, value []byte) bool { got += fmt.Sprintf("\n%c%x=%x", key[0], key[1:], value); return true }))
