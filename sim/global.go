@@ -39,7 +39,11 @@ func (w *world) globalCollections() []fabric.CollectionSpec {
 	if !w.cfg.Global {
 		return nil
 	}
-	return append(pipelineCollections(), sharedStream(tasksName), sharedStream(requestsName),
+	specs := pipelineCollections()
+	if w.cfg.Parked {
+specs = append(specs, parkedCollections()...)
+}
+	return append(specs, sharedStream(tasksName), sharedStream(requestsName),
 		fabric.CollectionSpec{Name: doneName, Type: fabric.DocumentCollection}, fabric.PartitionsSpec(0))
 }
 
@@ -406,6 +410,7 @@ func (w *world) stopShared() {
 }
 
 func (w *world) checkGlobal() {
+	checkParked(w.reminders)
 	for _, k := range w.consumerGroups {
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
 			continue

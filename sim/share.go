@@ -37,6 +37,9 @@ func (w *world) planShared(s *site) {
 	}
 	w.planGlobal(s)
 	w.planPipelines(s)
+	if w.cfg.Parked {
+new(reminderConsumer).start(s)
+}
 }
 
 // subscriber is one location's part in a global subscription. It runs the step machines of package partition in virtual time.
@@ -153,7 +156,13 @@ func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
 	if err := k.scheduler.Observe(v, coll, k.core); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "reading new messages: %v", err)
 	}
-	if wanted := k.scheduler.Select(now, k.s.self, k.statuses(v, k.all()...)); len(wanted) > 0 {
+	statuses := k.statuses(v, k.all()...)
+	for i := 0; i < len(statuses) && k.stream == remindersName; i++ {
+		if err := statuses[i].ReadOverdue(v, coll, k.parkedTable(coll, statuses[i].Partition), k.s.wall()); err != nil {
+			k.s.w.fail(check.Delivery, k.s, "reading parked messages: %v", err)
+		}
+	}
+	if wanted := k.scheduler.Select(now, k.s.self, statuses); len(wanted) > 0 {
 		k.claim(k.statuses(v, wanted...), k.scheduler.ClaimFinished)
 	}
 }

@@ -1,0 +1,228 @@
+package sim
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// In this workload, all locations share a key-shared subscription with a tiny window. Some messages are delayed, a few of them beyond
+// the end of the run, and deliveries fail at random. Each message that comes due must get one result, not early, and in the order of its key.
+
+const (
+	remindersName  = "reminders" // the stream and its subscription
+	remindedName   = "reminded"  // the results, by the names of their messages
+	reminderWindow = 16
+	neverDue       = math.MaxInt64
+)
+
+func parkedCollections() []fabric.CollectionSpec {
+	return []fabric.CollectionSpec{sharedStream(remindersName), {Name: remindedName, Type: fabric.DocumentCollection}}
+}
+
+// reminderConsumer is the consumer of one location.
+type reminderConsumer struct {
+	subscriber
+	term    string // in which the fields below were loaded; empty if they were not
+	tracker *partition.Tracker
+	machine *subscription.Machine
+	lot     *parking.Lot
+	busy    bool // it waits for a commit
+}
+
+// start adds the consumer to the world of a location.
+func (k *reminderConsumer) start(s *site) {
+	k.subscriber = subscriber{subscriptionSpec: subscriptionSpec{remindersName, remindersName, 1}, s: s, rng: s.w.rng.split(), connected: true}
+	s.w.reminders = append(s.w.reminders, k)
+	s.w.after(k.rng.between(500_000, 1_000_000), k.act)
+}
+
+func (k *reminderConsumer) ok(err error) bool {
+	if err != nil {
+		k.s.w.fail(check.Delivery, k.s, "parked messages: %v", err)
+	}
+	return err == nil
+}
+
+func (k *subscriber) parkedTable(coll *fabric.Collection, p partition.Partition) stream.ParkedTable {
+	return stream.ParkedTable{Log: stream.Log{Core: k.core}, ID: fabric.SubscriptionTable(fabric.SubscriptionKey(coll, k.name), k.name, "parked/"+p.Name), Replicated: true}
+}
+
+// ReadParked implements parking.Source.
+func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
+	v := k.core.NewView(k.s.wall())
+	defer func() { _ = v.Close() }()
+	coll, _ := v.Collection(k.stream)
+	view, err := k.parkedTable(coll, partition.Whole()).In(v, coll)
+	if err != nil {
+		return err
+	}
+	return read(view)
+}
+
+func (k *reminderConsumer) act() {
+	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
+	if !k.s.serves() || k.s.timing.bad {
+		return
+	}
+	if k.resetIfRestarted() {
+		k.term, k.busy = "", false
+	}
+	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.rng.chance(20) {
+		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.s.wall() + k.rng.between(0, 8000), neverDue})}
+		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
+		k.commit(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: k.stream, Batch: batch}}}, func(bool) {})
+		return
+	}
+	v, coll, ok := k.open()
+	if !ok {
+		return
+	}
+	defer func() { _ = v.Close() }()
+	_, hasResults := v.Collection(remindedName)
+	switch stored, owned := k.owned(v, partition.Whole()); {
+	case k.busy:
+	case !owned || !k.connected || !hasResults:
+		k.term = ""
+	case k.term == stored.term || k.begin(v, coll, stored):
+		k.step(v, coll)
+	}
+	k.poll(v, coll)
+}
+
+func (k *reminderConsumer) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) bool {
+	tracker, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
+	if !k.ok(err) {
+		return false
+	}
+	k.term, k.tracker = stored.term, tracker
+	k.machine = subscription.New(subscription.Config{Mode: subscription.KeyShared, Window: reminderWindow}, position)
+	k.machine.Tried(failed)
+	k.lot, err = parking.Open(k, k.machine)
+	return k.ok(err) && k.ok(k.machine.Join(workerID, reminderWindow))
+}
+
+// messages returns the durable messages from a batch on.
+func (k *reminderConsumer) messages(v *fabric.View, coll *fabric.Collection, from uint64) (out []delivery.Message) {
+	durable := store{k.s}.Progress().Vector
+	k.ok(stream.EachBatch(v, coll, from, math.MaxUint64, func(_ uint64, batch []delivery.Message) bool {
+		if s := batch[0].Stamp; !durable.Covers(s) && k.core.Members().StateOf(s.Origin) == member.Joined {
+			return false
+		}
+		out = append(out, batch...)
+		return true
+	}))
+	return out
+}
+
+func (k *reminderConsumer) fill(v *fabric.View, coll *fabric.Collection) {
+	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
+	_, err := k.lot.Recall(k.s.wall())
+	k.ok(err)
+	_, after, room := k.machine.Wanted()
+	unread := k.messages(v, coll, after.Number+1)
+	for _, m := range unread[:min(room, len(unread))] {
+		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.s.wall()), Done: !k.tracker.Wanted(m.Stamp, 0, nil)}
+		if k.s.w.mutant == "overtaken-retry" {
+			k.machine.Offer([]subscription.Message{offer})
+		} else {
+			k.ok(k.lot.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
+		}
+	}
+}
+
+// step handles what can be delivered, and commits the results with the checkpoint and the cells.
+func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
+	if k.fill(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
+		return
+	}
+	all, t, handled := k.messages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
+	find := func(id subscription.ID) int {
+		ref, _ := k.lot.Ref(id)
+		return slices.IndexFunc(all, func(m delivery.Message) bool { return m.ID == id || m.Ref() == ref })
+	}
+	for d, ok := k.machine.Next(); ok; d, ok = k.machine.Next() {
+		i := find(d.ID)
+		if i < 0 || !k.s.w.healed && k.rng.chance(15) { // a parked message may not be durable here yet
+			k.ok(k.machine.Fail(d.ID, 2*time.Second))
+			continue
+		}
+		k.checkDelivery(all[i], all[:i], func(s clock.Stamp) bool { return handled[s] || reminded(v, s) })
+		if d.ID.Recalled() {
+			k.s.w.count.Recalled++
+		}
+		handled[all[i].Stamp] = k.ok(k.machine.Done(d.ID))
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, remindedName, messageName(all[i].Stamp, 0), value.Object()))
+	}
+	c, err := k.lot.Prepare(k.s.wall(), func(id subscription.ID) (parking.Copy, error) {
+		m := &all[find(id)]
+		return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.Copy()}, nil
+	})
+	if !k.ok(err) {
+		return
+	}
+	reached, next, err := k.tracker.Advance(v, coll, &c.Position)
+	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Cells: k.parkedTable(coll, partition.Whole()).Writes(c),
+		Partition: &fabric.PartitionWrite{Key: k.subscription().Key(partition.Whole()), Term: k.term, Checkpoint: reached}}}
+	if k.busy = k.ok(err); k.s.w.mutant == "unparked-position" {
+		t.Positions[0].Cells = nil
+	}
+	k.commit(t, func(ok bool) {
+		if k.busy = false; !ok {
+			k.term = ""
+			return
+		}
+		k.tracker = next
+		k.lot.Committed(c)
+		k.machine.Stored(c.Change)
+	})
+}
+
+func reminded(v *fabric.View, s clock.Stamp) bool {
+	_, found, _ := v.Get(remindedName, messageName(s, 0))
+	return found
+}
+
+// checkDelivery checks the order among the messages of one origin, which is the same at every location.
+func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.Message, done func(clock.Stamp) bool) {
+	if done(m.Stamp) || m.Due > k.s.wall() {
+		k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.s.wall())
+	}
+	for _, e := range earlier {
+		if m.Due == 0 && e.Due == 0 && e.Key[0] == m.Key[0] && e.Stamp.Origin == m.Stamp.Origin && !done(e.Stamp) {
+			k.s.w.fail(check.Delivery, k.s, "the reminder %v overtakes %v", m.Stamp, e.Stamp)
+		}
+	}
+}
+
+// checkParked checks that in the end each location has either the result of a message, or the parked copy of one that is not due.
+func checkParked(consumers []*reminderConsumer) {
+	for _, k := range consumers {
+		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
+			continue
+		}
+		v, coll, ok := k.open()
+		if !ok {
+			continue
+		}
+		for _, m := range k.messages(v, coll, 0) {
+			parked, err := parking.CopyIn(k, m.Ref())
+			if done := reminded(v, m.Stamp); k.ok(err) && (done == (parked != nil) || !done && m.Due < k.s.wall()-5000) {
+				k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)
+			}
+		}
+		_ = v.Close()
+	}
+}
