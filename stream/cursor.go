@@ -66,7 +66,7 @@ type Cursor struct {
 	Record
 	passed uint64      // batches before this number are acknowledged, and counted in Done
 	parked ParkedTable // set by Load
-	moved  bool        // Seek was called, so the next transaction drops the parked messages
+	moved  bool        // Seek has left parked messages behind, which the next transaction drops
 }
 
 // Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
@@ -134,7 +134,11 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	if err != nil {
 		return err
 	}
-	c.moved = true
+	bytes, err := c.Core.Streams().Tables().Bytes(v, fabric.PositionTable(coll, c.Subscription))
+	if err != nil {
+		return err
+	}
+	c.moved = bytes > 0
 	c.Done, c.Position, c.passed = nil, subscription.Position{Upto: after}, after.Number
 	if after.Index == math.MaxUint32 && from == FromLatest {
 		c.Done = c.Fabric.Seen()

@@ -321,3 +321,26 @@ func TestAPullCostsTheSameWithAnyBacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		set := unclaimed(t, "exclusive")
+		set.ClaimAll(t.Context())
+		s := &subscriber{t: t, log: set.sub.Log, coordinator: set.coordinator, global: set.sub}
+		s.publish("", time.Minute, "late")
+		s.expect(1)
+		v, coll, err := s.log.Open()
+		check(t, err)
+		defer closeView(v)
+		for later, want := range map[time.Duration]int{0: 0, time.Minute: 1} {
+			var other Scheduler
+			status, err := set.sub.Status(v, Whole())
+			check(t, errors.Join(err, other.Observe(v, coll, s.log.Core), status.ReadOverdue(v, coll, set.sub.parked(Whole()), time.Now().Add(later).UnixMilli())))
+			other.Select(0, 2, []Status{status})
+			if got := other.Select(stallTimeout, 2, []Status{status}); len(got) != want {
+				t.Errorf("after %v it claims %v", later, got)
+			}
+		}
+	})
+}

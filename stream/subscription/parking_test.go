@@ -1,0 +1,44 @@
+package subscription
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+// parkingMachine has delivered three messages to its consumer.
+func parkingMachine(t *testing.T, window int) *Machine {
+	m := New(Config{Timeout: time.Second, Backoff: time.Minute, MaxBackoff: time.Minute, Window: window, Parks: true}, Position{})
+	if err := m.Join(1, 3); err != nil {
+		t.Fatal(err)
+	}
+	for number := range uint64(3) {
+		m.Offer([]Message{{ID: ID{Number: number + 1}}})
+		m.Next()
+	}
+	return m
+}
+
+func TestASlowConsumerMayAcknowledgeWhileThereIsRoom(t *testing.T) {
+	t.Parallel()
+	for window, want := range map[int]int{10: 0, 4: 3} {
+		m := parkingMachine(t, window)
+		m.Tick(time.Second)
+		parked := m.Park()
+		if holder, _ := m.Holder(ID{Number: 1}); len(parked) != want || (holder == 1) != (want == 0) {
+			t.Errorf("a window of %d parks %v, and the holder is %d", window, parked, holder)
+		}
+		if m.Leave(1, false); len(m.Park()) != 3 {
+			t.Errorf("a window of %d keeps the messages of a consumer that has left", window)
+		}
+	}
+}
+
+func TestACumulativeAcknowledgementSparesFailedMessages(t *testing.T) {
+	t.Parallel()
+	m := parkingMachine(t, 10)
+	err := errors.Join(m.Fail(ID{Number: 2}, 0), m.DoneUpTo(ID{Number: 3}))
+	if p, _ := m.Position(); err != nil || len(p.Left) != 1 || p.Left[0] != (Left{ID{Number: 2}, 1}) {
+		t.Errorf("the position is %+v, %v", p, err)
+	}
+}
