@@ -103,6 +103,8 @@ func Workloads() []Workload {
 		{"sliding", "cost of a sliding window of 5,000 rows and of one of 10", "--documents 300000", slidingWindows},
 		{"sinks", "cost of a row for a saved query and for an HTTP server, in a backlog and in a tenth of it", "--documents 20000", sinks},
 		{"event-files", "events of the keyed and Nexmark workloads, written to files for other systems", "--documents 3000000 --data events", eventFiles},
+		{"parked", "rate of deliveries behind delayed messages", "--documents 1000000", subscriptionWorkload{"parked", behindParked}.run},
+		{"backlog", "cost of a key-shared delivery and of the backlog figure, with a short backlog and a long one", "--documents 1000000", subscriptionWorkload{"backlog", withBacklogs}.run},
 		{"tenants", "latency of short requests beside another tenant at full load", "--duration 30s --writers 32 --rate 200", tenants},
 		{"replicate", "highest commit rate at which other locations see commits within 20 ms", "--locations 3 --rate 4000", replicate},
 		{"visibility", "time until other locations see a commit, at one rate", "--wan real --rate 1000", visibility},

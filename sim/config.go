@@ -25,6 +25,7 @@ type Config struct {
 	References       bool          // also write documents that refer to one another
 	Events           bool          // the collections whose documents expire publish their changes
 	Workers          bool          // also handle messages, and write what comes of them with their acknowledgement
+	Parked           bool          // with Global: also run a key-shared subscription with delayed and retried messages
 	Torn             bool          // also evict locations that go on writing, while some of the others are slow to learn of it
 	Away             bool          // also cut a location off for longer than messages are kept
 	Global           bool          // also run functions and pipelines, over subscriptions that all locations share

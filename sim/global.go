@@ -41,8 +41,8 @@ func (w *world) globalCollections() []fabric.CollectionSpec {
 	}
 	specs := pipelineCollections()
 	if w.cfg.Parked {
-specs = append(specs, parkedCollections()...)
-}
+		specs = append(specs, parkedCollections()...)
+	}
 	return append(specs, sharedStream(tasksName), sharedStream(requestsName),
 		fabric.CollectionSpec{Name: doneName, Type: fabric.DocumentCollection}, fabric.PartitionsSpec(0))
 }

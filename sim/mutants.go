@@ -104,6 +104,8 @@ func workerMutants() []Mutant {
 		{"unfenced-slice", "a location goes on with a slice of a global subscription though another one has handled it since", delivery},
 		{"concurrent-claims", "a location claims a partition again while its first claim is in flight", delivery},
 		{"forgotten-left", "who takes a slice of a global subscription over forgets the messages that were passed over", delivery},
+		{"unparked-position", "a position is stored without the cells of the messages that it has parked", delivery},
+		{"overtaken-retry", "a message is delivered while an earlier one of its key is parked for a retry", delivery},
 		{"shared-attempts", "when a step fails, that counts as an attempt of all its messages", delivery},
 		{"early-requests", "a function's requests are sent before its transaction commits", delivery},
 		{"early-takeover", "the slices of an evicted location go on elsewhere before the end of its log is known", []check.Property{check.Delivery, check.Ownership}},

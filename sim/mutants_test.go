@@ -88,6 +88,9 @@ func profile(name string) (Config, uint64) {
 	case "slice-first", "unfenced-slice", "concurrent-claims", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "kept-cache", "silent-late":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global = 5, 25*time.Second, 1, true
 		return cfg, 60
+	case "unparked-position", "overtaken-retry":
+		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global, cfg.Parked = 3, 15*time.Second, 1, true, true
+		return cfg, 10
 	case "merged-claims", "claims-at-once", "vouched-at-once", "lags-ignored", "pruned-by-stamp", "forgotten-dependencies":
 		cfg.Sparse = true
 	case "early-mark", "any-mark", "half-marked":

@@ -38,8 +38,8 @@ func (w *world) planShared(s *site) {
 	w.planGlobal(s)
 	w.planPipelines(s)
 	if w.cfg.Parked {
-new(reminderConsumer).start(s)
-}
+		new(reminderConsumer).start(s)
+	}
 }
 
 // subscriber is one location's part in a global subscription. It runs the step machines of package partition in virtual time.

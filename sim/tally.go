@@ -35,6 +35,7 @@ type Work struct {
 	Orphans     uint64 `json:"orphans" sim:"rare"`   // documents that went with what they referred to
 	Lapsed      uint64 `json:"lapsed" sim:"rare"`    // expired documents that the location removed which publishes that
 	Handled     uint64 `json:"handled" sim:"rare"`   // messages, by workers
+	Recalled    uint64 `json:"recalled" sim:"rare"`  // parked messages that were handled
 	Shared      uint64 `json:"shared" sim:"rare"`    // messages of the subscription that all locations share
 	Claimed     uint64 `json:"claimed" sim:"rare"`   // slices of it, by locations that handle them from then on
 	Cells       uint64 `json:"cells" sim:"rare"`     // written to state tables

@@ -28,6 +28,7 @@ type world struct {
 	copies         []*follower
 	workers        []*worker
 	consumerGroups []*consumerGroup
+	reminders      []*reminderConsumer
 	pipelines      []*simPipeline
 	cellWriters    []*cellWriter
 	sent           []sentRequest // requests that other servers got
