@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"hash/fnv"
+	"math"
 
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -29,7 +30,8 @@ func (s *runner) fill() (more bool, err error) {
 	case s.end == after && after != subscription.ID{}:
 		return false, nil
 	case limit == 0 || demand == 0:
-		return true, nil
+		err := s.checkStream()
+		return err == nil, err
 	}
 	messages, more, err := s.reader.after(after, limit)
 	if err == nil && len(messages) > 0 {
@@ -42,6 +44,16 @@ func (s *runner) fill() (more bool, err error) {
 		s.end = after
 	}
 	return more && len(messages) > 0, nil
+}
+
+// checkStream finds out whether the stream has ended while there is no reason to read it. Such a stream signals a change at once.
+func (s *runner) checkStream() error {
+	select {
+	case <-s.changed:
+		return s.stream.Read(math.MaxInt64, func(uint64, []Message) bool { return false })
+	default:
+		return nil
+	}
 }
 
 // fillPending offers the messages that the stored position has left unacknowledged.

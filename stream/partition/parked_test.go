@@ -344,3 +344,15 @@ func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestADropEndsAConsumerWithoutRoom(t *testing.T) {
+	t.Parallel()
+	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
+		s.publish("", 0, "held")
+		receipt := s.pull(1).Messages[0].Receipt
+		check(t, s.log.Fabric.DropCollection(t.Context(), "s"))
+		if synctest.Wait(); receipt.Consumer() != nil {
+			t.Error("the consumer outlives its stream")
+		}
+	})
+}
