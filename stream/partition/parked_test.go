@@ -350,7 +350,7 @@ func TestADropEndsAConsumerWithoutRoom(t *testing.T) {
 	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
 		s.publish("", 0, "held")
 		receipt := s.pull(1).Messages[0].Receipt
-		check(t, s.log.Fabric.DropCollection(t.Context(), "s"))
+		check(t, s.log.Fabric.SchemaUpdate(t.Context(), fabric.DropCollection("s")))
 		if synctest.Wait(); receipt.Consumer() != nil {
 			t.Error("the consumer outlives its stream")
 		}
