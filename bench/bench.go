@@ -94,6 +94,8 @@ func Workloads() []Workload {
 		{"subscribers", "memory of 10,000 WebSockets that read one stream", "", subscribers},
 		{"streams", "memory of streams that nobody uses", "--documents 100000", idleStreams},
 		{"live-queries", "processor time that 10,000 live queries add to a write that touches one of them", "--writers 16", liveQueries},
+		{"live-grouped", "processor time of a write that changes a grouped live query", "--documents 100000", liveGrouped},
+		{"materialized-join", "processor time of a write that changes a materialized join", "--documents 100000", materializedJoin},
 		{"functions", "calls of small functions, warm and cold, and the memory of 100 of them", "--duration 10s", functions},
 		{"functions-beside", "latency of short functions beside one that never ends, computes in one long operation or takes all memory", "--duration 10s --rate 200", besideOthers},
 		{"pipelines", "time from events to the committed results of a pipeline, of single events and at half of the highest rate", "--duration 10s", pipelines},
