@@ -94,7 +94,8 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 		return err
 	}
 	for i, m := range in.messages {
-		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
+		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
+			Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
 		if in.topics {
 			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
 		}
@@ -125,7 +126,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 				return false
 			}
 			for _, m := range b.group(group) {
-				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) {
+				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) {
 					in.messages = append(in.messages, m)
 				}
 			}

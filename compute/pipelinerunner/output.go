@@ -58,7 +58,7 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		if depth != int(row.Depth) {
 			depth, properties = int(row.Depth), nextDepth(row.Depth)
 		}
-		m := codec.Message{EventTime: row.Time, Properties: properties, Payload: row.Text, JSON: true}
+		m := codec.Message{EventTime: row.Time, Properties: p.withRevision(properties, row.Revision), Payload: row.Text, JSON: true}
 		if row.Into.Key >= 0 {
 			key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
 			m.Key = []byte(plainText(key))

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -42,7 +42,9 @@ type Processor struct {
 	messages []*delivery.Message // the message of each event
 	consumed int                 // how many of the events run has taken
 	more     bool                // the inputs have messages after the events
-	upto     int64               // flow.Step.Upto for the step that takes the last event
+	horizon  horizon
+	members  member.Table // from before the view of the next read, which thus has the whole logs of the closed ones
+	lastWait int64        // flow.Run.Wait after the previous step
 
 	committedAt time.Duration // the time of the last commit
 	notBefore   time.Duration // the earliest time of the next step
@@ -64,16 +66,12 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 	if err != nil {
 		return nil, err
 	}
+	program.backlogs = map[string]*backlogEnds{} // a snapshot may have renumbered the batches
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
 	}
 	return p, p.open(v)
-}
-
-// needsTime reports whether the next step depends on the argument upto of Read, which is costly to find.
-func (p *Processor) needsTime() bool {
-	return p.run.Wait() > 0 || p.program.plan.Program.Placement != pipeline.ByOrigin
 }
 
 // Read reads the next messages of all inputs, unless some of the last read are pending. The view has all messages that were published up to the Unix
@@ -84,7 +82,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 			return err
 		}
 	}
-	if p.upto = 0; p.Pending() > 0 {
+	if p.Pending() > 0 {
 		return nil
 	}
 	p.events, p.messages, p.consumed, p.more = p.events[:0], p.messages[:0], 0, false
@@ -100,13 +98,10 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	} else {
 		p.merge()
 	}
-	if !p.more {
-		p.upto = upto
-	}
 	if p.Pending() == 0 {
 		p.consume(0)
 	}
-	return nil
+	return p.findHorizon(v, upto)
 }
 
 // merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by their stamps, and keeps the order within each.
@@ -167,10 +162,8 @@ func (p *Processor) Idle() bool {
 // step. out is nil when there is nothing to commit, and more reports that the next step should follow at once.
 func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Duration) (out *Output, more bool, err error) {
 	first := p.consumed
-	step.Events, step.Upto = p.events[first:first+limit], p.upto
-	if more = limit < p.Pending(); more {
-		step.Upto = 0
-	}
+	step.Events, more = p.events[first:first+limit], limit < p.Pending()
+	p.horizon.describe(&step, p.events[first+limit:])
 	p.cells.begin(p.tables, v)
 	result := p.run.Do(&step)
 	if err := p.run.Err(); err != nil {

@@ -28,6 +28,7 @@ type Program struct {
 	reader          reader
 	maxMessageBytes int
 	log             *slog.Logger
+	backlogs        map[string]*backlogEnds // by Collection.ID
 }
 
 // NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.

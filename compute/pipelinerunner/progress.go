@@ -87,6 +87,7 @@ func (d *Definition) partitionProgress(v *fabric.View, plan *flow.Plan, members 
 	if p.Status, err = Describe(stored); err != nil {
 		return p, err
 	}
+	p.HeldBy = holdIn(stored.State, plan, members)
 	p.Backlog, err = d.backlog(v, plan, part, stored.State)
 	return p, err
 }

@@ -46,14 +46,12 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err != nil || more {
 		return 0, err
 	}
-	if ms := r.processor.run.Wait(); ms > 0 {
-		return min(idleInterval, time.Duration(ms)*time.Millisecond), nil
-	}
-	return idleInterval, nil
+	return r.processor.wait(), nil
 }
 
 // read hands the next messages to the processor.
 func (r *partitionRun) read(ctx context.Context) error {
+	_, r.processor.members = r.Fabric.Membership()
 	upto := int64(0)
 	if r.processor.needsTime() {
 		upto = r.publishedUpto() // read before the view opens, so that the view has all messages up to that time

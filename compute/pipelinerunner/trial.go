@@ -69,7 +69,7 @@ const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
 
 // Run adds what a program makes of messages to the trial. It then lets the time pass until the windows of the program close.
 func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
-	messages, run, now := in.Messages, plan.New(), in.Now
+	messages, run, now := in.Messages, plan.NewTrial(), in.Now
 	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents}.find}
 	var events []flow.Event
 	for i := range messages {
@@ -79,7 +79,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 			return err
 		}
 		from := plan.Inputs[input]
-		events = append(events, flow.Event{Input: input, At: now, Time: m.EventTime, Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
+		events = append(events, flow.Event{Input: input, At: now, Index: uint32(i), Time: m.EventTime, Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
 	}
 	t.Warnings = slices.Concat(t.Warnings, absentFields(plan, events), skippedTopics(plan, events))
 	for _, upto := range []int64{now, now + trialHorizon} {
@@ -89,6 +89,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 			}
 			step.Events = events[:min(len(events), trialStepMessages)]
 			scripts := attachScripts(ctx, &in.Env, "", plan.Program, &step)
+			step.Unread = withSources(nil, events[len(step.Events):])
 			r := run.Do(&step)
 			if scripts.err != nil {
 				return errcode.From(scripts.err)

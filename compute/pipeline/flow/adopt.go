@@ -16,10 +16,10 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	}
 	r := p.newRun(table)
 	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
-	r.clocks.mark, r.clocks.marked, r.clocks.others = old.clocks.mark, old.clocks.marked, old.clocks.others
+	r.clocks.mark, r.clocks.floor, r.clocks.vouched, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.vouched, old.clocks.began
 	for _, o := range old.clocks.list {
-		read := previous.Inputs[o.input].Target
-		if o.input = slices.IndexFunc(p.Inputs, func(s *pipeline.Stream) bool { return s.Target == read }); o.input >= 0 {
+		read := previous.Inputs[o.Input].Target
+		if o.Input = slices.IndexFunc(p.Inputs, func(s *pipeline.Stream) bool { return s.Target == read }); o.Input >= 0 {
 			r.clocks.list = append(r.clocks.list, o)
 		}
 	}

@@ -54,7 +54,7 @@ func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
 }
 
 // tooEarly reports whether a row would make the match run backwards in time. The second row of an AND pair may precede
-// the first, but not the stage before the pair. A match knows the time of that stage only if it is the single first row.
+// the first, but not the stage before the pair. A version 1 state has the time of that stage only if it is the single first row.
 func (c *partialMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
 	if p.Stages[c.stage].Pair == pipeline.Both && c.taken > 0 {
 		switch {
@@ -63,6 +63,7 @@ func (c *partialMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
 		case c.stage == 1 && p.Stages[0].Max == 0:
 			return at < c.first
 		}
+		return at < c.Time-c.gap
 	}
 	return at < c.Time
 }
@@ -184,7 +185,9 @@ func (o *branching) extend(c *partialMatch, stage int, row []value.Value, m even
 		all := &c.row[s.First+len(fields)]
 		*all = value.OwnItems(append(slices.Clip(all.Items()), value.Object(members...)))
 	}
-	c.first = min(c.first, m.Time)
+	if c.first = min(c.first, m.Time); !o.r.version1 {
+		c.gap = max(0, m.Time-c.Time)
+	}
 	c.Time, c.Depth, c.latest = max(c.Time, m.Time), max(c.Depth, m.Depth), o.current
 	next := *c
 	return next.advance(o.q.Pattern.Stages, stage) || o.fits(c) // a complete match needs no room

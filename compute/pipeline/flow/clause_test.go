@@ -105,16 +105,15 @@ func FuzzPrograms(f *testing.F) {
 		if err != nil {
 			return // such as for a call with a constant that is wrong
 		}
-		run, find := plan.New(), findIn(map[string]value.Value{"a": parsed(t, `{"_key": "a", "v": 1}`), "press": parsed(t, `{"_key": "press"}`)})
+		run, find := onCells(t, plan, nil), findIn(map[string]value.Value{"a": parsed(t, `{"_key": "a", "v": 1}`), "press": parsed(t, `{"_key": "press"}`)})
 		for n := range int64(6) {
 			step := flow.Step{Now: 1_000_000 + n*700, Find: find}
 			for i := range plan.Inputs {
 				step.Events = append(step.Events, flow.Event{Input: i, Origin: 1, At: step.Now, Payload: []byte(`{"k": "a", "v": 1, "machine": "press", "temperature": 95.5, "open": true}`)})
 			}
 			run.Do(&step)
-			if run, err = plan.Resume(run.State()); err != nil {
-				t.Fatal(err)
-			}
+			run.commit()
+			run.reopen()
 		}
 		run.Do(&flow.Step{Now: 2_000_000, Upto: 2_000_000, Find: find})
 	})

@@ -1,91 +1,190 @@
 package flow
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
 // maxAhead is how far, in milliseconds, an event's time may be ahead of its publication and still move the clock. An event
 // that is further ahead says nothing about the time of other events.
 const maxAhead = 60_000
 
-// unset is the event time of an origin (incarnation of a location) whose events have all been more than maxAhead ahead.
-// Its clock starts with its next normal event, or when it goes idle.
+// unset is the time of a clock or watermark that has not started. It lies before all others.
 const unset = math.MinInt64
 
-// clocks track the event time of each origin.
-type clocks struct {
-	oneOrigin bool  // the partition has the events of one origin
-	others    int64 // the event time of origins that have no clock in list
-	list      []originClock
-	mark      int64 // the highest watermark, which never falls
-	marked    bool
+// Source is what one origin (incarnation of a location) publishes to one input.
+type Source struct {
+	Input  int // the number of the stream in Plan.Inputs
+	Origin clock.Origin
 }
 
-// originClock is the event time of one incarnation of a location in one input.
-type originClock struct {
-	id        clock.Origin
-	input     int   // the number of the stream
+// clocks track the event time of each source.
+type clocks struct {
+	oneOrigin bool  // the partition has the events of one origin
+	lateness  int64 // see pipeline.Program
+	idleAfter int64 // pipeline.Program.Idle
+
+	list    []sourceClock
+	vouched int64 // the highest Step.Upto; it is the event time of origins that have no clock
+	began   int64 // the first Step.Upto, since which an input without events has been silent; 0 before it
+	mark    int64 // the watermark of all inputs together, which never falls
+	floor   int64 // the watermark of the version 1 state from which the run continues; no query is behind it
+
+	// These are not stored.
+	awaited   []Source // they have unread messages and no clock yet
+	triggered int64    // the time up to which the triggers have fired
+	moved     bool     // not all operators know the current time
+}
+
+// sourceClock is the event time of a source.
+type sourceClock struct {
+	Source
 	published int64 // the time up to which its publications are known
-	eventTime int64 // the event time that it had reached by then
+	eventTime int64 // the event time that it had reached by then; unset if all its events were more than maxAhead ahead
+	idle      bool  // it has been silent for clocks.idleAfter
+}
+
+func newClocks(p *pipeline.Program) clocks {
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, vouched: unset, mark: unset, floor: unset, triggered: unset}
+}
+
+func (c *clocks) find(s Source) *sourceClock {
+	for i := range c.list {
+		if c.list[i].Source == s {
+			return &c.list[i]
+		}
+	}
+	return nil
+}
+
+// await lets the sources of unread messages hold the watermark before their first event. They get no clock yet, because those messages may give no row.
+func (c *clocks) await(unread []Source, events []Event) {
+	c.awaited, c.moved = c.awaited[:0], true
+	add := func(s Source) {
+		if c.find(s) == nil && !slices.Contains(c.awaited, s) {
+			c.awaited = append(c.awaited, s)
+		}
+	}
+	for _, s := range unread {
+		add(s)
+	}
+	for i := range events {
+		add(events[i].source())
+	}
 }
 
 // observe records an event. A clock never passes the time of publication, because it would stay ahead and make all on-time events late.
-func (c *clocks) observe(id clock.Origin, input int, published, at int64) {
+func (c *clocks) observe(s Source, published, at int64) {
 	if at > published+maxAhead {
 		at = unset
 	}
 	at = min(at, published)
-	for i := range c.list {
-		if o := &c.list[i]; o.id == id && o.input == input {
-			if at != unset {
-				o.published, o.eventTime = max(o.published, published), max(min(o.eventTime, o.published), at) // a stored clock may be ahead
-			}
-			return
-		}
+	switch o := c.find(s); {
+	case o == nil:
+		c.list, c.moved = append(c.list, sourceClock{Source: s, published: published, eventTime: at}), true
+		c.awaited = slices.DeleteFunc(c.awaited, func(other Source) bool { return other == s })
+	case at != unset:
+		c.moved = c.moved || at > o.eventTime
+		o.published, o.eventTime, o.idle = max(o.published, published), max(min(o.eventTime, o.published), at), false // a stored clock may be ahead
 	}
-	c.list = append(c.list, originClock{id, input, published, at})
 }
 
-// advanceIdle advances the clocks, given that no further event was published up to the time upto.
-func (c *clocks) advanceIdle(upto int64) {
-	if upto == 0 {
+// advanceIdle advances the clocks, given that only the unread sources have published further events up to the time upto.
+func (c *clocks) advanceIdle(upto int64, unread []Source) {
+	if c.await(unread, nil); upto == 0 {
 		return
 	}
 	for i := range c.list {
-		if o := &c.list[i]; upto > o.published {
-			if o.eventTime == unset {
-				o.eventTime = o.published
-			}
-			o.eventTime, o.published = min(o.eventTime, o.published)+upto-o.published, upto
+		o := &c.list[i]
+		if upto <= o.published || !c.isIdle(o.idle, upto-o.published) || slices.Contains(unread, o.Source) {
+			continue
+		}
+		if o.eventTime == unset {
+			o.eventTime = o.published
+		}
+		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
+	}
+	c.vouched, c.began = max(c.vouched, upto), cmp.Or(c.began, upto)
+}
+
+func (c *clocks) isIdle(already bool, silence int64) bool {
+	return c.idleAfter != pipeline.NeverIdle && (already || c.idleAfter == 0 || silence >= c.idleAfter)
+}
+
+// retire drops the clocks of closed origins whose messages are all read. The most advanced clock of an input stays, or its windows would never close.
+func (c *clocks) retire(closed []clock.Origin, unread []Source) {
+	for i := len(c.list) - 1; i >= 0; i-- {
+		o := c.list[i]
+		overtakes := func(other sourceClock) bool {
+			return other.Input == o.Input && other.Origin != o.Origin && other.eventTime >= o.eventTime
+		}
+		if slices.Contains(closed, o.Origin) && !slices.Contains(unread, o.Source) && slices.ContainsFunc(c.list, overtakes) {
+			c.list = slices.Delete(c.list, i, i+1)
 		}
 	}
-	c.others = max(c.others, upto)
 }
 
-// slowest returns the time of the slowest clock, or false if there is none.
-func (c *clocks) slowest() (int64, bool) {
-	if len(c.list) == 0 {
-		return 0, false
+// inputTime returns the time of the slowest clock of an input, and its origin, or 0 if that is not known. An idle input without events
+// holds nothing back, so its time is never.
+func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
+	for _, s := range c.awaited {
+		if s.Input == input {
+			return unset, s.Origin
+		}
 	}
-	earliest := int64(math.MaxInt64)
-	if !c.oneOrigin {
-		earliest = c.others
-	}
+	at = never
 	for i := range c.list {
-		earliest = min(earliest, c.list[i].eventTime)
+		if o := &c.list[i]; o.Input == input && o.eventTime < at {
+			at, slowest = o.eventTime, o.Origin
+		}
 	}
-	return earliest, earliest != math.MinInt64
+	switch {
+	case at == never && !c.isIdle(false, plus(c.vouched, -c.began)):
+		return unset, 0
+	case at != never && !c.oneOrigin && c.vouched <= at:
+		return c.vouched, 0
+	}
+	return at, slowest
 }
 
-// watermark is the time before which no event is expected any more.
-func (c *clocks) watermark(lateness int64) int64 {
-	if t, ok := c.slowest(); ok && (!c.marked || t-lateness > c.mark) {
-		c.mark, c.marked = t-lateness, true
+// slowest returns the time of the slowest clock of some inputs, or unset if they have none.
+func (c *clocks) slowest(of upstream) int64 {
+	earliest := int64(never)
+	for _, input := range of.inputs {
+		at, _ := c.inputTime(input)
+		earliest = min(earliest, at)
 	}
-	if !c.marked {
-		return math.MinInt64
+	if of.triggers {
+		earliest = min(earliest, max(c.triggered, c.vouched))
+		if !c.oneOrigin && len(of.inputs) > 0 { // an origin that is cut off may have the first event
+			earliest = min(earliest, c.vouched)
+		}
 	}
-	return c.mark
+	if earliest == never {
+		return unset
+	}
+	return earliest
+}
+
+// watermark is the time before which no event of some inputs is expected any more. It falls when a new source has older events; that of an operator does not.
+func (c *clocks) watermark(of upstream) int64 { return max(c.floor, plus(c.slowest(of), -c.lateness)) }
+
+// HeldBy returns the source whose clock is the slowest in a header or version 1 state of this program. Its Origin is 0 if the input waits for
+// its first event, or for the time that all origins vouch for.
+func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
+	c, dec, earliest := newClocks(p.Program), afterFingerprint(stored), int64(never)
+	dec.counts()
+	if c.read(dec, len(p.Inputs)); IsHeader(stored) {
+		c.readRest(dec)
+	}
+	for input := range p.Inputs {
+		if at, origin := c.inputTime(input); at < earliest {
+			earliest, slowest = at, Source{input, origin}
+		}
+	}
+	return slowest, earliest != never && !*dec.failed && p.hasWritten(stored)
 }

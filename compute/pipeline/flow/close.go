@@ -1,7 +1,5 @@
 package flow
 
-import "math"
-
 // countLate records that a row came too late for a query.
 func (r *Run) countLate() {
 	r.Late++
@@ -11,46 +9,58 @@ func (r *Run) countLate() {
 // advance passes the watermark to the operators, each after those whose rows it reads. It returns false if the step became full first.
 // The next step then finishes that work before the clocks move again, so that the size of steps does not show in the results.
 func (r *Run) advance() (done bool) {
+	c := &r.clocks
+	if !c.moved && !r.woken {
+		return true
+	}
+	c.mark = max(c.mark, c.watermark(r.plan.allInputs))
 	for i := range r.chains {
+		mark := c.mark
+		if !r.version1 && len(r.chains[i].all) > 0 {
+			mark = c.watermark(r.plan.queries[i].upstream)
+		}
 		for _, op := range r.chains[i].all {
-			o := op.base()
-			if o.raise(r.clocks.watermark(r.plan.Program.Lateness)); o.pending && !op.advance() {
+			if op.base().raise(mark); !catchUp(op) {
 				return false
 			}
-			o.pending = false
 		}
 	}
-	r.woken = false
+	c.moved, r.woken = false, false
 	return true
+}
+
+// catchUp lets an operator do what is due at its watermark. It returns false if the step became full first.
+func catchUp(op operator) (done bool) {
+	o := op.base()
+	o.pending = o.pending && !op.advance()
+	return !o.pending
 }
 
 // findDeadline prepares Wait, which is called when the table cannot be read.
 func (r *Run) findDeadline() {
-	r.deadline = never
+	r.untilDue = never
 	for i := range r.chains {
+		from := r.plan.queries[i].upstream
+		if r.version1 {
+			from = r.plan.allInputs
+		}
 		for _, op := range r.chains[i].all {
-			at := op.deadline()
-			if op.base().pending && at != never {
-				at = math.MinInt64
+			switch at, now := op.deadline(), r.clocks.slowest(from); {
+			case at == never:
+			case op.base().pending || now == unset:
+				r.untilDue = 1
+			default:
+				const longest = 1 << 40 // callers convert the result to nanoseconds
+				r.untilDue = min(r.untilDue, longest, max(1, plus(plus(at, -now), op.base().lag+r.clocks.lateness)))
 			}
-			r.deadline = min(r.deadline, plus(at, op.base().lag))
 		}
 	}
 }
 
 // Wait returns how many milliseconds the input has to be idle until a window closes or a trigger fires, or 0 when nothing is pending.
 func (r *Run) Wait() int64 {
-	wait := untilTrigger(r)
-	if r.deadline == never {
+	if wait := untilTrigger(r); r.untilDue == never || wait != 0 && wait < r.untilDue {
 		return wait
 	}
-	now, ok := r.clocks.slowest()
-	if !ok {
-		return 1
-	}
-	const longest = 1 << 40 // callers convert the result to nanoseconds
-	if idle := min(longest, max(1, plus(r.deadline, r.plan.Program.Lateness-now))); wait == 0 || idle < wait {
-		wait = idle
-	}
-	return wait
+	return r.untilDue
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/query/aggregate"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -84,6 +85,7 @@ func (g *group) append(b []byte) []byte {
 type grouping struct {
 	operatorBase
 	functions []function
+	unordered bool          // rows come in any order, and first and last have to choose by time and id
 	scope     []byte        // identifies the group of the current row: part | its keys as JSON, with a comma after each | 0
 	args      []value.Value // what the current row adds to the aggregates
 	group     group         // a buffer
@@ -93,6 +95,7 @@ type grouping struct {
 func newGrouping(base operatorBase) grouping {
 	w := base.q.Window
 	o := grouping{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
+	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
 	for _, call := range w.Aggregates {
 		f := functions[call.Kind]
 		f.takesNulls = f.takesNulls || call.Arg == nil
@@ -191,6 +194,8 @@ func (o *grouping) add(g *group, m eventMeta) {
 	for i, v := range o.args {
 		switch t := &g.totals[i]; {
 		case !t.takes(v):
+		case o.unordered && (t.kind == aggregate.First || t.kind == aggregate.Last):
+			t.accumulator.AddOrdered(v, o.r.rowID.append(state.AppendTime(o.keyBuffer[:0], m.Time)))
 		case t.storage == inAccumulator:
 			t.accumulator.Add(v, 1)
 		case t.storage == inList:

@@ -26,7 +26,7 @@ func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == heade
 
 // Header returns what Open needs besides the cells. It is committed together with them.
 func (r *Run) Header() []byte {
-	b := r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs))
+	b := r.clocks.appendRest(r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs)))
 	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
@@ -75,7 +75,7 @@ func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 		return r, nil
 	}
 	dec := afterFingerprint(stored)
-	if *dec.failed || binary.LittleEndian.Uint64(stored[1:]) != p.fingerprint {
+	if *dec.failed || !p.hasWritten(stored) {
 		return nil, ErrState
 	}
 	if r.Counts = dec.counts(); IsHeader(stored) {
@@ -93,6 +93,7 @@ func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 
 func (r *Run) readHeader(dec *decoder) {
 	r.clocks.read(dec, len(r.plan.Inputs))
+	r.clocks.readRest(dec)
 	for i := range r.nextFire {
 		r.nextFire[i] = dec.int()
 	}
@@ -117,16 +118,12 @@ func (r *Run) buildNewChains() {
 	}
 }
 
-// append appends: watermark | time of the others | origins: id, input if there are several, time of publication, event time.
+// append appends: watermark | vouched time | origins: id, input if there are several, time of publication, event time.
 func (c *clocks) append(b []byte, inputs int) []byte {
-	mark := c.mark
-	if !c.marked {
-		mark = math.MinInt64
-	}
-	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, mark), c.others), uint64(len(c.list)))
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.mark), c.vouched), uint64(len(c.list)))
 	for _, o := range c.list {
-		if b = appendUints(b, uint64(o.id)); inputs > 1 {
-			b = appendUints(b, uint64(o.input))
+		if b = appendUints(b, uint64(o.Origin)); inputs > 1 {
+			b = appendUints(b, uint64(o.Input))
 		}
 		b = binary.AppendVarint(binary.AppendVarint(b, o.published), o.eventTime)
 	}
@@ -134,19 +131,40 @@ func (c *clocks) append(b []byte, inputs int) []byte {
 }
 
 func (c *clocks) read(dec *decoder, inputs int) {
-	c.mark, c.others = dec.int(), dec.int()
-	c.marked = c.mark != math.MinInt64
+	c.mark, c.vouched = dec.int(), dec.int()
+	c.floor = c.mark
 	for range dec.count() {
-		o := originClock{id: clock.Origin(dec.uint())}
+		o := sourceClock{Source: Source{Origin: clock.Origin(dec.uint())}}
 		if inputs > 1 {
-			o.input = int(dec.uint())
+			o.Input = int(dec.uint())
 		}
-		if o.input < 0 || o.input >= inputs {
+		if o.Input < 0 || o.Input >= inputs {
 			dec.fail()
 		}
 		o.published, o.eventTime = dec.int(), dec.int()
 		c.list = append(c.list, o)
 	}
+}
+
+// appendRest appends what version 1 states lack: floor | began | for each origin: whether it is idle.
+func (c *clocks) appendRest(b []byte) []byte {
+	b = binary.AppendVarint(binary.AppendVarint(b, c.floor), c.began)
+	for _, o := range c.list {
+		b = appendBool(b, o.idle)
+	}
+	return b
+}
+
+func (c *clocks) readRest(dec *decoder) {
+	c.floor, c.began = dec.int(), dec.int()
+	for i := range c.list {
+		c.list[i].idle = dec.bool()
+	}
+}
+
+// hasWritten reports whether a header or version 1 state has the fingerprint of the program.
+func (p *Plan) hasWritten(stored []byte) bool {
+	return len(stored) >= stateHead && binary.LittleEndian.Uint64(stored[1:]) == p.fingerprint
 }
 
 // afterFingerprint returns a decoder at the counters of a header or a version 1 state.

@@ -7,6 +7,6 @@ import "github.com/selvedge-db/selvedge/clock"
 func (r *Run) Inherit(id clock.Origin) {
 	r.Counts = Counts{}
 	for i := range r.clocks.list {
-		r.clocks.list[i].id = id
+		r.clocks.list[i].Origin = id
 	}
 }

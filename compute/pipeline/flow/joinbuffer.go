@@ -112,12 +112,12 @@ func (o *joinBuffer) follow(side int, at link) (x bufferedRow, found bool) {
 	return x, found
 }
 
-// insert buffers a row under the current scope, which has these heads.
-func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta) {
+// insert buffers a row under the current scope, which has these heads, and returns its link.number.
+func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta) uint64 {
 	x := bufferedRow{side: side, scope: o.scope, next: heads[side], eventMeta: m, fields: fields}
 	if o.hasLength(side) {
 		o.insertCounted(&x, heads)
-		return
+		return x.number
 	}
 	// A row that is a little out of order goes to the head too, and its cell stays as long as the one before it.
 	// It passes only rows that are far ahead, since those would keep it for too long.
@@ -137,10 +137,11 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	if newer.number != 0 {
 		newer.next = x.link
 		o.table.Put(o.rowKey(side, newer.link), newer.append(o.cell[:0]))
-		return
+		return x.number
 	}
 	heads[side] = x.link
 	o.putHeads(o.scope, heads)
+	return x.number
 }
 
 // insertCounted is insert for a side with a length. It drops the row that leaves the window.
@@ -170,7 +171,8 @@ func (o *joinBuffer) unlink(x *bufferedRow) {
 
 // advance drops the rows that no future row can match.
 func (o *joinBuffer) advance() bool {
-	return o.rows.Fire(o.mark, func(expiry int64, number, cell []byte) bool {
+	upto := min(o.mark, floor(o.mark, max(1, o.q.evictInterval()))) // the mark of an outer join rises more often than a scan pays
+	return o.rows.Fire(upto, func(expiry int64, number, cell []byte) bool {
 		if o.r.full() {
 			return false
 		}

@@ -37,6 +37,7 @@ var errLongMatch = fmt.Errorf("a match of the pattern has more than %d MiB: limi
 type partialMatch struct {
 	eventMeta        // of the last row
 	first     int64  // the time of the first row
+	gap       int64  // in a branching pattern, the time from the row before the last to the last; 0 if it is not known
 	stage     int    // the stage that it is filling or waiting for; for a pair, the first of the two
 	taken     int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
 	latest    uint64 // in a branching pattern, the sequence number of the last row that it took
@@ -110,7 +111,7 @@ func (o *matches) putHead(list []byte, count, lowest uint64) {
 func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 	dec, p := o.decode(cell), partialMatch{row: o.row, list: list, number: number, size: len(cell)}
 	p.eventMeta = dec.meta()
-	p.first, p.due = p.Time+dec.int(), p.Time+dec.int()
+	p.first, p.due, p.gap = p.Time+dec.int(), p.Time+dec.int(), int64(dec.uint())
 	stage, queue := dec.uint(), dec.uint()
 	if stage >= uint64(len(o.q.stages)) || queue >= uint64(len(o.queues)) {
 		dec.fail()
@@ -140,7 +141,7 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 		}
 	}
 	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.first-p.Time), p.due-p.Time)
-	o.cell = appendRow(appendUints(o.cell, uint64(p.stage), uint64(p.queue), uint64(p.taken), p.latest), p.row[:len(p.row)-1])
+	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.latest), p.row[:len(p.row)-1])
 	o.table.Insert(o.matchKey(p.list, p.number), o.cell)
 }
 
@@ -288,6 +289,9 @@ func (q *query) expiryInterval() int64 {
 		if s.Absent > 0 && (interval == 0 || s.Absent/16 < interval) {
 			interval = max(1, s.Absent/16)
 		}
+	}
+	if q.language2 {
+		return min(interval, 1)
 	}
 	return interval
 }

@@ -28,9 +28,10 @@ const never = math.MaxInt64
 
 // The slots tell the operators of a query apart in keys and in the header.
 const (
-	sourceSlot = 's'
-	windowSlot = 'w'
-	rateSlot   = 'r'
+	reorderSlot = 'o'
+	sourceSlot  = 's'
+	windowSlot  = 'w'
+	rateSlot    = 'r'
 )
 
 // operatorBase is what all operators have.
@@ -110,7 +111,7 @@ func (o *operatorBase) firstTimer(timers state.Timers) int64 {
 	return floor(plus(max(at, plus(o.mark, 1)), o.interval-1), o.interval)
 }
 
-// chain holds the operators of a query. Each is nil if the query does not need it.
+// chain holds the operators of a query. Each is nil if the query does not need it, and a reorder buffer stands in for the first one.
 type chain struct {
 	id     uint64   // stays the same when the program is deployed again; 0 for a query without state
 	source operator // a pattern, or a join of streams
@@ -144,12 +145,15 @@ func (c *chain) build(r *Run, q *query) {
 		c.rate = newTimeRate(newBase(r, q, rateSlot))
 	}
 	c.all = slices.DeleteFunc([]operator{c.source, c.window, c.rate}, func(o operator) bool { return o == nil })
+	c.addReorder(r, q)
 }
 
 func newWindow(g grouping) operator {
 	switch g.q.Window.Kind {
 	case pipeline.Tumbling:
 		return newTumbling(g)
+	case pipeline.Hopping:
+		return newHopping(g)
 	case pipeline.Batch:
 		return newBatch(g)
 	case pipeline.Running:

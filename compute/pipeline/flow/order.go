@@ -33,14 +33,14 @@ func (p *Plan) MergeTimes(events []Event) []int64 {
 	return times
 }
 
-// mergesByEventTime reports whether the program has a pattern, a join of streams or a window of time. A program that reads
+// mergesByEventTime reports whether the program has a reorder buffer, a pattern, a join of streams or a window of time. A program that reads
 // a table that it writes is an exception, because an event must not overtake the write that it needs.
 func (p *Plan) mergesByEventTime() bool {
 	if slices.ContainsFunc(p.Program.Streams, func(s *pipeline.Stream) bool { return s.Output && len(s.LookupFields()) > 0 }) {
 		return false
 	}
 	for i := range p.queries {
-		if q := &p.queries[i]; q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.timeless() {
+		if q := &p.queries[i]; q.reorders || q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.timeless() {
 			return true
 		}
 	}

@@ -17,6 +17,7 @@ type Plan struct {
 	Inputs       []*pipeline.Stream // the streams of the fabric that the program reads
 	shape        closure.Shape
 	inputReaders [][]streamReader // the readers of each of Inputs
+	allInputs    upstream
 	triggers     []trigger
 	queries      []query
 	layout       uint64 // a hash of the layout of its states
@@ -26,6 +27,7 @@ type Plan struct {
 // query is a compiled query.
 type query struct {
 	*pipeline.Query
+	timing
 	filter, having closure.Test    // nil for none
 	keys, args     []closure.Eval  // the window's grouping keys and aggregate arguments; an argument is nil for count()
 	fields         []closure.Eval  // compute the fields of a row that other queries read
@@ -61,7 +63,6 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 			q.identity = identify(source)
 		}
 	}
-	p.computeLags()
 	for _, s := range program.Streams {
 		if !s.Input && s.Trigger == nil {
 			continue
@@ -76,6 +77,10 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 			p.triggers = append(p.triggers, trigger{s, readers})
 		}
 	}
+	if err := p.planTiming(); err != nil {
+		return nil, err
+	}
+	p.computeLags()
 	p.layout = p.layoutHash()
 	p.fingerprint = p.namedFingerprint()
 	return p, nil
@@ -98,7 +103,7 @@ func (p *Plan) computeLags() {
 		}
 		if q.Pattern != nil {
 			for _, s := range q.Pattern.Stages {
-				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 {
+				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 && !q.language2 {
 					q.ownLag = q.expiryInterval()
 				}
 			}

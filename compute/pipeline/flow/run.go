@@ -3,7 +3,6 @@ package flow
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -18,19 +17,26 @@ type Event struct {
 	Input   int          // the number of its stream in Plan.Inputs
 	Origin  clock.Origin // the incarnation of the location that published it
 	At      int64        // when it was published
+	Count   uint16       // the logical part of its stamp; At, Count, Origin and Index are the id of the message
+	Index   uint32       // its place in its batch
 	Time    int64        // the event time; 0 for At
 	Depth   uint8        // how many pipelines it has passed through
 	Topic   string       // needed only if the stream has a Topic
 	Payload []byte
 }
 
+func (e *Event) source() Source { return Source{e.Input, e.Origin} }
+
 // Step is the input of one call of Run.Do.
 type Step struct {
 	Events []Event
 	Now    int64         // the time that functions see
 	Random func() uint64 // may be nil
-	// Upto is a time such that, after this step, the Run has all events published until then. It is 0 when that is not known.
-	Upto int64
+	// Upto is a time such that, after this step, the Run has all events published until then, except those of Unread. It is 0 when that is not known.
+	Upto   int64
+	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
+	Unread []Source       // they have messages after Events, so they are not idle
+	Closed []clock.Origin // they publish nothing after Events and Unread
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -48,7 +54,8 @@ type Row struct {
 	Change pipeline.Change // what the row does to a table
 	Text   []byte          // a JSON object
 	eventMeta
-	Refused error // the result of Step.Write
+	Refused  error     // the result of Step.Write
+	Revision *Revision // nil unless the row is provisional, or settles one that was
 }
 
 // eventMeta is what a row carries besides its fields.
@@ -90,27 +97,30 @@ type Run struct {
 	plan     *Plan
 	table    *state.Table
 	memory   *memoryState // nil unless the state is stored in version 1
+	version1 bool         // it keeps to what that version can hold: one watermark for all queries, and no reorder buffers
 	clocks   clocks
 	chains   []chain // of each query
 	nextFire []int64 // when each trigger fires next; 0 for a new one
 	sequence uint64  // see nextSequence
 	lastID   uint64  // the highest chain.id so far
-	deadline int64   // the earliest watermark at which an operator may emit a row
+	untilDue int64   // how far the clocks have to advance until an operator may emit a row, or never
 	woken    bool    // see operatorBase.wake
 	damaged  bool    // a cell is missing or cannot be decoded
 
-	part      []byte // the current key of PARTITION WITH, as JSON
-	group     []byte // the keys of the group whose row is on its way to an output rate
-	now       int64
-	eventLate bool // the current event came late
-	tables    tables
-	env       *closure.Env
-	failed    error // of the current event or row
-	allocated int   // bytes that functions have allocated for it
-	work      int   // rows and documents that the step has examined for joins and patterns
-	out       *Result
-	write     func(*Row) error // Step.Write
-	overdue   func() bool      // Step.Overdue
+	part       []byte // the current key of PARTITION WITH, as JSON
+	group      []byte // the keys of the group whose row is on its way to an output rate
+	rowID      rowID
+	previewing bool // the current row is provisional, so other queries do not get it
+	now        int64
+	eventLate  bool // the current event came late
+	tables     tables
+	env        *closure.Env
+	failed     error // of the current event or row
+	allocated  int   // bytes that functions have allocated for it
+	work       int   // rows and documents that the step has examined for joins and patterns
+	out        *Result
+	write      func(*Row) error // Step.Write
+	overdue    func() bool      // Step.Overdue
 	// releasing is true while the run emits rows that were buffered in its state.
 	releasing bool
 	texts     []byte          // the JSON text of the step's rows
@@ -125,9 +135,8 @@ const maxEventMemory = 16 << 20
 
 // newRun returns a run that has no operators yet.
 func (p *Plan) newRun(table *state.Table) *Run {
-	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, deadline: never, chains: make([]chain, len(p.queries)),
+	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, clocks: newClocks(p.Program), untilDue: never, chains: make([]chain, len(p.queries)),
 		buffer: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
-	r.clocks.oneOrigin, r.clocks.others = p.Program.Placement == pipeline.ByOrigin, math.MinInt64
 	for _, input := range p.Inputs {
 		r.rows = append(r.rows, make([]value.Value, len(input.Row)))
 	}
@@ -167,7 +176,7 @@ func (r *Run) Do(s *Step) Result {
 
 // process does the work of a step, and returns false if it leaves some for the next one.
 func (r *Run) process(s *Step) (done bool) {
-	if !r.advance() {
+	if r.clocks.await(s.Unread, s.Events); !r.advance() {
 		return false
 	}
 	fireTriggers(r, s.Now)
@@ -190,8 +199,12 @@ func (r *Run) process(s *Step) (done bool) {
 			out.Late = append(out.Late, out.Taken)
 		}
 	}
-	r.clocks.advanceIdle(s.Upto)
-	return r.advance()
+	if r.version1 && len(s.Unread) > 0 { // an earlier version that continues from the state would not wait for them
+		return true
+	}
+	r.clocks.advanceIdle(s.Upto, s.Unread)
+	r.clocks.retire(s.Closed, s.Unread)
+	return r.advance() && s.preview(r)
 }
 
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
@@ -225,10 +238,11 @@ func (r *Run) consume(e *Event) bool {
 	if err != nil || !hasRow { // only rows move clocks
 		return true
 	}
-	if r.clocks.observe(e.Origin, e.Input, e.At, at); !r.advance() || r.full() {
+	if r.clocks.observe(e.source(), e.At, at); !r.advance() || r.full() {
 		return false
 	}
 	r.eventLate = false // a row of a closing window may have been late
+	r.rowID = rowID{event: e}
 	r.fanOut(r.plan.inputReaders[e.Input], r.rows[e.Input], eventMeta{at, e.Depth})
 	return true
 }
@@ -336,7 +350,7 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 			recordWrite(r, added)
 		}
 	}
-	if len(q.next) == 0 {
+	if len(q.next) == 0 || r.previewing {
 		return
 	}
 	if r.buffer[number] == nil {
@@ -354,5 +368,10 @@ func (r *Run) emit(number int, row []value.Value, m eventMeta) {
 		return
 	}
 	fields[len(q.fields)] = value.Int(m.Time)
+	id := r.rowID
+	if q.stateful() {
+		r.rowID = rowID{encoded: q.rowID}
+	}
 	r.fanOut(q.next, fields, m)
+	r.rowID = id
 }

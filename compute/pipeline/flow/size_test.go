@@ -68,7 +68,7 @@ func TestOneEventTouchesFewCells(t *testing.T) {
 	} {
 		for _, key := range []string{"p", "k"} {
 			run := onCells(t, compile(t, mixedStream+"PARTITION WITH ("+key+" OF s) BEGIN INSERT INTO o SELECT "+query+"; END;"), nil)
-			run.do(0, deviceEvents(300, 1, 1, "")...)
+			run.do(1000, deviceEvents(300, 1, 1, "")...)
 			run.store.gets, run.store.scanned, run.written = nil, 0, 0
 			run.reopen()
 			run.do(0, deviceEvents(1, 600_000, 1, "")...)

@@ -6,12 +6,14 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // streamJoin joins the rows of two streams. Whether two rows match depends on their times, not on which came first.
 type streamJoin struct {
 	joinBuffer
+	unmatched state.Timers // see outerjoin.go
 	// These are buffers.
 	joined []value.Value
 	found  []bufferedRow
@@ -23,7 +25,11 @@ const maxJoinMatches = 10_000
 
 func newStreamJoin(base operatorBase) *streamJoin {
 	base.interval = base.q.evictInterval()
-	return &streamJoin{joinBuffer: joinBuffer{operatorBase: base, rows: base.timers(rowSpace)}, joined: make([]value.Value, len(base.q.From.Row))}
+	o := &streamJoin{joinBuffer: joinBuffer{operatorBase: base, rows: base.timers(rowSpace)}, joined: make([]value.Value, len(base.q.From.Row))}
+	if o.unmatched = o.timers(unmatchedSpace); o.waits(0) || o.waits(1) {
+		o.interval = 1
+	}
+	return o
 }
 
 // fieldsOf returns the fields of a side in the joined row.
@@ -60,10 +66,14 @@ func (o *streamJoin) take(port int, row []value.Value, m eventMeta) {
 	if o.found = o.found[:0]; hasKey {
 		o.findPartners(side, heads[1-side], m.Time)
 	}
+	var number uint64
 	if r.failed == nil && (o.hasLength(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
 		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasRoom(len(o.scope) + len(o.fields)) {
-			o.insert(side, heads, o.fields, m)
+			number = o.insert(side, heads, o.fields, m)
 		}
+	}
+	if r.failed == nil {
+		o.trackPartners(side, number, m)
 	}
 	for i := 0; i < len(o.found) && r.failed == nil; i++ {
 		partner, meta := &o.found[i], m
@@ -72,10 +82,11 @@ func (o *streamJoin) take(port int, row []value.Value, m eventMeta) {
 		o.joined[len(o.joined)-1] = value.Int(meta.Time)
 		r.filterRow(o.q.number, o.joined, meta)
 	}
-	if len(o.found) == 0 && own.Outer && r.failed == nil {
+	if len(o.found) == 0 && own.Outer && !o.waits(side) && r.failed == nil {
 		clear(o.fieldsOf(1 - side))
 		r.filterRow(o.q.number, o.joined, m)
 	}
+	o.emitDisplaced(side, number, m.Time)
 	clear(o.found) // they would keep the memory of the step alive
 }
 
@@ -93,7 +104,7 @@ func (o *streamJoin) findPartners(side int, head link, at int64) {
 		if !found {
 			break
 		}
-		if next = x.next; !inJoinWindow(own, other, at, x.Time) {
+		if next = x.next; !o.inWindow(own, other, at, x.Time) {
 			continue
 		}
 		if o.fill(&x); o.q.on(o.r.env, o.joined) {
@@ -108,10 +119,11 @@ func (o *streamJoin) findPartners(side int, head link, at int64) {
 
 func byArrival(a, b bufferedRow) int { return cmp.Compare(a.number, b.number) }
 
-func (o *streamJoin) deadline() int64 { return never }
-
-// inJoinWindow reports whether a new row and a buffered row of the other side are close enough in time.
-func inJoinWindow(own, other *pipeline.Side, at, bufferedAt int64) bool {
+// inWindow reports whether a new row and a buffered row of the other side are close enough in time.
+func (o *streamJoin) inWindow(own, other *pipeline.Side, at, bufferedAt int64) bool {
+	if bufferedAt == at && own.Kind == pipeline.Sliding && o.q.language2 { // otherwise it would matter which came first
+		return true
+	}
 	if bufferedAt <= at {
 		return other.Kind == pipeline.LastRows || other.Kind == pipeline.Sliding && at-bufferedAt < other.Size
 	}

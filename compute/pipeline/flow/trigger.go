@@ -18,6 +18,7 @@ const firedAtStart = math.MaxInt64
 
 // fireTriggers emits the rows of the triggers that are due. Of several missed times only the last one fires.
 func fireTriggers(r *Run, now int64) {
+	r.clocks.triggered, r.rowID = now, rowID{encoded: []byte{triggerRow}}
 	for i := range r.plan.triggers {
 		t, next := &r.plan.triggers[i], &r.nextFire[i]
 		at, due := now, true

@@ -2,7 +2,6 @@ package flow
 
 import (
 	"bytes"
-	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/value"
@@ -13,6 +12,7 @@ import (
 //	groupSpace | end | scope -> group
 type tumbling struct {
 	grouping
+	previews previews
 	groups   state.Timers
 	cron     cronPeriods
 	calendar *calendar // nil if the bounds of all windows follow from the query
@@ -20,25 +20,8 @@ type tumbling struct {
 
 func newTumbling(g grouping) *tumbling {
 	o := &tumbling{grouping: g, groups: g.timers(groupSpace)}
-	o.interval, o.calendar = 1, newCalendar(&o.operatorBase)
+	o.interval, o.calendar, o.previews = 1, newCalendar(&o.operatorBase), previews{&o.operatorBase}
 	return o
-}
-
-// period returns the start and the exclusive end of the tumbling period that contains a time.
-func (q *query) period(at int64) (start, end int64) {
-	months := q.Window.Months
-	if months == 0 {
-		start = floor(at, q.Window.Size)
-		return start, start + q.Window.Size
-	}
-	year, month, _ := time.UnixMilli(at).UTC().Date()
-	first := floor(int64(year-1970)*12+int64(month-time.January), months)
-	return monthStart(first), monthStart(first + months)
-}
-
-// monthStart returns the first millisecond of a month, counted from January 1970.
-func monthStart(month int64) int64 {
-	return time.Date(1970, time.January+time.Month(month), 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 }
 
 func (o *tumbling) take(_ int, row []value.Value, m eventMeta) {
@@ -82,15 +65,23 @@ func (o *tumbling) start(end int64, scope []byte) int64 {
 }
 
 func (o *tumbling) advance() bool {
-	return o.groups.Fire(o.mark, func(end int64, scope, cell []byte) bool {
+	previewed := o.previews.exist()
+	done := o.groups.Fire(o.mark, func(end int64, scope, cell []byte) bool {
 		if o.r.full() {
 			return false
 		}
 		g := o.load(bytes.Clone(cell))
-		o.emit(scope, g, o.start(end, scope), end-1)
+		first := len(o.r.out.Rows)
+		if o.emit(scope, g, o.start(end, scope), end-1); previewed {
+			o.previews.settle(groupPosition{end, scope}, first)
+		}
 		o.release(g)
 		return true
-	}) && (o.calendar == nil || o.calendar.advance())
+	})
+	if done && previewed {
+		o.previews.forgetUpto(o.mark + 1)
+	}
+	return done && (o.calendar == nil || o.calendar.advance())
 }
 
 func (o *tumbling) deadline() int64 { return o.firstTimer(o.groups) }

@@ -46,6 +46,13 @@ func (p *Plan) New() *Run {
 	return r
 }
 
+// NewTrial is New for a run that is never stored. It has the timing of a run on a state table, and its inputs are idle as soon as they end.
+func (p *Plan) NewTrial() *Run {
+	r := p.New()
+	r.version1, r.clocks.idleAfter = false, 0
+	return r
+}
+
 // Resume is New, continuing from a State of this program.
 func (p *Plan) Resume(stored []byte) (*Run, error) { return openInMemory(stored, p.Open) }
 
@@ -65,7 +72,7 @@ func openInMemory(stored []byte, open func(*state.Table, []byte) (*Run, error)) 
 	if err != nil {
 		return nil, err
 	}
-	r.memory = m
+	r.memory, r.version1 = m, !r.plan.Program.NeedsCells()
 	return r, nil
 }
 

@@ -1,0 +1,210 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// hopping aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window has the number of its last pane.
+// It closes by reading its panes side by side, and writes nothing but the deletion of the first one.
+//
+//	groupSpace | pane | scope -> group
+//	paneSpace: a timer at the number of each pane that has groups
+//	closedSpace -> a groupPosition before which all is emitted
+type hopping struct {
+	grouping
+	previews previews
+	panes    state.Timers
+	span     int64     // the panes of a window
+	pane     group     // a buffer
+	items    [][]items // a buffer: for each aggregate, its items in the panes of a group
+}
+
+const (
+	paneSpace = 'p'
+	// maxPaneTime keeps the bounds of windows from overflowing.
+	maxPaneTime = 1 << 61
+)
+
+func newHopping(g grouping) *hopping {
+	o := &hopping{grouping: g, panes: g.timers(paneSpace), span: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
+	o.interval, o.previews = 1, previews{&o.operatorBase}
+	return o
+}
+
+func (o *hopping) paneKey(pane int64, scope []byte) []byte {
+	return append(state.AppendTime(o.key(groupSpace), pane), scope...)
+}
+
+func (o *hopping) firstKey(_ int, row []value.Value, at int64) []byte {
+	o.evaluateScope(row)
+	return o.paneKey(o.q.periodNumber(at), o.scope)
+}
+
+// firstOpen returns the first window that a watermark does not close.
+func (o *hopping) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
+
+// take counts a row as late if it has missed a window. It still adds it to the others.
+func (o *hopping) take(_ int, row []value.Value, m eventMeta) {
+	if !o.evaluate(row) {
+		return
+	}
+	pane, open := o.q.periodNumber(m.Time), o.firstOpen(o.mark)
+	if absurd := m.Time > maxPaneTime || m.Time < -maxPaneTime; absurd || pane < open {
+		if o.r.countLate(); absurd || pane+o.span <= open {
+			return
+		}
+	}
+	before, found := o.table.Get(o.paneKey(pane, o.scope))
+	cell := o.update(before, m)
+	if cell == nil {
+		return
+	}
+	if o.table.Put(o.paneKey(pane, o.scope), cell); found {
+		return
+	}
+	if _, known := o.panes.Get(pane, nil); !known {
+		if o.panes.Insert(pane, nil, nil); pane < open {
+			o.putPosition(closedSpace, groupPosition{window: open})
+		}
+	}
+}
+
+// nextWindow moves a position on to the first window that has groups, and returns the panes of that window. There are none after the last.
+func (o *hopping) nextWindow(at *groupPosition) (panes []int64) {
+	o.panes.Each(func(pane int64, _, _ []byte) bool {
+		if len(panes) == 0 {
+			at.skipTo(pane)
+		}
+		if o.r.work++; pane <= at.window && pane+o.span > at.window {
+			panes = append(panes, pane)
+		}
+		return pane < at.window
+	})
+	return panes
+}
+
+// eachGroup visits the groups of a window from a position on, and moves the position. It returns false if the step became full first.
+func (o *hopping) eachGroup(at *groupPosition, panes []int64, visit func(cells []*rangeCursor)) (done bool) {
+	prefixes := make([][]byte, len(panes))
+	for i, pane := range panes {
+		prefixes[i] = slices.Clone(o.paneKey(pane, nil))
+	}
+	done = o.mergeScan(prefixes, at.scope, func(scope []byte, cells []*rangeCursor) bool {
+		if at.scope = scope; o.r.full() {
+			return false
+		}
+		visit(cells)
+		return true
+	})
+	if done {
+		at.skipTo(at.window + 1)
+	}
+	return done
+}
+
+func (o *hopping) advance() bool {
+	for o.deadline() <= o.mark {
+		at, previewed := o.position(closedSpace), o.previews.exist()
+		panes := o.nextWindow(&at)
+		done := o.eachGroup(&at, panes, func(cells []*rangeCursor) {
+			first := len(o.r.out.Rows)
+			if o.emitGroup(at, cells); previewed {
+				o.previews.settle(at, first)
+			}
+			if oldest := panes[cells[0].index]; oldest+o.span-1 == at.window {
+				o.release(o.load(cells[0].cell))
+				o.table.Delete(o.paneKey(oldest, at.scope))
+			}
+		})
+		if o.putPosition(closedSpace, at); !done || o.r.Err() != nil {
+			return false
+		}
+		o.previews.forgetUpto(at.window)
+		o.panes.Fire(at.window-o.span, func(int64, []byte, []byte) bool { return true })
+		if _, left := o.panes.Next(); !left {
+			o.table.Delete(o.key(closedSpace))
+		}
+	}
+	return true
+}
+
+func (o *hopping) preview(mark int64) (done bool) {
+	at := o.position(previewedSpace)
+	at.skipTo(o.firstOpen(o.mark))
+	for done = true; done; {
+		panes := o.nextWindow(&at)
+		if len(panes) == 0 || at.window >= o.firstOpen(mark) {
+			break
+		}
+		done = o.eachGroup(&at, panes, func(cells []*rangeCursor) { o.previews.emit(at, func() { o.emitGroup(at, cells) }) })
+		o.putPosition(previewedSpace, at)
+	}
+	return done
+}
+
+// emitGroup merges the panes of a group, and emits its row.
+func (o *hopping) emitGroup(at groupPosition, cells []*rangeCursor) {
+	g := o.load(nil)
+	for n, c := range cells {
+		dec := o.decode(c.cell)
+		o.read(&dec, &o.pane)
+		g.depth = max(g.depth, o.pane.depth)
+		for i := range g.totals {
+			if t := &o.pane.totals[i]; t.storage == inAccumulator {
+				g.totals[i].accumulator.Merge(&t.accumulator)
+			} else {
+				o.items[i] = append(o.items[i][:n], t.items)
+			}
+		}
+	}
+	o.r.isolated(g.depth, func() {
+		row := o.results(g)
+		for i, f := range o.functions {
+			if f.storage != inAccumulator {
+				row[len(o.q.keys)+i] = o.combine(f, o.items[i])
+			}
+		}
+		o.send(at.scope, row, o.q.periodStart(at.window+1-o.span), eventMeta{Time: o.q.periodStart(at.window+1) - 1, Depth: g.depth})
+	})
+}
+
+// combine returns an aggregate over the items of several panes, without copying their cells.
+func (o *hopping) combine(f function, panes []items) value.Value {
+	var all []value.Value
+	add := func(v value.Value) bool {
+		all = append(all, v)
+		return o.r.env.Grow(listItemSize(v)) == nil
+	}
+	var sets [][]byte
+	for _, s := range panes {
+		if f.storage == inList {
+			s.each(&o.operatorBase, inList, add)
+		} else if s.count > 0 {
+			sets = append(sets, slices.Clone(s.prefix(&o.operatorBase)))
+		}
+	}
+	if f.storage == inList {
+		return value.OwnItems(all)
+	}
+	distinct := int64(0)
+	o.mergeScan(sets, nil, func(member []byte, _ []*rangeCursor) bool {
+		distinct++
+		return !f.unnests || add(value.Lazy(member))
+	})
+	if !f.unnests {
+		return value.Int(distinct)
+	}
+	slices.SortStableFunc(all, value.Compare)
+	return value.OwnItems(all)
+}
+
+func (o *hopping) deadline() int64 {
+	first, ok := o.panes.Next()
+	if !ok {
+		return never
+	}
+	return o.q.periodStart(max(first, o.position(closedSpace).window) + 1)
+}

@@ -1,0 +1,81 @@
+package flow
+
+import (
+	"bytes"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// In language 2 an outer join emits a row with nulls only when no partner can come any more. Until its first partner, a row of an outer side has
+//
+//	unmatchedSpace: a timer (when it leaves its window, part | side | link.number) -> depth | fields
+//
+// A row leaves a window with a length when another displaces it, so its timer never fires.
+const unmatchedSpace = 'u'
+
+// waits reports whether the rows of a side wait for a partner.
+func (o *streamJoin) waits(side int) bool { return o.q.language2 && o.q.StreamJoin.Sides[side].Outer }
+
+func (o *streamJoin) unmatchedTimer(side int, number uint64, at int64) (due int64, key []byte) {
+	if due = never; !o.hasLength(side) {
+		due = o.expiryOf(side, at)
+	}
+	return due, appendOrdered(append(o.appendPart(o.keyBuffer[:0]), byte(side)), number)
+}
+
+// trackPartners updates the unmatched rows after the current row has found its partners. number is 0 if that row is not buffered.
+func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
+	for i := 0; i < len(o.found) && o.waits(1-side); i++ {
+		o.unmatched.Cancel(o.unmatchedTimer(1-side, o.found[i].number, o.found[i].Time))
+	}
+	if len(o.found) > 0 || !o.waits(side) {
+		return
+	}
+	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
+		if number = o.r.nextSequence(); !o.r.hasRoom(len(o.cell)) {
+			return
+		}
+	}
+	due, key := o.unmatchedTimer(side, number, m.Time)
+	o.unmatched.Insert(due, key, o.cell)
+}
+
+// emitDisplaced emits the row that the one with a number has pushed out of a window with a length, if it had no partner.
+func (o *streamJoin) emitDisplaced(side int, number uint64, at int64) {
+	if length := uint64(o.q.StreamJoin.Sides[side].Size); o.waits(side) && o.hasLength(side) && number > length {
+		due, key := o.unmatchedTimer(side, number-length, at)
+		if cell, found := o.unmatched.Get(due, key); found {
+			o.unmatched.Cancel(due, key)
+			o.emitUnmatched(side, cell, at)
+		}
+	}
+}
+
+func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
+	dec := o.decode(cell)
+	m := eventMeta{Time: at, Depth: dec.byte()}
+	clear(o.joined)
+	dec.row(o.fieldsOf(side))
+	o.joined[len(o.joined)-1] = value.Int(at)
+	o.r.isolated(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
+}
+
+// advance emits the rows whose windows have passed without a partner. Like other results of windows they get the last millisecond as their time,
+// so later queries need not wait for them.
+func (o *streamJoin) advance() bool {
+	return o.unmatched.Fire(o.mark, func(due int64, key, cell []byte) bool {
+		if o.r.full() {
+			return false
+		}
+		dec := o.decode(o.enterPart(key))
+		o.emitUnmatched(int(dec.byte()&1), bytes.Clone(cell), due-1)
+		return true
+	}) && o.joinBuffer.advance()
+}
+
+func (o *streamJoin) deadline() int64 {
+	if !o.waits(0) && !o.waits(1) {
+		return never
+	}
+	return o.firstTimer(o.unmatched)
+}

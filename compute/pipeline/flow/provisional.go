@@ -1,0 +1,179 @@
+package flow
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// RevisionKind says what a row means for the other row with its id.
+type RevisionKind string
+
+// Each Provisional row is followed by one of the other kinds.
+const (
+	Provisional RevisionKind = "provisional" // the row of a window that is still open
+	Final       RevisionKind = "final"
+	Retracted   RevisionKind = "retracted" // a copy of the provisional row: the window has closed without a row for that group
+)
+
+// Revision marks a provisional row, or the one that settles it.
+type Revision struct {
+	Kind RevisionKind
+	ID   string // of the query, window and group; unique within the partition
+}
+
+// previewer is a window that can emit provisional rows.
+type previewer interface {
+	// preview emits them for the windows that a watermark would close, once for each group. It returns false if the step became full first.
+	preview(mark int64) (done bool)
+}
+
+// canPreview reports whether a query can emit provisional rows. Only a stream can carry their marks.
+func (q *query) canPreview() bool {
+	periodic := q.Window != nil && (q.Window.Kind == pipeline.Tumbling || q.Window.Kind == pipeline.Hopping)
+	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil
+}
+
+// preview emits provisional rows if an origin has not vouched for its time for Program.Provisional. It finds their windows by assuming
+// that all origins had done so up to that long ago.
+func (s *Step) preview(r *Run) (done bool) {
+	assumed := s.UptoAt - r.plan.Program.Provisional
+	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.vouched >= assumed {
+		return true
+	}
+	c := r.clocks
+	c.list, c.awaited, c.idleAfter = slices.Clone(c.list), nil, 0
+	c.advanceIdle(assumed, s.Unread)
+	for i := range r.chains {
+		for _, op := range r.chains[i].all {
+			o := op.base()
+			if window, ok := op.(previewer); ok && o.q.canPreview() && !window.preview(plus(c.watermark(o.q.upstream), -o.lag)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// groupPosition is a place in the order in which a tumbling or hopping query emits its groups.
+type groupPosition struct {
+	window int64 // the end of a tumbling window, or the number of a hopping one
+	scope  []byte
+}
+
+func (p groupPosition) append(b []byte) []byte {
+	return append(state.AppendTime(b, p.window), p.scope...)
+}
+
+func (d *decoder) position() groupPosition {
+	if len(d.b) < state.TimeLen {
+		d.fail()
+		return groupPosition{}
+	}
+	return groupPosition{state.Time(d.b), d.b[state.TimeLen:]}
+}
+
+// skipTo moves the position to the beginning of a window, unless it is there or further.
+func (p *groupPosition) skipTo(window int64) {
+	if window > p.window {
+		*p = groupPosition{window: window}
+	}
+}
+
+// position reads the position that has a key space to itself.
+func (o *operatorBase) position(space byte) groupPosition {
+	cell, found := o.table.Get(o.key(space))
+	if dec := o.decode(cell); found {
+		return dec.position()
+	}
+	return groupPosition{window: unset}
+}
+
+func (o *operatorBase) putPosition(space byte, at groupPosition) {
+	o.table.Put(o.key(space), at.append(nil))
+}
+
+// previews remembers the provisional rows of a window until they are settled, also by a later program without @App:provisional.
+//
+//	previewedSpace              -> the groupPosition at which previews continue; absent once all are settled
+//	previewSpace | groupPosition -> time, depth | the row as JSON
+type previews struct{ *operatorBase }
+
+const (
+	previewedSpace = 'P'
+	previewSpace   = 'v'
+)
+
+func (p previews) exist() bool { return p.position(previewedSpace).window != unset }
+
+// forgetUpto is called when all windows before one have closed.
+func (p previews) forgetUpto(window int64) {
+	if at := p.position(previewedSpace); at.window < window || at.window == window && len(at.scope) == 0 {
+		p.table.Delete(p.key(previewedSpace))
+	}
+}
+
+func newRevision(kind RevisionKind, key []byte) *Revision {
+	const idBytes = 16
+	sum := sha256.Sum256(key)
+	return &Revision{kind, hex.EncodeToString(sum[:idBytes])}
+}
+
+// emit makes the row that emitGroup emits provisional. A full state gives no such row, and faults are left to the final one.
+func (p previews) emit(at groupPosition, emitGroup func()) {
+	if p.table.Bytes() >= p.r.MaxBytes {
+		return
+	}
+	out := p.r.out
+	first, faults := len(out.Rows), len(out.Faults)
+	p.r.previewing = true
+	emitGroup()
+	if p.r.previewing, out.Faults = false, out.Faults[:faults]; first < len(out.Rows) {
+		row, key := &out.Rows[first], at.append(p.key(previewSpace))
+		row.Revision, p.cell = newRevision(Provisional, key), append(appendMeta(p.cell[:0], row.eventMeta), row.Text...)
+		p.table.Insert(key, p.cell)
+	}
+}
+
+// settle replaces or retracts the provisional row of a group that has just closed. If it has a final row, that has the index first.
+func (p previews) settle(at groupPosition, first int) {
+	out, key := p.r.out, at.append(p.key(previewSpace))
+	cell, found := p.table.Get(key)
+	if !found {
+		return
+	}
+	if p.table.Delete(key); first < len(out.Rows) && out.Rows[first].Into == p.q.Into {
+		out.Rows[first].Revision = newRevision(Final, key)
+		return
+	}
+	dec := p.decode(cell)
+	m, start := dec.meta(), len(p.r.texts)
+	p.r.texts = append(p.r.texts, dec.b...)
+	out.Rows = append(out.Rows, Row{Into: p.q.Into, Text: slices.Clip(p.r.texts[start:]), eventMeta: m, Revision: newRevision(Retracted, key)})
+}
+
+func (o *tumbling) preview(mark int64) (done bool) {
+	next, moved := o.position(previewedSpace), false
+	next.skipTo(plus(o.mark, 1))
+	done = true
+	o.scan(o.key(groupSpace), next.append(nil), func(key, cell []byte) bool {
+		dec := o.decode(key)
+		at := dec.position()
+		if at.window > mark {
+			return false
+		}
+		if done = !o.r.full(); done {
+			o.previews.emit(at, func() { o.emit(at.scope, o.load(cell), o.start(at.window, at.scope), at.window-1) })
+			next, moved = groupPosition{at.window, append(bytes.Clone(at.scope), 0)}, true
+		}
+		return done
+	})
+	if moved {
+		o.putPosition(previewedSpace, next)
+	}
+	return done
+}

@@ -1,0 +1,127 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The id of a row decides between rows of the same time. It begins with one of these bytes. Rows that share an id come from one message or
+// one query, in an order that does not depend on arrival, and they keep that order.
+const (
+	messageRow  = iota // followed by the id of the message, and its input
+	triggerRow         // followed by nothing
+	computedRow        // followed by the number of the stateful query
+)
+
+// appendID appends the id of the event's row.
+func (e *Event) appendID(b []byte) []byte {
+	b = append(b, messageRow)
+	for _, n := range [...]uint64{uint64(e.At), uint64(e.Count), uint64(e.Origin), uint64(e.Index), uint64(e.Input)} {
+		b = appendOrdered(b, n)
+	}
+	return b
+}
+
+// rowID is the id of the row that is being passed to the readers of a stream. That of an event is encoded only if an operator needs it.
+type rowID struct {
+	event   *Event
+	encoded []byte
+}
+
+func (id rowID) append(b []byte) []byte {
+	if id.event != nil {
+		return id.event.appendID(b)
+	}
+	return append(b, id.encoded...)
+}
+
+// reorder holds the rows for the first operator of a query until the watermark has passed them, and releases them by time and id.
+//
+//	a timer (time, id | sequence number) -> port | depth | part | fields
+type reorder struct {
+	operatorBase
+	next operator
+	rows state.Timers
+	row  []value.Value // a buffer
+}
+
+// addReorder puts a reorder buffer in front of the operators. A join of language 2 has one even if it does not use it, because that
+// depends on later queries, and an earlier program may have left rows in it.
+func (c *chain) addReorder(r *Run, q *query) {
+	if !q.reorders && (q.StreamJoin == nil || !q.language2) {
+		return
+	}
+	o := &reorder{operatorBase: newBase(r, q, reorderSlot), next: c.all[0]}
+	o.interval, o.rows = 1, o.timers()
+	c.all = append([]operator{o}, c.all...)
+	for _, first := range []*operator{&c.source, &c.window, &c.rate} {
+		if *first == o.next && q.reorders {
+			*first = o
+		}
+	}
+}
+
+func (o *reorder) take(port int, row []value.Value, m eventMeta) {
+	switch late := m.Time < o.mark; {
+	case o.r.failed != nil:
+	case o.r.version1 || late && !o.q.language2: // no row is late for a pattern of language 1
+		o.next.take(port, row, m)
+	case port != asInput && o.q.ports[port] == nil: // the first port of a stream has buffered the row for all
+	case late:
+		o.r.countLate()
+	default:
+		o.cell = appendRow(o.appendPart(append(binary.AppendVarint(o.cell[:0], int64(port)), m.Depth)), row[:len(row)-1])
+		if o.r.hasRoom(len(o.cell)) {
+			o.rows.Insert(m.Time, appendOrdered(o.r.rowID.append(o.keyBuffer[:0]), o.r.nextSequence()), o.cell)
+		}
+	}
+}
+
+// advance releases the rows before the watermark. Those at the watermark wait, since one with a lower id can still arrive.
+func (o *reorder) advance() bool {
+	next := o.next.base()
+	return o.rows.Fire(plus(o.mark, -1), func(at int64, _, cell []byte) bool {
+		// The operator first does what is due before the row, so that its results do not depend on how far the watermark jumps.
+		if next.raise(plus(at, next.lag)); !catchUp(o.next) || o.r.full() {
+			return false
+		}
+		o.release(at, bytes.Clone(cell))
+		return true
+	})
+}
+
+func (o *reorder) release(at int64, cell []byte) {
+	r, dec := o.r, o.decode(cell)
+	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}
+	part := dec.b
+	for o.row, dec.b = o.row[:0], o.enterPart(part); len(dec.b) > 0; {
+		o.row = append(o.row, dec.value())
+	}
+	o.row = append(o.row, value.Int(at))
+	readers := o.q.ports[port]
+	if readers == nil { // the row comes from a join with a table, or from a list
+		readers = []streamReader{{stage: port}}
+	}
+	for i := 0; i < len(readers) && r.Err() == nil; i++ {
+		r.isolated(m.Depth, func() {
+			r.group, r.rowID = nil, rowID{encoded: o.q.rowID}
+			if o.next.take(readers[i].stage, o.row, m); r.failed != nil && readers[i].faults != nil {
+				readers[i].divert(r, o.row, m)
+			}
+			if r.failed != nil { // the fault cannot name the message any more
+				r.failed = fmt.Errorf("%w; the row is %.1000s at %d", r.failed, value.OwnItems(o.row[:len(o.row)-1]), at)
+			}
+		})
+	}
+}
+
+func (o *reorder) deadline() int64 {
+	if at, ok := o.rows.Next(); ok {
+		return plus(at, 1)
+	}
+	return never
+}

@@ -1,0 +1,142 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+)
+
+// timing is how a query depends on event time.
+type timing struct {
+	upstream  upstream
+	ports     map[int][]streamReader // its readers of each stream, by the stage of the first
+	rowID     []byte                 // the Run.rowID of its results, if it is stateful
+	language2 bool
+	reorders  bool // its first operator takes rows in the order of their times
+}
+
+// upstream says from where rows reach a query, directly or through other queries. Their clocks make its watermark.
+type upstream struct {
+	inputs   []int // in Plan.Inputs
+	triggers bool
+}
+
+func (u *upstream) add(other upstream) {
+	u.inputs, u.triggers = append(u.inputs, other.inputs...), u.triggers || other.triggers
+	slices.Sort(u.inputs)
+	u.inputs = slices.Compact(u.inputs)
+}
+
+var errNothingProvisional = errors.New("@App:provisional needs a tumbling or hopping window without OUTPUT that writes a stream of the fabric: add one, or leave the annotation out")
+
+// planTiming sets the timing of all queries.
+func (p *Plan) planTiming() error {
+	for i, readers := range p.inputReaders {
+		p.allInputs.inputs = append(p.allInputs.inputs, i)
+		p.connect(readers, upstream{inputs: []int{i}})
+	}
+	for _, t := range p.triggers {
+		p.connect(t.readers, upstream{triggers: true})
+	}
+	previews := false
+	for i := range p.queries { // those that write a stream precede those that read it
+		q := &p.queries[i]
+		q.language2, q.rowID = p.Program.Language == 2, appendOrdered([]byte{computedRow}, uint64(i))
+		p.connect(q.next, q.upstream)
+		for _, readers := range q.ports {
+			p.connect(readers[0].faults, q.upstream)
+		}
+		previews = previews || q.canPreview()
+	}
+	if p.planReordering(); p.Program.Provisional > 0 && !previews {
+		return errNothingProvisional
+	}
+	return nil
+}
+
+// connect records that the readers of a stream get rows from upstream.
+func (p *Plan) connect(readers []streamReader, from upstream) {
+	for len(readers) > 0 {
+		q, n := &p.queries[readers[0].query], 1
+		for n < len(readers) && readers[n].query == q.number {
+			n++
+		}
+		if q.ports == nil {
+			q.ports = map[int][]streamReader{}
+		}
+		q.upstream.add(from)
+		q.ports[readers[0].stage], readers = readers[:n], readers[n:]
+	}
+}
+
+// demand is what later operators do with some rows.
+type demand struct {
+	ordered bool // a result depends on their order
+	final   bool // they reach a window, pattern, join or output rate, whose results must not depend on arrival
+	prompt  bool // they leave the program without passing any of those
+}
+
+// planReordering decides which queries have a reorder buffer. All operators keep their rows in order, so one buffer for each query is enough.
+func (p *Plan) planReordering() {
+	demands := make([]demand, len(p.queries))
+	for i := len(p.queries) - 1; i >= 0; i-- {
+		q := &p.queries[i]
+		if !q.language2 {
+			q.reorders = q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // it waits for the watermark anyway
+		} else {
+			after := demand{prompt: q.Into.Output}
+			for _, reader := range q.next {
+				d := demands[reader.query]
+				after = demand{after.ordered || d.ordered, after.final || d.final, after.prompt || d.prompt}
+			}
+			demands[i], q.reorders = q.demand(after)
+		}
+		q.identity.role += q.timingRole()
+	}
+}
+
+// demand returns what a query of language 2 asks of its input, given what is asked of its results. It goes through the operators backwards.
+func (q *query) demand(after demand) (d demand, reorders bool) {
+	if d = after; q.Rate != nil {
+		d, reorders = demand{ordered: true, final: true}, true
+	}
+	switch w := q.Window; {
+	case w == nil:
+	case w.Kind == pipeline.Running:
+		reorders = d.final && !d.prompt
+		d.ordered = reorders
+	case w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session:
+		reorders = q.hasAggregate("collect")
+		d = demand{ordered: reorders || q.hasAggregate("first") || q.hasAggregate("last"), final: true}
+	default:
+		d, reorders = demand{ordered: true, final: true}, true
+	}
+	if j := q.StreamJoin; j != nil || q.Pattern != nil {
+		reorders = j == nil || d.ordered || j.Sides[0].Kind == pipeline.LastRows || j.Sides[1].Kind == pipeline.LastRows
+		d = demand{ordered: reorders, final: true}
+	}
+	return d, reorders
+}
+
+func (q *query) hasAggregate(kind string) bool {
+	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
+}
+
+// timingRole returns what the timing adds to identity.role. It is empty for all programs of earlier versions.
+func (q *query) timingRole() (role string) {
+	if q.language2 && q.stateful() {
+		role = "\nlanguage 2"
+	}
+	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the role already
+		role += fmt.Sprintf("\nreorders %v", q.From.Fields)
+	}
+	if j := q.StreamJoin; j != nil && q.language2 {
+		role += fmt.Sprintf("\nouter %t %t", j.Sides[0].Outer, j.Sides[1].Outer)
+	}
+	if w := q.Window; w != nil && (w.Hop != 0 || w.Offset != 0 || w.Zone != nil) {
+		role += fmt.Sprintf("\nperiods %d %d %s", w.Hop, w.Offset, w.Zone)
+	}
+	return role
+}

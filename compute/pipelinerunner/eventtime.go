@@ -1,0 +1,155 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// minWait keeps a reorder buffer, which has a row due every millisecond, from committing that often.
+	minWait = 10 * time.Millisecond
+	// stalledWait replaces minWait while the clocks stand still, as they do during a cut.
+	stalledWait = 50 * time.Millisecond
+)
+
+// horizon is what a read knows about the messages that it has not returned. See flow.Step for the fields.
+type horizon struct {
+	upto, uptoAt int64
+	unread       []flow.Source
+	closed       []clock.Origin
+}
+
+// describe sets the horizon of a step, which leaves some events of the read for later.
+func (h *horizon) describe(step *flow.Step, later []flow.Event) {
+	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
+	step.Upto, step.UptoAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
+}
+
+// withSources returns the union of some sources and those of events.
+func withSources(sources []flow.Source, events []flow.Event) []flow.Source {
+	for i := range events {
+		if s := (flow.Source{Input: events[i].Input, Origin: events[i].Origin}); !slices.Contains(sources, s) {
+			sources = append(slices.Clip(sources), s)
+		}
+	}
+	return sources
+}
+
+// needsTime reports whether the next step depends on the argument upto of Read, which is costly to find.
+func (p *Processor) needsTime() bool {
+	plan := p.program.plan
+	return p.run.Wait() > 0 || plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1 || plan.Program.Provisional > 0
+}
+
+// wait returns how long the next step may wait if no message arrives.
+func (p *Processor) wait() time.Duration {
+	ms, shortest := p.run.Wait(), minWait
+	if ms == p.lastWait {
+		shortest = stalledWait
+	}
+	if p.lastWait = ms; ms == 0 {
+		return idleInterval
+	}
+	if after := p.program.plan.Program.Provisional; after > 0 { // provisional rows become due while the clocks stand still
+		ms = min(ms, after/4)
+	}
+	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
+}
+
+// findHorizon completes a read.
+func (p *Processor) findHorizon(v *fabric.View, upto int64) error {
+	p.horizon = horizon{upto: upto}
+	for _, m := range p.members.Closed() {
+		p.horizon.closed = append(p.horizon.closed, m.Origin)
+	}
+	for _, in := range p.inputs {
+		if !p.more || in.index < 0 {
+			continue
+		}
+		last, err := p.program.lastBatches(v, in)
+		if err != nil {
+			return err
+		}
+		for _, b := range last {
+			if wanted, _ := in.filter.WantsBatch(b.stamp); wanted && in.end.Less(subscription.Before(b.number+1)) {
+				p.horizon.unread = append(p.horizon.unread, flow.Source{Input: in.index, Origin: b.stamp.Origin})
+			}
+		}
+	}
+	return nil
+}
+
+// backlogEnds has the last batch of each origin among the batches [from, next) of a stream.
+type backlogEnds struct {
+	from, next uint64
+	last       []numberedStamp
+}
+
+type numberedStamp struct {
+	number uint64
+	stamp  clock.Stamp
+}
+
+// lastBatches returns the last batch of each origin that has published after the read of an input, and maybe of others. The partitions
+// share the result and extend it, so a backlog is searched once.
+func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error) {
+	c, err := inputStream(v, in.name)
+	if err != nil {
+		return nil, err
+	}
+	ends := p.backlogs[in.streamID]
+	if from := in.end.Number; ends == nil || from < ends.from || from > ends.next {
+		ends = &backlogEnds{from: from, next: from}
+		p.backlogs[in.streamID] = ends
+	}
+	err = v.Batches(c, ends.next, func(b fabric.Batch) bool {
+		ends.last = slices.DeleteFunc(ends.last, func(earlier numberedStamp) bool { return earlier.stamp.Origin == b.Stamp.Origin })
+		ends.last, ends.next = append(ends.last, numberedStamp{b.Number, b.Stamp}), b.Number+1
+		return true
+	})
+	return ends.last, err
+}
+
+// holdIn names the clock that holds the watermark of a record.
+func holdIn(stored []byte, plan *flow.Plan, members member.Table) Hold {
+	r, err := decodeRecord(stored)
+	source, ok := plan.HeldBy(r.flow)
+	if err != nil || !ok {
+		return Hold{}
+	}
+	origin, _ := members.ByOrigin(source.Origin)
+	return Hold{Stream: plan.Inputs[source.Input].Target, Location: origin.Name}
+}
+
+// These properties of a message carry the flow.Revision of its row.
+const (
+	revisionProperty = "selvedge-row"
+	rowIDProperty    = "selvedge-row-id"
+)
+
+// withRevision adds a revision to the properties of a message. The id has the name of the table, which the partition of a later incarnation inherits.
+func (p *Processor) withRevision(properties []byte, r *flow.Revision) []byte {
+	if r == nil {
+		return properties
+	}
+	id := value.String(p.program.def.Name + "/" + p.cells.name + "/" + r.ID)
+	return value.AppendJSON(nil, value.Lazy(properties).With(revisionProperty, value.String(string(r.Kind))).With(rowIDProperty, id))
+}
+
+// isFinal reports whether a message is neither a provisional row nor its retraction. Pipelines read no others.
+func isFinal(properties []byte) bool {
+	if len(properties) == 0 {
+		return true
+	}
+	kind, _ := value.Lazy(properties).Get(revisionProperty)
+	return kind.Str() != string(flow.Provisional) && kind.Str() != string(flow.Retracted)
+}
