@@ -1,0 +1,207 @@
+package flow_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/testsize"
+)
+
+const twoStreams = "@App:language('2') @App:placement('one') @App:lateness('30 ms') CREATE STREAM s (k LONG, v LONG); CREATE STREAM t (k LONG, v LONG); "
+
+// arrivalCheck runs events of three origins in a random order of arrival, in random steps, with a cache of one cell.
+type arrivalCheck struct {
+	*cellRun
+	rnd    *rand.Rand
+	mutate func(*flow.Step) // may be nil
+	inputs [2][]naiveRow
+	events []flow.Event // those that have not arrived
+	rows   []flow.Row
+}
+
+// newArrivalCheck makes events with many ties and some gaps. Within a source they are out of order by at most the lateness.
+func newArrivalCheck(t *testing.T, program string, seed uint64) *arrivalCheck {
+	c := &arrivalCheck{cellRun: onCells(t, compile(t, program), nil), rnd: rand.New(rand.NewPCG(seed, 9))}
+	sources, published := make([][]flow.Event, 6), int64(100)
+	for i := range 60 {
+		published += 10*(c.rnd.Int64N(3)/2) + 200*(c.rnd.Int64N(30)/29)
+		x, source := naiveRow{at: published - 10*c.rnd.Int64N(4), k: c.rnd.Int64N(naiveKeys), v: c.rnd.Int64N(12), rank: i}, c.rnd.IntN(len(sources))
+		input := source % len(c.plan.Inputs)
+		c.inputs[input] = append(c.inputs[input], x)
+		source = source/2*2 + input
+		sources[source] = append(sources[source], flow.Event{Input: input, Origin: clock.Origin(1 + source/2), At: published, Count: uint16(i), Time: x.at,
+			Payload: fmt.Appendf(nil, `{"k":%d,"v":%d}`, x.k, x.v)})
+	}
+	for burst := 1 + c.rnd.IntN(6); len(c.events) < 60; {
+		source := &sources[c.rnd.IntN(len(sources))]
+		n := min(len(*source), burst)
+		c.events, *source = append(c.events, (*source)[:n]...), (*source)[n:]
+	}
+	return c
+}
+
+// deliver runs a backlog. All origins have vouched for the time upto, which is known at the time now.
+func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
+	for more := true; more; {
+		n, budget := min(len(events), 1+c.rnd.IntN(8)), 1+c.rnd.IntN(40)
+		step := flow.Step{Events: slices.Clone(events[:n]), Now: now, Upto: upto, UptoAt: now, Overdue: func() bool { budget--; return budget < 0 }}
+		for _, e := range events[n:] {
+			step.Unread = append(step.Unread, flow.Source{Input: e.Input, Origin: e.Origin})
+		}
+		if c.mutate != nil {
+			c.mutate(&step)
+		}
+		c.table.Begin(&c.store)
+		out := c.Do(&step)
+		if c.Err() != nil || len(out.Faults) > 0 {
+			c.t.Fatal(c.Err(), out.Faults)
+		}
+		if c.commit(); c.rnd.IntN(2) == 0 {
+			c.reopen()
+		}
+		c.rows, events = append(c.rows, out.Rows...), events[out.Taken:]
+		more = out.More || len(events) > 0
+	}
+}
+
+// compare checks the final rows, and that each provisional row is settled once.
+func (c *arrivalCheck) compare(rows []naiveRow) error {
+	var got, want []string
+	open := map[string]bool{}
+	for _, row := range c.rows {
+		if r := row.Revision; r != nil {
+			if open[r.ID] = !open[r.ID]; open[r.ID] != (r.Kind == flow.Provisional) {
+				return fmt.Errorf("the %s row %s is out of turn", r.Kind, row.Text)
+			}
+		}
+		if row.Revision == nil || row.Revision.Kind == flow.Final {
+			got = append(got, fmt.Sprintf("%05d %s", row.Time, row.Text))
+		}
+	}
+	for id, unsettled := range open {
+		if unsettled {
+			return fmt.Errorf("the provisional row %s is never settled", id)
+		}
+	}
+	for _, x := range rows {
+		want = append(want, fmt.Sprintf(`%05d {"k":%d,"v":%d}`, x.at, x.k, x.v))
+	}
+	slices.Sort(got)
+	if slices.Sort(want); !slices.Equal(got, want) || c.Late > 0 {
+		return fmt.Errorf("%d late, rows\n%v, want\n%v", c.Late, got, want)
+	}
+	return nil
+}
+
+// checkChain compares a chain of queries with the naive evaluator, and returns how many rows that gives.
+func checkChain(t *testing.T, seed uint64, mutate func(*flow.Step), chain ...naiveQuery) (int, error) {
+	program, from := twoStreams, "s"
+	for _, q := range chain {
+		program, from = program+"INSERT INTO "+from+"o SELECT "+strings.ReplaceAll(q.text, "$", from)+"; ", from+"o"
+	}
+	c := newArrivalCheck(t, program, seed)
+	c.mutate = mutate
+	c.deliver(c.events, endOfTime, 0)
+	rows := c.inputs[0]
+	for _, q := range chain {
+		rows = q.apply(rows, c.inputs[1])
+	}
+	if err := c.compare(rows); err != nil {
+		return 0, fmt.Errorf("%s with seed %d: %w", program, seed, err)
+	}
+	if keeps := strings.Contains(program, "LENGTH") || strings.Contains(program, "EVENTS") || strings.Contains(program, "k OUTPUT"); !keeps && c.store.Len() > 0 {
+		return 0, fmt.Errorf("%s with seed %d leaves %d cells", program, seed, c.store.Len())
+	}
+	return len(rows), nil
+}
+
+func TestArrivalChangesNoResult(t *testing.T) {
+	t.Parallel()
+	queries := naiveQueries()
+	for i, first := range queries {
+		total := 0
+		for n := range testsize.Of(10, 4*len(queries)) {
+			chain := []naiveQuery{first, queries[(3*i+n)%len(queries)], queries[(i+7*n)%len(queries)]}
+			rows, err := checkChain(t, uint64(1000*i+n), nil, chain[:1+n%3]...)
+			if total += rows; err != nil {
+				t.Error(err)
+				break
+			}
+		}
+		if total == 0 {
+			t.Errorf("%s gives no rows", first.text)
+		}
+	}
+}
+
+func TestMutantsOfEventTimeFail(t *testing.T) {
+	t.Parallel()
+	arrivals := uint16(0)
+	for name, mutate := range map[string]func(*flow.Step){
+		"an unread input taken as idle": func(s *flow.Step) { s.Unread = nil },
+		"ties released by arrival": func(s *flow.Step) {
+			for i := range s.Events {
+				arrivals++
+				s.Events[i].At, s.Events[i].Count = 1_000_000, arrivals
+			}
+		},
+	} {
+		if _, err := checkChain(t, 0, mutate, naiveQueries()[0]); err == nil {
+			t.Errorf("the check misses %s", name)
+		}
+	}
+}
+
+// checkCut cuts the third origin off from the time 150 on, and counts the rows of each kind.
+func checkCut(t *testing.T, q naiveQuery, seed uint64, tamper func(*state.Changes), kinds map[flow.RevisionKind]int) error {
+	text := strings.ReplaceAll(q.text, "$", "s")
+	c := newArrivalCheck(t, "@App:provisional('1 sec') "+twoStreams+"INSERT INTO o SELECT "+text+" HAVING v % 2 == 0;", seed)
+	c.tamper = tamper
+	behindCut := map[bool][]flow.Event{}
+	for _, e := range c.events {
+		cut := e.Origin == 3 && e.At > 150
+		behindCut[cut] = append(behindCut[cut], e)
+	}
+	if c.deliver(behindCut[false], 150, 1150); slices.ContainsFunc(c.rows, func(r flow.Row) bool { return r.Revision != nil }) {
+		t.Error("a provisional row has come early")
+	}
+	c.deliver(nil, 150, 1300)
+	c.deliver(nil, 0, 9000) // after a restart the location does not know the vouched time
+	c.deliver(behindCut[true], endOfTime, endOfTime)
+	for _, row := range c.rows {
+		if row.Revision != nil {
+			kinds[row.Revision.Kind]++
+		}
+	}
+	if c.store.Len() > 0 {
+		t.Errorf("%d cells are left", c.store.Len())
+	}
+	return c.compare(where(q.apply(c.inputs[0], nil), func(x naiveRow) bool { return x.v%2 == 0 }))
+}
+
+func TestProvisionalRowsAreSettled(t *testing.T) {
+	t.Parallel()
+	forget := func(changes *state.Changes) {
+		changes.Cells = slices.DeleteFunc(changes.Cells, func(cell state.Cell) bool { return strings.HasPrefix(string(cell.Key), "\x01wv") })
+	}
+	for window, size := range map[string]int64{"TUMBLING_TIME(50 ms)": 50, "HOPPING_TIME(150 ms, 50 ms)": 150} {
+		q, kinds := unary(mixTotals+"WINDOW "+window+" GROUP BY k", inPeriods(size, 50, groupRows)), map[flow.RevisionKind]int{}
+		for seed := range testsize.Of[uint64](6, 100) {
+			if err := checkCut(t, q, seed, nil, kinds); err != nil {
+				t.Fatalf("%s, seed %d: %v", window, seed, err)
+			}
+		}
+		if len(kinds) != 3 {
+			t.Errorf("%s gives only %v", window, kinds)
+		}
+		if checkCut(t, q, 0, forget, kinds) == nil {
+			t.Errorf("%s: the check misses a provisional row that is never retracted", window)
+		}
+	}
+}
