@@ -33,6 +33,7 @@ var tested = map[string]string{
 	"guides/go-client.md":        "sh go text",
 	"guides/javascript.md":       "sh js jsx text", // client/js
 	"guides/kafka.md":            "sql",
+	"guides/event-time.md":       "sql",
 	"guides/pipeline-calls.md":   "sql",
 	"guides/console.md":          "",
 	"guides/pipelines.md":        "http sql",

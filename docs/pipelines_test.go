@@ -6,11 +6,11 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// TestProgramsOfPipelines reads the programs of the guide.
+// TestProgramsOfPipelines reads the programs of the guides.
 func TestProgramsOfPipelines(t *testing.T) {
 	t.Parallel()
 	count := 0
-	for _, b := range blocks(t, "guides/pipelines.md") {
+	for _, b := range append(blocks(t, "guides/pipelines.md"), blocks(t, "guides/event-time.md")...) {
 		if b.kind != "sql" {
 			continue
 		}
