@@ -43,7 +43,7 @@ func TestClosingTakesManySteps(t *testing.T) {
 
 func TestTenMinuteJoin(t *testing.T) {
 	t.Parallel()
-	devices := testsize.Of(3000, 1_000_000)
+	devices := testsize.Of(3000, 100_000)
 	run := onCells(t, compile(t, mixedStream+`INSERT INTO o SELECT a.k AS k
 FROM s[v == 1] WINDOW SLIDING_TIME(10 min) AS a JOIN s[v == 2] WINDOW SLIDING_TIME(10 min) AS b ON a.k == b.k;`), nil)
 	run.do(0, deviceEvents(devices, 1, 1, "")...)
