@@ -126,7 +126,8 @@ func (q *query) hasAggregate(kind string) bool {
 
 // timingRole returns what the timing adds to identity.role. It is empty for all programs of earlier versions.
 func (q *query) timingRole() (role string) {
-	if q.language2 && q.stateful() {
+	selects := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
+	if q.language2 && (q.reorders || q.StreamJoin != nil || selects) { // other states mean the same in both languages
 		role = "\nlanguage 2"
 	}
 	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the role already
