@@ -73,6 +73,8 @@ func derivedStreams() []derivedStream {
 		{"-log", "copy-log", data},
 		{"", "late", data},
 		{"-http", "send-http", all},
+		{"-inbox", "ask-got-inbox", all},
+		{"-outbox", "ask-topic-outbox", all},
 		{"-timers", "remind-timers", all},
 		{"-requests", "remind-requests", all},
 		{"function-logs", "function-logs", inWorkers},
@@ -100,6 +102,10 @@ func newReadMatrix(t *testing.T) *readMatrix {
 		CREATE SINK lines WITH (type = 'log') (text STRING); INSERT INTO lines SELECT text FROM orders;`)
 	m.deployPipeline("send", `CREATE STREAM news (text STRING);
 		CREATE SINK web WITH (type = 'http', publisher.url = 'http://127.0.0.1:1/', headers = 'Authorization: worksecret') (text STRING); INSERT INTO web SELECT text FROM news;`)
+	m.deployPipeline("ask", `@App:name('ask') CREATE STREAM news (text STRING);
+		CREATE SINK web WITH (type = 'http-call', sink.id = 'w', publisher.url = 'http://127.0.0.1:1/') (text STRING); INSERT INTO web SELECT text FROM news;
+		CREATE SOURCE got WITH (type = 'http-call-response', sink.id = 'w') (text STRING);
+		CREATE SINK topic WITH (type = 'kafka', bootstrap.servers = '127.0.0.1:1', topic = 't') (text STRING); INSERT INTO topic SELECT text FROM got;`)
 	m.deploy("watch", `export default function () {}`, `,"stream":"orders:events"`)
 	m.deploy("remind", `export default function (event, db) { db.timers.after(1, 1) }`, `,"hosts":["127.0.0.1"]`)
 	m.deploy("quoted", `export default () => 'worksecret'`, "")
