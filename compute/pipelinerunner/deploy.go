@@ -139,8 +139,11 @@ func StartFrom(plan *flow.Plan, input string) string {
 	return stream.FromLatest
 }
 
-// SetStarts records where the pipeline starts in the inputs without a subscription. An input of the previous definition keeps its start.
+// SetStarts records where the pipeline starts in its outbox and in the inputs without a subscription. An input of the previous definition keeps its start.
 func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.Plan) error {
+	if err := d.advanceOutboxStart(v); err != nil {
+		return err
+	}
 	var kept, starts []fabric.InputPosition
 	if previous != nil && previous.id == d.id {
 		kept = previous.startPositions()
@@ -160,6 +163,20 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 	}
 	d.starts = base64.StdEncoding.EncodeToString(fabric.JoinInputPositions(starts, nil))
 	return nil
+}
+
+// advanceOutboxStart forgets the inherited start of an outbox that has its subscription. Another location may be retiring that
+// subscription, and a new one from the same start would repeat all rows.
+func (d *Definition) advanceOutboxStart(v *fabric.View) error {
+	coll, exists := v.Collection(d.Name + OutboxSuffix)
+	if _, subscribed := v.Collection(fabric.PartitionsCollection); !exists || !subscribed {
+		return nil
+	}
+	_, declared, err := v.Get(fabric.PartitionsCollection, fabric.SubscriptionKey(coll, d.outboxSubscription()))
+	if declared {
+		d.outboxSince = ""
+	}
+	return err
 }
 
 func startPosition(v *fabric.View, name, from string) (fabric.InputPosition, error) {

@@ -90,3 +90,26 @@ func TestLateOutboxSubscriptionSkipsNoRow(t *testing.T) {
 		l.wantMessages("done", `{"v":"a"}`)
 	})
 }
+
+// TestRetiredOutboxRepeatsNoRow gives a program its sink back while another location retires the outbox, and removes its subscription.
+func TestRetiredOutboxRepeatsNoRow(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.createStream("done")
+		l.saveQuery("add", `INSERT {v: @v} INTO done`)
+		l.deploy(querySink)
+		l.publish("s", `{"v":"a"}`)
+		l.pass(10 * time.Second)
+		l.stop()
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		l.deploy(querySink)
+		env := l.service.RunnerEnv("demo", "_system", l.fabric, l.streams)
+		stored, err := env.StoredSubscriptions(pipelinerunner.SubscriptionPrefix + "p:")
+		l.check(err)
+		l.check(env.DB.Unsubscribe(l.t.Context(), "p-http", stored[0].Name))
+		l.start()
+		l.publish("s", `{"v":"b"}`)
+		l.pass(time.Minute)
+		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
+	})
+}
