@@ -34,6 +34,7 @@ type Source struct {
 	queues       map[partitionID]*queue
 	lost         []string      // for the next call of Lost
 	refreshAt    time.Duration // monotonic
+	filledAt     time.Duration // when an awaited partition last got records
 }
 
 // queue holds the records of a partition that are fetched and not yet given.
@@ -155,6 +156,9 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 	case p.Err != nil && !errors.Is(p.Err, errFetchLater):
 		return fmt.Errorf("%s: %w", id, p.Err)
 	}
+	if q.deadline != 0 && len(p.Records) > 0 {
+		s.filledAt = s.client.cfg.Clock.Monotonic()
+	}
 	for _, r := range p.Records {
 		q.records, q.bytes, q.fetched, q.deadline = append(q.records, r), q.bytes+sizeOf(r), r.Offset+1, 0
 	}
@@ -171,6 +175,8 @@ func (s *Source) ready() (filled byTime) {
 		} else if q.behind() {
 			if q.deadline == 0 {
 				q.deadline = now + mergeWait
+			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so the wait lasts while they fill in turn
+				q.deadline = max(q.deadline, s.filledAt+mergeWait)
 			}
 			waits = waits || now < q.deadline // compaction may have removed the records
 		}

@@ -349,3 +349,18 @@ func TestKafkaStoredOffsets(t *testing.T) {
 	l.start()
 	l.awaitMessages("out", "2", "3")
 }
+
+// TestKafkaSourceNoticesOtherCommits stores later offsets under the running term, as a location does that has held the home for a moment.
+func TestKafkaSourceNoticesOtherCommits(t *testing.T) {
+	t.Parallel()
+	b, l := newBroker(t), onNetwork(t, loopback)
+	b.produce(0, `{"v":1}`)
+	l.deploy(b.source(""))
+	l.awaitMessages("out", "1")
+	w := &fabric.PartitionWrite{Key: l.link("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
+		State: []byte(`{"offsets":{"in":{"partitions":{"0":{"next":2,"epoch":0}}}}}`)}
+	_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "p-k-inbox", Partition: w}}})
+	l.check(err)
+	b.produce(0, `{"v":2}`, `{"v":3}`)
+	l.awaitMessages("out", "1", "3")
+}

@@ -1,6 +1,8 @@
 package pipelinerunner
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,6 +49,7 @@ type link struct {
 
 	subscription *partition.Subscription
 	state        linkState // as it is stored
+	record       []byte    // its encoding
 
 	// These are set once this location owns the partition.
 	owned   *partition.Owned
@@ -116,14 +119,19 @@ func (l *link) claim(ctx context.Context, set *partition.Set) error {
 	return err
 }
 
-func (l *link) loadState() error {
+func (l *link) storedRecord() ([]byte, error) {
 	v := l.Fabric.View()
 	defer closeView(v)
 	record, err := l.subscription.Record(v, partition.Whole())
-	if l.state = (linkState{}); err != nil || len(record.State) == 0 {
+	return record.State, err
+}
+
+func (l *link) loadState() (err error) {
+	l.state = linkState{}
+	if l.record, err = l.storedRecord(); err != nil || len(l.record) == 0 {
 		return err
 	}
-	return json.Unmarshal(record.State, &l.state)
+	return json.Unmarshal(l.record, &l.state)
 }
 
 // copy runs the source or sink. It reads the secrets each time, so a changed password takes effect once the old one fails.
@@ -177,6 +185,10 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil { // a stream may have been created again
 		return stream.CommitError(err)
 	}
+	// The home of the partition can leave and return without a new term, and another location may have committed offsets in between.
+	if stored, err := l.storedRecord(); err != nil || !bytes.Equal(stored, l.record) {
+		return cmp.Or(err, delivery.ErrRepositioned)
+	}
 	positions, advanced, err := l.owned.PositionWrites(&subscription.Position{Upto: upto})
 	if err != nil {
 		return err
@@ -189,7 +201,7 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 		return stream.CommitError(err)
 	}
 	advanced()
-	l.state = state
+	l.state, l.record = state, positions[0].Partition.State
 	return nil
 }
 
