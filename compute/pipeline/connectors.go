@@ -190,6 +190,8 @@ func (c *checker) linkConnector(s *Stream) {
 		c.fail(s.at, s.Name+" needs a stream that is named after the pipeline", "write @App:name('...') above the program")
 	case c.Placement == Everywhere || s.Local:
 		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
+	case c.Placement == ByKey && k.repliesOf != "":
+		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') or 'origin'")
 	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:
 		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka", maxKafkaStreams), "list several topics in a source, or write topic = '{{field}}' in a sink")
 	case s.form == formSink && s.Input:

@@ -45,6 +45,16 @@ func TestConnectorErrorsSayWhatToWrite(t *testing.T) {
 	}
 }
 
+func TestRepliesRefuseThePlacementKey(t *testing.T) {
+	t.Parallel()
+	_, err := pipeline.Read(`@App:name('p') @App:placement('key') CREATE STREAM s (n LONG);
+CREATE SINK ask WITH (type = 'restql-call', restql.name = 'q', sink.id = 'c') (n LONG);
+CREATE SOURCE got WITH (type = 'restql-call-response', sink.id = 'c') (n LONG); INSERT INTO ask SELECT n FROM s; INSERT INTO out SELECT n FROM got;`)
+	if err == nil || !strings.Contains(err.Error(), "have no key") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestStreamsOfConnectorsNameTheirPipeline(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"p", "a-b-inbox", strings.Repeat("x", 48), ""} {
