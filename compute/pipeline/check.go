@@ -192,7 +192,7 @@ func (c *checker) query(s *statement) {
 		c.changes(s)
 		return
 	}
-	q := &Query{Into: c.stream(s.into.text), Rate: s.rate}
+	q := &Query{Into: c.stream(s.into.text), Rate: s.rate, Ordered: s.ordered}
 	r := &resolver{checker: c, query: q}
 	if q.Into != nil && q.Into.form == formSource {
 		c.fail(s.into.at, s.into.text+" is a source, which is only read", "declare another one with CREATE STREAM or CREATE SINK")
@@ -225,7 +225,7 @@ func (c *checker) query(s *statement) {
 		return
 	}
 	if q.Into == nil {
-		q.Into = &Stream{Name: s.into.text, Target: s.into.text, at: s.into.at, form: formStream, inferred: true}
+		q.Into = &Stream{Name: s.into.text, Target: cmp.Or(s.target, s.into.text), at: s.into.at, form: formStream, inferred: true}
 		for _, column := range q.Select {
 			q.Into.Fields = append(q.Into.Fields, Field{Name: column.Name})
 		}

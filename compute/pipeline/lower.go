@@ -12,6 +12,7 @@ import (
 // lower rewrites what has no operator of its own, before the statements are checked.
 func (c *checker) lower() {
 	for _, s := range slices.Clone(c.statements) {
+		c.refuseUnusedWindows(s)
 		c.declaredWindows(s)
 		if s.join != nil {
 			c.joinAggregation(s)
@@ -27,6 +28,26 @@ func (c *checker) lower() {
 		}
 	}
 }
+
+// refuseUnusedWindows refuses a window that the statement would not apply. Language 1 keeps accepting what earlier versions have accepted.
+func (c *checker) refuseUnusedWindows(s *statement) {
+	refuse := func(w *windowCall) {
+		if w != nil && (c.Language == 2 || w.unique != nil) {
+			c.fail(s.at, "the window "+shortened(w.text)+" would have no effect in this query", ownQueryHint)
+		}
+	}
+	for _, st := range s.stages { // other windows pass on all rows as they arrive
+		if from := c.stream(st.from.text); from != nil && from.window != nil && (from.window.unique != nil || strings.EqualFold(from.window.text, "delay")) {
+			refuse(from.window)
+		}
+	}
+	isTable := func(n name) bool { return c.aggregations[n.text] || c.stream(n.text) != nil && c.stream(n.text).Table }
+	if j := s.join; j != nil && s.window != nil && (isTable(s.from) || isTable(j.other)) {
+		refuse(cmp.Or(j.leftWindow, j.window))
+	}
+}
+
+const ownQueryHint = "write a query with only this window and INSERT INTO, and read its result"
 
 // faultPrefix begins the name of a fault stream.
 const faultPrefix = "!"
@@ -71,7 +92,7 @@ func (c *checker) lowerWindow(s *statement) {
 	case "delay":
 		c.precede(s, &statement{window: timed("SLIDING_TIME"), events: ExpiredEvents})
 	case "unique:deduplicate":
-		c.precede(s, &statement{window: timed("SLIDING_TIME"), groups: keys, having: isFirst})
+		c.precede(s, &statement{window: timed("SLIDING_TIME"), groups: keys, having: isFirst, ordered: true})
 	case "unique:first", "unique:ever":
 		for _, a := range w.args {
 			if keys = append(keys, a.expr); a.expr == nil {
@@ -85,7 +106,7 @@ func (c *checker) lowerWindow(s *statement) {
 		if s.events == AllEvents { // no row ever leaves
 			s.events = CurrentEvents
 		}
-		c.precede(s, &statement{groups: keys, having: isFirst})
+		c.precede(s, &statement{groups: keys, having: isFirst, ordered: c.Language == 2})
 	case "unique:tumbling_time", "unique:timebatch", "unique:tumbling_first_time", "unique:firsttimebatch":
 		if c.precede(s, &statement{window: timed("TUMBLING_TIME"), groups: keys, firstRow: strings.Contains(kind, "first")}); s.aggregates() {
 			s.window = timed("TUMBLING_TIME")
@@ -100,12 +121,13 @@ func (c *checker) lowerWindow(s *statement) {
 // precede replaces the window of a statement by a query between it and its input.
 func (c *checker) precede(s, first *statement) {
 	if s.join != nil || s.each != nil || s.stages != nil || s.events != CurrentEvents {
-		c.fail(s.window.at, "this window takes one plain stream and has no expired events", "write a query with only this window and INSERT INTO, and read its result")
+		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
 	between := "the rows of " + s.from.text + " for " + s.into.text
 	if s.part != nil {
 		between = "#" + between
 	}
+	first.target = between // stored state is matched by Target, so it must not depend on the order of statements
 	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == between }) {
 		between += "'"
 	}

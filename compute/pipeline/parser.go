@@ -60,8 +60,10 @@ type statement struct {
 	each           *eachCall
 	filters, where ast.Expr
 	window         *windowCall
-	all            bool // SELECT *
-	firstRow       bool // * stands for the first row of a group, not the last
+	all            bool   // SELECT *
+	firstRow       bool   // * stands for the first row of a group, not the last
+	ordered        bool   // as in Query
+	target         string // the Target of a generated output stream; empty for its name
 	columns        []selectColumn
 	groups         []ast.Expr
 	having         ast.Expr

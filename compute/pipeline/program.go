@@ -160,6 +160,7 @@ type Query struct {
 	Having     ast.Expr    // over the same row as Select; nil for none
 	Rate       *Rate       // nil when rows are emitted at once
 	Change     Change      // what rows do to a table
+	Ordered    bool        // its running or sliding window needs rows in the order of their times, in either language
 }
 
 // Change is what a row does to a table.

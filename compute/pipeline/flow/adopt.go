@@ -17,10 +17,13 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	r := p.newRun(table)
 	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
 	r.clocks.mark, r.clocks.floor, r.clocks.vouched, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.vouched, old.clocks.began
-	for _, o := range old.clocks.list {
-		read := previous.Inputs[o.Input].Target
-		if o.Input = slices.IndexFunc(p.Inputs, func(s *pipeline.Stream) bool { return s.Target == read }); o.Input >= 0 {
-			r.clocks.list = append(r.clocks.list, o)
+	for input, s := range p.Inputs {
+		before := previous.matchInput(s)
+		for _, o := range old.clocks.list {
+			if o.Input == before {
+				o.Input = input
+				r.clocks.list = append(r.clocks.list, o)
+			}
 		}
 	}
 	kept := p.matchQueries(previous)
@@ -43,6 +46,17 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	}
 	r.findDeadline()
 	return r, r.Err()
+}
+
+// matchInput returns the input whose clocks an input of the next program takes over, or -1. Among several that read one stream, the name decides.
+func (p *Plan) matchInput(next *pipeline.Stream) int {
+	found := -1
+	for i, s := range p.Inputs {
+		if s.Target == next.Target && (found < 0 || s.Name == next.Name) {
+			found = i
+		}
+	}
+	return found
 }
 
 // Lost names the outputs of the stateful queries that lose their state when the next program replaces this one. With nil it names all of them.

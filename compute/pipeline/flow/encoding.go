@@ -22,6 +22,40 @@ func appendOrdered(key []byte, n uint64) []byte {
 	return key
 }
 
+// appendKey appends the JSON by which a query tells values apart. In language 1, whose stored keys are as they were written, 7.0 differs from 7.
+func (q *query) appendKey(key []byte, v value.Value) []byte {
+	written := value.AppendJSON(key, v)
+	if !q.language2 || v.Kind() == value.KindString || !bytes.ContainsAny(written[len(key):], ".eE-") {
+		return written
+	}
+	return value.AppendJSON(written[:len(key)], normalized(v))
+}
+
+// normalized gives equal numbers the same digits.
+func normalized(v value.Value) value.Value {
+	switch n, whole := v.Whole(); {
+	case whole && n.Negative():
+		return value.Int(int64(n.Bits()))
+	case whole:
+		return value.Uint(n.Bits())
+	case v.Kind() == value.KindNumber:
+		return value.Float(v.Float64())
+	case v.Kind() == value.KindArray:
+		items := slices.Clone(v.Items())
+		for i := range items {
+			items[i] = normalized(items[i])
+		}
+		return value.OwnItems(items)
+	case v.Kind() == value.KindObject:
+		members := slices.Clone(v.Members())
+		for i := range members {
+			members[i].Value = normalized(members[i].Value)
+		}
+		return value.Object(members...)
+	}
+	return v
+}
+
 // cutJSON splits a key after its first JSON text.
 func cutJSON(key []byte) (text, rest []byte) {
 	text, rest, _ = bytes.Cut(key, []byte{0})

@@ -62,7 +62,7 @@ func newExpiring(g grouping) *expiring {
 func (o *expiring) take(_ int, row []value.Value, m eventMeta) {
 	var e windowEntry
 	if o.q.unique != nil {
-		e.unique = value.AppendJSON(o.appendPart(nil), o.q.unique(o.r.env, row))
+		e.unique = o.q.appendKey(o.appendPart(nil), o.q.unique(o.r.env, row))
 	}
 	if !o.evaluate(row) {
 		return

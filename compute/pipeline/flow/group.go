@@ -94,6 +94,7 @@ type grouping struct {
 
 func newGrouping(base operatorBase) grouping {
 	w := base.q.Window
+	base.lag += base.q.patternLag
 	o := grouping{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
 	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
 	for _, call := range w.Aggregates {
@@ -118,7 +119,7 @@ func (o *grouping) evaluate(row []value.Value) bool {
 func (o *grouping) evaluateScope(row []value.Value) {
 	scope := o.appendPart(o.scope[:0])
 	for _, key := range o.q.keys {
-		scope = append(value.AppendJSON(scope, key(o.r.env, row)), ',')
+		scope = append(o.q.appendKey(scope, key(o.r.env, row)), ',')
 	}
 	o.scope = append(scope, 0)
 }

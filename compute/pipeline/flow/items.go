@@ -13,7 +13,7 @@ import (
 //	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
 //	a list: itemSpace | id | position -> JSON
 //
-// A set is no aggregate.Multiset, because the language tells values apart by their text, as it does the keys of groups.
+// A set is no aggregate.Multiset, because language 1 tells values apart by their text, as it does the keys of groups.
 type items struct {
 	id    uint64 // a sequence number; 0 before the first value
 	first int64  // the position at which a list begins
@@ -47,7 +47,7 @@ func (s *items) growth(o *operatorBase, f function, v value.Value) (size int) {
 
 func (s *items) contains(o *operatorBase, v value.Value) (found bool) {
 	if s.count > 0 {
-		_, found = o.table.Get(value.AppendJSON(s.prefix(o), v))
+		_, found = o.table.Get(o.q.appendKey(s.prefix(o), v))
 	}
 	return found
 }
@@ -55,14 +55,14 @@ func (s *items) contains(o *operatorBase, v value.Value) (found bool) {
 // insert adds a value to a set from which nothing is retracted.
 func (s *items) insert(o *operatorBase, v value.Value) {
 	if !s.contains(o, v) {
-		o.table.Insert(value.AppendJSON(s.prefix(o), v), nil)
+		o.table.Insert(o.q.appendKey(s.prefix(o), v), nil)
 		s.count++
 	}
 }
 
 // weigh adds a value to a set, or retracts it.
 func (s *items) weigh(o *operatorBase, v value.Value, weight int64) {
-	key := value.AppendJSON(s.prefix(o), v)
+	key := o.q.appendKey(s.prefix(o), v)
 	cell, found := o.table.Get(key)
 	if !found {
 		s.count++

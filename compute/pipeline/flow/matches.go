@@ -48,7 +48,7 @@ type partialMatch struct {
 	number uint64
 	queue  int
 	due    int64 // the time of its timer, or never
-	size   int   // of its cell
+	size   int   // of its cell; 0 if it has none yet
 }
 
 // detach returns a copy that does not share the buffer of its row.
@@ -75,7 +75,7 @@ func newMatches(base operatorBase, queues int) matches {
 func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, first int) (list []byte, ok bool) {
 	if list, ok = o.appendPart(o.list[:0]), true; field != nil {
 		key := row[field.ID-first]
-		list, ok = value.AppendJSON(list, key), !key.IsNull()
+		list, ok = o.q.appendKey(list, key), !key.IsNull()
 	}
 	o.list = appendOrdered(append(list, 0), uint64(stage))
 	return o.list, ok
@@ -132,7 +132,7 @@ func (o *matches) named(name []byte) partialMatch {
 	return o.read(list, dec.ordered(), cell)
 }
 
-// put writes a match that is new or has been read in this step, and moves its timer.
+// put writes a match, and moves its timer.
 func (o *matches) put(p *partialMatch, queue int, due int64) {
 	if p.queue != queue || p.due != due {
 		o.cancel(p)
@@ -142,7 +142,11 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 	}
 	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.first-p.Time), p.due-p.Time)
 	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.latest), p.row[:len(p.row)-1])
-	o.table.Insert(o.matchKey(p.list, p.number), o.cell)
+	if key := o.matchKey(p.list, p.number); p.size == 0 {
+		o.table.Insert(key, o.cell)
+	} else { // the table does not remember all cells of a long scan
+		o.table.Put(key, o.cell)
+	}
 }
 
 func (o *matches) cancel(p *partialMatch) {
@@ -165,7 +169,7 @@ func (o *matches) fits(p *partialMatch) bool {
 
 // enlist adds a match to the end of a list. The caller then calls put.
 func (o *matches) enlist(p *partialMatch, list []byte) {
-	p.list, p.number = list, o.r.nextSequence()
+	p.list, p.number, p.size = list, o.r.nextSequence(), 0
 	count, lowest := o.head(list)
 	o.putHead(list, count+1, cmp.Or(lowest, p.number))
 	o.setBegun(list)

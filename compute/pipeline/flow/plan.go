@@ -44,6 +44,7 @@ type query struct {
 	identity       identity // of a stateful query
 	lag            int64    // how far rows from other queries may lag behind the clock, in milliseconds
 	ownLag         int64    // the lag that this query adds to its results
+	patternLag     int64    // the part of ownLag that rows have when they reach its window
 }
 
 // Compile prepares a program.
@@ -104,10 +105,11 @@ func (p *Plan) computeLags() {
 		if q.Pattern != nil {
 			for _, s := range q.Pattern.Stages {
 				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 && !q.language2 {
-					q.ownLag = q.expiryInterval()
+					q.patternLag = q.expiryInterval()
 				}
 			}
 		}
+		q.ownLag = q.patternLag
 		if q.Window != nil && q.Window.Kind == pipeline.Session {
 			q.ownLag += q.Window.Size + q.closeInterval()
 		}

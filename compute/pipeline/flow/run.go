@@ -286,7 +286,7 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 // enterPart makes the key of a row the current key of PARTITION WITH. It returns false when the row has none.
 func (reader *streamReader) enterPart(r *Run, row []value.Value) bool {
 	key, c := reader.part(r.env, row), &r.chains[reader.query]
-	c.part = value.AppendJSON(c.part[:0], key)
+	c.part = r.plan.queries[reader.query].appendKey(c.part[:0], key)
 	r.part = c.part
 	return !key.IsNull() && r.failed == nil
 }

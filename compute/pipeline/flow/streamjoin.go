@@ -45,7 +45,7 @@ func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 		return true
 	}
 	key := row[s.JoinField.ID-s.First]
-	o.scope = value.AppendJSON(o.scope, key)
+	o.scope = o.q.appendKey(o.scope, key)
 	return !key.IsNull()
 }
 

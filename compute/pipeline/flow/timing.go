@@ -84,7 +84,7 @@ func (p *Plan) planReordering() {
 	for i := len(p.queries) - 1; i >= 0; i-- {
 		q := &p.queries[i]
 		if !q.language2 {
-			q.reorders = q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // it waits for the watermark anyway
+			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // such a pattern waits for the watermark anyway
 		} else {
 			after := demand{prompt: q.Into.Output}
 			for _, reader := range q.next {
@@ -104,7 +104,7 @@ func (q *query) demand(after demand) (d demand, reorders bool) {
 	}
 	switch w := q.Window; {
 	case w == nil:
-	case w.Kind == pipeline.Running:
+	case w.Kind == pipeline.Running && !q.Ordered:
 		reorders = d.final && !d.prompt
 		d.ordered = reorders
 	case w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session:
