@@ -2,6 +2,7 @@ package flow_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -102,6 +103,46 @@ func TestWindowsWithoutEffectAreRefused(t *testing.T) {
 	} {
 		if _, err := pipeline.Read(mixedStream2 + text); err == nil || !strings.Contains(err.Error(), "would have no effect") {
 			t.Errorf("%s gives %v", text, err)
+		}
+	}
+}
+
+// In steps without Upto, the watermark of heldJoin stands still as it does in a cut.
+const heldJoin = "@App:placement('one') " + mixedStream +
+	"INSERT INTO o SELECT a.v FROM s[p == 0] WINDOW SLIDING_TIME(1 sec) AS a JOIN s[p == 1] WINDOW SLIDING_TIME(1 sec) AS b ON a.k == b.k;"
+
+func sideEvent(side int, at int64) flow.Event {
+	return event(at, fmt.Sprintf(`{"p":%d,"k":"a"}`, side))
+}
+
+func TestABacklogDoesNotPassAllNewerRowsOfAJoin(t *testing.T) {
+	t.Parallel()
+	const seconds = 300
+	c, pairs := onCells(t, compile(t, heldJoin), nil), 0
+	for range 2 { // the second round is the backlog
+		for i := range int64(seconds) {
+			pairs += len(c.do(0, sideEvent(0, 1+1000*i), sideEvent(1, 1+1000*i)))
+		}
+	}
+	if reads := len(c.store.gets); pairs != 4*seconds || reads > 50*seconds {
+		t.Errorf("%d pairs, %d reads", pairs, reads)
+	}
+}
+
+func TestAJoinFindsAllPairsInAnyOrder(t *testing.T) {
+	t.Parallel()
+	c, rnd := onCells(t, compile(t, heldJoin), nil), rand.New(rand.NewPCG(1, 2))
+	var times [2][]int64
+	for range 400 {
+		side, at, want := rnd.IntN(2), 1+rnd.Int64N(8000), 0
+		for _, other := range times[1-side] {
+			if max(at-other, other-at) < 1000 {
+				want++
+			}
+		}
+		times[side] = append(times[side], at)
+		if got := len(c.do(0, sideEvent(side, at))); got != want {
+			t.Fatalf("the row at %d has %d partners, want %d", at, got, want)
 		}
 	}
 }

@@ -18,8 +18,9 @@ import (
 // A scope is part | the join key as JSON.
 type joinBuffer struct {
 	operatorBase
-	rows  state.Timers
-	scope []byte // of the current row
+	rows      state.Timers
+	scope     []byte // of the current row
+	shortcuts shortcuts
 }
 
 const (
@@ -123,7 +124,9 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	// It passes only rows that are far ahead, since those would keep it for too long.
 	x.link = link{o.r.nextSequence(), o.expiryOf(side, m.Time)}
 	var newer bufferedRow
-	for limit := plus(x.expiry, max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)); x.next.number != 0 && x.next.expiry > limit; {
+	slack := max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)
+	x.next = o.seek(side, x.next, plus(m.Time, slack))
+	for limit := plus(x.expiry, slack); x.next.number != 0 && x.next.expiry > limit; {
 		ahead, found := o.follow(side, x.next)
 		if x.next = ahead.next; found {
 			newer = ahead
@@ -134,6 +137,7 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 	}
 	o.cell = x.append(o.cell[:0])
 	o.rows.Insert(x.expiry, appendOrdered(o.keyBuffer[:0], x.number), o.cell)
+	o.shortcuts.noteRow(&x)
 	if newer.number != 0 {
 		newer.next = x.link
 		o.table.Put(o.rowKey(side, newer.link), newer.append(o.cell[:0]))
@@ -171,6 +175,9 @@ func (o *joinBuffer) unlink(x *bufferedRow) {
 
 // advance drops the rows that no future row can match.
 func (o *joinBuffer) advance() bool {
+	if o.shortcuts.expiry <= o.mark {
+		o.shortcuts = shortcuts{}
+	}
 	upto := min(o.mark, floor(o.mark, max(1, o.q.evictInterval()))) // the mark of an outer join rises more often than a scan pays
 	return o.rows.Fire(upto, func(expiry int64, number, cell []byte) bool {
 		if o.r.full() {

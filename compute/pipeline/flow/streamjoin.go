@@ -99,6 +99,9 @@ func (o *streamJoin) fill(x *bufferedRow) {
 // findPartners sets found to the rows of the other side that the current row matches, in their order of arrival.
 func (o *streamJoin) findPartners(side int, head link, at int64) {
 	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
+	if !o.hasLength(side) {
+		head = o.seek(1-side, head, plus(at, own.Size))
+	}
 	for next := head; o.r.failed == nil && (o.hasLength(1-side) || next.expiry > at); {
 		x, found := o.follow(1-side, next)
 		if !found {

@@ -1,0 +1,62 @@
+package flow
+
+import "sort"
+
+// shortcuts lead into the lists of a joinBuffer. Without them, each row of a backlog would pass all newer rows of its key, which pile up while
+// its origin is cut off. They are not stored, and losing them only costs time.
+type shortcuts struct {
+	byScope [2]map[string][]shortcut // for each side, in the order of the list
+	count   int
+	expiry  int64 // the watermark at which all their rows have expired
+}
+
+type shortcut struct {
+	link
+	earliest int64 // a lower bound of the times from the head of the list to this row
+}
+
+const (
+	rowsPerShortcut = 16
+	maxShortcuts    = 1 << 16
+)
+
+func (s *shortcuts) set(side int, scope []byte, list []shortcut) {
+	if s.count += len(list) - len(s.byScope[side][string(scope)]); len(list) == 0 {
+		delete(s.byScope[side], string(scope))
+		return
+	}
+	if s.byScope[side] == nil {
+		s.byScope[side] = map[string][]shortcut{}
+	}
+	s.byScope[side][string(scope)], s.expiry = list, max(s.expiry, list[0].expiry)
+}
+
+// noteRow corrects the shortcuts that lead past a new row.
+func (s *shortcuts) noteRow(x *bufferedRow) {
+	list := s.byScope[x.side][string(x.scope)]
+	first := sort.Search(len(list), func(i int) bool { return list[i].expiry <= x.expiry })
+	for i := first; i < len(list) && list[i].earliest > x.Time; i++ {
+		list[i].earliest = x.Time
+	}
+}
+
+// seek passes the rows after a time at the beginning of a list of the current scope. It returns the last of them, or else the head.
+// The time is not behind the watermark, so those rows have not expired.
+func (o *joinBuffer) seek(side int, head link, after int64) link {
+	if o.hasLength(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
+		return head
+	}
+	list, last := o.shortcuts.byScope[side][string(o.scope)], shortcut{head, never}
+	if list = list[:sort.Search(len(list), func(i int) bool { return list[i].earliest <= after })]; len(list) > 0 {
+		last = list[len(list)-1]
+	}
+	passed := 0
+	for x, found := o.follow(side, last.link); found && x.Time > after; x, found = o.follow(side, x.next) {
+		last = shortcut{x.link, min(last.earliest, x.Time)}
+		if passed++; passed%rowsPerShortcut == 0 && o.shortcuts.count < maxShortcuts {
+			list = append(list, last)
+		}
+	}
+	o.shortcuts.set(side, o.scope, list)
+	return last.link
+}
