@@ -149,6 +149,7 @@ func TestDeploymentsKeepOrFreeCells(t *testing.T) {
 			l.deploy(weekly)
 			l.publishKeys(keys, 100)
 			wantCells("the first messages", true)
+			restart("another language", "@App:language('2') "+weekly)
 			restart("another window", sums(placement))
 			l.deploy(sums(placement) + `INSERT INTO out SELECT count() AS sum FROM s[x < 0];`)
 			if wantCells("another query", true); l.info().State.Bytes < 10*keys {

@@ -34,6 +34,7 @@ type input struct {
 	consumed subscription.ID // the program has processed the messages up to this one
 	stored   subscription.ID // the value of consumed that was last stored
 	end      subscription.ID // the value that consumed gets once the program has processed all of events
+	passed   uint64          // the batches up to this number have no unread message of the partition
 
 	events   []flow.Event        // of the last read, before they are merged with those of other inputs
 	messages []*delivery.Message // the message of each event
@@ -117,7 +118,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 			return false
 		}
 		some, all := in.filter.WantsBatch(stored.Stamp)
-		if some && in.index >= 0 {
+		if some && in.index >= 0 && stored.Number > in.passed {
 			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents*int(groups) || size >= stepBytes); in.more {
 				return false
 			}

@@ -122,6 +122,11 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if !s.mayOwn(part) {
 		return idleInterval, nil
 	}
+	if run := s.owned[part.Name]; run != nil {
+		if left := run.resting(); left > 0 {
+			return left, nil
+		}
+	}
 	owns, err := s.set.Owns(ctx, part)
 	if err != nil {
 		return 0, err
@@ -148,7 +153,9 @@ func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partitio
 		}
 		s.owned[part.Name] = run
 	}
-	return s.stepOrHandOver(ctx, run)
+	delay, err = s.stepOrHandOver(ctx, run)
+	run.rest(delay)
+	return delay, err
 }
 
 // pollInputs requests a partition in the two cases that Set.Poll cannot see: the partition has never had an owner, which

@@ -1,0 +1,59 @@
+package pipelinerunner
+
+import (
+	"math"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// Each message wakes the pipeline, but concerns one partition. The others rest: they pass the message, without the checks of ownership
+// and time that a step begins with.
+
+// rest lets a partition skip its turns until its next step is due, or its ownership has to be checked again.
+func (r *partitionRun) rest(delay time.Duration) {
+	r.restUntil = r.Clock.Monotonic() + min(delay, partition.PollInterval)
+}
+
+// resting returns for how long the partition needs no step, or 0. After an error it needs one, which reports it.
+func (r *partitionRun) resting() time.Duration {
+	left := r.restUntil - r.Clock.Monotonic()
+	if left <= 0 || r.processor.Pending() > 0 {
+		return 0
+	}
+	v, err := r.inputView()
+	if err != nil {
+		return 0
+	}
+	defer closeView(v)
+	for _, in := range r.processor.inputs {
+		if in.hasMessages(v, r.program) {
+			return 0
+		}
+	}
+	return left
+}
+
+// hasMessages reports whether the partition may have unread messages in the input. It looks at each batch of other partitions once.
+func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
+	c, err := inputStream(v, in.name)
+	if err != nil || c.ID() != in.streamID || in.consumed.Index != math.MaxUint32 {
+		return true
+	}
+	group, groups := in.filter.KeyGroup()
+	size := 0
+	err = v.Batches(c, max(in.consumed.Number, in.passed)+1, func(stored fabric.Batch) bool {
+		if has, _ = in.filter.WantsBatch(stored.Stamp); has && size < stepBytes && !stored.Divided() {
+			b, err := program.reader.decode(in.streamID, &stored, groups)
+			if has = err != nil || len(b.group(group)) > 0; !has {
+				size += len(stored.Data) + len(b.messages)*messageBytes
+			}
+		}
+		if !has {
+			in.passed = stored.Number
+		}
+		return !has
+	})
+	return has || err != nil
+}
