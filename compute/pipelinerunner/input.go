@@ -79,7 +79,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 
 // read reads the durable messages of the partition that follow the consumed ones.
 func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.Collection) (uint64, error)) error {
-	in.events, in.messages, in.more, in.end = in.events[:0], in.messages[:0], false, in.consumed
+	in.events, in.messages, in.more, in.end = emptied(in.events), emptied(in.messages), false, in.consumed
 	c, err := inputStream(v, in.name)
 	if err != nil {
 		return err
@@ -102,6 +102,12 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 		}
 	}
 	return nil
+}
+
+// emptied returns a buffer for reuse. Its old elements would keep whole batches in memory.
+func emptied[T any](buffer []T) []T {
+	clear(buffer)
+	return buffer[:0]
 }
 
 // scan collects the messages of the partition from the batches before end. Its limits count the messages of all key groups, so that

@@ -85,7 +85,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	if p.Pending() > 0 {
 		return nil
 	}
-	p.events, p.messages, p.consumed, p.more = p.events[:0], p.messages[:0], 0, false
+	p.events, p.messages, p.consumed, p.more = emptied(p.events), emptied(p.messages), 0, false
 	for _, in := range p.inputs { // one view serves all inputs, so that no message is seen while an earlier one is missed
 		if err := in.read(v, p.program, end); err != nil {
 			return err
