@@ -55,6 +55,7 @@ type FunctionStats struct {
 	Backlog       int64           // unhandled messages of its stream, across all locations
 	Partitions    []PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64           // messages in its fault stream, from all locations
+	Connections   []Connection    // what its calls have read and written
 }
 
 // Stats returns the statistics of a function. The backlog is optional,
@@ -62,6 +63,7 @@ type FunctionStats struct {
 func (f Functions) Stats(ctx context.Context, c *Call, fn *Deployment, backlog bool) (FunctionStats, error) {
 	out := FunctionStats{FunctionCounts: f.service.functions.logOf(c.area()).Counts(fn.Name)}
 	out.FaultMessages = faultMessages(c, fn.Name+trigger.FaultsSuffix)
+	out.Connections = f.service.functions.logOf(c.area()).Connections(fn, func(name string) bool { return c.Rights.Collection(name).Right().Has(policy.Read) })
 	if fn.Stream == "" || !backlog {
 		return out, nil
 	}

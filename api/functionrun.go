@@ -155,6 +155,8 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 		var answer []byte
 		if answer, err = h.do(method, list.Items()); err == nil && h.trial != nil {
 			err = h.recordWrite(method, arguments)
+		} else if err == nil {
+			h.service.functions.logOf(h.call.area()).CountHostCall(h.function, method, list.Items())
 		}
 		if err == nil && len(answer) <= maxAnswerBytes {
 			return answer

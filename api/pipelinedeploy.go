@@ -78,7 +78,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	if err != nil {
 		return PipelineInfo{}, err
 	}
-	created, misspelt := missingTargets(c.Fabric, r.Name, plan.Program), nameWarnings(c, plan.Program)
+	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
 	if err := p.provision(ctx, c, &d, plan); err != nil {
 		return PipelineInfo{}, err
 	}
@@ -95,7 +95,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, misspelt, localInputWarnings(c.Fabric, &d))
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
 	return info, err
 }
 
@@ -178,11 +178,11 @@ func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (m
 	return missing
 }
 
-// nameWarnings warns of new streams and collections whose names look like misspellings of existing ones.
-func nameWarnings(c *Call, program *pipeline.Program) []string {
+// programWarnings warns of names that look misspelt, of joins that need an index, and of missing saved queries.
+func programWarnings(c *Call, program *pipeline.Program) []string {
 	v := c.Fabric.View()
 	defer shut(v)
-	return program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden))
+	return slices.Concat(program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden)), pipelinerunner.Warnings(v, program))
 }
 
 // setStarts records where a pipeline starts in its inputs, and waits until those positions are durable.

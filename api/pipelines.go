@@ -32,6 +32,9 @@ const maxAskRows = 10_000
 // PipelineState describes the state of a pipeline, or of one of its partitions.
 type PipelineState = pipelinerunner.Status
 
+// Connection is something that a function or pipeline reads or writes.
+type Connection = compute.Connection
+
 // PipelineInfo describes a pipeline.
 type PipelineInfo struct {
 	Name, Text, User string
@@ -46,6 +49,7 @@ type PipelineInfo struct {
 	State            pipelinerunner.Status
 	Backlog          int64 // messages that it has not processed
 	Partitions       []PartitionInfo
+	Connections      []Connection
 	BlockedReason    string   // why it makes no progress at this location; empty while it does
 	Locations        []string // the locations that may run it; empty for all
 	Warnings         []string // effects of a change that its author may not expect
@@ -97,6 +101,14 @@ func (p Pipelines) List(_ context.Context, c *Call) ([]PipelineInfo, error) {
 	return out, nil
 }
 
+// ListForMetrics is List for a call whose rights in the fabric are not known yet. A caller who may not list pipelines gets none.
+func (p Pipelines) ListForMetrics(ctx context.Context, c *Call) ([]PipelineInfo, error) {
+	if p.service.entitle(c) != nil || !c.Rights.Operation("listPipelines") {
+		return nil, nil
+	}
+	return p.List(ctx, c)
+}
+
 // Get describes a pipeline.
 func (p Pipelines) Get(_ context.Context, c *Call, name string) (PipelineInfo, error) {
 	d, err := findPipeline(c, name)
@@ -122,6 +134,7 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 	if out.Counts, out.State, out.Backlog = progress.Counts, progress.Status, out.Backlog+progress.Backlog; err != nil && out.BlockedReason == "" {
 		out.BlockedReason = AsError(err).Message
 	}
+	out.Connections = d.Connections(&p.service.functions.logOf(c.area()).PipelineTraffic, plan, &progress, out.Backlog)
 	return out
 }
 

@@ -41,7 +41,7 @@ func (p Pipelines) Try(ctx context.Context, c *Call, text string, messages []Str
 			return PipelineTrial{}, Fail(BadParameter, "%s is of the system", quote(name))
 		}
 	}
-	out := PipelineTrial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: nameWarnings(c, plan.Program)}
+	out := PipelineTrial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: programWarnings(c, plan.Program)}
 	env := p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil) // a trial consumes nothing
 	if err := pipelinerunner.CheckScripts(ctx, env, plan.Program); err != nil || len(messages) == 0 {
 		return out, err

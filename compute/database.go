@@ -75,6 +75,7 @@ type Env struct {
 	HTTP       *requests.Sender
 	Sandbox    program.Runner
 	Deliveries *requests.History // of this fabric
+	Traffic    *Traffic          // of the pipelines of this fabric
 	Clock      env.Clock
 	Rand       env.Rand
 	Log        *slog.Logger

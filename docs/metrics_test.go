@@ -21,7 +21,7 @@ The page is made from what a running location gives: ` + "`go test ./docs -run M
 
 ` + "`GET /metrics`" + ` answers in the form that Prometheus reads, and wants an API key like every other path. Which of them to watch, and
 when to be alarmed, is in [monitoring](../operate/monitoring.md). Besides these there are the figures of the process (` + "`process_*`" + `)
-and of the Go runtime (` + "`go_*`" + `). A *counter* only grows, and begins at zero when the process starts; a *gauge* is a value of
+and of the Go runtime (` + "`go_*`" + `). A *counter* only grows, and begins at zero when the process starts unless its row says otherwise; a *gauge* is a value of
 now. Times are in seconds, sizes in bytes.
 
 | metric | kind | labels | meaning |
@@ -94,6 +94,7 @@ func (r *reader) metricsOf(t *testing.T, location string) string {
 	for _, text := range []string{
 		"POST /_api/collection\n{\"name\": \"figures\"}\n--> 200\n",
 		"POST /_api/document/figures\n{\"_key\": \"a\"}\n--> 202\n",
+		"PUT /_api/pipelines/copy\n{\"text\": \"CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;\"}\n--> 200\n",
 	} {
 		r.example(t, block{text: text}, location)
 	}

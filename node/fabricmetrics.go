@@ -2,13 +2,15 @@ package node
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/access"
 )
 
 // fabricCollector exports the metrics of fabrics to one caller. Fabrics of other tenants get
 // the label tenant.
 type fabricCollector struct {
 	node       *Node
-	tenant     string
+	caller     access.Identity
 	allTenants bool
 }
 
@@ -32,19 +34,20 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 	byTenant := map[string][]*hosted{}
 	c.node.mu.Lock()
 	for name, h := range c.node.byName {
-		if c.allTenants || name.tenant == c.tenant {
+		if c.allTenants || name.tenant == c.caller.Tenant {
 			byTenant[name.tenant] = append(byTenant[name.tenant], h)
 		}
 	}
 	c.node.mu.Unlock()
 	for tenant, fabrics := range byTenant {
 		var labels prometheus.Labels
-		if tenant != c.tenant {
+		if tenant != c.caller.Tenant {
 			labels = prometheus.Labels{"tenant": tenant}
 		}
 		metrics := newFabricMetrics(labels)
 		for _, h := range fabrics {
 			metrics.collect(to, h)
+			c.collectPipelines(to, h, tenant, labels)
 		}
 	}
 }

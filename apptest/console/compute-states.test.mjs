@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import http from 'node:http'
-import { after } from 'node:test'
+import { after, test as plainTest } from 'node:test'
+import { layout } from '../../console/pages/compute/flowlayout.js'
+import { graphOf, stallOf } from '../../console/pages/compute/flowmodel.js'
 import { start, test, until } from './harness.mjs'
 
 const { api } = await start({ locations: 'fra,syd,tok' })
@@ -23,6 +25,52 @@ test('no part of the form of a function is drawn over another', { viewport: { wi
   assert.deepEqual(await overflowing(), [])
   await narrow()
   assert.deepEqual(await overflowing(), [])
+})
+
+test('the data flow shows connections, rates, backlog and the cause of a stall', { viewport: { width: 1440, height: 900 } }, async ({ page, open, shot, axe }) => {
+  const edge = (/** @type {string} */ id) => page.locator(`[data-edge="${id}"]`)
+  await open('compute/flow')
+  await page.getByText('No functions or pipelines yet').waitFor()
+  await api('PUT', '/pipelines/enrich', { text: `CREATE STREAM orders (id STRING); CREATE TABLE customers (city STRING);
+    INSERT INTO parcels SELECT orders.id, customers.city FROM orders LEFT JOIN customers ON customers._key == orders.id;` })
+  await api('PUT', '/pipelines/archive', { text: 'CREATE STREAM orders (id STRING); CREATE TABLE history (id STRING); INSERT INTO history SELECT id FROM orders;', active: false })
+  await api('PUT', '/functions/ship', { code: "export default (event, db) => { db.insert('customers', {}) }", stream: 'parcels' })
+  await arrived('/functions/ship', syd)
+  await open('compute')
+  await page.getByTestId('compute-flow').click()
+  await until(async () => {
+    await publish('orders', { id: 'a' }, syd) // not the console's location
+    return /[1-9].*\/s/.test(await edge('output: pipeline enrich > stream parcels').textContent())
+  }, 'the output has a rate')
+  await edge('lookup: collection customers > pipeline enrich').waitFor()
+  await edge('output: function ship > collection customers').waitFor()
+  await edge('input: stream orders > pipeline archive').getByText(/\d waiting/).waitFor()
+  await page.getByTestId('flow-stalls').getByText('archive: It is stopped').waitFor()
+  await shot(page, 'compute-flow')
+  await axe(page)
+  await page.getByTestId('flow-filter').fill('hist')
+  assert.deepEqual((await page.locator('.flow-node > bdi').allTextContents()).sort(), ['archive', 'history', 'orders'])
+})
+
+/** @param {string} name @param {string[][]} streams pairs of use and name */
+const pipelineWith = (name, streams) => ({
+  kind: 'pipeline', name, state: 'running', why: '', rate: 0, waiting: 0, errors: 0, about: {},
+  connections: streams.map(([use, stream]) => ({ use, kind: 'stream', name: stream, rate: 0, backlog: 0 })),
+})
+
+plainTest('nothing overlaps in a data flow of 100 nodes with cycles', () => {
+  const { boxes, routes } = layout(graphOf(Array.from({ length: 50 }, (_, i) => pipelineWith(`p${i}`, [['input', `s${i >> 2}`], ['lookup', `s${i * 7 % 50}`], ['output', `s${i}`]]))))
+  const all = [...boxes.values(), ...[...routes.values()].map((route) => route.label)]
+  assert.equal(all.length, 250)
+  all.forEach((a, i) => assert.ok(all.slice(0, i).every((b) => a.x !== b.x || Math.abs(a.y - b.y) >= (a.height + b.height) / 2)))
+})
+
+plainTest('a watermark is the cause of a stall only if something waits for it', () => {
+  const idle = { ...pipelineWith('p', [['output', 'b']]), about: { watermark: 1000, heldBy: { stream: 'a', location: 'syd' } } }
+  assert.equal(stallOf(idle, [{ name: 'syd', state: 'up' }], 100_000), '')
+  assert.match(stallOf(idle, [{ name: 'syd', state: 'down' }], 100_000), /stream a of syd, which is unreachable/)
+  assert.match(stallOf({ ...idle, rate: 5 }, [], 100_000), /writes no rows.*stream a of syd/)
+  assert.equal(stallOf({ ...idle, rate: 5 }, [], 2000), '')
 })
 
 test('errors count the faults that no counter has', async ({ page, open, shot }) => {
@@ -74,6 +122,9 @@ test('a pipeline that is stalled at another location is waiting, and runs again 
   await state.getByText('waiting').waitFor()
   assert.match(await state.locator('.badge').getAttribute('title'), /syd.*ledger/)
   await shot(page, 'compute-stalled')
+  await page.getByTestId('compute-flow').click()
+  await page.getByTestId('flow-stalls').getByText(/copies: .*syd.*ledger/).waitFor()
+  await page.goBack()
   await api('POST', '/collection', { name: 'ledger' }, { at: syd })
   await state.getByText('running').waitFor()
 })

@@ -126,7 +126,7 @@ func (s *subscriptionRun) unused(v *fabric.View, ended []member.Member) (bool, e
 
 // hasBacklog reports whether a partition has messages after its stored positions, in any stream.
 func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, record *partition.Record) (bool, error) {
-	others, err := s.program.def.backlog(v, s.program.plan, part, record.State)
+	others, _, err := s.program.def.backlog(v, s.program.plan, part, record.State)
 	if err != nil {
 		return false, err
 	}

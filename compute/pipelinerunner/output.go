@@ -24,6 +24,7 @@ type Output struct {
 	pipeline        string
 	maxMessageBytes int
 	batches         []outputBatch
+	traffic         stepTraffic
 }
 
 // outputBatch holds the messages of a step for one stream.

@@ -173,6 +173,7 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.unstored || p.cells.dirty()
 	if changed || p.moved() && now-p.committedAt >= positionInterval {
 		out = p.output(v, &result, p.messages[first:])
+		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}
 	}
 	return out, more || result.More || p.more, nil
 }

@@ -124,7 +124,7 @@ func TestLocalCommitsOutliveTheirRun(t *testing.T) {
 	t.Parallel()
 	f := newFabric(t)
 	d := &Definition{id: "i", Text: `@App:placement('everywhere') CREATE STREAM s (x LONG); CREATE TABLE LOCAL t (x LONG); INSERT INTO t SELECT x FROM s;`}
-	r := &pipelineRun{Config: &Config{Env: compute.Env{Fabric: f, Clock: env.RealClock()}}, program: newProgram(t, d), core: f.Core()}
+	r := &pipelineRun{Config: &Config{Env: compute.Env{Fabric: f, Clock: env.RealClock(), Traffic: &compute.Traffic{}}}, program: newProgram(t, d), core: f.Core()}
 	part, err := r.openLocal(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -35,12 +35,14 @@ type Progress struct {
 	Status
 	Backlog    int64               // unprocessed messages in the inputs without a subscription
 	Partitions map[string]Progress // by name
+
+	inputBacklogs map[string]int64 // Backlog by stream
 }
 
 // Progress adds up the partitions of the pipeline's subscription. After an error it returns what it has counted so far.
 func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *partition.Subscription) (sum Progress, err error) {
 	_, members := subscription.Log.Fabric.Membership()
-	sum.Partitions = map[string]Progress{}
+	sum.Partitions, sum.inputBacklogs = map[string]Progress{}, map[string]int64{}
 	for _, part := range subscription.Partitions() {
 		stored, err := subscription.Record(v, part)
 		if err != nil {
@@ -77,6 +79,9 @@ func (p *Progress) add(part *Progress) {
 	p.Counts.Faults += part.Counts.Faults
 	p.Bytes += part.Bytes
 	p.Backlog += part.Backlog
+	for input, n := range part.inputBacklogs {
+		p.inputBacklogs[input] += n
+	}
 	p.InCells, p.Lost = p.InCells || part.InCells, p.Lost || part.Lost
 	if part.Watermark != 0 && (p.Watermark == 0 || part.Watermark < p.Watermark) {
 		p.Watermark, p.HeldBy = part.Watermark, part.HeldBy
@@ -88,28 +93,30 @@ func (d *Definition) partitionProgress(v *fabric.View, plan *flow.Plan, members 
 		return p, err
 	}
 	p.HeldBy = holdIn(stored.State, plan, members)
-	p.Backlog, err = d.backlog(v, plan, part, stored.State)
+	p.Backlog, p.inputBacklogs, err = d.backlog(v, plan, part, stored.State)
 	return p, err
 }
 
 // backlog counts the unprocessed messages of a partition in the inputs without a subscription.
-func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Partition, stored []byte) (sum int64, err error) {
+func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Partition, stored []byte) (sum int64, byStream map[string]int64, err error) {
 	positions, _, err := fabric.SplitInputPositions(stored)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
+	byStream = map[string]int64{}
 	for _, s := range plan.Inputs {
 		if s.Target == d.SubscribedStream(plan) {
 			continue
 		}
 		coll, err := inputStream(v, s.Target)
 		if err != nil {
-			return sum, err
+			return sum, byStream, err
 		}
 		backlog, err := partition.Backlog(v, coll, part, checkpointIn(coll.ID(), positions, d.startPositions()))
+		byStream[s.Target] += backlog
 		if sum += backlog; err != nil {
-			return sum, err
+			return sum, byStream, err
 		}
 	}
-	return sum, nil
+	return sum, byStream, nil
 }

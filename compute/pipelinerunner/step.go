@@ -201,6 +201,7 @@ func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, 
 		return stream.CommitError(err)
 	}
 	committed()
+	out.traffic.addTo(r.Traffic, r.program)
 	r.processor.Committed(&checkpoint, r.Clock.Monotonic())
 	return nil
 }

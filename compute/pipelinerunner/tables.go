@@ -14,6 +14,11 @@ const maxLookup = 10_001
 // Tables finds the documents that a program joins.
 type Tables struct{ View *fabric.View }
 
+// servesJoin reports whether an index, once it is built, finds all documents with a value of a field.
+func servesJoin(index *fabric.Index, field string) bool {
+	return index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
+}
+
 // Find implements flow.Step.Find.
 func (t Tables) Find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
 	served := func(d fabric.Document) bool { return visit(value.Lazy(d.AppendServed(nil))) }
@@ -30,7 +35,7 @@ func (t Tables) Find(table, field string, want value.Value, visit func(doc value
 	c, _ := t.View.Collection(table)
 	for i := 0; c != nil && i < len(c.Indexes); i++ {
 		index := &c.Indexes[i]
-		if !index.Ready || index.Fields[0] != field || index.Sparse && len(index.Fields) > 1 || !slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type) {
+		if !index.Ready || !servesJoin(index, field) {
 			continue
 		}
 		found, err := t.View.Lookup(table, index.Name, []value.Value{want}, maxLookup)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/requests"
@@ -42,7 +43,9 @@ const maxLogBytes = 1 << 20
 // Log keeps the latest lines and the counts of a fabric's functions at this location, in memory. The zero value is empty. It is safe for
 // concurrent use.
 type Log struct {
-	Deliveries requests.History // of functions and pipelines
+	Deliveries      requests.History // of functions and pipelines
+	PipelineTraffic compute.Traffic
+	traffic         compute.Traffic
 
 	mu       sync.Mutex
 	lines    []LogLine

@@ -157,7 +157,7 @@ func (q *request) getMetrics() error {
 	if !all {
 		return q.sendMetricsOf(fabrics)
 	}
-	q.server.scraper.handler(q.call.Identity.Tenant, q.call.Identity.Admin()).ServeHTTP(q.w, q.hr)
+	q.server.scraper.handler(&q.call, q.call.Identity.Admin()).ServeHTTP(q.w, q.hr)
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (q *request) sendMetricsOf(fabrics []string) error {
 	plain := q.hr.Clone(q.ctx)
 	plain.Header = http.Header{} // without Accept the format is text, with one sample per line
 	recorded := &recorder{header: q.w.Header(), limit: math.MaxInt64}
-	q.server.scraper.handler(q.call.Identity.Tenant, false).ServeHTTP(recorded, plain)
+	q.server.scraper.handler(&q.call, false).ServeHTTP(recorded, plain)
 	q.out = q.out[:0]
 	for line := range bytes.Lines(recorded.body) {
 		if _, label, found := bytes.Cut(line, []byte(`fabric="`)); found {

@@ -19,7 +19,12 @@ func pipelineValue(p *api.PipelineInfo) value.Value {
 	return withState(&p.State, str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
 		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.BlockedReason),
 		count("events", int64(p.Counts.Events)), count("rows", int64(p.Counts.Rows)), count("late", int64(p.Counts.Late)), count("faults", int64(p.Counts.Faults)),
-		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", partitions), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)))
+		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", partitions), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)),
+		member("connections", each(p.Connections, connectionValue)))
+}
+
+func connectionValue(c *api.Connection) value.Value {
+	return value.Object(str("use", string(c.Use)), str("kind", c.Kind), str("name", c.Name), member("count", value.Int(int64(c.Count))), member("backlog", value.Int(c.Backlog)))
 }
 
 // withState completes the description of a pipeline, or of one of its partitions.

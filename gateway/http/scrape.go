@@ -6,22 +6,24 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/selvedge-db/selvedge/api"
 )
 
 // scraper answers /metrics.
 type scraper struct {
 	location *prometheus.Registry // for all callers
 	tenants  prometheus.Collector // for the operator of the planet
-	fabrics  func(tenant string, allTenants bool) prometheus.Collector
+	fabrics  func(c *api.Call, allTenants bool) prometheus.Collector
 	log      *slog.Logger
 }
 
 // handler shows the metrics that a caller may see. A series that is invalid or has a duplicate is logged and left out, and all others are shown.
-func (s *scraper) handler(tenant string, operator bool) http.Handler {
+func (s *scraper) handler(call *api.Call, operator bool) http.Handler {
 	registry := prometheus.NewRegistry()
 	var collectors []prometheus.Collector
 	if s.fabrics != nil {
-		collectors = append(collectors, s.fabrics(tenant, operator))
+		collectors = append(collectors, s.fabrics(call, operator))
 	}
 	if operator {
 		collectors = append(collectors, s.tenants)

@@ -29,8 +29,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Registry is what /metrics shows; the server adds its own to it.
 	Registry *prometheus.Registry
-	// FabricMetrics, unless nil, gives the metrics of one tenant's fabrics, or of all.
-	FabricMetrics func(tenant string, allTenants bool) prometheus.Collector
+	// FabricMetrics, unless nil, gives the metrics of the fabrics of the caller's tenant, or of all.
+	FabricMetrics func(c *api.Call, allTenants bool) prometheus.Collector
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
 	// AskCertificates asks clients of MQTT over TLS for a certificate.

@@ -1,6 +1,6 @@
 // What runs in the fabric: its functions and pipelines, with figures of all locations.
 //
-// A worker is {kind, name, runs, state, why, rate, waiting, errors, at}. runs describes its trigger, state is a key of `looks`, and rate is
+// A worker is {kind, name, runs, state, why, rate, waiting, errors, at, connections}. runs describes its trigger, state is a key of `looks`, and rate is
 // calls or messages a second (null until the second poll). at has the figures of each location: a Map from its name to {rate, waiting, errors,
 // why, bytes}.
 
@@ -19,8 +19,12 @@ export const looks = {
 }
 
 export class Workers {
-  /** @param {any} context @param {(workers: any[], silent: string[]) => void} shown @param {(error: any) => void} failed */
-  constructor(context, shown, failed) {
+  /**
+   * @param {any} context @param {(workers: any[], silent: string[]) => void} shown @param {(error: any) => void} failed
+   * @param {{everyHome?: boolean}} options everyHome asks all locations that run a pipeline, which the rates of its connections need
+   */
+  constructor(context, shown, failed, { everyHome = false } = {}) {
+    this.everyHome = everyHome
     this.context = context
     this.shown = shown
     this.failed = failed
@@ -60,7 +64,7 @@ export class Workers {
     ])
     // Only the owner of a partition knows why it is stalled. With the placement everywhere, each location also counts for
     // itself.
-    const asked = others.filter((place) => pipelines.some((one) => one.placement === 'everywhere' || one.slices.some((slice) => slice.home === place.name && slice.backlog > 0)))
+    const asked = others.filter((place) => pipelines.some((one) => one.placement === 'everywhere' || one.slices.some((slice) => slice.home === place.name && (this.everyHome || slice.backlog > 0))))
     const elsewhere = await Promise.all(asked.map((place) => place.api.call('GET', '/pipelines', { signal, timeout: 8000 })
       .then((reply) => ({ name: place.name, list: reply.result }), () => ({ name: place.name, list: [] }))))
     const counted = [{ name: here.name, list: pipelines }, ...elsewhere]
@@ -76,7 +80,8 @@ export class Workers {
       if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, figures.failed), failing: failing(f, figures) })
     }
     for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: slice.backlog, why: obstacle(slice) })
-    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, ...sum(at, f.figures.backlog, f.figures.faultMessages) }
+    const connections = this.connections('function', f.name, told)
+    return { kind: 'function', name: f.name, runs: runsFor(f), about: f, at, connections, ...sum(at, f.figures.backlog, f.figures.faultMessages) }
   }
 
   pipelineWorker(p, told) {
@@ -91,9 +96,29 @@ export class Workers {
       add(at, slice.home, { ...this.counted(`pipeline ${p.name} ${slice.name}`, slice.events, slice.faults), waiting: slice.backlog, why, bytes: slice.bytes })
     }
     const all = this.counted(`pipeline ${p.name}`, p.events, p.faults)
-    const worker = { kind: 'pipeline', name: p.name, runs: p.reads ? `messages of ${p.reads}` : 'the clock', about: p, at, ...sum(at, p.backlog, Math.max(p.faults, p.faultMessages ?? 0)), rate: all.rate }
+    const connections = this.connections('pipeline', p.name, told)
+    const worker = { kind: 'pipeline', name: p.name, runs: p.reads ? `messages of ${p.reads}` : 'the clock', about: p, at, connections, ...sum(at, p.backlog, Math.max(p.faults, p.faultMessages ?? 0)), rate: all.rate }
     if (!p.active) return { ...worker, state: 'stopped', why: '' }
     return p.waits ? { ...worker, state: 'waiting', why: p.waits } : worker
+  }
+
+  /**
+   * Adds up the rates of a worker's connections at all locations. Each location knows the whole backlog, so that is not added up.
+   * @param {string} kind @param {string} name @param {{name: string, list: any[] | null}[]} told
+   * @returns {import('./flowmodel.js').Connection[]}
+   */
+  connections(kind, name, told) {
+    const all = new Map()
+    for (const place of told) {
+      const about = place.list?.find((one) => one.name === name)
+      for (const one of (about?.figures ?? about)?.connections ?? []) {
+        const key = `${one.use} ${one.kind} ${one.name}`
+        const { rate } = this.counted(`${kind} ${name} ${place.name} ${key}`, one.count, 0)
+        const total = all.get(key) ?? { ...one, rate: null }
+        all.set(key, { ...total, rate: rate === null ? total.rate : total.rate + rate, backlog: Math.max(total.backlog, one.backlog) })
+      }
+    }
+    return [...all.values()]
   }
 
   // counted derives rates from counters. A restarted location begins at 0.

@@ -1,11 +1,13 @@
 // The Compute page: functions and pipelines, which run beside the data.
 //   /console/compute                    all of them, and where they run
+//   /console/compute/flow               how they connect to streams and collections
 //   /console/compute/samples            what to begin with
 //   /console/compute/functions/NAME     one of them; ?tab= says which part. Without a name it is a new one, of ?sample= if that is given
 //   /console/compute/pipelines/NAME     likewise
 
 import { replace } from '../../app/dom.js'
 import { detail } from './detail.js'
+import { flow } from './flow.js'
 import { gallery } from './gallery.js'
 import { home } from './home.js'
 
@@ -24,7 +26,7 @@ export function mount(root, context) {
     shown = address
     current?.close?.()
     context.route = route
-    current = Object.hasOwn(kinds, part) ? detail(context, kinds[part], name, route) : part === 'samples' ? gallery(context) : home(context)
+    current = Object.hasOwn(kinds, part) ? detail(context, kinds[part], name, route) : part === 'samples' ? gallery(context) : part === 'flow' ? flow(context) : home(context)
     replace(root, current.node)
   }
   show(context.route)

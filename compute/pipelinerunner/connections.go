@@ -1,0 +1,92 @@
+package pipelinerunner
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+)
+
+// endpoint describes a stream or table of the program. External ones go by their name in the program, because an address can hold a credential.
+func (d *Definition) endpoint(use compute.Use, s *pipeline.Stream) compute.Endpoint {
+	e := compute.Endpoint{Use: use, Kind: compute.KindStream, Name: s.Target}
+	switch {
+	case s.Table:
+		e.Kind = compute.KindCollection
+	case s.ChangesOf != "":
+		e.Kind, e.Name = compute.KindCollection, s.ChangesOf
+	case s.Kafka() != nil:
+		e.Kind, e.Name = "kafka", s.Name
+	case s.Sink.Kind == pipeline.ToLog:
+		e.Name = d.Name + LogSuffix
+	case s.Sink.Kind != "":
+		e.Kind, e.Name = string(s.Sink.Kind), s.Name
+	}
+	return e
+}
+
+func lateEndpoint(program *pipeline.Program) compute.Endpoint {
+	return compute.Endpoint{Use: compute.Output, Kind: compute.KindStream, Name: program.Late}
+}
+
+// Connections lists what a pipeline reads and writes. backlog is that of all its inputs.
+func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, progress *Progress, backlog int64) (out []compute.Connection) {
+	counts := map[compute.Endpoint]uint64{}
+	for _, c := range traffic.Of(d.Name, d.id) {
+		counts[c.Endpoint] = c.Count
+	}
+	add := func(e compute.Endpoint, backlog int64) {
+		if !slices.ContainsFunc(out, func(c compute.Connection) bool { return c.Endpoint == e }) {
+			out = append(out, compute.Connection{Endpoint: e, Count: counts[e], Backlog: backlog})
+		}
+	}
+	for _, s := range plan.Inputs {
+		waiting := progress.inputBacklogs[s.Target]
+		if s.Target == d.SubscribedStream(plan) {
+			waiting = backlog - progress.Backlog
+		}
+		add(d.endpoint(compute.Input, s), waiting)
+	}
+	for _, s := range plan.Program.Streams {
+		if len(s.LookupFields()) > 0 {
+			add(d.endpoint(compute.Lookup, s), 0)
+		}
+		if s.Output {
+			add(d.endpoint(compute.Output, s), 0)
+		}
+	}
+	if plan.Program.Late != "" {
+		add(lateEndpoint(plan.Program), 0)
+	}
+	return out
+}
+
+// stepTraffic is what one step has read and written.
+type stepTraffic struct {
+	events []flow.Event
+	rows   []flow.Row
+	late   int
+}
+
+// addTo counts a committed step. It has to run before the next step reuses the slices.
+func (s *stepTraffic) addTo(t *compute.Traffic, p *Program) {
+	d, events, rows := &p.def, make([]int, len(p.plan.Inputs)), map[*pipeline.Stream]int{}
+	for i := range s.events {
+		events[s.events[i].Input]++
+	}
+	for i := range s.rows {
+		if s.rows[i].Refused == nil {
+			rows[s.rows[i].Into]++
+		}
+	}
+	for input, n := range events {
+		t.Add(d.Name, d.id, d.endpoint(compute.Input, p.plan.Inputs[input]), n)
+	}
+	for into, n := range rows {
+		t.Add(d.Name, d.id, d.endpoint(compute.Output, into), n)
+	}
+	if p.plan.Program.Late != "" {
+		t.Add(d.Name, d.id, lateEndpoint(p.plan.Program), s.late)
+	}
+}

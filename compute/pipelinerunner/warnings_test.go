@@ -1,0 +1,60 @@
+package pipelinerunner_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// wantWarning deploys a program, and checks that its warnings contain a text. An empty text stands for no warning.
+func (l *location) wantWarning(program, want string) {
+	l.t.Helper()
+	info, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	l.check(err)
+	if got := strings.Join(info.Warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		l.t.Errorf("the warnings are %q, want %q", got, want)
+	}
+	l.pass(time.Second)
+}
+
+func TestJoinWarningsAgreeWithFaults(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		join := func(condition, warning string, faults int) {
+			l.t.Helper()
+			l.wantWarning(`CREATE STREAM a (n LONG, id STRING); CREATE TABLE parts (serial LONG); INSERT INTO out SELECT a.n FROM a JOIN parts ON `+condition+`;`, warning)
+			l.publish("a", `{"n":1,"id":"x"}`)
+			l.pass(time.Second)
+			if got := l.messages("p-faults"); len(got) != faults {
+				l.t.Errorf("after ON %s the faults are %v, want %d", condition, got, faults)
+			}
+		}
+		l.createStream("a")
+		l.createCollection(api.CollectionRequest{Name: "parts"})
+		join("parts.serial == a.n", "", 0)
+		for i := range 2 {
+			l.query(fmt.Sprintf("FOR i IN 1..5000 INSERT {serial: i + %d} INTO parts", 5000*i))
+		}
+		join("parts.serial == a.n", "parts has 100% of the size", 0)
+		l.query("INSERT {serial: 0} INTO parts")
+		join("parts.serial == a.n", "become faults: create one with `selvedge index create parts serial`", 1)
+		join("parts._key == a.id", "", 1)
+		_, err := l.service.CreateIndex(l.t.Context(), l.call(), "parts", api.IndexRequest{Type: "persistent", Fields: []string{"serial"}})
+		l.check(err)
+		join("parts.serial == a.n", "", 1)
+		join("parts.serial < a.n", "become faults: write after ON", 2)
+	})
+}
+
+func TestWarningOfAMissingSavedQuery(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		const program = `CREATE STREAM a (n LONG); CREATE SINK out WITH (type = 'query-worker', query.worker.name = 'book') (n LONG); INSERT INTO out SELECT n FROM a;`
+		l.wantWarning(program, "the saved query book does not exist")
+		l.saveQuery("book", "RETURN @n")
+		l.wantWarning(program, "")
+	})
+}

@@ -1,0 +1,118 @@
+// The data flow of a fabric as a diagram, below the causes of its stalls.
+
+import { h, replace, svg, uniqueId } from '../../app/dom.js'
+import { busy, empty, failure } from '../../app/states.js'
+import { bytes, count, short, time, visible } from '../../app/text.js'
+import { layout } from './flowlayout.js'
+import { filtered, graphOf, stallOf } from './flowmodel.js'
+import { perSecond, Workers } from './model.js'
+import { input } from './parts.js'
+
+/** @import {FlowEdge, FlowNode, Graph, Worker} from './flowmodel.js' */
+
+const kindLabels = { http: 'HTTP', mqtt: 'MQTT', kafka: 'Kafka', 'query-worker': 'saved query' }
+
+/** @param {any} context @returns {{node: HTMLElement, close: () => void}} */
+export function flow(context) {
+  /** @type {Worker[] | null} */
+  let workers = null
+  const [trouble, stalls, body] = [h('div'), h('div'), h('div', {}, busy())]
+  const filter = input('flow-filter', { type: 'search', placeholder: 'Filter by name', aria: { label: 'Filter by name' }, oninput: () => workers && show() })
+  // The lists and the diagram are rebuilt only when they change, so that a poll costs neither the focus nor a click.
+  const shown = { stalls: '', shape: '', diagram: null }
+
+  function show() {
+    const graph = filtered(graphOf(workers), filter.value.trim())
+    const causes = new Map([...graph.nodes.values()].filter((node) => node.worker).map((node) => [node.id, stallOf(node.worker, context.live.last?.locations ?? [], Date.now())]))
+    const stalled = [...causes].filter(([, cause]) => cause)
+    if (shown.stalls !== JSON.stringify(stalled)) replace(stalls, stalled.length > 0 && stallList(context, graph, stalled))
+    shown.stalls = JSON.stringify(stalled)
+    const shape = JSON.stringify([workers.length > 0, ...graph.nodes.keys(), ...graph.edges.map((edge) => edge.id)])
+    if (shape !== shown.shape) {
+      const { scrollLeft = 0, scrollTop = 0 } = shown.diagram?.node ?? {}
+      Object.assign(shown, { shape, diagram: diagram(context, graph) })
+      replace(body, graph.nodes.size > 0 ? shown.diagram.node : nothing(context, workers.length > 0))
+      shown.diagram.node.scrollTo(scrollLeft, scrollTop)
+    }
+    shown.diagram.update(graph, causes)
+  }
+
+  const work = new Workers(context, (now, silent) => {
+    workers = now
+    replace(trouble, silent.length > 0 && h('p', { class: 'muted' }, `Not shown: the rates at ${visible(silent.join(', '))}.`))
+    show()
+  }, (error) => replace(workers ? trouble : body, failure(error, () => work.poll())), { everyHome: true })
+  work.poll()
+
+  const title = h('div', { class: 'col compute-title grow' }, h('a', { href: context.href('compute') }, 'Functions and pipelines'), h('h1', {}, 'Data flow'))
+  return { node: h('section', { class: 'col compute' }, h('div', { class: 'toolbar' }, title, filter), trouble, stalls, body), close: () => work.close() }
+}
+
+/** @param {any} context @param {boolean} isFiltered */
+function nothing(context, isFiltered) {
+  if (isFiltered) return empty({ title: 'No name contains this text' })
+  return empty({
+    title: 'No functions or pipelines yet', text: 'They appear here with the streams and collections that they read and write.',
+    action: h('a', { class: 'button', href: context.href('compute', ['samples']) }, 'Samples'),
+  })
+}
+
+/** @param {any} context @param {Graph} graph @param {string[][]} stalled pairs of id and cause */
+function stallList(context, graph, stalled) {
+  return h('ul', { class: 'compute-why flow-stalls', aria: { label: 'Stalls' }, data: { testid: 'flow-stalls' } }, stalled.map(([id, cause]) => {
+    const node = graph.nodes.get(id)
+    return h('li', {}, h('a', { href: linkOf(context, node) }, h('bdi', {}, visible(node.name))), ': ', h('bdi', {}, visible(short(cause, 500))))
+  }))
+}
+
+/** @param {any} context @param {FlowNode} node @returns {string | null} */
+function linkOf(context, { kind, name, worker }) {
+  if (worker) return context.href('compute', [`${kind}s`, name])
+  return kind === 'stream' || kind === 'collection' ? context.href('data', [name]) : null
+}
+
+/** Draws a graph. update takes one with the same nodes and edges. @param {any} context @param {Graph} graph */
+function diagram(context, graph) {
+  const { boxes, routes, width, height } = layout(graph)
+  const arrow = uniqueId('flow-arrow')
+  const at = (/** @type {import('./flowlayout.js').Box} */ box) => ({ left: `${box.x}px`, top: `${box.y - box.height / 2}px`, width: `${box.width}px`, height: `${box.height}px` })
+  const cards = new Map([...graph.nodes].map(([id, node]) => {
+    const href = linkOf(context, node)
+    return [id, h(href ? 'a' : 'div', { class: 'flow-node', href, style: at(boxes.get(id)), data: { node: id, kind: node.kind } }, h('bdi', {}, visible(node.name)), h('small'))]
+  }))
+  const lines = new Map(graph.edges.map(({ id, use }) => {
+    const { path, backward } = routes.get(id)
+    return [id, svg('path', { class: 'flow-edge', d: path, data: { use }, [backward ? 'marker-start' : 'marker-end']: `url(#${arrow})` })]
+  }))
+  const labels = new Map(graph.edges.map(({ id }) => [id, h('div', { class: 'flow-label', role: 'img', style: at(routes.get(id).label), data: { edge: id } })]))
+  const marker = svg('marker', { id: arrow, markerUnits: 'userSpaceOnUse', markerWidth: 8, markerHeight: 8, refX: 8, refY: 4, orient: 'auto-start-reverse' }, svg('path', { d: 'M0,0L8,4L0,8z' }))
+  return {
+    node: h('div', { class: 'flow', tabindex: 0, role: 'group', aria: { label: 'Data flow' } },
+      svg('svg', { width, height, aria: { hidden: true } }, marker, [...lines.values()]), [...cards.values()], [...labels.values()]),
+    /** @param {Graph} now @param {Map<string, string>} causes by the id of the worker */
+    update(now, causes) {
+      for (const [id, node] of now.nodes) updateCard(cards.get(id), node, causes.get(id) ?? '')
+      for (const edge of now.edges) updateEdge(lines.get(edge.id), labels.get(edge.id), edge)
+    },
+  }
+}
+
+/** @param {HTMLElement} card @param {FlowNode} node @param {string} cause */
+function updateCard(card, { kind, name, worker }, cause) {
+  const state = cause && worker.state === 'running' ? 'waiting' : worker?.state ?? ''
+  card.dataset.state = state
+  const caption = [kindLabels[kind] ?? kind, state].filter(Boolean).join(', ')
+  if (card.lastChild.textContent !== caption) card.lastChild.textContent = caption
+  const p = kind === 'pipeline' ? worker.about : null
+  const facts = p ? [`State: ${bytes(p.bytes)}`, p.watermark > 0 && `Watermark: ${time(p.watermark)}`, `Late events: ${count(p.late)}`] : []
+  card.title = [name, ...facts, worker && `Errors: ${count(worker.errors)}`, cause].filter(Boolean).map((line) => visible(line)).join('\n')
+}
+
+/** @param {SVGElement} line @param {HTMLElement} label @param {FlowEdge} edge */
+function updateEdge(line, label, { from, to, use, rate, backlog }) {
+  const above = use === 'input' || use === 'output' ? perSecond(rate) : use
+  const below = backlog > 0 ? `${count(backlog)} waiting` : ''
+  line.dataset.state = backlog > 0 ? 'waiting' : rate > 0 ? 'running' : ''
+  label.setAttribute('aria-label', visible(`${from} to ${to}: ${above} ${below}`))
+  replace(label, h('span', {}, above), h('strong', {}, below))
+}
