@@ -11,7 +11,7 @@ import (
 
 const (
 	backfillBatch = 1000 // messages of one transaction
-	backfillPoll  = 50 * time.Millisecond
+	backfillPoll  = 250 * time.Millisecond
 	backfillStall = 2 * time.Minute // a pipeline that takes no event for so long has failed
 	// eventsBegin is the event time of the first event: a midnight in the past, in Unix milliseconds.
 	eventsBegin = 1_767_225_600_000

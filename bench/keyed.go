@@ -37,16 +37,11 @@ func readings(events, keys int) iter.Seq[api.StreamMessage] {
 }
 
 // keyedState measures a pipeline that counts and sums by key: over a backlog, and then for single events beside its state.
-func keyedState(o Options) (r Result, err error) {
+func keyedState(l *location, o Options) (r Result, err error) {
 	if o.Keys < 1 {
 		return r, errors.New("--keys must be at least 1")
 	}
 	r.Name = fmt.Sprintf("keyed-%s-%d", o.Placement, o.Keys)
-	l, err := startLocation(o)
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	events, err := publishAll(l.service, readingsStream, readings(o.Documents, o.Keys))
 	if err != nil {
 		return r, err
@@ -77,13 +72,8 @@ func keyedState(o Options) (r Result, err error) {
 }
 
 // slidingWindows compares the cost of an event in a long sliding window with that in a short one.
-func slidingWindows(o Options) (r Result, err error) {
+func slidingWindows(l *location, o Options) (r Result, err error) {
 	r.Name = "sliding"
-	l, err := startLocation(o)
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	events, err := publishAll(l.service, readingsStream, readings(o.Documents, 1))
 	if err != nil {
 		return r, err

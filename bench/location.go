@@ -28,6 +28,22 @@ type location struct {
 // startLocation starts a location of its own on the folder of the options.
 func startLocation(o Options) (*location, error) { return startCached(o, 0) }
 
+// atLocation returns a workload that starts one location, measures it and closes it.
+func atLocation(measure func(*location, Options) (Result, error), changes ...func(*node.Config)) func(Options) (Result, error) {
+	return func(o Options) (Result, error) {
+		l, err := startWith(o, func(cfg *node.Config) {
+			for _, change := range changes {
+				change(cfg)
+			}
+		})
+		if err != nil {
+			return Result{}, err
+		}
+		r, err := measure(l, o)
+		return r, errors.Join(err, l.close())
+	}
+}
+
 // startCached starts one with so much memory for what was read, 0 for the default.
 func startCached(o Options, cache int64) (*location, error) {
 	return startWith(o, func(cfg *node.Config) {

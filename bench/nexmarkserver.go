@@ -38,13 +38,8 @@ func auctionEvents(name nexmark.Stream, events int) iter.Seq[api.StreamMessage] 
 }
 
 // nexmarkThroughServer measures each Nexmark query from its input streams to its committed results.
-func nexmarkThroughServer(o Options) (r Result, err error) {
+func nexmarkThroughServer(l *location, o Options) (r Result, err error) {
 	r.Name = "nexmark-server"
-	l, err := startLocation(o)
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	counts := map[string]int{}
 	for _, name := range auctionStreams {
 		if counts[string(name)], err = publishAll(l.service, string(name), auctionEvents(name, o.Documents)); err != nil {

@@ -3,7 +3,6 @@ package bench
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -32,13 +31,8 @@ type pipelineFixture struct {
 
 // pipelines measures the latency from an event until its result is committed
 // and read, both for single events and at half of the highest rate.
-func pipelines(o Options) (r Result, err error) {
+func pipelines(l *location, o Options) (r Result, err error) {
 	r.Name = "pipelines"
-	l, err := startLocation(o)
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	c, err := begin(l.service)
 	if err == nil {
 		_, err = api.PipelinesOf(l.service).Deploy(context.Background(), c, api.PipelineRequest{Name: "passing", Text: passThrough, Active: true})

@@ -32,10 +32,12 @@ func partOf(name string) (part, error) {
 		return part{"<!-- figures: written by bench/planet.sh -->", "<!-- end of figures of many locations -->", []table{{rows: planetRows()}}}, nil
 	case "import":
 		return part{"<!-- figures: written by bench/import.sh -->", "<!-- end of figures of imports -->", []table{{rows: importRows()}}}, nil
+	case "streaming":
+		return part{"<!-- figures: written by bench/streaming.sh -->", "<!-- end of figures of streaming -->", []table{{rows: streamingRows()}}}, nil
 	case "mqtt":
 		return part{"<!-- figures: written by bench/mqtt.sh -->", "<!-- end of figures of MQTT -->", []table{{rows: mqttRows()}}}, nil
 	}
-	return part{}, fmt.Errorf("the part %q: want compute, import, mqtt, planet, or none for all others", name)
+	return part{}, fmt.Errorf("the part %q: want compute, import, mqtt, planet, streaming, or none for all others", name)
 }
 
 // row is one published figure. A floor of 0 means half of the target, or twice the target of a limit.

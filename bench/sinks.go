@@ -16,15 +16,13 @@ import (
 // sinkBatch is the number of rows that are published together.
 const sinkBatch = 1000
 
+// allowLoopback lets sinks reach the server of the workload.
+func allowLoopback(cfg *node.Config) { cfg.Functions.Networks = []string{"127.0.0.1/32"} }
+
 // sinks measures the processor time of a row for a saved query and for an HTTP server, in a backlog and in a tenth of it.
 // The server runs in this process, so its time counts too.
-func sinks(o Options) (r Result, err error) {
+func sinks(l *location, o Options) (r Result, err error) {
 	r.Name = "sinks"
-	l, err := startWith(o, func(cfg *node.Config) { cfg.Functions.Networks = []string{"127.0.0.1/32"} })
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
 	c, err := begin(l.service)

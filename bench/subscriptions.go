@@ -22,15 +22,10 @@ type subscriptionWorkload struct {
 	measure func(q *workQueue, messages int, r *Result) error
 }
 
-func (w subscriptionWorkload) run(o Options) (r Result, err error) {
+func (w subscriptionWorkload) run(l *location, o Options) (r Result, err error) {
 	if r.Name = w.name; o.Documents < shortBacklog {
 		return r, fmt.Errorf("--documents must be at least %d", shortBacklog)
 	}
-	l, err := startLocation(o)
-	if err != nil {
-		return r, err
-	}
-	defer func() { err = errors.Join(err, l.close()) }()
 	for _, scope := range []string{"local", api.ScopeGlobal} {
 		q := &workQueue{service: l.service, name: scope, rest: o.Warmup}
 		if err := q.declare(); err != nil {

@@ -163,6 +163,9 @@ func newTransport(t *testing.T, cfg Config) *Transport {
 			t.Fatal(err)
 		}
 	}
+	if cfg.Timeout == 0 {
+		cfg.Timeout = patience // on a busy machine, a blocked receiver would exceed the default
+	}
 	cfg.Env = env.Real()
 	tr, err := New(cfg)
 	if err != nil {

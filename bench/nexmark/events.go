@@ -1,4 +1,4 @@
-// Package nexmark has queries of the Nexmark benchmark (q0, q1, q2, q5, q7 and q8) as pipelines, and makes their events: those of an auction house,
+// Package nexmark has queries of the Nexmark benchmark (q0, q1, q2, q4, q5, q7 and q8) as pipelines, and makes their events: those of an auction house,
 // where persons register, put things up for auction, and bid.
 //
 // Guarantees: the same seed gives the same events. Of 50 of them, one is a person, 3 are auctions and 46 bids, in the sizes and with the popular auctions,

@@ -29,6 +29,9 @@ func TestResults(t *testing.T) {
 		all := events(seed, 4000, 100) // 40 seconds
 		for _, q := range nexmark.Queries() {
 			got, want := run(t, &q, all), plainly[q.Name](all)
+			if q.Name == "q4" {
+				got = lastOfEachCategory(got)
+			}
 			slices.Sort(got)
 			if slices.Sort(want); !slices.Equal(got, want) || len(want) == 0 {
 				t.Errorf("seed %d, %s gives %d rows, want %d: %.500s\nwant %.500s", seed, q.Name, len(got), len(want), fmt.Sprint(got), fmt.Sprint(want))
@@ -75,6 +78,7 @@ var plainly = map[string]func([]nexmark.Event) []string{
 		}
 		return out
 	},
+	"q4": averagePrices,
 	"q5": mostBids,
 	"q7": highestBids,
 	"q8": newSellers,
@@ -102,10 +106,43 @@ func eachBid(all []nexmark.Event, rate float64) (out []string) {
 	return out
 }
 
-func mostBids(all []nexmark.Event) (out []string) {
-	counts, over := map[int64]map[int64]int{}, all[len(all)-1].Time+2000 // by the end of the window and the auction
+func lastOfEachCategory(rows []string) []string {
+	last := map[int]string{}
+	for _, row := range rows {
+		var r struct{ Category int }
+		if json.Unmarshal([]byte(row), &r) != nil {
+			return nil
+		}
+		last[r.Category] = row
+	}
+	return slices.Collect(maps.Values(last))
+}
+
+func averagePrices(all []nexmark.Event) (out []string) {
+	auctions, winning := map[int64]nexmark.Event{}, map[int64]int64{}
 	for _, e := range all {
-		for end := e.Time/2000*2000 + 2000; e.Stream == nexmark.Bids && end <= min(over, e.Time+10_000); end += 2000 {
+		if e.Stream == nexmark.Auctions {
+			auctions[e.ID] = e
+		} else if e.Stream == nexmark.Bids && e.Time < auctions[e.Auction].Time+10_000 {
+			winning[e.Auction] = max(winning[e.Auction], e.Price)
+		}
+	}
+	sums, counts := map[int64]int64{}, map[int64]int64{}
+	for id, price := range winning {
+		sums[auctions[id].Category] += price
+		counts[auctions[id].Category]++
+	}
+	for category, n := range counts {
+		text, _ := json.Marshal(map[string]any{"auctions": n, "category": category, "price": float64(sums[category]) / float64(n)})
+		out = append(out, string(text))
+	}
+	return out
+}
+
+func mostBids(all []nexmark.Event) (out []string) {
+	counts := map[int64]map[int64]int{} // by the end of the window and the auction
+	for _, e := range all {
+		for end := e.Time/2000*2000 + 2000; e.Stream == nexmark.Bids && end <= e.Time+10_000; end += 2000 {
 			if counts[end] == nil {
 				counts[end] = map[int64]int{}
 			}

@@ -138,7 +138,7 @@ func (a *app) benchReportCommand() *cobra.Command {
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
-	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, import for those of imports, mqtt for those of MQTT, planet for those of many locations; without it all others")
+	c.Flags().StringVar(&part, "part", "", "compute for the tables of functions and pipelines, import for those of imports, mqtt for those of MQTT, streaming for those of state at size, planet for those of many locations; without it all others")
 	return c
 }
 

@@ -1,0 +1,30 @@
+package bench
+
+// streamingRows are the figures that bench/streaming.sh writes.
+func streamingRows() []row {
+	const rate, unit = "events_per_core_second", "events per processor second"
+	keyed := func(what, run string, target float64) row {
+		return row{what: "Count and sum by key: " + what, unit: unit, target: target, value: one("keyed-"+run, rate)}
+	}
+	rows := []row{
+		keyed("1,000 keys", "origin-1000", 300_000),
+		keyed("the same with the placement `key`", "key-1000", 250_000),
+		keyed("100,000 keys", "origin-100000", 150_000),
+		keyed("1,000,000 keys", "origin-1000000", 50_000),
+		{what: "the same against Flink", unit: "x", target: 1, value: ratio("keyed-origin-1000000", rate, "flink-keyed", rate)},
+		keyed("10,000,000 keys", "origin-10000000", 25_000),
+		{what: "peak memory of that run", unit: "MiB", target: 640, limit: true, value: one("keyed-origin-10000000", "peak_mib")},
+		{what: "One event beside 100,000 keys, until it is committed, p50", unit: "ms", target: 3, limit: true, value: one("keyed-origin-100000", "single_p50_ms")},
+		{what: "Sliding window of 5,000 rows against 10", unit: "x", target: 2, limit: true, value: ratio("sliding", "cpu_us_per_row_5000", "sliding", "cpu_us_per_row_10")},
+		{what: "Write under a grouped live query over 100,000 documents", unit: "µs", target: 5000, limit: true, value: one("live-grouped-100000", "cpu_us_per_call")},
+		{what: "the same against 10,000 documents", unit: "x", target: 1.3, limit: true, value: ratio("live-grouped-100000", "cpu_us_per_call", "live-grouped-10000", "cpu_us_per_call")},
+		{what: "Write under a materialized join of 100,000 documents", unit: "µs", target: 5000, limit: true, value: one("materialized-join-100000", "cpu_us_per_call")},
+		{what: "Delivery rate behind 1,000,000 parked messages, local", unit: "%", target: 90, value: one("parked", "local_rate_percent")},
+		{what: "the same for a global subscription", unit: "%", target: 90, value: one("parked", "global_rate_percent")},
+	}
+	for _, q := range []string{"q0", "q4", "q5", "q7", "q8"} {
+		rows = append(rows, untargeted("Nexmark "+q, unit, "nexmark-server", q+"_"+rate),
+			row{what: "the same against Flink", unit: "x", target: 1, value: ratio("nexmark-server", q+"_"+rate, "flink-"+q, rate)})
+	}
+	return rows
+}
