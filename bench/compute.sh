@@ -28,5 +28,4 @@ bench() { (cd "$folder" && "$program" bench "$@") | tee -a "$results"; }
 bench functions --duration "${seconds}s"
 bench functions-beside --duration "$((2 * seconds))s" --rate 200
 bench pipelines --duration "${seconds}s"
-bench nexmark --duration "$(((seconds + 1) / 2))s"
 "$program" bench report "$results" docs/benchmarks.md --part compute

@@ -8,9 +8,6 @@ func computeRows() []row {
 	events := func(what, benchmark string, target float64) row {
 		return row{what: "Pipeline: " + what, unit: "events/s", target: target, value: one("go-"+benchmark, "events_per_second")}
 	}
-	nexmark := func(query string) row {
-		return untargeted("Nexmark "+query, "events per processor second", "nexmark", query+"_events_per_core_second")
-	}
 	return []row{
 		{what: "Warm call of a small function in a child process", unit: "µs", target: 100, limit: true, value: one("go-Process", "us")},
 		{what: "the same within the process", unit: "µs", target: 50, limit: true, value: one("go-WarmCall", "us")},
@@ -27,6 +24,5 @@ func computeRows() []row {
 		untargeted("Pipeline: filter and projection, from stream to stream", "events/s", "pipelines", "events_per_second"),
 		{what: "From an event to its committed result, idle, p99", unit: "ms", target: 5, limit: true, value: one("pipelines", "p99_ms_idle")},
 		{what: "the same at half of the highest rate", unit: "ms", target: 50, limit: true, value: one("pipelines", "p99_ms_half")},
-		nexmark("q0"), nexmark("q1"), nexmark("q2"), nexmark("q5"), nexmark("q7"), nexmark("q8"),
 	}
 }
