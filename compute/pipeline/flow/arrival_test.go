@@ -70,7 +70,7 @@ func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
 	}
 }
 
-// compare checks the final rows, and that each provisional row is settled once.
+// compare checks the final rows, and that each provisional row is finalized once.
 func (c *arrivalCheck) compare(rows []naiveRow) error {
 	var got, want []string
 	open := map[string]bool{}
@@ -84,9 +84,9 @@ func (c *arrivalCheck) compare(rows []naiveRow) error {
 			got = append(got, fmt.Sprintf("%05d %s", row.Time, row.Text))
 		}
 	}
-	for id, unsettled := range open {
-		if unsettled {
-			return fmt.Errorf("the provisional row %s is never settled", id)
+	for id, isOpen := range open {
+		if isOpen {
+			return fmt.Errorf("the provisional row %s is never finalized", id)
 		}
 	}
 	for _, x := range rows {
@@ -185,7 +185,7 @@ func checkCut(t *testing.T, q naiveQuery, seed uint64, tamper func(*state.Change
 	return c.compare(where(q.apply(c.inputs[0], nil), func(x naiveRow) bool { return x.v%2 == 0 }))
 }
 
-func TestProvisionalRowsAreSettled(t *testing.T) {
+func TestProvisionalRowsAreFinalized(t *testing.T) {
 	t.Parallel()
 	forget := func(changes *state.Changes) {
 		changes.Cells = slices.DeleteFunc(changes.Cells, func(cell state.Cell) bool { return strings.HasPrefix(string(cell.Key), "\x01wv") })

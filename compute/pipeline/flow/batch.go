@@ -121,12 +121,12 @@ func (s *batches) deadline() int64 {
 
 // batchWindow aggregates consecutive batches of rows. The members of a batch are its groups, by scope.
 type batchWindow struct {
-	grouping
+	windowBase
 	batches batches
 }
 
-func newBatch(g grouping) *batchWindow {
-	o := &batchWindow{grouping: g}
+func newBatch(g windowBase) *batchWindow {
+	o := &batchWindow{windowBase: g}
 	o.batches = batches{operatorBase: &o.operatorBase, full: o.timers(fullSpace), release: func(b batch, scope, cell []byte) {
 		o.emit(scope, o.load(cell), b.start, b.last)
 		o.release(&o.group)

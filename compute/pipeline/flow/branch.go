@@ -8,15 +8,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// branching matches patterns whose matches can continue in several ways: those with repeated stages, AND or OR pairs, and sequences.
+// branchingPattern matches patterns whose matches can continue in several ways: those with repeated stages, AND or OR pairs, and sequences.
 // A match stays in one list, that of its common field. It is in the second queue if it can pass a NOT ... FOR.
-type branching struct {
+type branchingPattern struct {
 	matches
 	current   uint64          // the sequence number of the current row
 	completed []*partialMatch // by the current row
 }
 
-func newBranching(base operatorBase) *branching { return &branching{matches: newMatches(base, 2)} }
+func newBranchingPattern(base operatorBase) *branchingPattern {
+	return &branchingPattern{matches: newMatches(base, 2)}
+}
 
 // branches reports whether matches of a pattern can continue in several ways.
 func branches(p *pipeline.Pattern) bool {
@@ -96,7 +98,7 @@ func (c *partialMatch) advance(stages []pipeline.Stage, stage int) bool {
 }
 
 // take offers a row of the stream that the stage port reads. Later stages see it before earlier ones, and a match takes it once.
-func (o *branching) take(port int, row []value.Value, m eventMeta) {
+func (o *branchingPattern) take(port int, row []value.Value, m eventMeta) {
 	p := o.q.Pattern
 	from := p.Stages[port].From
 	o.current = o.r.nextSequence()
@@ -129,7 +131,7 @@ func (o *branching) take(port int, row []value.Value, m eventMeta) {
 }
 
 // offer offers a row to the matches that wait for a stage, and reports whether any has taken it.
-func (o *branching) offer(stage int, row []value.Value, m eventMeta) (taken bool) {
+func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (taken bool) {
 	q, stages := o.q, o.q.Pattern.Stages
 	s := &stages[stage]
 	var field *ast.Variable
@@ -166,7 +168,7 @@ func (o *branching) offer(stage int, row []value.Value, m eventMeta) (taken bool
 
 // extend puts a row of a stage into a match, and reports whether it meets the stage's condition. The row of a NOT stage is only tested.
 // After false the match must not be stored.
-func (o *branching) extend(c *partialMatch, stage int, row []value.Value, m eventMeta) bool {
+func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value, m eventMeta) bool {
 	s := &o.q.Pattern.Stages[stage]
 	fields := c.row[s.First : s.First+len(s.From.Fields)]
 	copy(fields, row)
@@ -194,7 +196,7 @@ func (o *branching) extend(c *partialMatch, stage int, row []value.Value, m even
 }
 
 // begin begins a match with a row, if it fits a stage that can be the first one.
-func (o *branching) begin(from *pipeline.Stream, row []value.Value, m eventMeta) {
+func (o *branchingPattern) begin(from *pipeline.Stream, row []value.Value, m eventMeta) {
 	stages := o.q.Pattern.Stages
 	for stage := 0; stage < len(stages) && isFirst(stages, stage); stage++ {
 		c := o.blank(m)
@@ -213,7 +215,7 @@ func (o *branching) begin(from *pipeline.Stream, row []value.Value, m eventMeta)
 }
 
 // store writes a match, with a timer for the first thing that can happen to it without a row.
-func (o *branching) store(c *partialMatch) {
+func (o *branchingPattern) store(c *partialMatch) {
 	stages := o.q.Pattern.Stages
 	queue, due := 0, o.timeout(c)
 	for stage := c.stage; stage < len(stages); stage++ {
@@ -225,12 +227,12 @@ func (o *branching) store(c *partialMatch) {
 }
 
 // drop removes a match that has failed.
-func (o *branching) drop(c *partialMatch) {
+func (o *branchingPattern) drop(c *partialMatch) {
 	o.remove(c)
 	o.allowRestart()
 }
 
-func (o *branching) finish(c *partialMatch) {
+func (o *branchingPattern) finish(c *partialMatch) {
 	if o.q.Pattern.Restarts {
 		o.allowRestart()
 	}
@@ -238,7 +240,7 @@ func (o *branching) finish(c *partialMatch) {
 }
 
 // advance drops the matches that are too old, and moves those on whose forbidden row has not come.
-func (o *branching) advance() bool {
+func (o *branchingPattern) advance() bool {
 	return o.fire(func(c *partialMatch) {
 		switch {
 		case c.queue == 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// expiring is a sliding window in which it matters when each row leaves: one that emits expired events, has a unique key, or counts the rows of all
+// expiringWindow is a sliding window in which it matters when each row leaves: one that emits expired events, has a unique key, or counts the rows of all
 // groups together. The frame of a group is its whole list. Each row also has an entry that says when it leaves.
 //
 // A window of time handles arrivals and departures in the order of their times, as the watermark passes them:
@@ -23,7 +23,7 @@ import (
 //	lengthSpace | queue | position -> entry
 //
 // With a unique key, uniqueSpace | part | key as JSON has the key of the entry.
-type expiring struct {
+type expiringWindow struct {
 	frames
 	timeline state.Timers
 }
@@ -47,19 +47,19 @@ func (e windowEntry) append(b []byte) []byte {
 
 func (d *decoder) windowEntry() windowEntry { return windowEntry{d.uint(), d.text(), d.text()} }
 
-// tracksDepartures reports whether a sliding window needs the operator expiring.
+// tracksDepartures reports whether a sliding window needs the operator expiringWindow.
 func tracksDepartures(w *pipeline.Window) bool {
 	return w.Events != pipeline.CurrentEvents || w.Unique != nil || w.Shared && w.Kind == pipeline.LastRows && len(w.Keys) > 0
 }
 
-func newExpiring(g grouping) *expiring {
+func newExpiringWindow(g windowBase) *expiringWindow {
 	if !g.q.timeless() {
 		g.interval = 1
 	}
-	return &expiring{frames{grouping: g}, g.timers(expirySpace)}
+	return &expiringWindow{frames{windowBase: g}, g.timers(expirySpace)}
 }
 
-func (o *expiring) take(_ int, row []value.Value, m eventMeta) {
+func (o *expiringWindow) take(_ int, row []value.Value, m eventMeta) {
 	var e windowEntry
 	if o.q.unique != nil {
 		e.unique = o.q.appendKey(o.appendPart(nil), o.q.unique(o.r.env, row))
@@ -81,10 +81,12 @@ func (o *expiring) take(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-func (o *expiring) uniqueKey(e windowEntry) []byte { return append(o.key(uniqueSpace), e.unique...) }
+func (o *expiringWindow) uniqueKey(e windowEntry) []byte {
+	return append(o.key(uniqueSpace), e.unique...)
+}
 
 // arrive adds the row whose arguments are encoded, after the rows that it displaces have left.
-func (o *expiring) arrive(e windowEntry, m eventMeta) {
+func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 	if len(e.unique) > 0 {
 		if entryKey, found := o.table.Get(o.uniqueKey(e)); found {
 			o.displace(entryKey, m)
@@ -123,7 +125,7 @@ func (q *rowQueue) entryKey(position uint64) []byte {
 	return appendOrdered(slices.Clip(q.key), position)
 }
 
-func (o *expiring) queueOf(scope []byte) rowQueue {
+func (o *expiringWindow) queueOf(scope []byte) rowQueue {
 	if o.q.Window.Shared {
 		scope = scope[:bytes.IndexByte(scope, 0)+1]
 	}
@@ -135,7 +137,7 @@ func (o *expiring) queueOf(scope []byte) rowQueue {
 	return q
 }
 
-func (o *expiring) putQueue(q rowQueue) {
+func (o *expiringWindow) putQueue(q rowQueue) {
 	if q.rows == 0 {
 		o.table.Delete(q.key)
 	} else {
@@ -144,7 +146,7 @@ func (o *expiring) putQueue(q rowQueue) {
 }
 
 // enqueue makes room for a row in its queue, and returns the key for its entry.
-func (o *expiring) enqueue(scope []byte, m eventMeta) (entryKey []byte) {
+func (o *expiringWindow) enqueue(scope []byte, m eventMeta) (entryKey []byte) {
 	q := o.queueOf(scope)
 	if q.rows >= uint64(o.q.Window.Size) {
 		if _, found := o.table.Get(q.entryKey(q.lowest)); !found { // a unique key has displaced it
@@ -163,7 +165,7 @@ func (o *expiring) enqueue(scope []byte, m eventMeta) (entryKey []byte) {
 }
 
 // displace removes a row because another one arrives.
-func (o *expiring) displace(entryKey []byte, m eventMeta) {
+func (o *expiringWindow) displace(entryKey []byte, m eventMeta) {
 	cell, _ := o.table.Get(entryKey)
 	dec := o.decode(cell)
 	e := dec.windowEntry()
@@ -176,7 +178,7 @@ func (o *expiring) displace(entryKey []byte, m eventMeta) {
 }
 
 // depart removes a row whose entry has been deleted.
-func (o *expiring) depart(e windowEntry, m eventMeta) {
+func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 	if len(e.unique) > 0 {
 		o.table.Delete(o.uniqueKey(e))
 	}
@@ -191,7 +193,7 @@ func (o *expiring) depart(e windowEntry, m eventMeta) {
 	}
 }
 
-func (o *expiring) advance() bool {
+func (o *expiringWindow) advance() bool {
 	return o.timeline.Fire(o.mark, func(at int64, _, cell []byte) bool {
 		if o.r.full() {
 			return false
@@ -208,4 +210,4 @@ func (o *expiring) advance() bool {
 	})
 }
 
-func (o *expiring) deadline() int64 { return o.firstTimer(o.timeline) }
+func (o *expiringWindow) deadline() int64 { return o.firstTimer(o.timeline) }

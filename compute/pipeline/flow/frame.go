@@ -16,7 +16,7 @@ import (
 //
 // It holds one group at a time, from open to store. Rows are referred to by sequence numbers, and 0 is none.
 type frames struct {
-	grouping
+	windowBase
 	oldest      uint64   // the beginning of the list
 	first, last uint64   // the ends of the frame, which is empty only if the list is
 	depths      []uint64 // how many rows of the frame have each depth; the last is not 0

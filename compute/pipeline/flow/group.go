@@ -81,8 +81,8 @@ func (g *group) append(b []byte) []byte {
 	return b
 }
 
-// grouping is what all windows have: it computes the groups of rows, and the rows of groups.
-type grouping struct {
+// windowBase is what all windows have: it computes the groups of rows, and the rows of groups.
+type windowBase struct {
 	operatorBase
 	functions []function
 	unordered bool          // rows come in any order, and first and last have to choose by time and id
@@ -92,10 +92,10 @@ type grouping struct {
 	result    []value.Value // a buffer for the row of a group
 }
 
-func newGrouping(base operatorBase) grouping {
+func newWindowBase(base operatorBase) windowBase {
 	w := base.q.Window
 	base.lag += base.q.patternLag
-	o := grouping{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
+	o := windowBase{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
 	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
 	for _, call := range w.Aggregates {
 		f := functions[call.Kind]
@@ -106,7 +106,7 @@ func newGrouping(base operatorBase) grouping {
 }
 
 // evaluate sets scope and args, and reports whether the row is free of faults.
-func (o *grouping) evaluate(row []value.Value) bool {
+func (o *windowBase) evaluate(row []value.Value) bool {
 	o.evaluateScope(row)
 	for i, arg := range o.q.args {
 		if arg != nil {
@@ -116,7 +116,7 @@ func (o *grouping) evaluate(row []value.Value) bool {
 	return o.r.failed == nil
 }
 
-func (o *grouping) evaluateScope(row []value.Value) {
+func (o *windowBase) evaluateScope(row []value.Value) {
 	scope := o.appendPart(o.scope[:0])
 	for _, key := range o.q.keys {
 		scope = append(o.q.appendKey(scope, key(o.r.env, row)), ',')
@@ -125,10 +125,10 @@ func (o *grouping) evaluateScope(row []value.Value) {
 }
 
 // groupKey returns the key of the current group, in a window that has one cell for each scope.
-func (o *grouping) groupKey() []byte { return append(o.key(groupSpace), o.scope...) }
+func (o *windowBase) groupKey() []byte { return append(o.key(groupSpace), o.scope...) }
 
 // reset makes a group empty.
-func (o *grouping) reset(g *group) {
+func (o *windowBase) reset(g *group) {
 	g.depth, g.totals = 0, g.totals[:0]
 	for _, f := range o.functions {
 		g.totals = append(g.totals, total{function: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
@@ -136,7 +136,7 @@ func (o *grouping) reset(g *group) {
 }
 
 // read is the inverse of group.append.
-func (o *grouping) read(dec *decoder, g *group) {
+func (o *windowBase) read(dec *decoder, g *group) {
 	if len(g.totals) == 0 {
 		o.reset(g)
 	}
@@ -152,7 +152,7 @@ func (o *grouping) read(dec *decoder, g *group) {
 }
 
 // load reads a cell that holds just a group into the buffer. A nil cell is a new group.
-func (o *grouping) load(cell []byte) *group {
+func (o *windowBase) load(cell []byte) *group {
 	if dec := o.decode(cell); cell != nil {
 		o.read(&dec, &o.group)
 	} else {
@@ -162,7 +162,7 @@ func (o *grouping) load(cell []byte) *group {
 }
 
 // update adds the current row to the group in a cell, and returns the new cell, or nil if there is no room.
-func (o *grouping) update(cell []byte, m eventMeta) []byte {
+func (o *windowBase) update(cell []byte, m eventMeta) []byte {
 	g := o.load(cell)
 	if !o.fits(g, cell == nil) {
 		return nil
@@ -173,7 +173,7 @@ func (o *grouping) update(cell []byte, m eventMeta) []byte {
 }
 
 // fits reports whether the state has room for the current row in a group. If not, it fails the row.
-func (o *grouping) fits(g *group, isNew bool) bool {
+func (o *windowBase) fits(g *group, isNew bool) bool {
 	growth := 0
 	if isNew {
 		growth = len(o.scope)
@@ -190,7 +190,7 @@ func (o *grouping) fits(g *group, isNew bool) bool {
 }
 
 // add adds the current row to a group.
-func (o *grouping) add(g *group, m eventMeta) {
+func (o *windowBase) add(g *group, m eventMeta) {
 	g.depth = max(g.depth, m.Depth)
 	for i, v := range o.args {
 		switch t := &g.totals[i]; {
@@ -210,7 +210,7 @@ func (o *grouping) add(g *group, m eventMeta) {
 }
 
 // merge moves a group of later rows into g.
-func (o *grouping) merge(g, later *group) {
+func (o *windowBase) merge(g, later *group) {
 	g.depth = max(g.depth, later.depth)
 	for i := range g.totals {
 		if t, other := &g.totals[i], &later.totals[i]; t.storage == inAccumulator {
@@ -222,21 +222,21 @@ func (o *grouping) merge(g, later *group) {
 }
 
 // release deletes the items of a group.
-func (o *grouping) release(g *group) {
+func (o *windowBase) release(g *group) {
 	for i := range g.totals {
 		g.totals[i].items.clear(&o.operatorBase)
 	}
 }
 
 // emit emits the row of a group. A failure is a fault of this row alone.
-func (o *grouping) emit(scope []byte, g *group, start, last int64) {
+func (o *windowBase) emit(scope []byte, g *group, start, last int64) {
 	o.r.isolated(g.depth, func() {
 		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})
 	})
 }
 
 // results returns the row of a group, with only its aggregates set.
-func (o *grouping) results(g *group) []value.Value {
+func (o *windowBase) results(g *group) []value.Value {
 	for i := range g.totals {
 		if t, result := &g.totals[i], &o.result[len(o.q.keys)+i]; t.storage == inAccumulator {
 			*result = t.accumulator.Result()
@@ -248,7 +248,7 @@ func (o *grouping) results(g *group) []value.Value {
 }
 
 // send completes the row of a group, and passes it on.
-func (o *grouping) send(scope []byte, row []value.Value, start int64, m eventMeta) {
+func (o *windowBase) send(scope []byte, row []value.Value, start int64, m eventMeta) {
 	o.r.group, _ = cutJSON(o.enterPart(scope))
 	keys := string(o.r.group)
 	for i := range o.q.keys {
@@ -260,12 +260,12 @@ func (o *grouping) send(scope []byte, row []value.Value, start int64, m eventMet
 	o.r.output(o.q.number, row, m)
 }
 
-// running aggregates all rows since the beginning, and emits a row for each.
+// runningTotals aggregates all rows since the beginning, and emits a row for each.
 //
 //	groupSpace | scope -> group
-type running struct{ grouping }
+type runningTotals struct{ windowBase }
 
-func (o *running) take(_ int, row []value.Value, m eventMeta) {
+func (o *runningTotals) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
@@ -276,5 +276,5 @@ func (o *running) take(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-func (o *running) advance() bool   { return true }
-func (o *running) deadline() int64 { return never }
+func (o *runningTotals) advance() bool   { return true }
+func (o *runningTotals) deadline() int64 { return never }

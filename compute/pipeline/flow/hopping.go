@@ -7,14 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// hopping aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window has the number of its last pane.
+// hoppingWindow aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window has the number of its last pane.
 // It closes by reading its panes side by side, and writes nothing but the deletion of the first one.
 //
 //	groupSpace | pane | scope -> group
 //	paneSpace: a timer at the number of each pane that has groups
 //	closedSpace -> a groupPosition before which all is emitted
-type hopping struct {
-	grouping
+type hoppingWindow struct {
+	windowBase
 	previews previews
 	panes    state.Timers
 	span     int64     // the panes of a window
@@ -28,26 +28,26 @@ const (
 	maxPaneTime = 1 << 61
 )
 
-func newHopping(g grouping) *hopping {
-	o := &hopping{grouping: g, panes: g.timers(paneSpace), span: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
+func newHoppingWindow(g windowBase) *hoppingWindow {
+	o := &hoppingWindow{windowBase: g, panes: g.timers(paneSpace), span: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
 	o.interval, o.previews = 1, previews{&o.operatorBase}
 	return o
 }
 
-func (o *hopping) paneKey(pane int64, scope []byte) []byte {
+func (o *hoppingWindow) paneKey(pane int64, scope []byte) []byte {
 	return append(state.AppendTime(o.key(groupSpace), pane), scope...)
 }
 
-func (o *hopping) firstKey(_ int, row []value.Value, at int64) []byte {
+func (o *hoppingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 	o.evaluateScope(row)
 	return o.paneKey(o.q.periodNumber(at), o.scope)
 }
 
 // firstOpen returns the first window that a watermark does not close.
-func (o *hopping) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
+func (o *hoppingWindow) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
 
 // take counts a row as late if it has missed a window. It still adds it to the others.
-func (o *hopping) take(_ int, row []value.Value, m eventMeta) {
+func (o *hoppingWindow) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
@@ -73,7 +73,7 @@ func (o *hopping) take(_ int, row []value.Value, m eventMeta) {
 }
 
 // nextWindow moves a position on to the first window that has groups, and returns the panes of that window. There are none after the last.
-func (o *hopping) nextWindow(at *groupPosition) (panes []int64) {
+func (o *hoppingWindow) nextWindow(at *groupPosition) (panes []int64) {
 	o.panes.Each(func(pane int64, _, _ []byte) bool {
 		if len(panes) == 0 {
 			at.skipTo(pane)
@@ -87,7 +87,7 @@ func (o *hopping) nextWindow(at *groupPosition) (panes []int64) {
 }
 
 // eachGroup visits the groups of a window from a position on, and moves the position. It returns false if the step became full first.
-func (o *hopping) eachGroup(at *groupPosition, panes []int64, visit func(cells []*rangeCursor)) (done bool) {
+func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(cells []*rangeCursor)) (done bool) {
 	prefixes := make([][]byte, len(panes))
 	for i, pane := range panes {
 		prefixes[i] = slices.Clone(o.paneKey(pane, nil))
@@ -105,14 +105,14 @@ func (o *hopping) eachGroup(at *groupPosition, panes []int64, visit func(cells [
 	return done
 }
 
-func (o *hopping) advance() bool {
+func (o *hoppingWindow) advance() bool {
 	for o.deadline() <= o.mark {
 		at, previewed := o.position(closedSpace), o.previews.exist()
 		panes := o.nextWindow(&at)
 		done := o.eachGroup(&at, panes, func(cells []*rangeCursor) {
 			first := len(o.r.out.Rows)
 			if o.emitGroup(at, cells); previewed {
-				o.previews.settle(at, first)
+				o.previews.finalize(at, first)
 			}
 			if oldest := panes[cells[0].index]; oldest+o.span-1 == at.window {
 				o.release(o.load(cells[0].cell))
@@ -131,7 +131,7 @@ func (o *hopping) advance() bool {
 	return true
 }
 
-func (o *hopping) preview(mark int64) (done bool) {
+func (o *hoppingWindow) preview(mark int64) (done bool) {
 	at := o.position(previewedSpace)
 	at.skipTo(o.firstOpen(o.mark))
 	for done = true; done; {
@@ -146,7 +146,7 @@ func (o *hopping) preview(mark int64) (done bool) {
 }
 
 // emitGroup merges the panes of a group, and emits its row.
-func (o *hopping) emitGroup(at groupPosition, cells []*rangeCursor) {
+func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 	g := o.load(nil)
 	for n, c := range cells {
 		dec := o.decode(c.cell)
@@ -172,7 +172,7 @@ func (o *hopping) emitGroup(at groupPosition, cells []*rangeCursor) {
 }
 
 // combine returns an aggregate over the items of several panes, without copying their cells.
-func (o *hopping) combine(f function, panes []items) value.Value {
+func (o *hoppingWindow) combine(f function, panes []items) value.Value {
 	var all []value.Value
 	add := func(v value.Value) bool {
 		all = append(all, v)
@@ -201,7 +201,7 @@ func (o *hopping) combine(f function, panes []items) value.Value {
 	return value.OwnItems(all)
 }
 
-func (o *hopping) deadline() int64 {
+func (o *hoppingWindow) deadline() int64 {
 	first, ok := o.panes.Next()
 	if !ok {
 		return never

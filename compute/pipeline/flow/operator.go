@@ -128,14 +128,14 @@ func (c *chain) prefix() []byte { return binary.AppendUvarint(nil, c.id) }
 func (c *chain) build(r *Run, q *query) {
 	switch {
 	case q.branches:
-		c.source = newBranching(newBase(r, q, sourceSlot))
+		c.source = newBranchingPattern(newBase(r, q, sourceSlot))
 	case q.Pattern != nil:
 		c.source = newPattern(newBase(r, q, sourceSlot))
 	case q.StreamJoin != nil:
 		c.source = newStreamJoin(newBase(r, q, sourceSlot))
 	}
 	if q.Window != nil {
-		c.window = newWindow(newGrouping(newBase(r, q, windowSlot)))
+		c.window = newWindow(newWindowBase(newBase(r, q, windowSlot)))
 	}
 	switch {
 	case q.Rate == nil:
@@ -148,23 +148,23 @@ func (c *chain) build(r *Run, q *query) {
 	c.addReorder(r, q)
 }
 
-func newWindow(g grouping) operator {
+func newWindow(g windowBase) operator {
 	switch g.q.Window.Kind {
 	case pipeline.Tumbling:
-		return newTumbling(g)
+		return newTumblingWindow(g)
 	case pipeline.Hopping:
-		return newHopping(g)
+		return newHoppingWindow(g)
 	case pipeline.Batch:
 		return newBatch(g)
 	case pipeline.Running:
-		return &running{g}
+		return &runningTotals{g}
 	case pipeline.Session:
 		return newSessions(g)
 	}
 	if tracksDepartures(g.q.Window) {
-		return newExpiring(g)
+		return newExpiringWindow(g)
 	}
-	return newSliding(g)
+	return newSlidingWindow(g)
 }
 
 // stateful reports whether a query keeps anything from one event to the next.

@@ -27,7 +27,7 @@ type Plan struct {
 // query is a compiled query.
 type query struct {
 	*pipeline.Query
-	timing
+	eventTimePlan
 	filter, having closure.Test    // nil for none
 	keys, args     []closure.Eval  // the window's grouping keys and aggregate arguments; an argument is nil for count()
 	fields         []closure.Eval  // compute the fields of a row that other queries read
@@ -78,7 +78,7 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 			p.triggers = append(p.triggers, trigger{s, readers})
 		}
 	}
-	if err := p.planTiming(); err != nil {
+	if err := p.planEventTime(); err != nil {
 		return nil, err
 	}
 	p.computeLags()

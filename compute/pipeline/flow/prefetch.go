@@ -104,16 +104,16 @@ func (q *query) keysCallFunctions() (calls bool) {
 	return calls
 }
 
-func (o *grouping) groupKeyOf(row []value.Value) []byte {
+func (o *windowBase) groupKeyOf(row []value.Value) []byte {
 	o.evaluateScope(row)
 	return o.groupKey()
 }
 
-func (o *running) firstKey(_ int, row []value.Value, _ int64) []byte  { return o.groupKeyOf(row) }
-func (o *sessions) firstKey(_ int, row []value.Value, _ int64) []byte { return o.groupKeyOf(row) }
-func (o *frames) firstKey(_ int, row []value.Value, _ int64) []byte   { return o.groupKeyOf(row) }
+func (o *runningTotals) firstKey(_ int, row []value.Value, _ int64) []byte { return o.groupKeyOf(row) }
+func (o *sessions) firstKey(_ int, row []value.Value, _ int64) []byte      { return o.groupKeyOf(row) }
+func (o *frames) firstKey(_ int, row []value.Value, _ int64) []byte        { return o.groupKeyOf(row) }
 
-func (o *tumbling) firstKey(_ int, row []value.Value, at int64) []byte {
+func (o *tumblingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 	o.evaluateScope(row)
 	_, end := o.cron.period(o.q, at)
 	return o.windowKey(end)

@@ -20,7 +20,7 @@ const (
 	Retracted   RevisionKind = "retracted" // a copy of the provisional row: the window has closed without a row for that group
 )
 
-// Revision marks a provisional row, or the one that settles it.
+// Revision marks a provisional row, or the one that finalizes it.
 type Revision struct {
 	Kind RevisionKind
 	ID   string // of the query, window and group; unique within the partition
@@ -97,9 +97,9 @@ func (o *operatorBase) putPosition(space byte, at groupPosition) {
 	o.table.Put(o.key(space), at.append(nil))
 }
 
-// previews remembers the provisional rows of a window until they are settled, also by a later program without @App:provisional.
+// previews remembers the provisional rows of a window until they are finalized, also by a later program without @App:provisional.
 //
-//	previewedSpace              -> the groupPosition at which previews continue; absent once all are settled
+//	previewedSpace              -> the groupPosition at which previews continue; absent once all are finalized
 //	previewSpace | groupPosition -> time, depth | the row as JSON
 type previews struct{ *operatorBase }
 
@@ -139,8 +139,8 @@ func (p previews) emit(at groupPosition, emitGroup func()) {
 	}
 }
 
-// settle replaces or retracts the provisional row of a group that has just closed. If it has a final row, that has the index first.
-func (p previews) settle(at groupPosition, first int) {
+// finalize replaces or retracts the provisional row of a group that has just closed. If it has a final row, that has the index first.
+func (p previews) finalize(at groupPosition, first int) {
 	out, key := p.r.out, at.append(p.key(previewSpace))
 	cell, found := p.table.Get(key)
 	if !found {
@@ -156,7 +156,7 @@ func (p previews) settle(at groupPosition, first int) {
 	out.Rows = append(out.Rows, Row{Into: p.q.Into, Text: slices.Clip(p.r.texts[start:]), eventMeta: m, Revision: newRevision(Retracted, key)})
 }
 
-func (o *tumbling) preview(mark int64) (done bool) {
+func (o *tumblingWindow) preview(mark int64) (done bool) {
 	next, moved := o.position(previewedSpace), false
 	next.skipTo(plus(o.mark, 1))
 	done = true

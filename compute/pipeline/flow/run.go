@@ -55,7 +55,7 @@ type Row struct {
 	Text   []byte          // a JSON object
 	eventMeta
 	Refused  error     // the result of Step.Write
-	Revision *Revision // nil unless the row is provisional, or settles one that was
+	Revision *Revision // nil unless the row is provisional, or finalizes one that was
 }
 
 // eventMeta is what a row carries besides its fields.

@@ -13,7 +13,7 @@ import (
 //	earlierSpace | scope | end -> another session that is still open
 //	expirySpace: a timer (end, scope) for each session. That of a latest session may be too early, and is set again when it fires.
 type sessions struct {
-	grouping
+	windowBase
 	ends   state.Timers
 	latest session // a buffer
 }
@@ -26,9 +26,9 @@ type session struct {
 	timer       int64
 }
 
-func newSessions(g grouping) *sessions {
+func newSessions(g windowBase) *sessions {
 	g.interval = g.q.closeInterval()
-	return &sessions{grouping: g, ends: g.timers(expirySpace)}
+	return &sessions{windowBase: g, ends: g.timers(expirySpace)}
 }
 
 // end returns when a session ends that has its last row at a time.

@@ -5,26 +5,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sliding emits for each row the aggregates of the window that ends with it. If that is a time, the list of a group is sorted by time and keeps
+// slidingWindow emits for each row the aggregates of the window that ends with it. If that is a time, the list of a group is sorted by time and keeps
 // rows until the watermark has passed their windows, because a row out of order moves the frame back.
 //
 //	expirySpace: a timer (when the oldest row leaves, scope) for each group
-type sliding struct {
+type slidingWindow struct {
 	frames
 	expiry state.Timers
 }
 
-func newSliding(g grouping) *sliding {
+func newSlidingWindow(g windowBase) *slidingWindow {
 	if !g.q.timeless() {
 		g.interval = g.q.closeInterval()
 	}
-	return &sliding{frames{grouping: g}, g.timers(expirySpace)}
+	return &slidingWindow{frames{windowBase: g}, g.timers(expirySpace)}
 }
 
 // leavesAt returns the end of the first window that no longer has a row of this time.
-func (o *sliding) leavesAt(at int64) int64 { return plus(at, o.q.Window.Size) }
+func (o *slidingWindow) leavesAt(at int64) int64 { return plus(at, o.q.Window.Size) }
 
-func (o *sliding) take(_ int, row []value.Value, m eventMeta) {
+func (o *slidingWindow) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
@@ -41,7 +41,7 @@ func (o *sliding) take(_ int, row []value.Value, m eventMeta) {
 }
 
 // insert adds the current row to its group, and makes the frame its window.
-func (o *sliding) insert(m eventMeta) {
+func (o *slidingWindow) insert(m eventMeta) {
 	o.open()
 	defer o.store()
 	if o.q.timeless() {
@@ -64,7 +64,7 @@ func (o *sliding) insert(m eventMeta) {
 }
 
 // moveEnd lets the frame end with the last row up to a time. Without such a row the frame is empty.
-func (o *sliding) moveEnd(at int64) {
+func (o *slidingWindow) moveEnd(at int64) {
 	last := o.row(o.last)
 	for x := o.row(last.next); x.id != 0 && x.Time <= at && o.r.canWrite(); x = o.row(x.next) {
 		o.weigh(x, 1)
@@ -76,7 +76,7 @@ func (o *sliding) moveEnd(at int64) {
 }
 
 // moveStart lets the frame begin with the first row of the window that ends at a time.
-func (o *sliding) moveStart(at int64) {
+func (o *slidingWindow) moveStart(at int64) {
 	first := o.row(o.first)
 	if o.leavesAt(first.Time) <= at {
 		for x := first; x.id != o.last && o.leavesAt(x.Time) <= at && o.r.canWrite(); x = o.row(x.next) {
@@ -90,7 +90,7 @@ func (o *sliding) moveStart(at int64) {
 	}
 }
 
-func (o *sliding) dropOldest(x linkedRow) {
+func (o *slidingWindow) dropOldest(x linkedRow) {
 	if x.id == o.first {
 		o.leave(x, x.next)
 	}
@@ -98,7 +98,7 @@ func (o *sliding) dropOldest(x linkedRow) {
 }
 
 // advance drops the rows that no window can hold any more.
-func (o *sliding) advance() bool {
+func (o *slidingWindow) advance() bool {
 	return o.expiry.Fire(o.mark, func(_ int64, scope, _ []byte) bool {
 		if o.r.full() {
 			return false
@@ -116,4 +116,4 @@ func (o *sliding) advance() bool {
 	})
 }
 
-func (o *sliding) deadline() int64 { return never }
+func (o *slidingWindow) deadline() int64 { return never }

@@ -7,24 +7,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// tumbling aggregates consecutive periods of time. Each group is a timer at the end of its window:
+// tumblingWindow aggregates consecutive periods of time. Each group is a timer at the end of its window:
 //
 //	groupSpace | end | scope -> group
-type tumbling struct {
-	grouping
+type tumblingWindow struct {
+	windowBase
 	previews previews
 	groups   state.Timers
 	cron     cronPeriods
 	calendar *calendar // nil if the bounds of all windows follow from the query
 }
 
-func newTumbling(g grouping) *tumbling {
-	o := &tumbling{grouping: g, groups: g.timers(groupSpace)}
+func newTumblingWindow(g windowBase) *tumblingWindow {
+	o := &tumblingWindow{windowBase: g, groups: g.timers(groupSpace)}
 	o.interval, o.calendar, o.previews = 1, newCalendar(&o.operatorBase), previews{&o.operatorBase}
 	return o
 }
 
-func (o *tumbling) take(_ int, row []value.Value, m eventMeta) {
+func (o *tumblingWindow) take(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) {
 		return
 	}
@@ -50,12 +50,12 @@ func (o *tumbling) take(_ int, row []value.Value, m eventMeta) {
 }
 
 // windowKey returns the key of the current group in a window.
-func (o *tumbling) windowKey(end int64) []byte {
+func (o *tumblingWindow) windowKey(end int64) []byte {
 	return append(state.AppendTime(o.key(groupSpace), end), o.scope...)
 }
 
 // start returns the start of the window of a group.
-func (o *tumbling) start(end int64, scope []byte) int64 {
+func (o *tumblingWindow) start(end int64, scope []byte) int64 {
 	start, _ := o.cron.period(o.q, end-1)
 	if o.calendar != nil {
 		o.enterPart(scope)
@@ -64,7 +64,7 @@ func (o *tumbling) start(end int64, scope []byte) int64 {
 	return start
 }
 
-func (o *tumbling) advance() bool {
+func (o *tumblingWindow) advance() bool {
 	previewed := o.previews.exist()
 	done := o.groups.Fire(o.mark, func(end int64, scope, cell []byte) bool {
 		if o.r.full() {
@@ -73,7 +73,7 @@ func (o *tumbling) advance() bool {
 		g := o.load(bytes.Clone(cell))
 		first := len(o.r.out.Rows)
 		if o.emit(scope, g, o.start(end, scope), end-1); previewed {
-			o.previews.settle(groupPosition{end, scope}, first)
+			o.previews.finalize(groupPosition{end, scope}, first)
 		}
 		o.release(g)
 		return true
@@ -84,4 +84,4 @@ func (o *tumbling) advance() bool {
 	return done && (o.calendar == nil || o.calendar.advance())
 }
 
-func (o *tumbling) deadline() int64 { return o.firstTimer(o.groups) }
+func (o *tumblingWindow) deadline() int64 { return o.firstTimer(o.groups) }

@@ -64,13 +64,13 @@ func (o *pattern) importSection(dec *decoder, _ int64) {
 	})
 }
 
-func (o *branching) exportSections() map[string][]byte {
+func (o *branchingPattern) exportSections() map[string][]byte {
 	return o.exportMatches(1, func(b []byte, p *partialMatch) []byte {
 		return appendRow(appendUints(b, uint64(p.stage), uint64(p.taken)), p.row[:len(p.row)-1])
 	})
 }
 
-func (o *branching) importSection(dec *decoder, _ int64) {
+func (o *branchingPattern) importSection(dec *decoder, _ int64) {
 	o.importMatches(dec, 1, func(p *partialMatch, list []byte) {
 		if p.stage, p.taken = int(dec.uint()), int(dec.uint()); p.stage < 0 || p.stage >= len(o.q.stages) {
 			dec.fail()

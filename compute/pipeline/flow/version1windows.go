@@ -29,7 +29,7 @@ type exportedWindow struct {
 	groups      encodedList
 }
 
-func (o *grouping) encodeSections(parts byText[windowSection], mark int64) map[string][]byte {
+func (o *windowBase) encodeSections(parts byText[windowSection], mark int64) map[string][]byte {
 	return parts.sections(o.q, func(s *windowSection) []byte {
 		b := binary.AppendVarint(nil, slices.Max(append(s.closed, mark)))
 		b = appendUints(binary.AppendVarint(b, s.rows), uint64(len(s.windows)))
@@ -41,13 +41,13 @@ func (o *grouping) encodeSections(parts byText[windowSection], mark int64) map[s
 }
 
 // addGroup adds a cell to the last window. keys is the rest of its scope after the part.
-func (s *windowSection) addGroup(o *grouping, keys, cell []byte) {
+func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
 	keys, _ = cutJSON(keys)
 	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(cell))
 	s.windows[len(s.windows)-1].groups.add(o.cell)
 }
 
-func (o *grouping) exportGroup(b []byte, g *group) []byte {
+func (o *windowBase) exportGroup(b []byte, g *group) []byte {
 	b = append(b, g.depth)
 	for i := range g.totals {
 		b = g.totals[i].exportTo(b, &o.operatorBase)
@@ -116,12 +116,12 @@ func (t *total) importFrom(dec *decoder, o *operatorBase) {
 	}
 }
 
-func (o *grouping) importScope(keys []byte) {
+func (o *windowBase) importScope(keys []byte) {
 	o.scope = append(append(o.appendPart(o.scope[:0]), keys...), 0)
 }
 
 // importGroup reads a group into the buffer.
-func (o *grouping) importGroup(dec *decoder) *group {
+func (o *windowBase) importGroup(dec *decoder) *group {
 	g := o.load(nil)
 	g.depth = dec.byte()
 	for i := range g.totals {
@@ -131,7 +131,7 @@ func (o *grouping) importGroup(dec *decoder) *group {
 }
 
 // importGroups reads the groups of a window, and calls put with the scope set.
-func (o *grouping) importGroups(dec *decoder, put func(cell []byte)) {
+func (o *windowBase) importGroups(dec *decoder, put func(cell []byte)) {
 	for n := dec.count(); n > 0 && !*dec.failed; n-- {
 		o.importScope(dec.keyText())
 		put(o.importGroup(dec).append(nil))
@@ -147,7 +147,7 @@ func (d *decoder) unused(fields int) {
 	}
 }
 
-func (o *tumbling) exportSections() map[string][]byte {
+func (o *tumblingWindow) exportSections() map[string][]byte {
 	var parts byText[windowSection]
 	o.eachTimer(groupSpace, func(end int64, scope, cell []byte) {
 		keys, w := o.enterPart(scope), exportedWindow{start: o.start(end, scope)}
@@ -158,7 +158,7 @@ func (o *tumbling) exportSections() map[string][]byte {
 		if n := len(s.windows); n == 0 || s.windows[n-1].start != w.start {
 			s.windows = append(s.windows, w)
 		}
-		s.addGroup(&o.grouping, keys, cell)
+		s.addGroup(&o.windowBase, keys, cell)
 	})
 	if o.calendar == nil {
 		start, _ := o.q.period(o.mark)
@@ -173,7 +173,7 @@ func (o *tumbling) exportSections() map[string][]byte {
 	return o.encodeSections(parts, o.calendar.closedUpto())
 }
 
-func (o *tumbling) importSection(dec *decoder, mark int64) {
+func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
 	if o.calendar != nil && mark != math.MinInt64 {
 		o.calendar.record(math.MinInt64, mark) // all that the part has closed counts as one window
 	}
@@ -189,19 +189,19 @@ func (o *tumbling) importSection(dec *decoder, mark int64) {
 	dec.unused(2)
 }
 
-func (o *running) exportSections() map[string][]byte {
+func (o *runningTotals) exportSections() map[string][]byte {
 	var parts byText[windowSection]
 	o.eachCell(groupSpace, func(keys, cell []byte) {
 		s := parts.at(o.r.part)
 		if s.windows == nil {
 			s.windows = []exportedWindow{{}}
 		}
-		s.addGroup(&o.grouping, keys, cell)
+		s.addGroup(&o.windowBase, keys, cell)
 	})
 	return o.encodeSections(parts, o.mark)
 }
 
-func (o *running) importSection(dec *decoder, _ int64) {
+func (o *runningTotals) importSection(dec *decoder, _ int64) {
 	dec.unused(1)
 	for range dec.count() {
 		dec.times()
@@ -218,7 +218,7 @@ func (o *batchWindow) exportSections() map[string][]byte {
 		b := dec.batch()
 		s.windows = append(s.windows, exportedWindow{start: b.start, last: b.last})
 		o.scan(o.batches.memberKey(b, nil), nil, func(scope, cell []byte) bool {
-			s.addGroup(&o.grouping, o.enterPart(scope), cell)
+			s.addGroup(&o.windowBase, o.enterPart(scope), cell)
 			return true
 		})
 		return s, b
@@ -254,7 +254,7 @@ func (o *batchWindow) importSection(dec *decoder, _ int64) {
 	dec.unused(2)
 }
 
-func (o *sliding) exportSections() map[string][]byte {
+func (o *slidingWindow) exportSections() map[string][]byte {
 	var parts byText[windowSection]
 	o.eachCell(groupSpace, func(rest, cell []byte) {
 		keys, _ := cutJSON(rest)
@@ -267,7 +267,7 @@ func (o *sliding) exportSections() map[string][]byte {
 	return o.encodeSections(parts, o.mark)
 }
 
-func (o *sliding) importSection(dec *decoder, _ int64) {
+func (o *slidingWindow) importSection(dec *decoder, _ int64) {
 	dec.unused(2)
 	dec.lists(func(keys []byte) {
 		o.importScope(keys)

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// timing is how a query depends on event time.
-type timing struct {
+// eventTimePlan is how a query depends on event time.
+type eventTimePlan struct {
 	upstream  upstream
 	ports     map[int][]streamReader // its readers of each stream, by the stage of the first
 	rowID     []byte                 // the Run.rowID of its results, if it is stateful
@@ -31,8 +31,8 @@ func (u *upstream) add(other upstream) {
 
 var errNothingProvisional = errors.New("@App:provisional needs a tumbling or hopping window without OUTPUT that writes a stream of the fabric: add one, or leave the annotation out")
 
-// planTiming sets the timing of all queries.
-func (p *Plan) planTiming() error {
+// planEventTime sets the eventTimePlan of all queries.
+func (p *Plan) planEventTime() error {
 	for i, readers := range p.inputReaders {
 		p.allInputs.inputs = append(p.allInputs.inputs, i)
 		p.connect(readers, upstream{inputs: []int{i}})
@@ -93,7 +93,7 @@ func (p *Plan) planReordering() {
 			}
 			demands[i], q.reorders = q.demand(after)
 		}
-		q.identity.role += q.timingRole()
+		q.identity.role += q.eventTimeRole()
 	}
 }
 
@@ -124,8 +124,8 @@ func (q *query) hasAggregate(kind string) bool {
 	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
 }
 
-// timingRole returns what the timing adds to identity.role. It is empty for all programs of earlier versions.
-func (q *query) timingRole() (role string) {
+// eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs of earlier versions.
+func (q *query) eventTimeRole() (role string) {
 	selects := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
 	if q.language2 && (q.reorders || q.StreamJoin != nil || selects) { // other states mean the same in both languages
 		role = "\nlanguage 2"
