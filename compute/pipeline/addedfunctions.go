@@ -6,7 +6,7 @@ import (
 
 // addedFunctions exist in both languages, but not in versions without state tables.
 var addedFunctions = append([]Function{
-	{"str", "fillTemplate", "template, value...", "The template with the values in place of {{1}}, {{2}} and so on, or with the members of one object in place of {{name}}.", `FILL_TEMPLATE(@template, @value)`, `str:fillTemplate('{{2}} of {{1}}', 'ten', 3)`, `"3 of ten"`},
+	{"str", "fillTemplate", "template, value...", "The template with the values in place of `{{1}}`, `{{2}}` and so on, or with the members of one object in place of `{{name}}`.", `FILL_TEMPLATE(@template, @value)`, `str:fillTemplate('{{2}} of {{1}}', 'ten', 3)`, `"3 of ten"`},
 	{"str", "sha256", "text", "The SHA-256 hash of the text in hexadecimal digits.", `NULL_GUARD(SHA256(@text), @text)`, `str:startsWith(str:sha256('abc'), 'ba7816bf')`, `true`},
 	{"str", "substr", "text, from", "The text from a position on.", `SUBSTRING(@text, @from)`, `str:substr('abc', 1)`, `"bc"`},
 	{"str", "unhex", "digits", "The text whose bytes have these hexadecimal digits.", `FROM_HEX`, `str:unhex('6162')`, `"ab"`},

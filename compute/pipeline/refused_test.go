@@ -22,7 +22,7 @@ func TestRefusalsAreDocumented(t *testing.T) {
 	documented := map[string]string{}
 	for row := range strings.Lines(table) {
 		cells := strings.Split(strings.Trim(row, "| \n"), " | ")
-		text, hint := strings.Trim(cells[1], "`"), cells[2]
+		text, hint := strings.Trim(cells[1], "`"), strings.ReplaceAll(cells[2], "`", "")
 		if strings.HasPrefix(text, "FROM") && !strings.Contains(text, "INSERT") {
 			text += " INSERT INTO o"
 		}
