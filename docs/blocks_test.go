@@ -32,9 +32,9 @@ var tested = map[string]string{
 	"guides/demos.md":            "sh c8ql",
 	"guides/go-client.md":        "sh go text",
 	"guides/javascript.md":       "sh js jsx text", // client/js
-	"guides/kafka.md":            "sql",
-	"guides/event-time.md":       "sql",
-	"guides/pipeline-calls.md":   "sql",
+	"guides/kafka.md":            "sql",            // compute/pipelinerunner
+	"guides/event-time.md":       "sql",            // likewise
+	"guides/pipeline-calls.md":   "sql",            // likewise
 	"guides/console.md":          "",
 	"guides/pipelines.md":        "http sql",
 	"operate/mesh.md":            "yaml", // apptest

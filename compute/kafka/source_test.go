@@ -1,4 +1,4 @@
-package kafka_test
+package kafka
 
 import (
 	"context"
@@ -9,48 +9,84 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// TestCompressedBacklogComesInParts reads 48 MB that fit into one response. Package pipelinerunner has the other tests of sources and sinks.
-func TestCompressedBacklogComesInParts(t *testing.T) {
-	t.Parallel()
-	check := func(err error) {
-		if t.Helper(); err != nil {
-			t.Fatal(err)
-		}
+// Package pipelinerunner has the other tests of sources and sinks.
+
+func check(t *testing.T, err error) {
+	if t.Helper(); err != nil {
+		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
-	check(err)
-	defer cluster.Close()
-	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	check(err)
+}
+
+// openBacklog returns a source for a topic that has each record in a batch of its own. The clock of the source stands still, so its merge
+// waits for a slow machine.
+func openBacklog(t *testing.T, partitions int32, codec kgo.CompressionCodec, records []*kgo.Record) *Source {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "in"))
+	check(t, err)
+	t.Cleanup(cluster.Close)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("in"), kgo.ProducerBatchCompression(codec),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	check(t, err)
 	defer producer.Close()
-	const records = 50
-	for i := range int32(records) {
-		check(producer.ProduceSync(ctx, &kgo.Record{Topic: "in", Partition: i % 2, Value: make([]byte, 960_000)}).FirstErr())
+	for _, r := range records {
+		check(t, producer.ProduceSync(t.Context(), r).FirstErr())
 	}
-	source, err := kafka.OpenSource(ctx, kafka.Config{Kafka: &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topics: []string{"in"}}, Clock: env.RealClock(),
+	source, err := OpenSource(t.Context(), Config{Kafka: &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topics: []string{"in"}}, Clock: &steppedClock{},
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return env.Real().Net.Dial(ctx, "tcp", address)
 		}}, nil)
-	check(err)
-	defer source.Close()
-	var next [2]int64
-	for taken := int64(0); taken < records; taken = next[0] + next[1] {
-		check(source.Wait(ctx))
-		source.Take(func(r *kafka.Record) bool {
-			if next[r.Partition]++; r.Offset+1 != next[r.Partition] {
-				t.Fatalf("partition %d goes on at offset %d, after %d records", r.Partition, r.Offset, next[r.Partition]-1)
+	check(t, err)
+	t.Cleanup(source.Close)
+	return source
+}
+
+// wantRecords compares what a source gives with the produced records. It returns the most bytes that the source has held.
+func wantRecords(t *testing.T, s *Source, want []*kgo.Record) (peak int) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for len(want) > 0 {
+		check(t, s.Wait(ctx))
+		check(t, ctx.Err())
+		held := 0
+		for _, q := range s.queues {
+			held += q.bytes
+		}
+		peak = max(peak, held)
+		s.Take(func(r *Record) bool {
+			if r.Partition != want[0].Partition || r.Offset != want[0].Offset {
+				t.Fatalf("got offset %d of partition %d, want offset %d of partition %d", r.Offset, r.Partition, want[0].Offset, want[0].Partition)
 			}
+			want = want[1:]
 			return true
 		})
-		if next[0]+next[1]-taken == records {
-			t.Error("the source held all records at once")
-		}
+	}
+	return peak
+}
+
+// inTurn returns records whose times rise, and which go to the partitions in turn.
+func inTurn(count, partitions int, size func(partition int) int) (records []*kgo.Record) {
+	start := time.Now().Add(-time.Hour)
+	for i := range count {
+		records = append(records, &kgo.Record{Partition: int32(i % partitions), Timestamp: start.Add(time.Duration(i) * time.Second), Value: make([]byte, size(i%partitions))})
+	}
+	return records
+}
+
+// TestPartitionsMergeByTime reads a backlog in which one partition needs several fetches and the other only one.
+func TestPartitionsMergeByTime(t *testing.T) {
+	t.Parallel()
+	records := inTurn(12, 2, func(partition int) int { return partition * 300_000 })
+	wantRecords(t, openBacklog(t, 2, kgo.NoCompression(), records), records)
+}
+
+// TestCompressedBacklogComesInParts reads 48 MB that fit into one response.
+func TestCompressedBacklogComesInParts(t *testing.T) {
+	t.Parallel()
+	records := inTurn(50, 2, func(int) int { return 960_000 })
+	if wantRecords(t, openBacklog(t, 2, kgo.Lz4Compression(), records), records) >= 50*960_000 {
+		t.Error("the source held all records at once")
 	}
 }

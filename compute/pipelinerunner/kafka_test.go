@@ -167,22 +167,6 @@ func TestKafkaSourceStarts(t *testing.T) {
 	}
 }
 
-// TestKafkaPartitionsMergeByTime reads a backlog in which one partition needs several fetches and the other only one.
-func TestKafkaPartitionsMergeByTime(t *testing.T) {
-	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
-	c := b.connect(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	var want []string
-	for i := range 12 {
-		want = append(want, fmt.Sprintf(`{"v":%d}`, i))
-		r := &kgo.Record{Topic: "in", Partition: int32(i % 2), Timestamp: time.Now().Add(time.Duration(i-100) * time.Minute), Value: []byte(want[i]),
-			Headers: []kgo.RecordHeader{{Key: "padding", Value: make([]byte, i%2*300_000)}}}
-		b.check(c.ProduceSync(t.Context(), r).FirstErr())
-	}
-	l.deploy(b.source(""))
-	l.awaitMessages("out", want...)
-}
-
 func TestKafkaLostOffsets(t *testing.T) {
 	t.Parallel()
 	for want, lose := range map[string]func(*broker){
