@@ -128,7 +128,7 @@ type Acknowledgement struct {
 	ID     string
 	Failed bool          // the message is to be delivered again
 	Delay  time.Duration // the minimum wait before a failed message is delivered again
-	UpTo   bool          // all messages that were delivered before are acknowledged as well
+	UpTo   bool          // earlier messages of the stream that were delivered before it are acknowledged as well
 	// Released returns a message that the consumer has not begun to handle. That does not count as a failed attempt.
 	Released bool
 }
@@ -144,15 +144,7 @@ func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
 
 // Apply is Log.Acknowledge for a message that is located.
 func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err error) {
-	if !id.Recalled() && !k.Holds(id) { // the machine cannot tell a parked message from one that is done
-		ref, _ := ParseRef(a.ID)
-		switch parked, err := k.IsParked(ref); {
-		case parked && (a.Failed || a.Released):
-			return nil
-		case parked || err != nil:
-			return Translate(cmp.Or(err, delivery.ErrNotHeld))
-		}
-	}
+	held := k.Holds(id)
 	switch {
 	case a.Released:
 		err = k.Release(id)
@@ -163,7 +155,18 @@ func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err er
 	default:
 		err = k.Done(id)
 	}
-	return Translate(err)
+	if held {
+		return Translate(err)
+	}
+	ref, _ := ParseRef(a.ID)
+	parked, readErr := k.IsParked(id, ref) // the machine cannot tell a parked message from one that is done
+	switch {
+	case parked && (a.Failed || a.Released):
+		return nil
+	case parked:
+		err = delivery.ErrNotHeld
+	}
+	return Translate(cmp.Or(err, readErr))
 }
 
 // Flush waits until the acknowledgements of consumers are durable.

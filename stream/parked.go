@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/parking"
@@ -36,6 +37,7 @@ func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View,
 		return nil, err
 	}
 	view := &parking.View{Table: table, Accepts: table.Bytes() < streams.Tables().MaxBytes() && (!t.Replicated || streams.Tables().Replicates())}
+	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return v.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.KeepMs = 2 * coll.Stream.Kept().Milliseconds()
 	}

@@ -147,7 +147,7 @@ func (c *Consumer) Done(id subscription.ID) error {
 	return c.acknowledge(id, func(m *subscription.Machine) error { return m.Done(id) })
 }
 
-// DoneUpTo acknowledges a message and all that were delivered before it.
+// DoneUpTo acknowledges a message and the earlier ones of the stream that were delivered before it.
 func (c *Consumer) DoneUpTo(id subscription.ID) error {
 	return c.acknowledge(id, func(m *subscription.Machine) error { return m.DoneUpTo(id) })
 }

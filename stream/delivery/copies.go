@@ -59,8 +59,18 @@ func (c *Consumer) Recalled(ref parking.Ref) (subscription.ID, bool) {
 	return c.runner.lot.ID(ref)
 }
 
-// IsParked reports whether the subscription has a copy of a message.
-func (c *Consumer) IsParked(ref parking.Ref) (bool, error) {
-	data, err := parking.CopyIn(c.runner.parked, ref)
+// IsParked reports whether a message is parked, or on its way into or out of parking. It asks the window before the cells, so it does not
+// miss a message that a concurrent commit parks.
+func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
+	s := c.runner
+	s.mu.Lock()
+	_, open := s.machine.Holder(id)
+	_, recalled := s.lot.Ref(id)
+	inTransit := s.machine.InTransit(id)
+	s.mu.Unlock()
+	if open || recalled {
+		return inTransit, nil
+	}
+	data, err := parking.CopyIn(s.parked, ref)
 	return data != nil, err
 }

@@ -136,6 +136,8 @@ type View struct {
 	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
 	KeepMs    int64        // how long a message is kept after it was first parked or due; 0 for no limit
 	Accepts   bool         // further messages may be parked
+	// BatchOf returns the number that a batch has at this location.
+	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 
 	damage error
 }

@@ -45,7 +45,7 @@ type published struct {
 func (w *world) ReadParked(read func(*View) error) error {
 	table := state.NewTable(state.NewCache(0), w.cells.Bytes())
 	table.Begin(&w.cells)
-	return read(&View{Table: table, Accepts: w.accepts})
+	return read(&View{Table: table, Accepts: w.accepts, BatchOf: func(s clock.Stamp) (uint64, bool, error) { return uint64(s.Time), true, nil }})
 }
 
 func (w *world) check(err error) { w.err = errors.Join(w.err, err) }

@@ -1,6 +1,9 @@
 package parking
 
-import "github.com/selvedge-db/selvedge/stream/subscription"
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
 
 // minRecall shares the cost of a scan among several messages when consumers have room for few.
 const minRecall = 64
@@ -42,6 +45,11 @@ type recall struct {
 	limit    int
 	messages []subscription.Message
 	retries  bool // one of the messages has failed before
+
+	// The batch that offsetOf looked up last.
+	stamp  clock.Stamp
+	number uint64
+	found  bool
 }
 
 // fire recalls the messages of a timer, and reports whether there was room for all.
@@ -69,12 +77,13 @@ func (r *recall) take(e entry) bool {
 	if !e.queued {
 		r.loadQueue(r.view, e.key, queues)
 	}
+	offset := r.offsetOf(e.ref)
 	if len(r.messages) == r.limit || r.view.err() != nil {
 		return false
 	}
 	r.recalls++
 	id := subscription.ID{Number: subscription.FirstRecalled + r.recalls, Index: e.ref.Index}
-	m := subscription.Message{ID: id, Key: e.key, Failed: e.failed, Done: e.ref.Stamp.Less(r.view.Truncated)}
+	m := subscription.Message{ID: id, Offset: offset, Key: e.key, Failed: e.failed, Done: e.ref.Stamp.Less(r.view.Truncated)}
 	if e.failed > 0 {
 		m.Delay, r.retries = Until(e.at, r.nowMs), true
 	}
@@ -87,4 +96,16 @@ func (r *recall) take(e entry) bool {
 	r.remember(id, e)
 	r.messages = append(r.messages, m)
 	return true
+}
+
+// offsetOf returns the Offset of a message. Cells cannot hold it, because it differs between locations.
+func (r *recall) offsetOf(ref Ref) subscription.ID {
+	if r.machine.Mode.Cumulative() && ref.Stamp != r.stamp && r.view.damage == nil {
+		r.stamp = ref.Stamp
+		r.number, r.found, r.view.damage = r.view.BatchOf(ref.Stamp)
+	}
+	if !r.found {
+		return subscription.ID{}
+	}
+	return subscription.ID{Number: r.number, Index: ref.Index}
 }

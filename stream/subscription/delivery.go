@@ -253,21 +253,27 @@ func (m *Machine) Done(id ID) error {
 	return nil
 }
 
-// DoneUpTo acknowledges a message and all that were delivered before it, except failed ones that are to be parked.
+// DoneUpTo acknowledges a message and those that precede it both in the stream and in the window. It leaves out the undelivered ones, and
+// failed ones that are to be parked.
 func (m *Machine) DoneUpTo(id ID) error {
-	if m.Mode != Exclusive && m.Mode != Failover {
+	if !m.Mode.Cumulative() {
 		return ErrCumulative
 	}
 	number, ok := m.find(id)
 	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered {
 		return ErrUndelivered
 	}
-	for i := range m.items {
-		it := &m.items[i]
-		if ok && m.first+uint64(i) > number || !ok && id.Less(it.id) {
-			break
+	items, offset := m.items, id
+	if ok {
+		items, offset = m.items[:number-m.first+1], m.at(number).offset
+		if offset == (ID{}) && m.at(number).failed > 0 { // any of the others may have followed its first delivery
+			return m.Done(id)
 		}
-		if refused := m.Parks && !it.timedOut && it.failed > 0 && it.state != sent; it.delivered && (!refused || it.id == id) {
+	}
+	for i := range items {
+		it := &items[i]
+		refused := m.Parks && !it.timedOut && it.failed > 0 && it.state != sent
+		if it.id == id || it.delivered && !refused && !offset.Less(it.offset) {
 			m.finish(it)
 		}
 	}

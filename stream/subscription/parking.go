@@ -30,19 +30,30 @@ type Unfinished struct {
 // MayPark reports whether Park may select further messages although the position is unchanged.
 func (m *Machine) MayPark() bool { return m.Parks && m.mayPark }
 
+// InTransit reports whether a message is selected for parking, or is recalled and not delivered yet.
+func (w *window) InTransit(id ID) bool {
+	number, ok := w.find(id)
+	if !ok {
+		return false
+	}
+	it := w.at(number)
+	return it.state == parking || id.Recalled() && !it.delivered && it.state != done
+}
+
 // Park selects the messages that leave the window. It returns them, those that were selected before, and the recalled messages that are
 // not done, in order. A selected message is never delivered from the window again. The caller passes those whose cells it commits to
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
 	m.mayPark = false
-	keys := m.keysToPark()
+	used := occupancyOf(m)
+	keys := m.keysToPark(used)
 	for i := range m.items {
 		it := &m.items[i]
 		switch {
 		case it.countsAsDone():
 			continue
 		case it.state == parking:
-		case m.waitsLong(it) && (it.failed == 0 || m.blocked[it.key] == nil):
+		case m.waitsLong(it, used) && (it.failed == 0 || m.blocked[it.key] == nil):
 			it.park(ParkedAlone)
 		case keys[it.key]:
 			m.unbind(m.first + uint64(i))
@@ -60,9 +71,9 @@ func (m *Machine) Park() (out []Unfinished) {
 	return out
 }
 
-// keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages: that one may
+// keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages, which may
 // come back, and would have to be parked between the others.
-func (m *Machine) keysToPark() map[uint64]bool {
+func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
 	if len(m.blocked) == 0 {
 		return nil
 	}
@@ -73,7 +84,7 @@ func (m *Machine) keysToPark() map[uint64]bool {
 			continue
 		}
 		if parks, seen := keys[it.key]; !seen {
-			keys[it.key] = m.waitsLong(it)
+			keys[it.key] = m.waitsLong(it, used)
 		} else if parks {
 			keys[it.key] = it.state == ready || it.state == delayed || it.state == failedUnstored
 		}
@@ -81,13 +92,35 @@ func (m *Machine) keysToPark() map[uint64]bool {
 	return keys
 }
 
+// occupancy counts the messages that stay in the window because of timeouts. Those that are only read ahead do not count.
+type occupancy struct {
+	timedOut int
+	held     int // behind a message of their key that awaits a retry
+}
+
+func occupancyOf(m *Machine) (used occupancy) {
+	for i := range m.items {
+		switch it := &m.items[i]; {
+		case it.timedOut && it.wait(m.now) > 0:
+			used.timedOut++
+		case it.state == ready && m.blocked[it.key] != nil:
+			used.held++
+		}
+	}
+	return used
+}
+
 // waitsLong reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
 // because a slow consumer may still acknowledge it.
-func (m *Machine) waitsLong(it *item) bool {
+func (m *Machine) waitsLong(it *item, used occupancy) bool {
 	if !m.Parks || it.wait(m.now) == 0 || m.Attempts > 0 && it.failed >= m.Attempts {
 		return false
 	}
-	return !it.timedOut || len(m.items)-m.finished > m.Window/2 || m.consumer(it.last) == nil
+	waiting := used.timedOut
+	if it.failed > 1 { // any backlog of a key fills the window, so the first timeout is exempt
+		waiting += used.held
+	}
+	return !it.timedOut || waiting > m.Window/2 || m.consumer(it.last) == nil
 }
 
 // wait returns how long the message may not be delivered.

@@ -42,3 +42,23 @@ func TestACumulativeAcknowledgementSparesFailedMessages(t *testing.T) {
 		t.Errorf("the position is %+v, %v", p, err)
 	}
 }
+
+func TestAKeyThatFillsTheWindowIsParkedAtItsSecondTimeout(t *testing.T) {
+	t.Parallel()
+	m := New(Config{Mode: KeyShared, Timeout: time.Second, Backoff: time.Minute, MaxBackoff: time.Minute, Window: 4, Parks: true}, Position{})
+	if err := m.Join(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	for number := range uint64(4) {
+		m.Offer([]Message{{ID: ID{Number: number + 1}, Key: 7}})
+	}
+	for timeouts, want := range []int{0, 4} {
+		m.Tick(m.now + time.Hour)
+		m.Next()
+		m.Tick(m.now + time.Second)
+		if parked := m.Park(); len(parked) != want || m.InTransit(ID{Number: 1}) != (want > 0) {
+			t.Errorf("timeout %d parks %v", timeouts+1, parked)
+		}
+		m.Stored(m.Change())
+	}
+}

@@ -45,6 +45,9 @@ const (
 	KeyShared             // each key belongs to one consumer while it has messages in flight
 )
 
+// Cumulative reports whether the mode allows cumulative acknowledgements.
+func (m Mode) Cumulative() bool { return m == Exclusive || m == Failover }
+
 // Config is what a subscription declares.
 type Config struct {
 	Mode       Mode
@@ -59,6 +62,7 @@ type Config struct {
 // Message is what the machine needs to know of a message.
 type Message struct {
 	ID      ID
+	Offset  ID            // of a recalled message in the stream, for DoneUpTo; zero if the stream has deleted it
 	Key     uint64        // hash of its key; 0 for none
 	Delay   time.Duration // before its first delivery, or before the retry of a recalled message
 	Failed  uint16        // attempts of a recalled message
@@ -97,6 +101,7 @@ const (
 // item is a message of the window.
 type item struct {
 	id        ID
+	offset    ID // in the stream; it differs from id only for a recalled message
 	key       uint64
 	until     time.Duration
 	consumer  *consumer // the consumer that holds the message or that it waits for; nil for none
@@ -182,8 +187,11 @@ func (m *Machine) Offer(messages []Message) {
 		m.changes++ // messages that the stream has deleted drop out of the position
 	}
 	for _, msg := range messages {
-		it := item{id: msg.ID, key: msg.Key, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
 		delete(m.laterAttempts, msg.ID)
+		if msg.ID.Recalled() {
+			it.offset = msg.Offset
+		}
 		if it.until = m.retries[msg.ID]; it.failed == 0 || msg.ID.Recalled() {
 			it.until = m.now + msg.Delay
 		}
