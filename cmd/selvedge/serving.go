@@ -160,6 +160,7 @@ func (a *app) serveCommand() *cobra.Command {
 			}
 			cfg.Logger, cfg.FunctionCommand = newLogger(a.err, cfg.Log), a.functions
 			node.LimitHeap(container, cfg.Logger)
+			node.PaceGC()
 			return a.serve(cmd.Context(), cfg)
 		},
 	}

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+)
+
+const (
+	minHeapGrowth = 96 << 20
+	minGCPercent  = 25
+)
+
+var pacing sync.Once
+
+// PaceGC sets how far the heap may grow after each collection, unless GOGC is set. Go's default lets it double. But most of a location's heap is
+// caches and memtables, which hold no pointers, so more frequent collections cost little and save about the size of those caches.
+func PaceGC() {
+	if os.Getenv("GOGC") == "" {
+		pacing.Do(func() { setGCPercent(100) })
+	}
+}
+
+// setGCPercent adjusts the collector, and runs again after the next collection.
+func setGCPercent(previous int) {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	metrics.Read(heap)
+	percent := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
+	if percent != previous { // the call stops the world
+		debug.SetGCPercent(percent)
+	}
+	runtime.AddCleanup(new(*byte), setGCPercent, percent)
+}
+
+// gcPercent lets the heap grow by twice the bytes that a collection has to scan, and never by more than Go's default.
+func gcPercent(live, scanned uint64) int {
+	growth := max(minHeapGrowth, 2*scanned)
+	return int(min(100, max(minGCPercent, 100*growth/max(live, 1))))
+}
