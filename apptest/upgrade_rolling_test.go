@@ -131,10 +131,14 @@ func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) s
 	return ""
 }
 
-// startPrevious starts the documented planet with the previous release, and gives it a fabric and a writer for each location.
-func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
+// releaseBuilds holds a function for each commit that builds it once, since parallel tests share its folder.
+var releaseBuilds sync.Map
+
+// startRelease starts the documented planet with an earlier release.
+func startRelease(t *testing.T, commit string) *planetOfProcesses {
 	t.Helper()
-	previous, err := buildRelease(previousRelease)
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
+	previous, err := build.(func() (string, error))()
 	must(t, err)
 	m := newMesh(t, nil)
 	for i, file := range m.files {
@@ -143,6 +147,13 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 		m.processes[i] = startCommand(t, c)
 		m.processes[i].waitReady()
 	}
+	return m
+}
+
+// startPrevious starts the previous release, and gives it a fabric and a writer for each location.
+func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
+	t.Helper()
+	m := startRelease(t, previousRelease)
 	must(t, at(t, m.port).CreateFabric(t.Context(), "shop", m.names...))
 	var writers []*rollingWriter
 	for i, name := range m.names {
@@ -157,7 +168,7 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 		_, err := first.CreateCollection(t.Context(), spec)
 		must(t, err)
 	}
-	_, err = first.Insert(t.Context(), "counters", map[string]any{"_key": "all", "n": 0}, writeOptions())
+	_, err := first.Insert(t.Context(), "counters", map[string]any{"_key": "all", "n": 0}, writeOptions())
 	must(t, err)
 	for _, w := range writers {
 		until(t, "the counter at "+w.name, func() string { return lostWrites(t, w, nil) })

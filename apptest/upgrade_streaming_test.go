@@ -3,7 +3,6 @@ package apptest
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -233,15 +232,7 @@ func writeStreamingSample(t *testing.T) {
 
 // upgradeStreamingInTurn upgrades one location in each stage. The slices move to the new version, back to the old one, and to the new one again.
 func upgradeStreamingInTurn(t *testing.T) {
-	previous, err := buildRelease(recordsRelease)
-	must(t, err)
-	m := newMesh(t, nil)
-	for i, file := range m.files {
-		c := exec.Command(previous, "serve", "--config", file)
-		c.Dir = m.folder
-		m.processes[i] = startCommand(t, c)
-		m.processes[i].waitReady()
-	}
+	m := startRelease(t, recordsRelease)
 	u := streamingUpgrade{t, at(t, m.port)}
 	u.begin()
 	for i, home := range []string{"tok", "fra", "syd"} {
