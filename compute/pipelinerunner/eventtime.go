@@ -75,6 +75,10 @@ func (p *Processor) findHorizon(v *fabric.View, upto int64) error {
 		if !p.more || in.index < 0 {
 			continue
 		}
+		if in.more && p.part.Origin != 0 { // the partition has no other source, so the backlog need not be searched
+			p.horizon.unread = append(p.horizon.unread, flow.Source{Input: in.index, Origin: p.part.Origin})
+			continue
+		}
 		last, err := p.program.lastBatches(v, in)
 		if err != nil {
 			return err

@@ -19,6 +19,9 @@ import (
 // stepBytes is the memory of the decoded batches after which a step reads no further batch of an input.
 const stepBytes = 8 << 20
 
+// maxDoublings limits how far steps grow during a backlog. Larger steps write each cell less often, and their sorted cells lie closer together.
+const maxDoublings = 2
+
 // input reads one stream for one partition.
 type input struct {
 	name     string
@@ -39,6 +42,8 @@ type input struct {
 	events   []flow.Event        // of the last read, before they are merged with those of other inputs
 	messages []*delivery.Message // the message of each event
 	more     bool                // the stream has messages after them
+
+	doublings int // of Program.StepEvents, for the next read
 }
 
 // inputStream finds a stream that a pipeline reads.
@@ -94,6 +99,9 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	if err := in.scan(v, c, program, end); err != nil {
 		return err
 	}
+	if in.doublings = min(in.doublings+1, maxDoublings); !in.more {
+		in.doublings = 0
+	}
 	for i, m := range in.messages {
 		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
 			Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
@@ -125,7 +133,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 		}
 		some, all := in.filter.WantsBatch(stored.Stamp)
 		if some && in.index >= 0 && stored.Number > in.passed {
-			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents*int(groups) || size >= stepBytes); in.more {
+			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= stepBytes); in.more {
 				return false
 			}
 			var b *routedBatch

@@ -141,6 +141,9 @@ func (p *Processor) merge() {
 		next[first]++
 	}
 	for i, in := range p.inputs {
+		if next[i] < len(in.messages)/2 {
+			in.doublings = 0
+		}
 		if next[i] < len(in.messages) { // the next read repeats the rest
 			in.end = in.consumed
 			if next[i] > 0 {

@@ -19,6 +19,7 @@ const defaultStepEvents = 5000
 // Program is a compiled definition. All processors of a pipeline at one location share it, on one goroutine.
 type Program struct {
 	// StepEvents is the number of messages of one key group, on average, after which a step reads no further batch of an input.
+	// It doubles up to maxDoublings times during a backlog.
 	StepEvents int
 
 	def             Definition

@@ -2,6 +2,8 @@ package flow
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -75,15 +77,27 @@ func stringEnd(text []byte, at int) int {
 	if byteAt(text, at) != '"' {
 		return 0
 	}
-	for i, c := range text[at+1:] {
+	for at++; at+8 <= len(text); at += 8 {
+		if special := specialBytes(binary.LittleEndian.Uint64(text[at:])); special != 0 {
+			at += bits.TrailingZeros64(special) / 8
+			break
+		}
+	}
+	for i, c := range text[at:] {
 		if c == '"' {
-			return at + i + 2
+			return at + i + 1
 		}
 		if c < ' ' || c == '\\' {
 			break
 		}
 	}
 	return 0
+}
+
+// specialBytes tests eight bytes at once. Its lowest set bit is in the first byte that is a quote, a backslash or a control character.
+func specialBytes(word uint64) uint64 {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	return (((word ^ ones*'"') - ones) | ((word ^ ones*'\\') - ones) | (word - ones*' ')) &^ word & highBits
 }
 
 // scalarEnd is stringEnd for literals and numbers too.

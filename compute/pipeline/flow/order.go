@@ -8,6 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// inOrderMs is how closely an event must precede the next one to be merged without a check of its payload. If it is invalid, it holds nothing back.
+const inOrderMs = 100
+
 // MergeTimes returns a time for each waiting event of one input. The caller takes next from the input whose first time is
 // the earliest, so that the backlog of one stream does not make that of another late. All times are 0 if the program
 // needs its events in the order of publication.
@@ -20,7 +23,10 @@ func (p *Plan) MergeTimes(events []Event) []int64 {
 	row, following := make([]value.Value, len(input.Row)), int64(math.MaxInt64)
 	for i := len(events) - 1; i >= 0; i-- {
 		e := &events[i]
-		at, ok := e.clockTime(input, row)
+		at, ok := e.Time, true
+		if input.Time >= 0 || at == 0 || at > min(following, e.At) || plus(at, inOrderMs) < following {
+			at, ok = e.clockTime(input, row)
+		}
 		if !ok {
 			times[i] = math.MinInt64
 			continue

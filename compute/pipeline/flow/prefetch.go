@@ -8,8 +8,8 @@ import (
 const (
 	// eventsPerMiss is how rare cache misses may be for a prefetch to pay, since it decodes events a second time.
 	eventsPerMiss = 8
-	// maxPrefetchEvents bounds the work that is lost when a step ends early.
-	maxPrefetchEvents = 8192
+	// A step prefetches for twice the events of the last one, which bounds the work that is lost when it ends early, but at least for this many.
+	minPrefetchEvents = 4096
 )
 
 // missCount is a reading of the counters from which the rate of cache misses follows.
@@ -35,7 +35,7 @@ func (r *Run) prefetch(events []Event) {
 		return
 	}
 	var keys keyList
-	events = events[:min(len(events), maxPrefetchEvents)]
+	events = events[:min(uint64(len(events)), max(minPrefetchEvents, 2*(r.Events-before.events)))]
 	for input, readers := range r.plan.inputReaders {
 		for i := range readers {
 			readers[i].collectKeys(r, input, events, &keys)
