@@ -65,7 +65,6 @@ func startWith(o Options, change func(*node.Config)) (*location, error) {
 	cfg.HTTP.Listen, cfg.Mesh.Listen = "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Mesh.Create, cfg.Mesh.Key = true, meshKey
 	change(&cfg)
-	node.PaceGC()
 	n, err := node.Start(context.Background(), cfg)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"sync"
 )
 
 const (
@@ -13,13 +12,11 @@ const (
 	minGCPercent  = 25
 )
 
-var pacing sync.Once
-
 // PaceGC sets how far the heap may grow after each collection, unless GOGC is set. Go's default lets it double. But most of a location's heap is
-// caches and memtables, which hold no pointers, so more frequent collections cost little and save about the size of those caches.
+// caches and memtables, which hold no pointers, so more frequent collections cost little and save about the size of those caches. A process calls it once.
 func PaceGC() {
 	if os.Getenv("GOGC") == "" {
-		pacing.Do(func() { setGCPercent(100) })
+		setGCPercent(100)
 	}
 }
 

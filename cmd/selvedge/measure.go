@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/bench"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/sim"
@@ -75,6 +76,7 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 		}
 		defer pprof.StopCPUProfile()
 	}
+	node.PaceGC()
 	o.Functions = a.functions
 	o.Say = func(r bench.Result) { _ = sayResult(a.out, r) }
 	result, err := w.Run(o)
