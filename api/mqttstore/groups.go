@@ -177,20 +177,11 @@ func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
 	return nil, translate(err)
 }
 
-// message converts a message so that a session can load it again. One that was parked gets back its place in the stream, or carries
-// its content if it has outlived the retention.
 func (g *Group) message(m delivery.Message) Message {
-	out := g.stream.message(&m)
-	if !m.ID.Recalled() {
-		return out
+	if m.ID.Recalled() {
+		return g.stream.recalledMessage(&m, g.store.clock.WallMs())
 	}
-	coll, ok := g.store.fabric.Collection(g.stream.Name)
-	if id, err := g.stream.log.Locate(stream.MessageID(&m)); err == nil && ok && coll.Stream != nil && g.store.clock.WallMs()-m.Stamp.Time.Millis() < coll.Stream.Kept().Milliseconds() {
-		out.id = id
-	} else {
-		out.copy = string(m.Copy())
-	}
-	return out
+	return g.stream.message(&m)
 }
 
 func (g *Group) next(ctx context.Context) (m stream.LeasedMessage, err error) {

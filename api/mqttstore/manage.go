@@ -108,7 +108,7 @@ func (s *Store) List(ctx context.Context, streamName, only string, limit int) (o
 		if !n.isIn(&in) {
 			continue
 		}
-		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.unfinished(&in)}
+		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.unfinished(&in) + n.Parked.tables[in.ID].messages}
 		info.Normalize()
 		if after, found := n.Progress.positionIn(&in); found {
 			positions[len(out)] = after
@@ -229,6 +229,7 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 			return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
 		})
 		p.forget(in.ID)
+		n.Parked.change(in).drop = true
 		for i := range p.Cursors {
 			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID
 		}
@@ -264,6 +265,7 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 		}
 		p := &n.Progress
 		p.forget(in.ID)
+		n.Parked.change(in).drop = true
 		for i := range p.Cursors {
 			if c := &p.Cursors[i]; c.Stream == in.ID {
 				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: in.numbering, seen: target.Done}, nil

@@ -54,7 +54,9 @@ func (s *Store) migrate() error {
 		if stale, err := s.load(name); err == nil && stale.Present { // the location has run an earlier version in between
 			stale.remove(&w)
 		}
-		(&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true)
+		if _, err := (&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true); err != nil {
+			return err
+		}
 		w.count(old.head.Owner, 1)
 		if w.positions = append(w.positions, old.positions...); len(w.positions) >= migrationPositions {
 			if err := s.commit(&w); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Progress is the part of a session that changes with each delivery. It refers to messages, and has no copy of one.
+// Progress is the part of a session that changes with each delivery. It refers to messages, and copies only those that have outlived the retention.
 type Progress struct {
 	LastID   uint16 // the packet id that was assigned last
 	Cursors  []Cursor
@@ -39,7 +39,7 @@ type Flight struct {
 	Identifiers []int
 }
 
-// Deferral is a message before the cursor that is still to be delivered.
+// Deferral is a message before the cursor that is still to be delivered, and is not Parked.
 type Deferral struct {
 	Ref
 	Due int64 // Unix milliseconds

@@ -51,6 +51,8 @@ type Session struct {
 	Progress   Progress
 	Unreleased map[uint16]uint64 // a digest of each message, by packet id
 
+	Parked Parked
+
 	store    *Store
 	name     string
 	head     head
@@ -175,6 +177,12 @@ func (s *Store) load(name string) (*Session, error) {
 	if err == nil {
 		n.Unreleased, err = decodeUnreleased(data)
 	}
+	if err == nil {
+		data, err = s.read(parkedPrefix + name)
+	}
+	if err == nil && data != nil {
+		n.Parked.tables, err = decodeParked(data)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the session %s: %w", name, err)
 	}
@@ -194,14 +202,17 @@ func (n *Session) remove(w *write) {
 	for _, streamName := range n.head.memberships() {
 		w.remove(memberKey(streamName, n.name))
 	}
+	n.keepParked(w, nil)
 	n.holds.replace(w, nil, n.name)
 	w.count(n.head.Owner, -1)
 }
 
 // save commits a write together with the parts of the session that are not nil.
 func (n *Session) save(w *write, h *head, p *Progress, tighten bool) error {
-	committed := n.stage(w, h, p, tighten)
-	err := n.store.commit(w)
+	committed, err := n.stage(w, h, p, tighten)
+	if err == nil {
+		err = n.store.commit(w)
+	}
 	if err == nil {
 		committed()
 	}
@@ -209,9 +220,12 @@ func (n *Session) save(w *write, h *head, p *Progress, tighten bool) error {
 }
 
 // stage adds the parts of the session that are not nil to a write. A hold moves forward only with tighten, because that takes two more records.
-func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed func()) {
-	nextHolds, progress := n.holds, n.progress
+func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed func(), err error) {
+	nextHolds, progress, parked := n.holds, n.progress, n.Parked
 	if p != nil {
+		if parked, err = n.stageParked(w, p.Cursors); err != nil {
+			return nil, err
+		}
 		if needed := holdsOf(p); tighten || !n.holds.cover(needed) {
 			n.holds.replace(w, needed, n.name)
 			nextHolds = needed
@@ -224,10 +238,10 @@ func (n *Session) stage(w *write, h *head, p *Progress, tighten bool) (committed
 		n.stageHead(w, h)
 	}
 	return func() {
-		if n.holds, n.progress = nextHolds, progress; h != nil {
+		if n.holds, n.progress, n.Parked = nextHolds, progress, parked; h != nil {
 			n.head = *h
 		}
-	}
+	}, nil
 }
 
 func (n *Session) stageHead(w *write, h *head) {
@@ -278,9 +292,12 @@ func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 	ctx, cancel := n.store.deadline()
 	defer cancel()
 	var w write
-	committed := n.stage(&w, nil, p, false)
+	committed, err := n.stage(&w, nil, p, false)
+	if err != nil {
+		return err
+	}
 	err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error {
-		_, err := n.store.fabric.Commit(ctx, fabric.Transaction{Records: w.records, Positions: positions})
+		_, err := n.store.fabric.Commit(ctx, fabric.Transaction{Records: w.records, Positions: positions, Cells: w.cells})
 		return err
 	})
 	if err == nil {

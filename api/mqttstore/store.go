@@ -15,6 +15,7 @@
 //	mqtt/h NAME           head: owner, expiry and subscriptions, as JSON
 //	mqtt/p NAME           progress: positions and unacknowledged deliveries (progress.go)
 //	mqtt/u NAME           the packet ids of QoS 2 messages that the client has not released
+//	mqtt/d NAME           the state tables with its delayed messages (parked.go)
 //	mqtt/e TIME NAME      the earliest time at which the session can expire
 //	mqtt/c OWNER          the number of sessions of a credential
 //	mqtt/m STREAM NAME    one for each stream in which the session has only shared subscriptions
@@ -40,6 +41,7 @@ const (
 	headPrefix       = "mqtt/h"
 	progressPrefix   = "mqtt/p"
 	unreleasedPrefix = "mqtt/u"
+	parkedPrefix     = "mqtt/d"
 	expiryPrefix     = "mqtt/e"
 	countPrefix      = "mqtt/c"
 	memberPrefix     = "mqtt/m"
@@ -95,6 +97,7 @@ func (s *Store) migrateOnce() error {
 type write struct {
 	records   []Record
 	positions []fabric.PositionWrite
+	cells     []fabric.CellsWrite
 	counts    map[string]int // changes of the number of sessions, by owner
 }
 
@@ -117,8 +120,11 @@ func (w *write) count(owner string, change int) {
 const maxCommitBytes = 4 << 20
 
 func (s *Store) commit(w *write) error {
-	if len(w.records) == 0 {
+	if len(w.records)+len(w.cells) == 0 {
 		return nil
+	}
+	if len(w.cells) > 0 && len(w.counts) == 0 { // cells fail if their stream was just dropped, which must not fail other sessions
+		return s.commitAll([]*write{w})
 	}
 	size := 0
 	for _, r := range w.records {
@@ -128,11 +134,12 @@ func (s *Store) commit(w *write) error {
 	return err
 }
 
-// commitAll never runs twice at once, so it can read and write the counts.
+// commitAll never runs twice at once with counts, so it can read and write them.
 func (s *Store) commitAll(writes []*write) error {
 	var all write
 	for _, w := range writes {
 		all.records, all.positions = append(all.records, w.records...), append(all.positions, w.positions...)
+		all.cells = append(all.cells, w.cells...)
 		for owner, change := range w.counts {
 			all.count(owner, change)
 		}
@@ -146,7 +153,7 @@ func (s *Store) commitAll(writes []*write) error {
 	}
 	ctx, cancel := s.deadline()
 	defer cancel()
-	_, err := s.fabric.Commit(ctx, fabric.Transaction{Records: all.records, Positions: all.positions})
+	_, err := s.fabric.Commit(ctx, fabric.Transaction{Records: all.records, Positions: all.positions, Cells: all.cells})
 	return translate(err)
 }
 

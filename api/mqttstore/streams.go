@@ -122,11 +122,14 @@ type Ref struct {
 	numbering uint32
 	retained  bool
 	key       string // of a retained message
-	copy      string // of a message that a group had parked, and which the stream may have deleted
+	copy      string // of a message that was parked, and which the stream may have deleted
 }
 
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
 func (r *Ref) Batch() uint64 { return r.id.Number }
+
+// CopyBytes returns the size of the content that the Ref carries, which is 0 while the stream has the message.
+func (r *Ref) CopyBytes() int { return len(r.copy) }
 
 // Message is a message of a stream. Key and Payload can share the memory of a whole batch.
 type Message struct {
@@ -151,10 +154,13 @@ func (m *Message) Properties() value.Value {
 // Size estimates the memory of the message in bytes.
 func (m *Message) Size() int { return messageOverhead + len(m.Payload) + len(m.properties) }
 
-// Clone returns the message with its own copy of the payload, and without its key and properties.
+// Clone returns the message with its own copy of the payload. It keeps the key and the properties only if it may have to be parked.
 func (m *Message) Clone() Message {
 	out := *m
 	out.Key, out.Payload, out.properties = nil, bytes.Clone(m.Payload), nil
+	if m.Due != 0 {
+		out.Key, out.properties = bytes.Clone(m.Key), bytes.Clone(m.properties)
+	}
 	return out
 }
 

@@ -175,6 +175,19 @@ func TestExpiryCountsFromTheStartAfterACrash(t *testing.T) {
 	})
 }
 
+func (b *broker) installSnapshot() {
+	t := b.t
+	snapshot, err := b.fabric.OpenSnapshot(t.Context())
+	must(t, err)
+	for index, last := 0, false; !last; index++ {
+		var chunk []byte
+		chunk, last, err = snapshot.Chunk(index)
+		must(t, err)
+		must(t, b.fabric.InstallChunk(fabric.SnapshotMark{ID: snapshot.ID(), Next: uint32(index)}, chunk, last, snapshot.Vector(), 1))
+	}
+	must(t, snapshot.Close())
+}
+
 // A snapshot renumbers the batches of streams, and leaves the sessions.
 func TestSessionsSurviveASnapshot(t *testing.T) {
 	t.Parallel()
@@ -186,15 +199,7 @@ func TestSessionsSurviveASnapshot(t *testing.T) {
 		p.expect("news/a=2 q1")
 		p.leave()
 		b.publish("3")
-		snapshot, err := b.fabric.OpenSnapshot(t.Context())
-		must(t, err)
-		for index, last := 0, false; !last; index++ {
-			var chunk []byte
-			chunk, last, err = snapshot.Chunk(index)
-			must(t, err)
-			must(t, b.fabric.InstallChunk(fabric.SnapshotMark{ID: snapshot.ID(), Next: uint32(index)}, chunk, last, snapshot.Vector(), 1))
-		}
-		must(t, snapshot.Close())
+		b.installSnapshot()
 		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=2 q1 dup", "news/a=3 q1", "nothing")
 	})
 }

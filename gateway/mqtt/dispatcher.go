@@ -17,7 +17,7 @@ type dispatcher struct {
 	taken      []*flight // new shared flights with QoS 2 of a persistent session
 }
 
-// maxDeferred limits the messages that wait for their due time. Beyond it the feeds wait too.
+// maxDeferred limits the messages that wait in memory for their due time. Beyond it the feeds wait too.
 const maxDeferred = 1000
 
 func (d *dispatcher) run() error {
@@ -29,6 +29,9 @@ func (d *dispatcher) run() error {
 	}
 	d.fromGroups()
 	if err := d.fromDeferred(); err != nil {
+		return err
+	}
+	if err := d.fromParked(); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(d.scans, d.mayScan); i >= 0 {
@@ -50,10 +53,10 @@ func (d *dispatcher) pending() bool {
 	if len(d.flights.unsent) > 0 {
 		return false // an acknowledgement will open the window
 	}
-	at, deferred := d.firstDeferred()
+	at, deferred := d.firstDue(d.flights)
 	return slices.ContainsFunc(d.scans, d.mayScan) || deferred && at <= d.session.server.clock.WallMs() ||
 		slices.ContainsFunc(d.feeds, func(f *feed) bool { return d.mayRead(f) && f.pending() }) ||
-		d.flights.free() > 0 && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
+		d.flights.free() > 0 && d.flights.takesCopies() && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
 }
 
 func (d *dispatcher) mayRead(f *feed) bool {
@@ -93,7 +96,7 @@ func (d *dispatcher) fromFeed(f *feed) error {
 		return err
 	}
 	limit := d.readLimit(f)
-	for !d.flights.full() && len(d.deferred) < maxDeferred {
+	for !d.flights.full() && len(d.deferred) < maxDeferred && !d.record.Parked.Full() {
 		m := f.next(limit)
 		if m == nil {
 			break
@@ -101,7 +104,7 @@ func (d *dispatcher) fromFeed(f *feed) error {
 		switch one := d.match(f, m); {
 		case one == nil:
 		case d.persistent && m.Due > d.now: // as for every stored subscription
-			d.deferred, d.flights.changed = append(d.deferred, mqttstore.Deferral{Ref: m.Ref, Due: m.Due}), true
+			d.delay(f, m)
 		default:
 			d.flights.add(one)
 		}
@@ -206,7 +209,7 @@ func (d *dispatcher) fromGroups() {
 	for round, found := 0, true; found && round < maxInFlight; round++ {
 		found = false
 		for _, from := range d.members {
-			if d.flights.free() == 0 || !d.flights.wantsMore() || d.flights.full() {
+			if d.flights.free() == 0 || !d.flights.wantsMore() || d.flights.full() || !d.flights.takesCopies() {
 				return
 			}
 			select {

@@ -25,6 +25,7 @@ type flights struct {
 	list         []*flight // those with QoS 1 and 2 in order, including some that are done
 	unsent       []*flight // in order, including those with QoS 0
 	unsentBytes  int
+	copyBytes    int                       // of the flights in byID
 	releases     []release                 // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // shared flights of an earlier connection, whose groups may deliver them again
 
@@ -83,7 +84,13 @@ func (o *flights) track(f *flight) {
 		o.list = slices.DeleteFunc(o.list, func(f *flight) bool { return f.done })
 	}
 	o.byID[f.PacketID], o.list = f, append(o.list, f)
+	o.copyBytes += f.CopyBytes()
 }
+
+// maxCopyBytes limits the flights that carry their content, because each commit of the session writes them.
+const maxCopyBytes = 256 << 10
+
+func (o *flights) takesCopies() bool { return o.copyBytes < maxCopyBytes }
 
 func (o *flights) free() int { return max(o.window-o.used, 0) }
 
@@ -155,6 +162,9 @@ func (o *flights) finish(f *flight) {
 	}
 	if f.inWindow {
 		o.used--
+	}
+	if o.byID[f.PacketID] == f {
+		o.copyBytes -= f.CopyBytes()
 	}
 	delete(o.byID, f.PacketID)
 	f.group, f.inWindow, f.done, o.changed = nil, false, true, true

@@ -1,8 +1,12 @@
 package mqtt
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -28,4 +32,113 @@ func TestGroupsDeliverParkedMessagesAfterTheRetention(t *testing.T) {
 			b.greet(lastingHello(5, "member"), "CONNACK 00 present").expect("news/a=1 q2 dup")
 		})
 	}
+}
+
+// publishDelayed publishes one batch, in which each message is due a millisecond before the previous one.
+func (b *broker) publishDelayed(delay time.Duration, payloads ...string) {
+	var list []api.StreamMessage
+	for i, payload := range payloads {
+		list = append(list, api.StreamMessage{Key: "a", Payload: []byte(payload), Due: time.Now().Add(delay).UnixMilli() - int64(i)})
+	}
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", list)
+	must(b.t, err)
+}
+
+func (b *broker) expectParked(want bool) {
+	b.t.Helper()
+	v := b.fabric.View()
+	defer func() { _ = v.Close() }()
+	if size, err := b.fabric.Streams().Tables().TotalBytes(v); err != nil || (size > 0) != want {
+		b.t.Fatalf("the state tables have %d bytes (%v)", size, err)
+	}
+}
+
+func TestDelayedMessagesDoNotStopASession(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		late := make([]string, maxDeferred+1)
+		for i := range late {
+			late[i] = fmt.Sprint(i)
+		}
+		b.publishDelayed(time.Minute, late...)
+		b.publish("now")
+		p.accept("news/a=now")
+		p.expect("nothing")
+		b.crash(p)
+		b.expectSessions("news", "a/0/1001")
+		b.installSnapshot()
+		<-time.After(time.Minute)
+		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		for i := range late {
+			p.accept("news/a=" + late[len(late)-1-i])
+		}
+		p.expect("nothing")
+		b.expectSessions("news", "a/1/0")
+		b.expectParked(false)
+	})
+}
+
+// The first message is so large that the session takes no further copy until it is acknowledged.
+func TestSessionsDeliverParkedMessagesAfterTheRetention(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		retention, large := 10*time.Second, strings.Repeat("x", maxCopyBytes)
+		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		b.publishDelayed(2*time.Minute, "small", large)
+		<-time.After(2 * time.Minute)
+		p.expect("news/a="+large+" q1", "nothing")
+		b.crash(p)
+		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p.answer(packets.Puback, p.expect("news/a="+large+" q1 dup"))
+		p.expect("news/a=small q1", "nothing")
+	})
+}
+
+func TestParkedMessagesOfASessionAreRemoved(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(b *broker, session string){
+		"removal":     func(b *broker, session string) { b.removeSession("news", session, rootKey) },
+		"clean start": func(b *broker, _ string) { b.newPeer(5, "a").leave() },
+		"unsubscribe": func(b *broker, _ string) { d := b.connect("a", rootKey, 3600); d.unsubscribe("news/#"); d.cut() },
+		"truncation":  func(b *broker, _ string) { must(b.t, b.fabric.Truncate(b.t.Context(), "news")) },
+		"seek": func(b *broker, session string) {
+			_, err := api.StreamsOf(b.service).Seek(b.t.Context(), b.call(rootKey), api.SeekRequest{Stream: "news", Subscription: session, After: "latest"})
+			must(b.t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, b *broker) {
+				p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+				p.subscribe("news/#", 1)
+				b.publishDelayed(5*time.Second, "late")
+				p.expect("nothing")
+				p.leave()
+				b.expectParked(true)
+				remove(b, api.SessionSubscription(b.call(rootKey), "a"))
+				if got := b.connect("a", rootKey, 3600).next(); got != nil {
+					t.Errorf("the device gets %q", got.Payload)
+				}
+				b.expectParked(false)
+			})
+		})
+	}
+}
+
+func TestAResumedFlightStandsForTheCopyOfItsGroup(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		retention := 10 * time.Second
+		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("$share/g/news/#", 1)
+		b.publishDelayed(15*time.Second, "1")
+		<-time.After(15 * time.Second)
+		p.expect("news/a=1 q1")
+		p.cut()
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=1 q1 dup", "nothing")
+	})
 }

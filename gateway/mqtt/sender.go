@@ -50,7 +50,7 @@ const (
 func newSender(n *session, stored *mqttstore.Session, window int) *sender {
 	s := &sender{session: n, stored: stored, woken: make(chan struct{}, 1), lock: make(chan struct{}, 1), flights: flights{window: window},
 		checkpointAt: n.server.clock.Monotonic() + checkpointInterval}
-	s.sources = sources{session: n, store: n.hub.store, woken: s.woken, window: window}
+	s.sources = sources{session: n, store: n.hub.store, record: stored, woken: s.woken, window: window}
 	s.sources.restore(stored)
 	s.flights.restore(&stored.Progress)
 	stored.Progress = mqttstore.Progress{}
@@ -243,7 +243,7 @@ func (s *sender) nextDue() time.Duration {
 		}
 		due = min(due, s.saveAt)
 	}
-	if at, found := s.sources.firstDeferred(); found && len(s.flights.unsent) == 0 {
+	if at, found := s.sources.firstDue(&s.flights); found && len(s.flights.unsent) == 0 {
 		wait := min(max(at-clock.WallMs(), 1), checkpointInterval.Milliseconds())
 		due = min(due, clock.Monotonic()+time.Duration(wait)*time.Millisecond)
 	}

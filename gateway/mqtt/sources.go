@@ -32,6 +32,7 @@ func newSubscription(stored mqttstore.Subscription) *subscription {
 type sources struct {
 	session *session
 	store   *mqttstore.Store
+	record  *mqttstore.Session
 	woken   chan<- struct{}
 	window  int
 
@@ -299,15 +300,6 @@ func (s *sources) close() {
 	for _, m := range s.members {
 		m.leave()
 	}
-}
-
-func (s *sources) firstDeferred() (due int64, found bool) {
-	for i, d := range s.deferred {
-		if i == 0 || d.Due < due {
-			due = d.Due
-		}
-	}
-	return due, len(s.deferred) > 0
 }
 
 // load returns a message of an earlier step or connection. It returns nil if the message is gone, or if the client may not read it any more.

@@ -356,3 +356,38 @@ func TestADropEndsAConsumerWithoutRoom(t *testing.T) {
 		}
 	})
 }
+
+func (s *subscriber) installSnapshot() {
+	t := s.t
+	snapshot, err := s.log.Fabric.OpenSnapshot(t.Context())
+	check(t, err)
+	for index, last := 0, false; !last; index++ {
+		var chunk []byte
+		chunk, last, err = snapshot.Chunk(index)
+		check(t, err)
+		check(t, s.log.Fabric.InstallChunk(fabric.SnapshotMark{ID: snapshot.ID(), Next: uint32(index)}, chunk, last, snapshot.Vector(), 1))
+	}
+	check(t, snapshot.Close())
+	if s.log = stream.NewLog(s.log.Fabric, "s", ""); s.global != nil {
+		s.global, err = Lookup(s.log, "g")
+		check(t, err)
+	}
+}
+
+func TestParkedMessagesSurviveASnapshot(t *testing.T) {
+	t.Parallel()
+	inBothScopes(t, "key-shared", func(t *testing.T, s *subscriber) {
+		s.publish("a", 0, "failed", "behind")
+		s.publish("a", time.Minute, "delayed")
+		check(t, s.answer(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 30 * time.Second}))
+		s.expect(3)
+		s.installSnapshot()
+		s.publish("a", 0, "new")
+		s.expect(4)
+		<-time.After(30 * time.Second)
+		s.expect(1, "failed", "behind", "new")
+		s.installSnapshot()
+		<-time.After(30 * time.Second)
+		s.expect(0, "delayed")
+	})
+}

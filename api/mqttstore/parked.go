@@ -1,0 +1,256 @@
+package mqttstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
+)
+
+// A session has a state table for each stream of which it has parked messages, and one record that lists these tables.
+//
+//	cell   = due u64 | stamp | index u32 -> the copy of a message
+//	record = version | (stream | messages | bytes | key of the first cell)...
+const parkedVersion = 1
+
+// maxChangedBytes is how much a session parks or recalls between two commits.
+const maxChangedBytes = 1 << 20
+
+// Parked has the messages that a session has passed before they were due. Its changes are committed with the next Progress, so the caller
+// stores one before it calls Recall for a stream again.
+type Parked struct {
+	tables       map[string]tableSummary // as stored, by Stream.ID
+	changes      map[string]*tableChange // by Stream.ID
+	changedBytes int
+}
+
+type tableSummary struct {
+	messages, bytes int64
+	first           string // scans begin at this key, after the tombstones of earlier cells
+}
+
+type tableChange struct {
+	stream Stream
+	cells  []state.Cell // a nil value deletes
+	drop   bool
+}
+
+func parkedTable(coll *fabric.Collection, session string) fabric.TableID {
+	return fabric.CollectionTable(coll, parkedPrefix+session)
+}
+
+// The key of a cell begins with dueBytes, and ends with indexBytes.
+const dueBytes, indexBytes = 8, 4
+
+func dueKey(due int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(due)) }
+func dueOf(key []byte) int64  { return int64(binary.BigEndian.Uint64(key)) }
+
+func (p *Parked) change(s *Stream) *tableChange {
+	if p.changes == nil {
+		p.changes = map[string]*tableChange{}
+	}
+	if p.changes[s.ID] == nil {
+		p.changes[s.ID] = &tableChange{stream: *s}
+	}
+	return p.changes[s.ID]
+}
+
+// Full reports whether the changes have to be committed before further ones are made.
+func (p *Parked) Full() bool { return p.changedBytes >= maxChangedBytes }
+
+// Due returns when the first stored message of a stream is due, in Unix milliseconds.
+func (p *Parked) Due(streamID string) (at int64, found bool) {
+	table, found := p.tables[streamID]
+	if !found {
+		return 0, false
+	}
+	return dueOf([]byte(table.first)), true
+}
+
+// Add parks a message that has a due time. It returns false if the table has reached its size limit.
+func (p *Parked) Add(s *Stream, m *Message) bool {
+	if p.tables[s.ID].bytes >= s.log.Core.Streams().Tables().MaxBytes() {
+		return false
+	}
+	c := p.change(s)
+	c.cells = append(c.cells, encodeCell(m))
+	p.changedBytes += m.Size() + len(m.Key)
+	return true
+}
+
+// readParked calls read with the session's table of a stream.
+func (n *Session) readParked(s *Stream, read func(fabric.TableID, *parking.View) error) error {
+	v, coll, err := s.log.Open()
+	if err != nil {
+		return err
+	}
+	defer closeView(v)
+	id := parkedTable(coll, n.name)
+	view, err := stream.ParkedTable{Log: s.log, ID: id}.In(v, coll)
+	if err != nil {
+		return err
+	}
+	err = read(id, view)
+	return errors.Join(err, view.Table.Err())
+}
+
+// Recall removes parked messages of a stream that are due and visits them, until visit returns false. It does not visit those that have
+// expired or were truncated.
+func (n *Session) Recall(s *Stream, nowMs int64, visit func(*Message) bool) error {
+	p := &n.Parked
+	c := p.change(s)
+	err := n.readParked(s, func(_ fabric.TableID, v *parking.View) (err error) {
+		v.Table.Scan([]byte(p.tables[s.ID].first), dueKey(nowMs+1), func(key, data []byte) bool {
+			var m delivery.Message
+			if m, err = decodeCell(key, data); err != nil {
+				return false
+			}
+			c.cells, p.changedBytes = append(c.cells, state.Cell{Key: bytes.Clone(key)}), p.changedBytes+messageOverhead+len(data)
+			if m.Stamp.Less(v.Truncated) || v.KeepMs > 0 && nowMs-m.Due > v.KeepMs {
+				return !p.Full()
+			}
+			recalled := s.recalledMessage(&m, nowMs)
+			return visit(&recalled) && !p.Full()
+		})
+		return err
+	})
+	if errors.Is(err, ErrGone) {
+		return nil
+	}
+	return translate(err)
+}
+
+func encodeCell(m *Message) state.Cell {
+	content := delivery.Message{Key: m.Key, Properties: m.properties, Payload: m.Payload, Tag: m.Tag}
+	return state.Cell{Key: binary.BigEndian.AppendUint32(codec.AppendStamp(dueKey(m.Due), m.stamp), m.id.Index), Value: content.Copy()}
+}
+
+func decodeCell(key, data []byte) (delivery.Message, error) {
+	m, err := delivery.DecodeCopy(bytes.Clone(data))
+	r := codec.NewReader("key of a parked message", key)
+	if due, stamp, index := r.Fixed(dueBytes), r.Stamp(), r.Fixed(indexBytes); r.Err() == nil {
+		m.Due, m.Stamp, m.ID.Index = dueOf(due), stamp, binary.BigEndian.Uint32(index)
+	}
+	return m, errors.Join(err, r.Done())
+}
+
+// recalledMessage converts a message that was parked, so that a session can load it again. It gets back its place in the stream, or carries
+// its content if it has outlived the retention.
+func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
+	out := s.message(m)
+	coll, ok := s.log.Fabric.Collection(s.Name)
+	if ok && coll.Stream != nil && nowMs-m.Stamp.Time.Millis() < coll.Stream.Kept().Milliseconds() {
+		if id, err := s.log.Locate(stream.MessageID(m)); err == nil {
+			out.id = id
+			return out
+		}
+	}
+	out.id.Number, out.numbering, out.copy = 0, 0, string(m.Copy()) // equal to the Ref that a later connection decodes
+	return out
+}
+
+// stageParked adds the changes to a write, and drops the tables of streams without a cursor. It returns the state after the commit.
+func (n *Session) stageParked(w *write, cursors []Cursor) (Parked, error) {
+	p := &n.Parked
+	if len(p.tables)+len(p.changes) == 0 {
+		return Parked{}, nil
+	}
+	tables := map[string]tableSummary{}
+	for i := range cursors {
+		id := cursors[i].Stream
+		table, c := p.tables[id], p.changes[id]
+		if c != nil && c.drop {
+			continue
+		}
+		if c != nil {
+			err := n.readParked(&c.stream, func(id fabric.TableID, v *parking.View) error {
+				if table.apply(v.Table, c.cells); table.first != "" {
+					w.cells = append(w.cells, fabric.CellsWrite{Table: id, Changes: v.Table.Changes()})
+				}
+				return nil
+			})
+			if errors.Is(err, ErrGone) {
+				continue
+			}
+			if err != nil {
+				return Parked{}, translate(err)
+			}
+		}
+		if table.first != "" {
+			tables[id] = table
+		}
+	}
+	n.keepParked(w, tables)
+	return Parked{tables: tables}, nil
+}
+
+// apply changes the cells of a table and its summary. first becomes empty if no cell is left.
+func (s *tableSummary) apply(table *state.Table, cells []state.Cell) {
+	for _, cell := range cells {
+		if _, found := table.Get(cell.Key); found { // a snapshot can make a cursor read a batch twice
+			s.messages--
+		}
+		if cell.Value == nil {
+			table.Delete(cell.Key)
+			continue
+		}
+		table.Put(cell.Key, cell.Value)
+		s.messages, s.first = s.messages+1, min(s.first, string(cell.Key))
+	}
+	from := []byte(s.first)
+	s.bytes, s.first = table.Bytes(), ""
+	table.Scan(from, nil, func(key, _ []byte) bool { s.first = string(key); return false })
+}
+
+// keepParked stores a list of tables, and drops the session's other tables.
+func (n *Session) keepParked(w *write, tables map[string]tableSummary) {
+	for id := range n.Parked.tables {
+		if _, kept := tables[id]; kept {
+			continue
+		}
+		s, exists := n.store.StreamOf(id) // a dropped stream takes its tables with it
+		if coll, ok := n.store.fabric.Collection(s.Name); exists && ok {
+			w.cells = append(w.cells, fabric.CellsWrite{Table: parkedTable(coll, n.name), Drop: true})
+		}
+	}
+	if !maps.Equal(tables, n.Parked.tables) {
+		w.put(parkedPrefix+n.name, encodeParked(tables))
+	}
+}
+
+// encodeParked returns nil if there is no table.
+func encodeParked(tables map[string]tableSummary) []byte {
+	if len(tables) == 0 {
+		return nil
+	}
+	data := []byte{parkedVersion}
+	for _, id := range slices.Sorted(maps.Keys(tables)) {
+		table := tables[id]
+		data = codec.AppendVarint(codec.AppendVarint(codec.AppendBytes(data, id), table.messages), table.bytes)
+		data = codec.AppendBytes(data, table.first)
+	}
+	return data
+}
+
+func decodeParked(data []byte) (map[string]tableSummary, error) {
+	tables, r := map[string]tableSummary{}, codec.NewReader("parked messages of an MQTT session", data)
+	if r.Byte() != parkedVersion {
+		r.FailNewer("unknown version")
+	}
+	for r.Len() > 0 && r.Err() == nil {
+		id := r.String()
+		tables[id] = tableSummary{r.Varint(), r.Varint(), r.String()}
+		if len(tables[id].first) < dueBytes {
+			r.Fail("the key is too short")
+		}
+	}
+	return tables, r.Err()
+}

@@ -1,0 +1,47 @@
+package mqtt
+
+import "github.com/selvedge-db/selvedge/api/mqttstore"
+
+// delay sets aside a message that is not due. It waits in memory only if the session's table is full.
+func (d *dispatcher) delay(f *feed, m *message) {
+	if !d.record.Parked.Add(&f.stream, &m.Message) {
+		d.deferred = append(d.deferred, mqttstore.Deferral{Ref: m.Ref, Due: m.Due})
+	}
+	d.flights.mustSave = true
+}
+
+// fromParked takes the parked messages that are due.
+func (d *dispatcher) fromParked() error {
+	hasRoom := func() bool { return !d.flights.full() && d.flights.takesCopies() && !d.record.Parked.Full() }
+	for _, f := range d.feeds {
+		if due, found := d.record.Parked.Due(f.stream.ID); !found || due > d.now || !hasRoom() {
+			continue
+		}
+		d.flights.mustSave = true
+		err := d.record.Recall(&f.stream, d.now, func(stored *mqttstore.Message) bool {
+			if one := d.match(f, newMessage(stored, topicOf(f.stream.Name, string(stored.Key)))); one != nil {
+				d.flights.add(one)
+			}
+			return hasRoom()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstDue returns when the flights can take the next delayed message, in Unix milliseconds.
+func (s *sources) firstDue(o *flights) (due int64, found bool) {
+	for _, d := range s.deferred {
+		if !found || d.Due < due {
+			due, found = d.Due, true
+		}
+	}
+	for _, f := range s.feeds {
+		if at, ok := s.record.Parked.Due(f.stream.ID); ok && o.takesCopies() && (!found || at < due) {
+			due, found = at, true
+		}
+	}
+	return due, found
+}
