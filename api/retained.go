@@ -95,5 +95,5 @@ func (p *Publication) retain(ctx context.Context, f *fabric.Fabric) ([]fabric.Wr
 		return nil, AsError(err)
 	}
 	writes, err := retained.RemoveEarlier(f, p.Stream, p.Key)
-	return append(writes, retained.Write(p.Stream, &retained.Message{Key: p.Key, Properties: p.Properties, Payload: p.Payload, JSON: p.JSON, Tag: p.Tag})), orNil(err)
+	return append(writes, retained.Write(f, p.Stream, &retained.Message{Key: p.Key, Properties: p.Properties, Payload: p.Payload, JSON: p.JSON, Tag: p.Tag})), orNil(err)
 }

@@ -1,5 +1,11 @@
 package policy
 
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
 // Limit withdraws rights for reasons that depend on the data, and so can change during a
 // request. Its functions must be safe for concurrent use.
 type Limit struct {
@@ -7,6 +13,8 @@ type Limit struct {
 	Withdrawn func(collection string) Right
 	// Tightened reports whether Withdrawn now withdraws a right that it allowed earlier.
 	Tightened func() bool
+	// Copies, unless nil, maps each field of a collection that encodes other fields to those fields.
+	Copies func(collection string) map[string][]string
 }
 
 // Limited returns the same rights under a limit. r must not be nil.
@@ -21,6 +29,9 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	if l == nil || c.right == 0 {
 		return c
 	}
+	if c.HidesFields() && l.Copies != nil {
+		c = hideCopies(c, l.Copies(name))
+	}
 	withdrawn := l.Withdrawn(name)
 	if c.right&withdrawn == 0 {
 		return c
@@ -29,6 +40,26 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	if out.right &^= withdrawn; withdrawn.Has(Read) {
 		out.reads, out.seesAll, out.everHidden = nil, false, nil
 	}
+	return &out
+}
+
+// hideCopies makes each role that hides a field, or a part of it, hide its copies too.
+func hideCopies(c *Collection, copies map[string][]string) *Collection {
+	if len(copies) == 0 {
+		return c
+	}
+	out := *c
+	out.reads, out.everHidden = nil, nil
+	for _, g := range c.reads {
+		stricter := *g
+		for field, originals := range copies {
+			if slices.ContainsFunc(originals, func(name string) bool { return g.hidden.touches(value.Path{name}) }) {
+				stricter.hidden = union(stricter.hidden, maskOf([]value.Path{{field}}))
+			}
+		}
+		out.reads = append(out.reads, &stricter)
+	}
+	out.computeEverHidden()
 	return &out
 }
 

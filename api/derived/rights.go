@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/retained"
 )
 
 // limit applies the rule to the rights of one call.
@@ -37,7 +38,12 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
-	return rights.Limited(&policy.Limit{Withdrawn: l.withdrawn, Tightened: l.tightened})
+	return rights.Limited(&policy.Limit{Withdrawn: l.withdrawn, Tightened: l.tightened, Copies: l.copies})
+}
+
+func (l *limit) copies(name string) map[string][]string {
+	coll, _ := l.fabric.Collection(name)
+	return retained.Copies(coll)
 }
 
 func (l *limit) withdrawn(name string) policy.Right {

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -52,13 +53,24 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 }
 
 // Write returns the write that retains a message. An empty payload deletes the retained message of the key.
-func Write(streamName string, m *Message) fabric.Write {
+func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 	name := streamName + stream.RetainedSuffix
 	if len(m.Payload) == 0 {
 		w := fabric.NewWrite(fabric.Remove, name, documentKey(m.Key), value.Null())
 		w.IgnoreAbsent = true
 		return w
 	}
+	maxBytes := f.Limits().DocumentBytes
+	if coll, ok := f.Collection(name); ok && coll.Local || feature.Lacks(f.FeatureLevel(), feature.Cells) {
+		maxBytes = 0 // a local document never merges, and an older location would show the copy to roles that hide its fields
+	}
+	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
+}
+
+// encode returns the document of a message. Concurrent documents merge field by field, so it repeats the whole message in one
+// field, unless the document would then exceed maxBytes.
+func encode(m *Message, maxBytes int) value.Value {
+	whole := delivery.Message{Key: []byte(m.Key), Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
 	members := []value.Member{{Name: "key", Value: value.String(m.Key)}}
 	exact := false
 	if m.JSON {
@@ -74,12 +86,28 @@ func Write(streamName string, m *Message) fabric.Write {
 	}
 	if !m.Properties.IsNull() {
 		members = append(members, value.Member{Name: "properties", Value: m.Properties})
+		whole.Properties = value.AppendJSON(nil, m.Properties)
 	}
 	if m.Tag.MQTT {
 		tag := stream.Producer([]delivery.Tag{m.Tag}).Name
 		members = append(members, value.Member{Name: "tag", Value: value.String(base64.StdEncoding.EncodeToString([]byte(tag)))})
 	}
-	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), value.Object(members...))
+	doc := value.Object(members...)
+	if maxBytes > 0 {
+		withCopy := doc.With("message", value.String(base64.StdEncoding.EncodeToString(whole.Copy())))
+		if len(value.AppendJSON(nil, withCopy)) <= maxBytes {
+			return withCopy
+		}
+	}
+	return doc
+}
+
+// Copies maps each field that encodes other fields of its document to those fields. It is nil unless the collection has retained messages.
+func Copies(coll *fabric.Collection) map[string][]string {
+	if !retains(coll) {
+		return nil
+	}
+	return map[string][]string{"payload": {"value"}, "message": {"key", "value", "payload", "properties", "tag"}}
 }
 
 // documentKey returns the key of the document for the key of a message. It keeps prefixes, and shortens a long key with a hash.
@@ -132,7 +160,7 @@ func RemoveEarlier(f *fabric.Fabric, streamName, key string) ([]fabric.Write, er
 	if _, found, err := Get(v, stream.TopicsStream, topic); err != nil || !found {
 		return nil, err
 	}
-	return []fabric.Write{Write(stream.TopicsStream, &Message{Key: topic})}, nil
+	return []fabric.Write{Write(f, stream.TopicsStream, &Message{Key: topic})}, nil
 }
 
 // pageSize is the number of documents that Page scans.
@@ -180,6 +208,15 @@ func decode(d *fabric.Document) Message {
 	doc, _ := d.Value() // it was stored as an object
 	key, _ := doc.Get("key")
 	m := Message{Key: key.Str(), Stamp: d.Stamp}
+	if text, ok := doc.Get("message"); ok {
+		data, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no copy
+		if whole, err := delivery.DecodeCopy(data); err == nil && len(whole.Payload) > 0 {
+			if m.Payload, m.JSON, m.Tag = whole.Payload, whole.JSON, whole.Tag; whole.Properties != nil {
+				m.Properties, _ = value.Parse(whole.Properties, value.DefaultLimits)
+			}
+			return m
+		}
+	}
 	m.Properties, _ = doc.Get("properties")
 	if text, ok := doc.Get("tag"); ok {
 		tag, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no tag

@@ -1,0 +1,25 @@
+package mqtt
+
+import "testing"
+
+func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.newPeer(5, "writer").publish(flagQoS1|flagRetain, `news/a={"open": true, "pin": 1234}`)
+		stored, _, err := b.fabric.Get(t.Context(), "news-retained", "a")
+		must(t, err)
+		doc, err := stored.Value()
+		must(t, err)
+		for _, c := range []struct {
+			role, hidden     string
+			payload, message bool
+		}{{"a", "value.pin", false, false}, {"b", "tag", true, false}, {"c", "other", true, true}} {
+			key := b.keyWithRole(c.role, `{"fabric":["read"],"fields":{"news-retained":{"hide":["`+c.hidden+`"]}}}`)
+			shown, visible := b.call(key).Rights.Collection("news-retained").Show(doc)
+			_, payload := shown.Get("payload")
+			if _, message := shown.Get("message"); !visible || payload != c.payload || message != c.message {
+				t.Errorf("a role that hides %s sees %s", c.hidden, shown)
+			}
+		}
+	})
+}
