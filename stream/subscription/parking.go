@@ -45,7 +45,7 @@ func (w *window) InTransit(id ID) bool {
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
 	m.mayPark = false
-	used := occupancyOf(m)
+	used := m.occupancy(m.now, m.blocked)
 	keys := m.keysToPark(used)
 	for i := range m.items {
 		it := &m.items[i]
@@ -98,12 +98,12 @@ type occupancy struct {
 	held     int // behind a message of their key that awaits a retry
 }
 
-func occupancyOf(m *Machine) (used occupancy) {
-	for i := range m.items {
-		switch it := &m.items[i]; {
-		case it.timedOut && it.wait(m.now) > 0:
+func (w *window) occupancy(now time.Duration, blocked blockedKeys) (used occupancy) {
+	for i := range w.items {
+		switch it := &w.items[i]; {
+		case it.timedOut && it.wait(now) > 0:
 			used.timedOut++
-		case it.state == ready && m.blocked[it.key] != nil:
+		case it.state == ready && blocked[it.key] != nil:
 			used.held++
 		}
 	}
