@@ -87,3 +87,24 @@ func TestProvisionalRowsDuringACut(t *testing.T) {
 		}
 	})
 }
+
+// TestADeploymentRetractsProvisionalRows removes two queries. The stream of one is gone, which must not stall the pipeline.
+func TestADeploymentRetractsProvisionalRows(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		const input, count = "@App:placement('one') CREATE STREAM s (k LONG); ", " SELECT count() AS n FROM s WINDOW TUMBLING_TIME(1 sec);"
+		l.deploy("@App:provisional('1 sec') " + input + "INSERT INTO gone" + count + "INSERT INTO out" + count)
+		l.pass(time.Second)
+		l.publish("s", `{"k": 1}`)
+		time.Sleep(5 * time.Second)
+		l.stop()
+		l.deploy(input + "INSERT INTO copies SELECT k FROM s;")
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "gone"))
+		l.start()
+		l.pass(15 * time.Second)
+		kinds, ids := l.property("out", "selvedge-row"), l.property("out", "selvedge-row-id")
+		if !slices.Equal(kinds, []string{"provisional", "retracted"}) || ids[0] != ids[1] {
+			l.t.Errorf("kinds %q, ids %q", kinds, ids)
+		}
+	})
+}

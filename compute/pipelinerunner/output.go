@@ -42,6 +42,9 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 	depth := -1
 	for i := range r.Rows {
 		row := &r.Rows[i]
+		if hasLostStream(v, row) {
+			continue
+		}
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
 			out.loopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
@@ -82,6 +85,16 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		}
 	}
 	return out
+}
+
+// hasLostStream reports whether a row retracts one in a stream that was dropped since. The pipeline must not wait for that stream,
+// which only an earlier program may have written.
+func hasLostStream(v *fabric.View, row *flow.Row) bool {
+	if row.Revision == nil || row.Revision.Kind != flow.Retracted {
+		return false
+	}
+	c, exists := v.Collection(row.Into.Target)
+	return !exists || c.Stream == nil
 }
 
 // documentWrite turns a row for a table into a write.

@@ -8,7 +8,7 @@ import (
 )
 
 // OpenFrom is Open for what another program stored. Queries that are equivalent in both programs keep their cells as they are. The clocks, the
-// counters and the triggers that both have are kept too. Other queries start empty, and the cells of those that are gone are deleted.
+// counters and the triggers that both have are kept too. Other queries start empty, and the next steps remove those that are gone (dropped.go).
 func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
 	old, err := previous.Open(table, stored)
 	if err != nil {
@@ -19,6 +19,9 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	r.clocks.mark, r.clocks.floor, r.clocks.vouched, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.vouched, old.clocks.began
 	for input, s := range p.Inputs {
 		before := previous.matchInput(s)
+		if before < 0 {
+			r.clocks.began = 0 // a new input has not been silent yet
+		}
 		for _, o := range old.clocks.list {
 			if o.Input == before {
 				o.Input = input
@@ -34,7 +37,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 			r.chains[i].build(r, &p.queries[i])
 			r.chains[i].readMarks(newDecoder(from.appendMarks(nil)))
 		} else if from.id != 0 {
-			table.DeleteRange(from.prefix(), state.PrefixEnd(from.prefix()))
+			from.drop(table, previous.queries[oldIndex].Into)
 		}
 	}
 	r.buildNewChains()

@@ -205,3 +205,76 @@ func TestProvisionalRowsAreFinalized(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotsComeForEachPeriod(t *testing.T) {
+	t.Parallel()
+	const every, until = 30, 2400
+	q := unary("", func(rows []naiveRow) (out []naiveRow) {
+		for end := int64(every); end <= until; end += every {
+			before := where(rows, func(x naiveRow) bool { return x.at < end })
+			out = append(out, groupRows(before, end-1)...)
+		}
+		return out
+	})
+	for seed := range testsize.Of[uint64](3, 50) {
+		c := newArrivalCheck(t, twoStreams+"INSERT INTO o SELECT "+strings.ReplaceAll(mixTotals, "$", "s")+"GROUP BY k OUTPUT SNAPSHOT EVERY 30 ms;", seed)
+		c.deliver(c.events, until+100, 0)
+		c.rows = slices.DeleteFunc(c.rows, func(row flow.Row) bool { return row.Time >= until })
+		if err := c.compare(q.apply(c.inputs[0], nil)); err != nil {
+			t.Fatalf("seed %d: %.500v", seed, err)
+		}
+	}
+}
+
+func TestAbsencesAndPairsInAnyOrderOfArrival(t *testing.T) {
+	t.Parallel()
+	const start, pair, absence = mixPair + "EVERY a=s -> ", "b=t[k == a.k AND v < 6] AND c=t[k == a.k AND v >= 6]", "NOT s[k == a.k] FOR 20 ms"
+	// A stage returns the row b with the time at which the match has passed it, and the rows that follow.
+	type stage func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool)
+	both := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+		low := slices.IndexFunc(later, func(x naiveRow) bool { return x.right && x.v < 6 })
+		high := slices.IndexFunc(later, func(x naiveRow) bool { return x.right && x.v >= 6 })
+		if low < 0 || high < 0 {
+			return b, nil, false
+		}
+		return naiveRow{at: later[max(low, high)].at, v: later[low].v}, later[max(low, high)+1:], true
+	}
+	silent := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+		b.at += 20
+		return b, where(later, func(x naiveRow) bool { return x.at >= b.at }), !slices.ContainsFunc(later, func(x naiveRow) bool { return !x.right && x.at < b.at })
+	}
+	one := func(_ naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+		if i := slices.IndexFunc(later, func(x naiveRow) bool { return x.right }); i >= 0 {
+			return later[i], later[i+1:], true
+		}
+		return naiveRow{}, nil, false
+	}
+	for text, stages := range map[string][]stage{
+		pair: {both}, pair + " -> " + absence: {both, silent}, absence + " -> " + pair: {silent, both},
+		absence + " -> b=t[k == a.k]": {silent, one}, "b=t[k == a.k] -> " + absence: {one, silent},
+	} {
+		q := naivePattern(start+text+" WITHIN 60 ms", func(a naiveRow, later []naiveRow) (naiveRow, bool) {
+			b, later, found := a, where(later, func(x naiveRow) bool { return x.k == a.k }), true
+			for i := 0; found && i < len(stages); i++ {
+				b, later, found = stages[i](b, later)
+			}
+			return b, found && b.at-a.at <= 60
+		})
+		matches := 0
+		for seed := range testsize.Of[uint64](8, 100) {
+			program := twoStreams + "INSERT INTO o SELECT " + q.text
+			if strings.HasSuffix(text, absence) && seed%2 == 0 { // language 1 reorders these too
+				program = strings.TrimPrefix(program, "@App:language('2')")
+			}
+			c := newArrivalCheck(t, program, seed)
+			c.deliver(c.events, endOfTime, 0)
+			if err := c.compare(q.apply(c.inputs[0], c.inputs[1])); err != nil {
+				t.Fatalf("%s, seed %d: %v", program, seed, err)
+			}
+			matches += len(c.rows)
+		}
+		if matches == 0 {
+			t.Errorf("%s never matches", text)
+		}
+	}
+}

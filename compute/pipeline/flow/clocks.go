@@ -30,7 +30,7 @@ type clocks struct {
 
 	list    []sourceClock
 	vouched int64 // the highest Step.Upto; it is the event time of origins that have no clock
-	began   int64 // the first Step.Upto, since which an input without events has been silent; 0 before it
+	began   int64 // the first Step.Upto since an input was added; 0 before it
 	mark    int64 // the watermark of all inputs together, which never falls
 	floor   int64 // the watermark of the version 1 state from which the run continues; no query is behind it
 
@@ -111,6 +111,14 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 	c.vouched, c.began = max(c.vouched, upto), cmp.Or(c.began, upto)
 }
 
+// sinceBeginning returns for how long an input without events counts as silent.
+func (c *clocks) sinceBeginning() int64 {
+	if c.began == 0 {
+		return 0
+	}
+	return plus(c.vouched, -c.began)
+}
+
 func (c *clocks) isIdle(already bool, silence int64) bool {
 	return c.idleAfter != pipeline.NeverIdle && (already || c.idleAfter == 0 || silence >= c.idleAfter)
 }
@@ -143,7 +151,7 @@ func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 		}
 	}
 	switch {
-	case at == never && !c.isIdle(false, plus(c.vouched, -c.began)):
+	case at == never && !c.isIdle(false, c.sinceBeginning()):
 		return unset, 0
 	case at != never && !c.oneOrigin && c.vouched <= at:
 		return c.vouched, 0

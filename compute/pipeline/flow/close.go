@@ -39,6 +39,9 @@ func catchUp(op operator) (done bool) {
 // findDeadline prepares Wait, which is called when the table cannot be read.
 func (r *Run) findDeadline() {
 	r.untilDue = never
+	if _, found := droppedRanges(r.table).Next(); found {
+		r.untilDue = 1
+	}
 	for i := range r.chains {
 		from := r.plan.queries[i].upstream
 		if r.version1 {

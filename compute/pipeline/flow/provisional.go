@@ -17,7 +17,7 @@ type RevisionKind string
 const (
 	Provisional RevisionKind = "provisional" // the row of a window that is still open
 	Final       RevisionKind = "final"
-	Retracted   RevisionKind = "retracted" // a copy of the provisional row: the window has closed without a row for that group
+	Retracted   RevisionKind = "retracted" // a copy of the provisional row: the window has closed without a row for that group, or its query is gone
 )
 
 // Revision marks a provisional row, or the one that finalizes it.
@@ -150,10 +150,15 @@ func (p previews) finalize(at groupPosition, first int) {
 		out.Rows[first].Revision = newRevision(Final, key)
 		return
 	}
-	dec := p.decode(cell)
-	m, start := dec.meta(), len(p.r.texts)
-	p.r.texts = append(p.r.texts, dec.b...)
-	out.Rows = append(out.Rows, Row{Into: p.q.Into, Text: slices.Clip(p.r.texts[start:]), eventMeta: m, Revision: newRevision(Retracted, key)})
+	retract(p.r, p.q.Into, key, cell)
+}
+
+// retract emits the retraction of the provisional row in a cell.
+func retract(r *Run, into *pipeline.Stream, key, cell []byte) {
+	dec := decoder{cell, &r.damaged}
+	m, start := dec.meta(), len(r.texts)
+	r.texts = append(r.texts, dec.b...)
+	r.out.Rows = append(r.out.Rows, Row{Into: into, Text: slices.Clip(r.texts[start:]), eventMeta: m, Revision: newRevision(Retracted, key)})
 }
 
 func (o *tumblingWindow) preview(mark int64) (done bool) {

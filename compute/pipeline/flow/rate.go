@@ -154,12 +154,24 @@ func (o *timeRate) put(end int64, number, cell []byte) {
 	}
 }
 
-// scheduleSnapshot sets the timer for a snapshot of the current part. A period with rows requires one. Of several without rows, only the last has one.
+// scheduleSnapshot sets the timer for a snapshot of the current part. A period with rows requires one. For the others, see nextSnapshot.
 func (o *timeRate) scheduleSnapshot(end int64, required bool) {
 	key := append(o.appendPart(o.keyBuffer[:0]), snapshotNumber)
 	if _, found := o.rows.Get(end, key); required || !found {
 		o.rows.Set(end, key, appendBool(nil, required))
 	}
+}
+
+// maxRepeatedSnapshots keeps one event of long ago from causing a snapshot for each period since.
+const maxRepeatedSnapshots = 10_000
+
+// nextSnapshot returns the first period without rows, from end on, that gets a snapshot. Language 1 skips to the watermark, so its
+// results depend on how far that jumps.
+func (o *timeRate) nextSnapshot(end int64) int64 {
+	if o.q.language2 && plus(end, maxRepeatedSnapshots*o.interval) >= o.mark {
+		return end
+	}
+	return max(end, o.mark)
 }
 
 func (o *timeRate) latestKey(group []byte) []byte {
@@ -191,7 +203,7 @@ func (o *timeRate) advance() bool {
 // snapshot handles the timer of a snapshot: it emits the latest row of each group of the current part.
 func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 	dec := o.decode(timer)
-	if required := dec.bool(); !required && end < o.mark {
+	if required := dec.bool(); !required && end < o.nextSnapshot(end) {
 		o.scheduleSnapshot(o.mark, false)
 		return true
 	}
@@ -204,7 +216,7 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		}
 		return done
 	})
-	if next := max(o.mark, plus(end, o.interval)); done && next > end {
+	if next := o.nextSnapshot(plus(end, o.interval)); done && next > end {
 		o.scheduleSnapshot(next, false)
 	}
 	return done

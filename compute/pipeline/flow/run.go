@@ -37,7 +37,7 @@ type Step struct {
 	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
 	Unread []Source       // they have messages after Events, so they are not idle
 	Closed []clock.Origin // they publish nothing after Events and Unread
-	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty.
+	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	// Write stores a row for a table as soon as it is produced. If it refuses the row, later rows of the step do not see it. Write may be nil.
@@ -163,7 +163,7 @@ func (r *Run) nextSequence() uint64 {
 func (r *Run) Do(s *Step) Result {
 	var out Result
 	r.beginStep(s, &out)
-	out.More = !r.process(s)
+	out.More = !removeDropped(r) || !r.process(s)
 	if r.findDeadline(); r.memory != nil {
 		r.memory.commit()
 	}

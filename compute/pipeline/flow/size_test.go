@@ -84,7 +84,7 @@ func TestCacheMissesAreReadInKeyOrder(t *testing.T) {
 	run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM s GROUP BY k;"), nil)
 	run.do(0, deviceEvents(50, 1, 1, "x")...)
 	run.store.gets = nil
-	if run.do(0, deviceEvents(50, 1, 1, "")...); len(run.store.gets) != 50 || !slices.IsSorted(run.store.gets) {
+	if run.do(0, deviceEvents(50, 1, 1, "")...); len(run.store.gets) != 1+50 || !slices.IsSorted(run.store.gets) { // the first looks for dropped queries
 		t.Errorf("%q", run.store.gets)
 	}
 }
@@ -112,7 +112,7 @@ func TestRedeploymentRewritesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	run.Run, run.plan, run.written = adopted, after, 0
-	if run.commit(); run.written > 0 || run.store.Len() != 200 {
+	if run.do(0); run.written > 0 || run.store.Len() != 200 {
 		t.Errorf("%d cells were written, and %d are left", run.written, run.store.Len())
 	}
 	run.reopen()

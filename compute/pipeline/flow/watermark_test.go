@@ -157,3 +157,14 @@ func TestPatternsOfLanguage1OutOfOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAddedInputGetsItsIdleTime(t *testing.T) {
+	t.Parallel()
+	const program = "@App:idle('1 min') " + twoStreams + countS
+	c := onCells(t, compile(t, program), nil)
+	c.wantStep(flow.Step{Upto: now - day}, ``)
+	c.wantStep(flow.Step{Upto: now - 1}, ``)
+	c.redeploy(program + unmatched)
+	c.wantStep(flow.Step{Events: oldEvents(0, 1, 100, 5000), Upto: now}, `o{"n":1}`)
+	c.wantStep(flow.Step{Events: oldEvents(1, 1, 200), Upto: now + 59_999}, `alone{"v":1}`)
+}

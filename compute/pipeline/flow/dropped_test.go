@@ -1,0 +1,43 @@
+package flow_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+)
+
+func TestARestartedQueryRetractsItsProvisionalRows(t *testing.T) {
+	t.Parallel()
+	for seed, window := range []string{"TUMBLING_TIME(50 ms)", "HOPPING_TIME(150 ms, 50 ms)"} {
+		program := "@App:provisional('1 sec') " + twoStreams + "INSERT INTO o SELECT k, sum(v) AS v FROM s WINDOW " + window + " GROUP BY k;"
+		c := newArrivalCheck(t, program, uint64(seed))
+		c.deliver(c.events, 1, 9000)
+		c.redeploy(strings.Replace(program, "sum", "max", 1))
+		c.commit()
+		c.redeploy(twoStreams + countS) // before the first one has had a step
+		c.deliver(nil, 1, 9000)
+		if err := c.compare(nil); err != nil || len(c.rows) == 0 || c.store.Len() > 0 {
+			t.Errorf("%s: %v, with %d rows and %d cells", window, err, len(c.rows), c.store.Len())
+		}
+	}
+}
+
+func TestADroppedQueryIsDeletedInSteps(t *testing.T) {
+	t.Parallel()
+	const groups, perStep = 1000, 200
+	c := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT last(p) AS p FROM s GROUP BY k;"), nil)
+	c.do(0, deviceEvents(groups, 1, 1, "")...)
+	c.store.scanned = 0
+	c.redeploy(mixedStream + countS)
+	if out := c.Do(&flow.Step{Overdue: func() bool { return c.store.scanned > perStep }}); !out.More || c.store.scanned > 3*perStep {
+		t.Errorf("one step scans %d cells, and leaves more: %t", c.store.scanned, out.More)
+	}
+	c.commit()
+	if c.reopen(); c.store.Len() < groups/2 || c.Wait() == 0 {
+		t.Errorf("%d cells are left, and the next step is due in %d ms", c.store.Len(), c.Wait())
+	}
+	if c.do(0); c.store.Len() > 0 || c.table.Bytes() != 0 || c.Wait() != 0 {
+		t.Errorf("%d cells with %d bytes are left", c.store.Len(), c.table.Bytes())
+	}
+}
