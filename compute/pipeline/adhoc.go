@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -43,11 +44,11 @@ type adHocQuery struct {
 	statement
 	order         []ast.Expr
 	descending    []bool
-	limit, offset string
+	limit, offset int
 }
 
 func (p *parser) adHocQuery() *adHocQuery {
-	q := &adHocQuery{statement: statement{at: p.current.at}, limit: fmt.Sprint(maxAskRows), offset: "0"}
+	q := &adHocQuery{statement: statement{at: p.current.at}, limit: maxAskRows}
 	for p.err == nil && p.current.kind != endOfText && !p.isSign(";") {
 		switch {
 		case !q.all && q.columns == nil && p.acceptKeyword("SELECT"):
@@ -64,10 +65,10 @@ func (p *parser) adHocQuery() *adHocQuery {
 			p.expectKeyword("BY")
 			for more := true; more && p.err == nil; more = p.accept(",") {
 				q.order = append(q.order, p.expr())
-				q.descending = append(q.descending, p.acceptKeyword("DESC") || p.acceptKeyword("ASC") && false)
+				q.descending = append(q.descending, !p.acceptKeyword("ASC") && p.acceptKeyword("DESC"))
 			}
 		case p.acceptKeyword("LIMIT"):
-			q.limit = p.rowCount()
+			q.limit = min(p.rowCount(), maxAskRows) // more would leave a cursor open that the caller cannot read
 		case p.acceptKeyword("OFFSET"):
 			q.offset = p.rowCount()
 		default:
@@ -84,14 +85,14 @@ func (p *parser) adHocQuery() *adHocQuery {
 }
 
 // rowCount reads a number of rows.
-func (p *parser) rowCount() string {
-	t := p.current
-	if t.kind != number || strings.ContainsAny(t.text, ".eE") || len(t.text) > 9 {
+func (p *parser) rowCount() int {
+	n, err := strconv.ParseInt(p.current.text, 10, 32)
+	if p.current.kind != number || err != nil {
 		p.unexpected("a number of rows")
-		return "0"
+		return 0
 	}
 	p.next()
-	return t.text
+	return int(n)
 }
 
 // c8ql translates the query to C8QL.
@@ -115,6 +116,6 @@ func (q *adHocQuery) c8ql(r *resolver, table *Stream) string {
 			b.WriteString(" DESC")
 		}
 	}
-	b.WriteString(" LIMIT " + q.offset + ", " + q.limit + " RETURN [" + strings.Join(columns, ", ") + "]")
+	fmt.Fprintf(&b, " LIMIT %d, %d RETURN [%s]", q.offset, q.limit, strings.Join(columns, ", "))
 	return b.String()
 }

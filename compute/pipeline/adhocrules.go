@@ -109,14 +109,15 @@ func nullUnless(operands []ast.Expr, result string) string {
 var ruleOperand = regexp.MustCompile(`@a(\d+)`)
 
 // applyRule substitutes the operands of a rule. A rule repeats them, so large ones are bound to CURRENT first;
-// otherwise nested rules would grow exponentially.
+// otherwise nested rules would grow exponentially. That hides a comparison from indexes, so rules that repeat little take larger operands.
 func applyRule(rule string, operands ...ast.Expr) ast.Expr {
-	const maxRepeatedNodes = 4
+	const maxRepeatedNodes = 256
+	limit := maxRepeatedNodes / max(1, strings.Count(rule, "@a"))
 	bindings := map[string]ast.Expr{"all": &ast.Array{Items: operands}}
 	for i, operand := range operands {
 		bindings["a"+strconv.Itoa(i)] = operand
 	}
-	if slices.ContainsFunc(operands, func(e ast.Expr) bool { return exceeds(e, maxRepeatedNodes) }) {
+	if slices.ContainsFunc(operands, func(e ast.Expr) bool { return exceeds(e, limit) }) {
 		rule = "FIRST([@all][* RETURN " + ruleOperand.ReplaceAllString(rule, "CURRENT[$1]") + "])"
 	}
 	return expand(rule, ast.Pos{}, bindings)

@@ -19,6 +19,7 @@ const (
 	sharesLength     = "SLIDING_LENGTH counts the rows of all groups"
 	emitsAllRows     = "a tumbling window without totals emits all its rows"
 	addsToNull       = "adding to a missing field gives null"
+	equatesNumbers   = "7.0 and 7 are the same key"
 	parsesJSON       = "json: functions parse texts"
 )
 
@@ -40,6 +41,12 @@ func (p *Program) languageWarnings() []string {
 	c := read(p.src, 2, p.Placement)
 	for _, q := range c.Queries {
 		q.findDifferences(c.differs)
+		if q.Window != nil && q.Window.Kind == Running && q.Into.read { // later windows can make it wait
+			c.differs(sortsEvents)
+		}
+	}
+	if c.err != nil {
+		c.differs("the program is refused, as " + c.err.Message)
 	}
 	if len(c.differences) == 0 {
 		return nil
@@ -64,6 +71,12 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	for i := 0; q.Pattern != nil && i < len(q.Pattern.Stages); i++ {
 		matches = append(matches, q.Pattern.Stages[i].Filter)
 	}
+	if q.HasFractionalKeys() {
+		differs(equatesNumbers)
+	}
+	if q.Each != nil {
+		expressions = append(expressions, q.Each.Source)
+	}
 	if q.Join != nil {
 		matches = append(matches, q.Join.On)
 	}
@@ -78,13 +91,16 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	}
 	if w := q.Window; w != nil {
 		w.findDifferences(differs)
-		expressions = append(expressions, w.Keys...)
+		expressions = append(append(expressions, w.Unique), w.Keys...)
 		for _, a := range w.Aggregates {
 			expressions = append(expressions, a.Arg)
 		}
 	}
 	for i, e := range slices.Concat(matches, expressions) {
 		ast.Walk(e, func(e ast.Expr) bool {
+			if q.From.comparesOwnFields(e) {
+				differs(threeValuedLogic)
+			}
 			switch call, ok := e.(*ast.Call); {
 			case !ok:
 			case call.Name == quotientCall:
@@ -97,9 +113,43 @@ func (q *Query) findDifferences(differs func(meaning string)) {
 	}
 }
 
+// comparesOwnFields reports whether an expression is what condition makes of an equality within one row of a join or pattern.
+// Language 1 lets two nulls pass it.
+func (s *Stream) comparesOwnFields(e ast.Expr) bool {
+	and, ok := e.(*ast.Binary)
+	if !ok {
+		return false
+	}
+	call, ok := and.R.(*ast.Call)
+	return ok && call.Name == presentCall && len(s.owners(and.L)) == 1
+}
+
+// HasFractionalKeys reports whether a query tells rows apart by a field of the type DOUBLE or FLOAT, in which 7 is often written as 7.0.
+// Language 1 stores such keys as they are written, and language 2 by their value.
+func (q *Query) HasFractionalKeys() bool {
+	var keys []ast.Expr
+	if w := q.Window; w != nil {
+		keys = append([]ast.Expr{w.Unique}, w.Keys...)
+		for _, a := range w.Aggregates {
+			if a.Kind == "distinctcount" {
+				keys = append(keys, a.Arg)
+			}
+		}
+	}
+	for i := 0; q.StreamJoin != nil && i < len(q.StreamJoin.Sides); i++ {
+		keys = append(keys, &ast.Ref{Var: q.StreamJoin.Sides[i].JoinField})
+	}
+	return slices.ContainsFunc(keys, q.From.isFractional) || slices.ContainsFunc(q.Parts, func(p Part) bool { return p.Stream.isFractional(p.Key) })
+}
+
+func (s *Stream) isFractional(e ast.Expr) bool {
+	x, ok := e.(*ast.Ref)
+	return ok && x.Var != nil && x.Var.ID < len(s.Fields) && s.Fields[x.Var.ID].Type.widened() == Double
+}
+
 func (w *Window) findDifferences(differs func(meaning string)) {
-	picksRow := slices.ContainsFunc(w.Aggregates, func(a AggregateCall) bool { return a.Kind == "first" || a.Kind == "last" })
-	if w.Kind == Sliding || w.Kind == LastRows || w.Kind == Batch || picksRow && w.Kind != Running {
+	needsOrder := slices.ContainsFunc(w.Aggregates, func(a AggregateCall) bool { return a.Kind == "first" || a.Kind == "last" || a.Kind == "collect" })
+	if w.Kind == Sliding || w.Kind == LastRows || w.Kind == Batch || needsOrder && w.Kind != Running {
 		differs(sortsEvents)
 	}
 	if w.Shared {

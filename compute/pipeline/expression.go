@@ -220,7 +220,7 @@ func (p *parser) position() ast.Expr {
 		p.next()
 		fromEnd := 0
 		if p.accept("-") {
-			fromEnd, _ = strconv.Atoi(p.rowCount())
+			fromEnd = p.rowCount()
 		}
 		return &ast.Literal{Pos: at(begin), Value: value.Int(-1 - int64(fromEnd))}
 	}

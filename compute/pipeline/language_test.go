@@ -142,8 +142,9 @@ INSERT INTO c SELECT x.k FROM EVERY x=s -> y=s[k == x.k];`).Queries
 
 func TestChangeOfLanguageRestartsAffectedQueries(t *testing.T) {
 	t.Parallel()
-	const text = `CREATE STREAM s (v LONG); INSERT INTO kept SELECT sum(v) AS x FROM s; INSERT INTO halves SELECT sum(v / 2) AS x FROM s;`
-	if lost := mustCompile(t, text).Lost(mustCompile(t, language2+text)); !slices.Equal(lost, []string{"halves"}) {
+	const text = `CREATE STREAM s (v LONG, d DOUBLE); INSERT INTO kept SELECT sum(d) AS x FROM s GROUP BY v; INSERT INTO halves SELECT sum(v / 2) AS x FROM s;
+INSERT INTO byDouble SELECT count() AS n FROM s GROUP BY d;`
+	if lost := mustCompile(t, text).Lost(mustCompile(t, language2+text)); !slices.Equal(lost, []string{"halves", "byDouble"}) {
 		t.Errorf("the states of %q are lost", lost)
 	}
 }
@@ -167,6 +168,25 @@ func TestFunctionsOfLanguage2(t *testing.T) {
 	for call, want := range calls {
 		if got := results(t, language2+"CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+call+" AS x FROM s", sampleRow); got != "o{'x':"+want+"}" {
 			t.Errorf("%s gives %s, want %s", call, got, want)
+		}
+	}
+}
+
+func TestWarningsNameTheDifferences(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"count() AS n FROM s GROUP BY d": "7.0",
+		"distinctCount(d) AS n FROM s":   "7.0",
+		"a.v AS v FROM s WINDOW SLIDING_TIME(1 sec) AS a JOIN s WINDOW SLIDING_TIME(1 sec) AS b ON a.d == b.d": "7.0",
+		"list:collect(v) AS l FROM s WINDOW TUMBLING_TIME(1 sec)":                                              "order",
+		"count() AS n FROM s; INSERT INTO p SELECT sum(n) AS n FROM o WINDOW TUMBLING_TIME(1 sec)":             "order",
+		"a.v AS v FROM a=s[v == d] -> b=s":                                                                     "null",
+		"v FROM s#list:tokenize(list:create(v / 2))":                                                           "remainder",
+		"v FROM s WINDOW TUMBLING_TIME(1 month)":                                                               "refused",
+	} {
+		warnings := mustRead(t, "@App:placement('one') CREATE STREAM s (v LONG, d DOUBLE); INSERT INTO o SELECT "+text).Warnings([]string{"s", "o"})
+		if !strings.Contains(strings.Join(warnings, " "), want) {
+			t.Errorf("%s warns %q, want %s", text, warnings, want)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (q *query) hasAggregate(kind string) bool {
 // eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs of earlier versions.
 func (q *query) eventTimeRole() (role string) {
 	selects := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
-	if q.language2 && (q.reorders || q.StreamJoin != nil || selects) { // other states mean the same in both languages
+	if q.language2 && (q.reorders || q.StreamJoin != nil || selects || q.HasFractionalKeys()) { // other states mean the same in both languages
 		role = "\nlanguage 2"
 	}
 	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the role already
