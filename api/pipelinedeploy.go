@@ -251,7 +251,7 @@ func (p Pipelines) ensureTarget(ctx context.Context, c *Call, s *pipeline.Stream
 		err = Fail(BadParameter, "%s is a materialized query, whose rows follow from it alone", quote(s.Target))
 	case exists:
 	case s.Table:
-		_, err = p.service.CreateCollection(ctx, c, CollectionRequest{Name: s.Target, Local: s.Local})
+		_, err = p.service.CreateCollection(ctx, c, CollectionRequest{Name: s.Target, Local: s.Local, Expires: s.Aggregated})
 	default:
 		_, err = StreamsOf(p.service).Create(ctx, c, StreamInfo{Name: s.Target, Local: s.Local})
 	}

@@ -12,7 +12,8 @@ import (
 // tested are the kinds of blocks that a test runs, reads or compares, by page or by folder. Blocks without a kind only show
 // something.
 var tested = map[string]string{
-	"README.md":                  "", // docs/README.md, the map
+	"README.md":                  "",    // docs/README.md, the map
+	"compat.md":                  "sql", // compute/pipeline
 	"concepts/":                  "http sh",
 	"guides/":                    "http c8ql explain sh",
 	"guides/quickstart.md":       "sh",

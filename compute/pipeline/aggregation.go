@@ -18,6 +18,16 @@ import (
 // periodField has the start of a document's period, in Unix milliseconds.
 const periodField = "AGG_TIMESTAMP"
 
+// expiryField has the Unix second at which a document is purged, or null.
+const expiryField = "expireAt"
+
+// aggregationFunctions serve the statements of aggregations. The spaces keep their names apart from those in programs.
+var aggregationFunctions = []Function{
+	{Name: "period key", Params: "start, group", Definition: periodKeyCall, Result: `""`},
+	{Name: "period expiry", Params: "start, unit, retention", Definition: `CEIL((DATE_TIMESTAMP(DATE_ADD(@start, 1, @unit)) + @retention) / 1000)`, Result: `0`},
+	{Name: "not expired", Params: "expiry", Definition: `@expiry == null || @expiry * 1000 > DATE_NOW()`, Result: `true`},
+}
+
 var aggregationUnits = []string{"second", "minute", "hour", "day", "month", "year"}
 
 // aggregationUnit returns the index of a unit in aggregationUnits, or -1.
@@ -35,11 +45,34 @@ type aggregation struct {
 	query statement
 	time  ast.Expr
 	local bool
+	// retention is for how many milliseconds after its end a period stays, by the index of its unit. 0 stands for ever.
+	retention map[int]int64
+}
+
+// groupColumns names the columns that have the first values of GROUP BY.
+func (a *aggregation) groupColumns() (names []string) {
+	for _, group := range a.query.groups {
+		i := slices.IndexFunc(a.query.columns, func(c selectColumn) bool { return isFieldPath(group) && ast.String(c.expr) == ast.String(group) })
+		if i < 0 {
+			break
+		}
+		names = append(names, a.query.columns[i].text)
+	}
+	return names
+}
+
+// isFieldPath reports whether an expression is a field or a member of one. Others, such as v / 2 and v / 2.0, can differ although they print alike.
+func isFieldPath(e ast.Expr) bool {
+	if member, ok := e.(*ast.Attribute); ok {
+		return isFieldPath(member.Of)
+	}
+	_, ok := e.(*ast.Ref)
+	return ok
 }
 
 // readAggregation reads name [WITH (...)] SELECT ... FROM ... [GROUP BY ...] AGGREGATE [BY time] EVERY unit ... unit.
 func (c *checker) readAggregation(p *parser) {
-	a := &aggregation{name: p.name("the name of the aggregation")}
+	a := &aggregation{name: p.name("the name of the aggregation"), retention: map[int]int64{}}
 	a.readOptions(p, c)
 	for s := &a.query; p.err == nil && (s.columns == nil || s.from.text == "" || !p.acceptKeyword("AGGREGATE")); {
 		switch {
@@ -81,15 +114,17 @@ func (c *checker) readAggregation(p *parser) {
 		}
 	}
 	if c.aggregations == nil {
-		c.aggregations = map[string]bool{}
+		c.aggregations = map[string]*aggregation{}
 	}
-	c.aggregations[a.text], c.extended = true, true
+	c.aggregations[a.text], c.extended = a, true
 }
 
 func (a *aggregation) readOptions(p *parser, c *checker) {
 	if !p.acceptKeyword("WITH") {
 		return
 	}
+	const retentionOption = "purge.retentionperiod."
+	purges := true
 	for p.expect("("); p.err == nil && !p.accept(")"); p.accept(",") {
 		written := p.dotted()
 		p.expect("=")
@@ -97,11 +132,21 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 		case option == "store.type" && cmp.Or(typeSynonyms[text], text) == "database":
 		case option == "store.replication.type" && (text == "local" || text == "global"):
 			a.local = text == "local"
+		case strings.HasPrefix(option, retentionOption):
+			unit := aggregationUnit(option[len(retentionOption):])
+			if a.retention[unit], _ = durationIn(text); unit < 0 || a.retention[unit] == 0 && text != "all" {
+				p.fail(written.at, a.text+" cannot have this "+written.text, "write purge.retentionPeriod.hours = '30 days', or 'all'")
+			}
+		case option == "purge.enable" && text != "true":
+			purges = false
 		case strings.HasPrefix(option, "purge."):
-			c.ignore("purge", "the documents of an aggregation stay until a query removes them")
+			c.ignore(written.text, "the periods of a unit expire if it has a purge.retentionPeriod")
 		default:
 			p.fail(written.at, a.text+" cannot have this "+written.text, "write store.type = 'database', store.replication.type = 'global'")
 		}
+	}
+	if !purges {
+		clear(a.retention)
 	}
 }
 
@@ -110,14 +155,23 @@ func (a *aggregation) declareTable(p *parser, c *checker, unit int) {
 	pos, s := at(a.at), a.query
 	s.at, s.into, s.groups, s.all = a.at, name{aggregationTable(a.text, unit), a.at}, nil, false
 	period := callOf(pos, "time:truncate", a.time, textOf(pos, aggregationUnits[unit]))
-	key := callOf(pos, "str:sha256", callOf(pos, "json:toString", callOf(pos, "list:create", append([]ast.Expr{period}, a.query.groups...)...)))
+	key := callOf(pos, "period key", period, &ast.Array{Pos: pos, Items: a.query.groups})
 	s.columns = []selectColumn{{name{keyField, a.at}, key}, {name{periodField, a.at}, period}}
 	u := &upsert{statement: &s, parser: p, pos: pos}
 	s.change = &changeClause{kind: Patch, insert: true, on: &ast.Binary{Pos: pos, Op: ast.OpEqual, L: u.stored(keyField), R: &ast.Ref{Pos: pos, Name: keyField}}}
+	expiry := ast.Expr(null(a.at))
+	if ms := a.retention[unit]; ms > 0 {
+		expiry = callOf(pos, "period expiry", period, textOf(pos, aggregationUnits[unit]), &ast.Literal{Pos: pos, Value: value.Int(ms)})
+		s.filters = conjoin(s.filters, callOf(pos, "not expired", expiry)) // a late event would begin a purged period again
+	}
+	u.add(name{expiryField, a.at}, expiry, &ast.Ref{Pos: pos, Name: expiryField})
 	for _, column := range a.query.columns {
+		if column.text == expiryField {
+			p.fail(column.at, expiryField+" says when a period is purged", "give the column another name with AS")
+		}
 		u.add(column.name, u.rewrite(column.expr, false), u.rewrite(column.expr, true))
 	}
-	table := &Stream{Name: s.into.text, Target: s.into.text, at: a.at, form: formTable, Local: a.local, aggregated: true}
+	table := &Stream{Name: s.into.text, Target: s.into.text, at: a.at, form: formTable, Local: a.local, Aggregated: true}
 	for _, column := range s.columns {
 		table.Fields = append(table.Fields, Field{Name: column.text})
 	}
@@ -244,10 +298,11 @@ func (j *joinClause) readPeriods(p *parser) {
 // joinAggregation turns a join with an aggregation into one with its table.
 func (c *checker) joinAggregation(s *statement) {
 	j := s.join
-	if c.aggregations[s.from.text] {
+	if c.aggregations[s.from.text] != nil {
 		s.swap()
 	}
-	if c.aggregations[j.other.text] != (j.within != nil) {
+	a := c.aggregations[j.other.text]
+	if (a != nil) != (j.within != nil) {
 		c.fail(j.other.at, "a join has WITHIN and PER if it is with an aggregation", "write JOIN aggregation ON ... WITHIN from, to PER 'hours'")
 	}
 	if j.within == nil || c.err != nil {
@@ -265,10 +320,28 @@ func (c *checker) joinAggregation(s *statement) {
 		c.fail(pos.Offset, "WITHIN needs two times, or one that ends in wildcards", "write WITHIN '2026-01-** **:**:**'")
 		return
 	}
-	j.other.text = table
+	j.other.text, j.groupColumns = table, a.groupColumns()
 	start := &ast.Attribute{Pos: pos, Of: &ast.Ref{Pos: pos, Name: j.alias.text}, Name: periodField}
 	for i, op := range []ast.Op{ast.OpGreaterEqual, ast.OpLess} {
-		j.on = conjoin(j.on, &ast.Binary{Pos: pos, Op: op, L: start, R: callOf(pos, "time:truncate", j.within[i], textOf(pos, "millisecond"))})
+		j.within[i] = callOf(pos, "time:truncate", j.within[i], textOf(pos, "millisecond"))
+		j.on = conjoin(j.on, &ast.Binary{Pos: pos, Op: op, L: start, R: j.within[i]})
+	}
+}
+
+// findPeriods sets Periods.
+func (j *Join) findPeriods(r *resolver, written *joinClause) {
+	for _, bound := range written.within {
+		resolved := r.plain(bound)
+		if j.Periods = append(j.Periods, resolved); r.query.From.owners(resolved)[written.alias.text] {
+			r.fail(bound.At().Offset, "WITHIN cannot depend on the aggregation", "write constants or fields of "+j.Stream.Name)
+		}
+	}
+	for _, column := range written.groupColumns {
+		_, equals := j.findJoinKey(j.On, column)
+		if equals == nil {
+			break
+		}
+		j.Periods = append(j.Periods, equals)
 	}
 }
 

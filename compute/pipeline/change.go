@@ -22,7 +22,7 @@ func (c *checker) changes(s *statement) {
 	selection.change, selection.into = nil, rows
 	if c.query(&selection); c.err == nil {
 		c.stream(rows.text).Target = "the rows for " + table.Target // stored state is matched by Target, so it must not depend on the order of statements
-		if table.aggregated {
+		if table.Aggregated {
 			copy(table.Fields, c.stream(rows.text).Fields) // with the inferred types
 		}
 		c.change(s, rows, table, false)
@@ -78,10 +78,10 @@ func (c *checker) change(s *statement, rows name, table *Stream, insert bool) {
 			c.fail(w.at, "the field "+w.text+" says which document is meant", "leave it out of SET")
 		}
 		readsDocument := !j.overStream(e)
-		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
+		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.Aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
 			c.differs(addsToNull)
 		}
-		if readsDocument && c.Language == 1 && !table.aggregated {
+		if readsDocument && c.Language == 1 && !table.Aggregated {
 			e = r.runningTotal(w.expr)
 		}
 		e = r.cast(e, table, table.field(w.text))

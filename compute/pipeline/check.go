@@ -75,13 +75,13 @@ type checker struct {
 	explicitPlacement bool // the program declares its placement
 	err               *parse.Error
 
-	imported     bool              // it was written for the reference system: it has @App:qlVersion or is classic
-	classic      bool              // it has @source, @sink or @store
-	pending      []annotationCall  // annotations that wait for their declaration
-	aggregations map[string]bool   // the names of CREATE AGGREGATION
-	fractions    map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0
-	callTypes    map[ast.Expr]Type // the types of expanded calls
-	differences  map[string]bool   // the meanings of language 2 that the program depends on
+	imported     bool                    // it was written for the reference system: it has @App:qlVersion or is classic
+	classic      bool                    // it has @source, @sink or @store
+	pending      []annotationCall        // annotations that wait for their declaration
+	aggregations map[string]*aggregation // by name
+	fractions    map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
+	callTypes    map[ast.Expr]Type       // the types of expanded calls
+	differences  map[string]bool         // the meanings of language 2 that the program depends on
 }
 
 func (c *checker) fail(at int, message, hint string) {

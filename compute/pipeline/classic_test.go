@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -123,21 +124,37 @@ func TestErrorsOfAddedSyntax(t *testing.T) {
 	const count = "INSERT INTO o SELECT count() AS n FROM s "
 	for text, want := range map[string]string{
 		"@App:language('3')": "'1' or '2'", "@App:idle('soon')": "write a time", "@App:provisional('0 sec')": "write a time",
-		"@App:state('local') @App:placement('key') " + count:  "cannot be local",
-		count + "WINDOW HOPPING_TIME(5 sec, 2 sec)":           "whole hops",
-		count + "WINDOW TUMBLING_TIME(1 hour, 'Asia/Tokyo')":  "whole days",
-		count + "WINDOW TUMBLING_TIME(1 day, 'Local')":        "unknown time zone",
-		count + "WINDOW UNIQUE:EVER()":                        "needs its key",
-		count + "WHERE unitconversion:mmTokm(v) > 1":          "unknown function",
-		count + "WHERE pii:fake(v, 'PET') > 1":                "no such kind",
-		"INSERT INTO o SELECT * FROM !s":                      "no fault stream",
-		"@sink(type = 'log') " + count:                        "DEFINE STREAM",
-		"@sink(type = 'log') define trigger t at every 1 sec": "has no stream",
-		"define function sum[js] return int {}":               "cannot be called",
-		"define function f[js] return int { '}'":              "does not end",
+		"@App:state('local') @App:placement('key') " + count:                        "cannot be local",
+		count + "WINDOW HOPPING_TIME(5 sec, 2 sec)":                                 "whole hops",
+		count + "WINDOW TUMBLING_TIME(1 hour, 'Asia/Tokyo')":                        "whole days",
+		count + "WINDOW TUMBLING_TIME(1 day, 'Local')":                              "unknown time zone",
+		count + "WINDOW UNIQUE:EVER()":                                              "needs its key",
+		count + "WHERE unitconversion:mmTokm(v) > 1":                                "unknown function",
+		count + "WHERE pii:fake(v, 'PET') > 1":                                      "no such kind",
+		"CREATE AGGREGATION a WITH (purge.retentionPeriod.sec = 'long')":            "or 'all'",
+		"CREATE AGGREGATION a SELECT max(v) AS expireAt FROM s AGGREGATE EVERY day": "another name",
+		"INSERT INTO o SELECT * FROM !s":                                            "no fault stream",
+		"@sink(type = 'log') " + count:                                              "DEFINE STREAM",
+		"@sink(type = 'log') define trigger t at every 1 sec":                       "has no stream",
+		"define function sum[js] return int {}":                                     "cannot be called",
+		"define function f[js] return int { '}'":                                    "does not end",
 	} {
 		if _, err := pipeline.Read("CREATE STREAM s (v LONG); " + text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s gives %v, want %s", text, err, want)
 		}
+	}
+}
+
+func TestClassicProgramOfTheManual(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/compat.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, program, _ := strings.Cut(string(page), "```sql\n")
+	program, _, _ = strings.Cut(program, "```")
+	got := results(t, program, `{"lift": "a", "kilograms": 600}`, `{"lift": "b", "kilograms": 80}`, `{"lift": "a", "kilograms": 701}`)
+	if want := "loads{'_key':'a','average':650.5} overloads{'average':650.5,'lift':'a'} loads{'_key':'b','average':80}"; got != want {
+		t.Errorf("the program gives %s, want %s", got, want)
 	}
 }

@@ -162,7 +162,7 @@ func (c *checker) function(e *ast.Call) *Function {
 	if original.takes(n) {
 		return original
 	}
-	added := findIn(addedFunctions, e.Name, n)
+	added := cmp.Or(findIn(addedFunctions, e.Name, n), findIn(aggregationFunctions, e.Name, n))
 	if added.takes(n) {
 		c.extended = true
 		return added

@@ -54,6 +54,9 @@ func (r *resolver) join(s *statement) {
 	if j.Field, j.Equals = j.findJoinKey(j.On, keyField); j.Equals == nil {
 		j.Field, j.Equals = j.findJoinKey(j.On, "")
 	}
+	if s.join.within != nil {
+		j.findPeriods(r, s.join)
+	}
 	if !slices.Contains(j.Table.lookupFields, j.Field) {
 		j.Table.lookupFields = append(j.Table.lookupFields, j.Field)
 	}

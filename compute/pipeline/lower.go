@@ -41,7 +41,9 @@ func (c *checker) refuseUnusedWindows(s *statement) {
 			refuse(from.window)
 		}
 	}
-	isTable := func(n name) bool { return c.aggregations[n.text] || c.stream(n.text) != nil && c.stream(n.text).Table }
+	isTable := func(n name) bool {
+		return c.aggregations[n.text] != nil || c.stream(n.text) != nil && c.stream(n.text).Table
+	}
 	if j := s.join; j != nil && s.window != nil && (isTable(s.from) || isTable(j.other)) {
 		refuse(cmp.Or(j.leftWindow, j.window))
 	}

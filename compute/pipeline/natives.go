@@ -15,8 +15,9 @@ import (
 
 // Functions that the checker calls, and that C8QL lacks.
 const (
-	quotientCall = "QUOTIENT"
-	presentCall  = "IS_PRESENT"
+	quotientCall  = "QUOTIENT"
+	presentCall   = "IS_PRESENT"
+	periodKeyCall = "PERIOD_KEY"
 	// scriptCall differs from fn.Script, whose calls with constant arguments run only once in a step.
 	scriptCall = "CALL_SCRIPT"
 )
@@ -54,6 +55,8 @@ func native(name string) evalFunc {
 	switch name {
 	case logicBetween:
 		return between
+	case periodKeyCall:
+		return periodKey
 	case presentCall:
 		return func(_ *fn.Context, args []value.Value) value.Value { return value.Bool(!args[0].IsNull()) }
 	case scriptCall:

@@ -91,7 +91,8 @@ type Stream struct {
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
 
-	Connector *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+	Aggregated bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
+	Connector  *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
 
 	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
 	// they are faults of the pipeline.
@@ -106,7 +107,6 @@ type Stream struct {
 	inner            *partition
 	written, read    bool
 	stored, inferred bool
-	aggregated       bool        // a table of CREATE AGGREGATION
 	onError          bool        // it has OnError.action = 'stream'
 	lookupFields     []string    // the fields by which queries look up documents of the table; an empty one for all documents
 	keyName          string      // the name of the field Key, as it was written
@@ -222,7 +222,10 @@ type Join struct {
 	Equals        ast.Expr // over the fields of Stream
 	On            ast.Expr // over both
 	Left          bool     // rows without a matching document are kept, with nulls
-	when          *ast.Variable
+	// Periods is nil unless Table is that of an aggregation. It has the two times of WITHIN, and then what On requires
+	// of the first values of GROUP BY. All are over the fields of Stream.
+	Periods []ast.Expr
+	when    *ast.Variable
 }
 
 // Pattern matches rows that follow each other.

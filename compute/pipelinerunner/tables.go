@@ -3,6 +3,7 @@ package pipelinerunner
 import (
 	"slices"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -25,6 +26,8 @@ func (t Tables) Find(table, field string, want value.Value, visit func(doc value
 	switch field {
 	case "":
 		return true, t.View.Each(table, "", false, served)
+	case flow.KeysAfter:
+		return true, t.View.Each(table, want.Str(), false, served)
 	case "_key":
 		d, found, err := t.View.Get(table, want.Str())
 		if found && err == nil {

@@ -191,6 +191,9 @@ type trialTables struct {
 // find implements flow.Step.Find.
 func (t trialTables) find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
 	testDocuments, _ := t.testDocuments.Get(table)
+	if field == flow.KeysAfter && len(testDocuments.Items()) > 0 { // they can have any keys
+		return false, nil
+	}
 	for _, doc := range testDocuments.Items() {
 		if actual, _ := doc.Get(field); (field == "" || value.Equal(actual, want)) && !visit(doc) {
 			return true, nil

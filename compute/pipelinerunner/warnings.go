@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
@@ -24,7 +25,10 @@ func joinWarnings(v *fabric.View, program *pipeline.Program) (warnings []string)
 		}
 		for _, field := range s.LookupFields() {
 			advice := indexAdvice(coll, field)
-			if advice == "" {
+			scans := func(q *pipeline.Query) bool {
+				return q.Join != nil && q.Join.Table == s && q.Join.Field == field && q.Join.Periods == nil
+			}
+			if advice == "" || !slices.ContainsFunc(program.Queries, scans) {
 				continue
 			}
 			switch share := scanShare(v, s.Target); {

@@ -13,6 +13,9 @@ import (
 // maxScanned limits the documents that a join reads from a table without an index.
 const maxScanned = 10_000
 
+// documentWork is what a document counts towards maxStepWork, since its fields are read as well.
+const documentWork = 10
+
 // tables gives joins access to documents, including those that the current step has written.
 type tables struct {
 	find       func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -34,12 +37,9 @@ func (r *Run) joinTable(number int, row []value.Value, m eventMeta) {
 		return
 	}
 	documents, matches := r.documents(q, joined), 0
-	r.work += 10 * len(documents) // their fields are read as well
+	r.work += documentWork * len(documents)
 	for _, doc := range documents {
-		for i, f := range q.From.Fields[fields:] {
-			joined[fields+i], _ = doc.Get(f.Name)
-		}
-		if !q.on(r.env, joined) || r.failed != nil {
+		if !q.matchesDocument(r, joined, doc) {
 			continue
 		}
 		if matches++; matches > maxJoinMatches {
@@ -52,6 +52,15 @@ func (r *Run) joinTable(number int, row []value.Value, m eventMeta) {
 		clear(joined[fields : len(joined)-1])
 		r.filterRow(number, joined, m)
 	}
+}
+
+// matchesDocument puts the fields of a document into a joined row, and tests the condition after ON.
+func (q *query) matchesDocument(r *Run, joined []value.Value, doc value.Value) bool {
+	fields := len(q.Join.Stream.Fields)
+	for i, f := range q.From.Fields[fields:] {
+		joined[fields+i], _ = doc.Get(f.Name)
+	}
+	return q.on(r.env, joined) && r.failed == nil
 }
 
 // documents returns the candidates that a row can match, sorted by key.
@@ -69,7 +78,7 @@ func (r *Run) documents(q *query, row []value.Value) (out []value.Value) {
 		return out
 	}
 	prefix := j.Table.Target + "/"
-	stored := r.stored(q, wanted)
+	stored := r.stored(q, row, wanted)
 	keys := r.tables.written[prefix+j.Field][string(value.AppendKey(nil, wanted))]
 	if len(r.tables.stepWrites) == 0 {
 		return stored
@@ -95,9 +104,14 @@ func byKey(a, b value.Value) int {
 	return cmp.Compare(x.Str(), y.Str())
 }
 
-// stored returns the documents in the fabric whose join field has the given value.
-func (r *Run) stored(q *query, wanted value.Value) (out []value.Value) {
+// stored returns the documents in the fabric that a row can match: their join field has the given value.
+func (r *Run) stored(q *query, row []value.Value, wanted value.Value) (out []value.Value) {
 	j := q.Join
+	if j.Periods != nil {
+		if found, ok := q.periodDocuments(r, row); ok {
+			return found
+		}
+	}
 	name := j.Table.Target + "/" + j.Field
 	all, known := r.tables.scanned[name]
 	if !known && j.Field != "" {

@@ -33,6 +33,7 @@ type query struct {
 	fields         []closure.Eval  // compute the fields of a row that other queries read
 	emit           closure.Emit    // encodes a row that leaves the program; nil if no rows leave it
 	key            closure.Eval    // the value that a join looks up, or the list that a tokenizer splits; nil for none
+	periods        []closure.Eval  // pipeline.Join.Periods
 	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
@@ -333,6 +334,9 @@ func (q *query) compileKey(input *closure.Compiler, source *pipeline.Query) (err
 	if j := source.Join; j != nil && j.Table != nil {
 		if q.on, err = input.Test(j.On); err == nil && j.Equals != nil {
 			q.key, err = input.Eval(j.Equals)
+		}
+		if err == nil {
+			q.periods, err = input.Evals(j.Periods)
 		}
 	}
 	return err

@@ -1,0 +1,53 @@
+package pipeline
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The key of an aggregation's document lets a join find periods and groups without an index:
+//
+//	the start of the period | a short hash of each value of GROUP BY | a long hash of all
+const (
+	periodLayout = "20060102T150405-"
+	// PeriodPrefixLen is the length of a PeriodPrefix.
+	PeriodPrefixLen = len(periodLayout)
+
+	shortHashBytes, longHashBytes = 4, 16
+	maxShortHashes                = 8 // keys have a limited length
+)
+
+// PeriodPrefix begins the keys of the period that starts in the second of a time in Unix milliseconds. Prefixes sort as their times do.
+func PeriodPrefix(ms value.Value) string {
+	return time.UnixMilli(int64(ms.Float64())).UTC().Format(periodLayout)
+}
+
+// GroupPrefix follows the PeriodPrefix in the keys of all groups that begin with some values, and of few others.
+func GroupPrefix(values []value.Value) (prefix string) {
+	for _, v := range values[:min(len(values), maxShortHashes)] {
+		prefix += hashOf(v, shortHashBytes)
+	}
+	return prefix
+}
+
+// hashOf is the same for equal values, such as 7 and 7.0.
+func hashOf(v value.Value, bytes int) string {
+	sum := sha256.Sum256(value.AppendStableKey(nil, v))
+	return hex.EncodeToString(sum[:bytes])
+}
+
+var errNoPeriod = errors.New("the value after AGGREGATE BY is not a time: give Unix milliseconds, or a text such as '2026-01-31 08:00:00'")
+
+// periodKey takes the start of a period and the values of a group.
+func periodKey(c *fn.Context, args []value.Value) value.Value {
+	if args[0].IsNull() {
+		c.Fail(errNoPeriod)
+		return value.Null()
+	}
+	return value.String(PeriodPrefix(args[0]) + GroupPrefix(args[1].Items()) + hashOf(args[1], longHashBytes))
+}
