@@ -84,7 +84,10 @@ func (l *liveCaller) Run(ctx context.Context, reads func(collection string), row
 func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
 	s, rights, tenant := l.service, l.call.Rights, l.call.Tenant
 	return circuitrunner.Env{Engine: s.queries, Area: l.call.area(),
-		Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
-		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) { return UpkeepTurn(ctx, s, tenant) },
-	}, !slices.ContainsFunc(collections, func(name string) bool { return l.call.reach(name, false) != nil })
+			Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
+			Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) { return UpkeepTurn(ctx, s, tenant) },
+		}, !slices.ContainsFunc(collections, func(name string) bool {
+			coll, exists := l.call.Fabric.Collection(name)
+			return l.call.reach(name, false) != nil || exists && defaultLevel(coll, false).bounded
+		})
 }

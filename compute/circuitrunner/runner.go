@@ -8,6 +8,7 @@ package circuitrunner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -32,7 +33,7 @@ const (
 )
 
 var (
-	// ErrRebuild says that the circuit has to be built anew, from an empty table.
+	// ErrRebuild says that the circuit has to be rebuilt, from an empty table.
 	ErrRebuild = errors.New("the changes of a collection cannot be followed any further")
 	// ErrNoRoom says that the table has reached its limit.
 	ErrNoRoom = errors.New("its state is larger than the limit for a state table")
@@ -160,6 +161,11 @@ func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 }
 
 func (r *Runner) compute() (drained bool, err error) {
+	defer func() { // as in the query engine, a bug in an expression ends the query and not the location
+		if p := recover(); p != nil {
+			err = fmt.Errorf("internal error: %v", p)
+		}
+	}()
 	if CheckSources(r.fabric, r.plan) != "" {
 		return false, ErrRebuild
 	}

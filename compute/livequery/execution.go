@@ -30,7 +30,7 @@ type execution struct {
 
 	mu       sync.Mutex
 	runs     uint64 // the number of runs that have begun
-	attached bool   // a query has attached since the last run began
+	attached bool   // a query has attached and needs a first result from the next run
 	result   result
 	changed  chan struct{} // closed when result is replaced
 
@@ -98,6 +98,9 @@ func (e *execution) lead(ctx context.Context, q *Query) error {
 	began := q.clock.Monotonic()
 	rows, read, err := e.evaluate(q, first)
 	if err != nil { // the error may concern this client alone, so the next leader tries at once
+		e.mu.Lock()
+		e.attached = e.attached || first
+		e.mu.Unlock()
 		e.stale = true
 		e.requestRun()
 		if !e.key.Strong && q.ctx.Err() == nil && fabric.CodeOf(err) == fabric.Timeout {

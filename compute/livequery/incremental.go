@@ -50,7 +50,7 @@ type upkeep struct {
 // evaluate returns the present rows, and the collections that a run has read for them. They may be the first of a client.
 func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[string]bool, err error) {
 	u := &e.upkeep
-	if u.circuit != nil && q.caller.Scope() == e.key.Scope && (!first || !u.circuit.readsViews()) {
+	if e.usesCircuit(q, first) {
 		rows, ready, err := u.circuit.rows()
 		if ready {
 			return rows, nil, nil
@@ -64,6 +64,16 @@ func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[stri
 		e.build(q)
 	}
 	return rows, read, err
+}
+
+// usesCircuit reports whether the execution has a circuit that can replace the next run.
+func (e *execution) usesCircuit(q *Query, first bool) bool {
+	c := e.upkeep.circuit
+	if c == nil || q.caller.Scope() != e.key.Scope || first && c.readsViews() {
+		return false
+	}
+	_, readable := q.caller.CircuitEnv(c.plan.Collections) // their properties may have changed since the build
+	return readable
 }
 
 func (u *upkeep) drop(q *Query, cause error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -33,6 +34,8 @@ type client struct {
 	close  context.CancelFunc
 	rows   []string
 	runs   int
+
+	timeouts int // so many of the next runs time out
 }
 
 func (x *fixture) check(err error) {
@@ -58,11 +61,18 @@ func (c *client) CircuitEnv([]string) (circuitrunner.Env, bool) {
 		Turn: func(context.Context) (rows.Turn, func(time.Duration)) { return nil, func(time.Duration) {} },
 		Show: func(_ string, document value.Value) (value.Value, bool) {
 			owner, _ := document.Get("owner")
+			if key, _ := document.Get("_key"); key.Str() == "panic" {
+				panic("a bug")
+			}
 			return document, owner.Str() != hidden
 		}}, true
 }
 
 func (c *client) Run(_ context.Context, reads func(string), row func([]byte) error) (int64, error) {
+	if c.timeouts > 0 {
+		c.timeouts--
+		return 0, &fabric.Error{Code: fabric.Timeout}
+	}
 	c.runs++
 	reads("read")
 	result, err := c.evaluate()
@@ -198,6 +208,35 @@ func TestAFailingDocumentEndsTheQuery(t *testing.T) {
 		x.insert("read", "1")
 		if err := c.compare(); err == nil || !strings.Contains(err.Error(), "array expected") {
 			t.Errorf("got %v, want the error of a run", err)
+		}
+	})
+}
+
+// Only a run waits until a materialized query has the writes of a new client.
+func TestAFirstRunThatTimesOutIsRepeatedAsARun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		x := newFixture(t)
+		_, err := x.fabric.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "sums", Type: fabric.DocumentCollection, Local: true,
+			Extra: map[string]string{schema.ExtraMaterialized: "{}"}}, nil)
+		x.check(err)
+		first := x.follow("FOR d IN sums RETURN d")
+		second := &client{fixture: x, text: first.text, hidden: first.hidden, timeouts: 1}
+		second.query = x.registry.Open(t.Context(), env.RealClock(), second, livequery.Request{Text: second.text})
+		if x.check(second.compare()); second.runs != 1 || x.scratchTables() != 1 {
+			t.Errorf("%d runs and %d tables, want 1 and 1", second.runs, x.scratchTables())
+		}
+	})
+}
+
+func TestAPanicEndsOnlyTheCircuit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		x := newFixture(t)
+		c := x.follow("FOR d IN read RETURN d._key")
+		x.insert("read", "panic")
+		if x.check(c.compare()); c.runs != 2 || x.scratchTables() != 0 {
+			t.Errorf("%d runs and %d tables, want 2 and none", c.runs, x.scratchTables())
 		}
 	})
 }

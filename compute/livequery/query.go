@@ -39,7 +39,7 @@ type Caller interface {
 	// and row with the JSON text of each row. An error of row ends the run. It returns how many documents it has read.
 	Run(ctx context.Context, reads func(collection string), row func(text []byte) error) (scanned int64, err error)
 	// CircuitEnv returns the present rights and resources of the client, for use on any goroutine and after the client has gone.
-	// It returns false unless the client may read these collections.
+	// It returns false unless the client may read these collections without waiting for other locations.
 	CircuitEnv(collections []string) (circuitrunner.Env, bool)
 }
 
