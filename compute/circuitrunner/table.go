@@ -33,6 +33,9 @@ func DropTable(ctx context.Context, f *fabric.Fabric, id fabric.TableID) error {
 	return err
 }
 
+// Core returns the core that the table was opened in.
+func (t *Table) Core() *fabric.Core { return t.stored.core }
+
 // Err returns why the cells that were read cannot be trusted, or nil.
 func (t *Table) Err() error {
 	if t.stored.core != t.stored.fabric.Core() {

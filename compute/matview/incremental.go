@@ -67,7 +67,7 @@ func (v *view) follow(ctx context.Context, id fabric.TableID) error {
 		}
 		if err == nil && runner.Exact() {
 			v.fallback.count = 0
-			v.status.markCaughtUp(runner.Feed.Read())
+			v.status.markCaughtUp(w.table.Core(), runner.Feed.Read())
 		}
 		if err == nil && idle {
 			err = v.waitForChanges(ctx, watch, runner.Feed)

@@ -59,7 +59,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		began, order := clock.Monotonic(), v.fabric.NewestOrder()
+		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
 		read, err := v.refresh(ctx)
 		<-v.views.cfg.RefreshSlots
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
@@ -76,7 +76,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 			return nil
 		}
 		v.status.update(func(s *State) { s.Fault = "" })
-		v.status.markCaughtUp(order)
+		v.status.markCaughtUp(core, order)
 		known := reads != nil
 		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !reads[name] }); grown || !known {
 			reads = read

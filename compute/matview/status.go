@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // State is the state of a materialized query at one location.
@@ -19,17 +20,21 @@ type State struct {
 
 // status tracks the progress of a view. The goroutine of the view changes it, and readers wait on it.
 type status struct {
-	done chan struct{} // closed when the goroutine of the view has ended
+	fabric *fabric.Fabric
+	done   chan struct{} // closed when the goroutine of the view has ended
 
 	mu         sync.Mutex
 	state      State
 	order      uint64           // the rows include all commit groups up to this one
+	core       *fabric.Core     // numbers those groups; a snapshot replaces it and restarts the numbers
 	rebuilding bool             // complete rows are being rebuilt or changed in parts, which readers wait for
 	watch      *livequery.Watch // signals the changes that can affect an incremental view; nil at first
 	changed    chan struct{}    // closed when state or order changes
 }
 
-func newStatus() *status { return &status{done: make(chan struct{}), changed: make(chan struct{})} }
+func newStatus(f *fabric.Fabric) *status {
+	return &status{fabric: f, core: f.Core(), done: make(chan struct{}), changed: make(chan struct{})}
+}
 
 func (s *status) get() State {
 	s.mu.Lock()
@@ -63,14 +68,14 @@ func (s *status) markIncomplete() {
 	s.rebuilding, s.state.Complete = s.rebuilding || s.state.Complete, false
 }
 
-// markCaughtUp records that the rows are complete and include all commit groups up to order.
-func (s *status) markCaughtUp(order uint64) {
+// markCaughtUp records that the rows are complete and include all commit groups of a core up to order.
+func (s *status) markCaughtUp(core *fabric.Core, order uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.rebuilding = false; order <= s.order && s.state.Complete {
+	if s.rebuilding = false; core == s.core && order <= s.order && s.state.Complete {
 		return
 	}
-	s.order, s.state.Complete, s.state.Progress = max(s.order, order), true, 100
+	s.core, s.order, s.state.Complete, s.state.Progress = core, order, true, 100
 	s.wakeLocked()
 }
 
@@ -82,8 +87,8 @@ func (s *status) behind(order uint64) bool {
 }
 
 func (s *status) behindLocked(order uint64) bool {
-	return s.order < order && (s.state.Complete || s.rebuilding) && s.state.Incremental && s.state.Fault == "" &&
-		(s.watch == nil || s.watch.Lacks(s.order, order))
+	awaitable := (s.state.Complete || s.rebuilding) && s.state.Incremental && s.state.Fault == ""
+	return awaitable && (s.core != s.fabric.Core() || s.order < order && (s.watch == nil || s.watch.Lacks(s.order, order)))
 }
 
 // awaitOrder returns when behind is false for order.

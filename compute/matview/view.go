@@ -44,7 +44,7 @@ type view struct {
 
 // startView starts the goroutine that maintains a materialized query.
 func (v *Views) startView(name string, d Definition) *view {
-	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(), advance: make(chan struct{}, 1), indexes: d.Indexes}
+	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), advance: make(chan struct{}, 1), indexes: d.Indexes}
 	w.ctx, w.stop = context.WithCancel(v.ctx)
 	v.work.Go(func() {
 		defer close(w.status.done)

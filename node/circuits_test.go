@@ -1,0 +1,90 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// materializeTotal creates a grouped join that sums the orders, and the order 1.
+func materializeTotal(t *testing.T, n *node.Node, shop *fabric.Fabric) {
+	t.Helper()
+	makeCollection(t, shop, "orders")
+	makeCollection(t, shop, "cities")
+	write(t, shop, insert("cities", "Oslo", `{"country":"Norway"}`), orderOf(1))
+	const query = "FOR o IN orders FOR c IN cities FILTER c._key == o.city COLLECT k = c.country AGGREGATE sum = SUM(o.sum) RETURN {_key: k, sum}"
+	eventually(t, "a feature level with materialized queries", func() bool {
+		status, _ := asks(t, n, "apikey "+key, "POST", "/_fabric/shop/_api/collection", `{"name":"totals","materialized":"`+query+`"}`)
+		return status == http.StatusOK
+	})
+}
+
+func orderOf(sum int) fabric.Write {
+	return insert("orders", fmt.Sprint(sum), fmt.Sprintf(`{"city":"Oslo","sum":%d}`, sum))
+}
+
+// awaitTotal waits until a circuit has computed a total.
+func awaitTotal(t *testing.T, n *node.Node, sum int) {
+	t.Helper()
+	eventually(t, fmt.Sprint("the total ", sum), func() bool {
+		_, row := asks(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/document/totals/Norway", "")
+		_, info := asks(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/collection/totals/properties", "")
+		return strings.Contains(row, fmt.Sprintf(`"sum":%d}`, sum)) && strings.Contains(info, `"incremental":true`) && strings.Contains(info, `"complete":true`)
+	})
+}
+
+func TestCircuitsAfterARestore(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra", "syd")
+	materializeTotal(t, s.nodes["syd"], s.at("syd", "shop"))
+	awaitTotal(t, s.nodes["syd"], 1)
+	backup := s.backUp("syd")
+	s.shopRequest("syd", "DELETE", "/document/orders/1", "")
+	write(t, s.at("syd", "shop"), orderOf(2))
+	awaitTotal(t, s.nodes["fra"], 2)
+
+	// The cells of the backup have an order that the other location has removed.
+	s.restoreFrom(backup, "syd", false)
+	write(t, s.at("fra", "shop"), orderOf(4))
+	awaitTotal(t, s.nodes["syd"], 2+4)
+
+	s.stop("fra")
+	s.restoreFrom(backup, "syd", true)
+	write(t, s.at("syd", "shop"), orderOf(8))
+	awaitTotal(t, s.nodes["syd"], 1+8)
+}
+
+func TestCircuitsAfterAnEviction(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra,syd", t.TempDir())
+	defer closeDev(t, d)
+	check := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fra, syd := d.Node("fra"), d.Node("syd")
+	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
+	home, away := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+	materializeTotal(t, fra, home)
+	awaitTotal(t, syd, 1)
+	check(d.Links().Cut("fra", "syd", false))
+	write(t, away, orderOf(2))
+	awaitTotal(t, syd, 1+2)
+	check(fra.Evict(within(t), "demo", "shop", "syd"))
+	eventually(t, "syd is out", func() bool { return len(home.Status().Members.Counted()) == 1 })
+	write(t, home, orderOf(4))
+	awaitTotal(t, fra, 1+4)
+
+	// The salvaged order counts once at both locations.
+	d.Links().HealAll()
+	eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
+	check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))
+	awaitTotal(t, fra, 1+2+4)
+	awaitTotal(t, syd, 1+2+4)
+}
