@@ -63,7 +63,7 @@ type FunctionStats struct {
 func (f Functions) Stats(ctx context.Context, c *Call, fn *Deployment, backlog bool) (FunctionStats, error) {
 	out := FunctionStats{FunctionCounts: f.service.functions.logOf(c.area()).Counts(fn.Name)}
 	out.FaultMessages = faultMessages(c, fn.Name+trigger.FaultsSuffix)
-	out.Connections = f.service.functions.logOf(c.area()).Connections(fn, func(name string) bool { return c.Rights.Collection(name).Right().Has(policy.Read) })
+	out.Connections = f.service.functions.logOf(c.area()).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
 	if fn.Stream == "" || !backlog {
 		return out, nil
 	}

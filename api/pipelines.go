@@ -135,6 +135,7 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 		out.BlockedReason = AsError(err).Message
 	}
 	out.Connections = d.Connections(&p.service.functions.logOf(c.area()).PipelineTraffic, plan, &progress, out.Backlog)
+	compute.HideCounts(out.Connections, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
 	return out
 }
 

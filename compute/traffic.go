@@ -35,6 +35,15 @@ type Connection struct {
 	Backlog int64  // unprocessed messages of an input
 }
 
+// HideCounts clears the metrics of the streams and collections that are not visible.
+func HideCounts(connections []Connection, visible func(name string) bool) {
+	for i, c := range connections {
+		if (c.Kind == KindStream || c.Kind == KindCollection) && !visible(c.Name) {
+			connections[i] = Connection{Endpoint: c.Endpoint}
+		}
+	}
+}
+
 // Bounds of a Traffic.
 const (
 	maxTrafficWorkers   = 2000 // with this many, most have been dropped
