@@ -36,6 +36,8 @@ type Pipeline struct {
 	StateLost bool          `json:"stateLost"`       // a slice has begun again without its local state
 	Watermark int64         `json:"watermark"`       // the lowest of its slices, in Unix milliseconds; 0 for none
 	HeldBy    PipelineClock `json:"heldBy,omitzero"` // the clock that holds the watermark
+
+	Connections []Connection `json:"connections"`
 }
 
 // PipelineClock names the event time of the messages that one location publishes to one stream.
