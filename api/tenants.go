@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
@@ -83,7 +84,8 @@ func storedBy(fabrics Fabrics, tenant string) (total int64) {
 			}
 		}
 		cells, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
-		total += cells
+		live, _ := livequery.StateBytes(f.Streams().Tables(), v)
+		total += max(0, cells-live) // a reader must not use up the storage of writers
 		shut(v)
 	}
 	return total

@@ -79,6 +79,8 @@ type Env struct {
 	Clock      env.Clock
 	Rand       env.Rand
 	Log        *slog.Logger
+
+	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
 }
 
 // Consumer returns a consumer of a stream of the fabric. The parameters are its fields.

@@ -21,6 +21,7 @@ func upkeepEngine(n *Node) *query.Engine {
 func upkeepConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
+		CheckGrowth: func() error { return n.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, nil).CheckGrowth() },
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 			return api.UpkeepTurn(ctx, n.web.service, h.reg.Tenant)
 		}}

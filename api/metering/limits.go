@@ -214,12 +214,28 @@ func (w *Work) CheckStorage() error {
 	return nil
 }
 
-// Measure updates the stored bytes of the tenants that wrote since the last call, and starts the periods that are due.
+// growthFactor times its storage limit is what background work may store for a tenant. The margin lets that work finish the writes
+// that were admitted below the limit.
+const growthFactor = 2
+
+// CheckGrowth fails if a tenant is so far beyond its storage limit that background work must not store more.
+func (m *Meter) CheckGrowth(name string) error {
+	t := (*m.byName.Load())[name]
+	if t == nil {
+		return nil
+	}
+	if l, stored := t.limits(), t.stored.Load(); l != nil && l.StoredBytes > 0 && stored/growthFactor >= l.StoredBytes {
+		return &LimitError{"stored-bytes", stored, l.StoredBytes, "bytes", 0}
+	}
+	return nil
+}
+
+// Measure updates the stored bytes of the tenants that may have written since the last call, and starts the periods that are due.
 func (m *Meter) Measure(stored func(tenant string) int64) {
 	m.setEpoch()
 	m.Each(func(t *Tenant) {
 		t.Spent()
-		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load()
+		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load() + t.background.Load()
 		now := m.Now()
 		if written == t.measured.Load() || now < t.nextMeasurement {
 			return

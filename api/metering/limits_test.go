@@ -150,3 +150,18 @@ func TestAPlanIsAskedForOnceATurn(t *testing.T) {
 		t.Errorf("without a plan %d more are let in, after %d questions, want 2 and 2", n, asked)
 	}
 }
+
+func TestBackgroundWorkIsMeasuredAndStopsAtTwiceTheLimit(t *testing.T) {
+	t.Parallel()
+	b := (&hand{now: time.Hour}).book(2)
+	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
+	for _, stored := range []int64{199, 200, 0} {
+		var w Work
+		b.BeginBackground(t.Context(), &w, "one")
+		b.End(&w)
+		b.Measure(func(string) int64 { return stored })
+		if err := b.CheckGrowth("one"); (err != nil) != (stored == 200) || b.CheckGrowth("other") != nil {
+			t.Errorf("with %d bytes: %v", stored, err)
+		}
+	}
+}

@@ -81,7 +81,8 @@ type Tenant struct {
 	streams         atomic.Int64
 	inProgress      atomic.Int64  // requests in progress; negative once the tenant is forgotten
 	stored          atomic.Int64  // bytes at the last measurement
-	measured        atomic.Uint64 // writes at the last measurement
+	background      atomic.Uint64 // turns of background work, which may write
+	measured        atomic.Uint64 // writes and background turns at the last measurement
 	nextMeasurement time.Duration // the earliest time of the next measurement; only Measure uses it
 	plan            atomic.Pointer[cachedPlan]
 	before          uint64        // requests at the last Forget

@@ -40,6 +40,7 @@ func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) er
 // BeginBackground starts background work and waits for its turn. The tenant is charged for it, and no limit refuses it.
 func (m *Meter) BeginBackground(ctx context.Context, w *Work, name string) {
 	*w = Work{Tenant: m.enter(name), since: m.Now()}
+	w.Tenant.background.Add(1)
 	_ = w.takeTurn(ctx) // the caller checks the context
 }
 

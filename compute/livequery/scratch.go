@@ -117,3 +117,14 @@ func (s *scratch) close(ctx context.Context) {
 	_ = circuitrunner.DropTable(context.WithoutCancel(ctx), s.fabric, s.id) // otherwise the next start of the fabric deletes it
 	s.room.leave(s.accounted)
 }
+
+// StateBytes returns the size of the state tables that live queries have in a fabric.
+func StateBytes(tables *fabric.Tables, v *fabric.View) (total int64, err error) {
+	all := tables.NewScratch()
+	all.Name = "" // a prefix of every name
+	err = tables.Each(v, all, func(_ fabric.TableID, bytes int64) bool {
+		total += bytes
+		return true
+	})
+	return total, err
+}

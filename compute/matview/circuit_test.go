@@ -2,9 +2,11 @@ package matview_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -134,5 +136,68 @@ func TestAFailingRowFailsARanking(t *testing.T) {
 		}
 		p.put("orders", "a", `{"items":["y","x"]}`)
 		p.want("first", "x")
+	})
+}
+
+func TestViewsOnlyShrinkWithoutStorage(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		var full atomic.Bool
+		p.views.Load().Close()
+		p.views.Store(matview.New(matview.Config{Fabric: p.fabric, Area: "test", Queries: p.engine, Clock: env.RealClock(), CheckGrowth: func() error {
+			if full.Load() {
+				return errors.New("no storage")
+			}
+			return nil
+		}}))
+		p.define("pairs", "FOR a IN orders FOR b IN orders FILTER a.n == b.n RETURN {_key: CONCAT(a._key, b._key)}")
+		p.put("orders", "a", `{"n":1}`)
+		p.put("orders", "b", `{"n":1}`)
+		p.want("pairs", "aa", "ab", "ba", "bb")
+		full.Store(true)
+		p.commit(fabric.NewWrite(fabric.Remove, "orders", "b", value.Null()))
+		p.want("pairs", "aa")
+		p.put("orders", "c", `{"n":1}`)
+		if p.want("pairs", "aa"); p.state("pairs").Fault != "no storage" {
+			p.Errorf("%+v", p.state("pairs"))
+		}
+		full.Store(false)
+		time.Sleep(5 * time.Second)
+		if p.want("pairs", "aa", "ac", "ca", "cc"); p.state("pairs").Fault != "" {
+			p.Errorf("%+v", p.state("pairs"))
+		}
+	})
+}
+
+// A snapshot restarts the numbers of commit groups.
+func TestReadsWaitAfterASnapshot(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		p.define("all", "FOR o IN orders RETURN o.n")
+		other := p.second()
+		defer other.close()
+		step := other.stepwise()
+		catchUp := func() {
+			for step(); !other.state("all").Complete; {
+				step()
+			}
+		}
+		for i := range 20 {
+			other.put("orders", "a", fmt.Sprintf(`{"n":%d}`, i))
+		}
+		catchUp()
+		p.pull(other)
+		other.install(p, 2)
+		settled()
+		if !other.views.Load().Behind("all") {
+			p.Error("reads do not wait for the rebuild")
+		}
+		if catchUp(); other.views.Load().Behind("all") {
+			p.Error("reads wait after the rebuild")
+		}
+		other.put("orders", "b", `{}`)
+		if settled(); !other.views.Load().Behind("all") {
+			p.Error("reads do not wait for a write")
+		}
 	})
 }

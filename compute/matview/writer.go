@@ -49,6 +49,7 @@ type writer struct {
 	storedAt     uint64            // the newest commit group when the checkpoint was stored
 	pending      map[string][]byte // the rows of the next commit by key; nil removes one
 	pendingBytes int
+	tableBytes   int64 // the size of the table at the last commit
 }
 
 // openWriter reads the checkpoint of a view, or begins a build if there is none.
@@ -58,7 +59,7 @@ func openWriter(v *view, id fabric.TableID) (*writer, error) {
 		return nil, err
 	}
 	defer table.Release()
-	w := &writer{view: v, table: table, pending: map[string][]byte{}}
+	w := &writer{view: v, table: table, tableBytes: table.Bytes(), pending: map[string][]byte{}}
 	w.Rows = materialized.Rows{Plan: v.plan, Cells: table, Write: w.write}
 	if cell, found := table.Get([]byte{checkpointCell}); !found {
 		old, err := w.storedKeys("", 1)
@@ -126,9 +127,14 @@ func (w *writer) Commit(ctx context.Context, p circuitrunner.Progress) error {
 
 // commitPending commits the pending rows, the cells and the checkpoint together.
 func (w *writer) commitPending(ctx context.Context) error {
-	writes, err := w.takePending()
+	writes, growth, err := w.takePending()
 	if err != nil {
 		return err
+	}
+	if check := w.view.views.cfg.CheckGrowth; check != nil && growth+w.table.Bytes() > w.tableBytes {
+		if err := check(); err != nil {
+			return err
+		}
 	}
 	w.storedAt = w.view.fabric.NewestOrder()
 	return w.view.commitRows(writes, func() error {
@@ -138,20 +144,23 @@ func (w *writer) commitPending(ctx context.Context) error {
 			return err
 		}
 		w.table.Put([]byte{checkpointCell}, cell)
+		w.tableBytes = w.table.Bytes()
 		return w.table.Commit(ctx, writes)
 	})
 }
 
-// takePending returns writes for the pending rows that differ from the stored ones.
-func (w *writer) takePending() (writes []fabric.Write, err error) {
+// takePending returns writes for the pending rows that differ from the stored ones, and by how many bytes the rows grow.
+func (w *writer) takePending() (writes []fabric.Write, growth int64, err error) {
 	v := w.view
 	snapshot := v.fabric.View()
 	defer func() { _ = snapshot.Close() }() // it was only read
 	for _, key := range slices.Sorted(maps.Keys(w.pending)) {
 		stored, _, err := snapshot.Get(v.name, key)
-		switch text := w.pending[key]; {
+		text := w.pending[key]
+		growth += int64(len(text) - len(stored.Text))
+		switch {
 		case err != nil:
-			return nil, err
+			return nil, 0, err
 		case bytes.Equal(text, stored.Text):
 			v.clearSkipped(rowLabel(key))
 		case text == nil:
@@ -161,7 +170,7 @@ func (w *writer) takePending() (writes []fabric.Write, err error) {
 		}
 	}
 	w.pending, w.pendingBytes = map[string][]byte{}, 0
-	return writes, nil
+	return writes, growth, nil
 }
 
 func rowLabel(key string) string { return "the row " + key }

@@ -119,6 +119,14 @@ func (c *cells) begin(tables StateTables, v *fabric.View) {
 	}
 }
 
+// size returns the bytes of the table, including uncommitted changes.
+func (c *cells) size() int64 {
+	if c.table == nil {
+		return 0
+	}
+	return c.table.Bytes()
+}
+
 func (c *cells) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
 
 // checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped meanwhile.

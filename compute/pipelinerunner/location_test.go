@@ -32,6 +32,7 @@ type location struct {
 	fabric  *fabric.Fabric
 	service *api.Service
 	streams *partition.Coordinator
+	limits  atomic.Pointer[api.TenantLimits]
 	stop    func() // stops the runner, and waits for it
 }
 
@@ -49,7 +50,8 @@ func atLocationWith(t *testing.T, configure func(*fabric.Config), test func(l *l
 		defer users.Close()
 		l.streams = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
 		l.service = api.New(api.Config{Planet: l, Access: users, Env: machine, Queries: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}),
-			Delivery: func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
+			TenantLimits: func(string) *api.TenantLimits { return l.limits.Load() },
+			Delivery:     func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
 		defer l.service.Close()
 		defer l.streams.Stop()
 		l.start()
@@ -94,6 +96,10 @@ func (l *location) Local() api.Location { return api.Location{Name: "fra", Local
 func (l *location) AllLocations() []api.Location { return []api.Location{l.Local()} }
 
 func (l *location) Fabric(_, _ string) (*fabric.Fabric, error) { return l.fabric, nil }
+
+func (l *location) ListFabrics(string) []api.FabricInfo {
+	return []api.FabricInfo{{Name: api.SystemFabric}}
+}
 
 func (l *location) MeshState(_, _ string) (api.MeshState, error) {
 	return api.MeshState{Names: map[clock.Origin]string{1: "fra"}, Locations: []api.Location{l.Local()}}, nil

@@ -127,5 +127,5 @@ func causedByRow(err error) bool {
 		return false
 	}
 	return !errcode.From(err).Undecided() && !errors.Is(err, delivery.ErrStalePosition) && !errors.Is(err, delivery.ErrGone) &&
-		!errors.Is(err, delivery.ErrRepositioned) && !errors.Is(err, errUnreadable)
+		!errors.Is(err, delivery.ErrRepositioned) && !errors.Is(err, errUnreadable) && errcode.From(err).Code != errcode.TenantLimit
 }

@@ -135,6 +135,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 		writer.attach(&step)
 	}
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
+	size := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
 	if scripts.err != nil {
@@ -142,6 +143,11 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	}
 	if out == nil {
 		return more, err
+	}
+	if r.CheckGrowth != nil && r.processor.cells.size() > size {
+		if err := r.CheckGrowth(); err != nil { // the events wait, because faults would take storage too
+			return false, err
+		}
 	}
 	return more, r.commit(ctx, turn, out, writer)
 }
