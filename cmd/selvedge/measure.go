@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/bench"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/sim"
 )
 
