@@ -67,7 +67,7 @@ func nexmarkThroughServer(l *location, o Options) (r Result, err error) {
 	return r, nil
 }
 
-// eventFiles writes the events of the keyed job and of Nexmark for other systems, a file of JSON lines for each stream.
+// eventFiles writes the events of the keyed job, and a third as many of Nexmark, for other systems, a file of JSON lines for each stream.
 func eventFiles(o Options) (r Result, err error) {
 	r.Name = "event-files"
 	if o.Dir == "" || o.Keys < 1 {
@@ -75,7 +75,7 @@ func eventFiles(o Options) (r Result, err error) {
 	}
 	err = errors.Join(os.MkdirAll(o.Dir, 0o755), writeEvents(filepath.Join(o.Dir, readingsStream), readings(o.Documents, o.Keys)))
 	for _, name := range auctionStreams {
-		err = errors.Join(err, writeEvents(filepath.Join(o.Dir, string(name)), auctionEvents(name, o.Documents)))
+		err = errors.Join(err, writeEvents(filepath.Join(o.Dir, string(name)), auctionEvents(name, o.Documents/3)))
 	}
 	return r, err
 }

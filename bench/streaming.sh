@@ -24,5 +24,9 @@ bench live-grouped --documents 100000 --warmup 10s
 bench live-grouped --documents 10000
 bench materialized-join --documents 100000
 bench parked --documents 1000000
+bench backlog --documents 1000000
+bench sinks --documents 20000
+"$go" test -run '^$' -bench 'CellsApplied$' -benchtime 400x ./fabric |
+	awk '$6 == "cells/core-s" { printf "{\"name\":\"cells\",\"figures\":{\"per_core_second\":%.0f}}\n", $5 }' | tee -a "$RESULTS"
 bench/peers/flink.sh "${BENCH_ROUNDS:-3}"
 "$PROGRAM" bench report "$RESULTS" docs/benchmarks.md --part streaming

@@ -14,6 +14,7 @@ func streamingRows() []row {
 		{what: "the same against Flink", unit: "x", target: 1, value: ratio("keyed-origin-1000000", rate, "flink-keyed", rate)},
 		keyed("10,000,000 keys", "origin-10000000", 25_000),
 		{what: "peak memory of that run", unit: "MiB", target: 640, limit: true, value: one("keyed-origin-10000000", "peak_mib")},
+		{what: "Cells applied at another location", unit: "per processor second", target: 150_000, value: one("cells", "per_core_second")},
 		{what: "One event beside 100,000 keys, until it is committed, p50", unit: "ms", target: 3, limit: true, value: one("keyed-origin-100000", "single_p50_ms")},
 		{what: "Sliding window of 5,000 rows against 10", unit: "x", target: 2, limit: true, value: ratio("sliding", "cpu_us_per_row_5000", "sliding", "cpu_us_per_row_10")},
 		{what: "Write under a grouped live query over 100,000 documents", unit: "µs", target: 5000, limit: true, value: one("live-grouped-100000", "cpu_us_per_call")},
@@ -21,6 +22,10 @@ func streamingRows() []row {
 		{what: "Write under a materialized join of 100,000 documents", unit: "µs", target: 5000, limit: true, value: one("materialized-join-100000", "cpu_us_per_call")},
 		{what: "Delivery rate behind 1,000,000 parked messages, local", unit: "%", target: 90, value: one("parked", "local_rate_percent")},
 		{what: "the same for a global subscription", unit: "%", target: 90, value: one("parked", "global_rate_percent")},
+		untargeted("Delivery of a global `key-shared` subscription, backlog of 10,000", "µs", "backlog", "global_message_cpu_us_10000"),
+		untargeted("the same with 1,000,000", "µs", "backlog", "global_message_cpu_us_1000000"),
+		untargeted("Sink to a saved query, 20,000 rows against 2,000", "x", "sinks", "query_cost_of_ten_times"),
+		untargeted("the same to HTTP", "x", "sinks", "http_cost_of_ten_times"),
 	}
 	for _, q := range []string{"q0", "q4", "q5", "q7", "q8"} {
 		rows = append(rows, untargeted("Nexmark "+q, unit, "nexmark-server", q+"_"+rate),
