@@ -100,6 +100,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	} else if !w.KeepNull && w.Op == UpsertPatch {
 		next = value.MergePatch(value.Object(), content, false, true)
 	}
+	if d.exists && d.collection.Extra[RetainsOption] != "" {
+		next = withoutStaleCopy(d.value, next)
+	}
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}

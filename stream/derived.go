@@ -33,15 +33,13 @@ const (
 const (
 	// RetainedSuffix is appended to the name of a stream to name the collection that holds its retained messages.
 	RetainedSuffix = "-retained"
-	// RetainsOption in CollectionSpec.Extra marks such a collection. A user's collection with that name has rights of its own.
-	RetainsOption = "retains"
 	// SourceOption precedes a source in CollectionSpec.Extra. Each source is an option of its own, so concurrent additions merge.
 	SourceOption = "source:"
 )
 
 // Sources lists what a collection is derived from.
 func Sources(coll *fabric.Collection) (sources []string) {
-	if stream, hasSuffix := strings.CutSuffix(coll.Name, RetainedSuffix); hasSuffix && coll.Extra[RetainsOption] != "" {
+	if stream, hasSuffix := strings.CutSuffix(coll.Name, RetainedSuffix); hasSuffix && coll.Extra[fabric.RetainsOption] != "" {
 		return []string{stream}
 	}
 	if coll.Stream == nil {

@@ -1,6 +1,11 @@
 package mqtt
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
 
 func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 	t.Parallel()
@@ -21,5 +26,18 @@ func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 				t.Errorf("a role that hides %s sees %s", c.hidden, shown)
 			}
 		}
+	})
+}
+
+func TestSubscribersGetAnEditedRetainedDocument(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.newPeer(5, "writer").publish(flagQoS1|flagRetain, `news/a={"n":1}`)
+		edit := fabric.NewWrite(fabric.Update, "news-retained", "a", value.Lazy(`{"value":{"n":2}}`))
+		_, err := b.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{edit}})
+		must(t, err)
+		p := b.newPeer(5, "reader")
+		p.subscribe("news/a", 0)
+		p.expect(`news/a={"n":2} retain`)
 	})
 }

@@ -30,7 +30,7 @@ type Message struct {
 
 // retains reports whether a collection was made for retained messages. A user's collection of that name has rights of its own.
 func retains(coll *fabric.Collection) bool {
-	return coll != nil && coll.Extra[stream.RetainsOption] != ""
+	return coll != nil && coll.Extra[fabric.RetainsOption] != ""
 }
 
 // Ensure creates the collection for the retained messages of a stream, unless it exists.
@@ -41,7 +41,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 		if !ok {
 			return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(streamName))
 		}
-		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: coll.Local, Extra: map[string]string{stream.RetainsOption: "true"}}
+		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: coll.Local, Extra: map[string]string{fabric.RetainsOption: "true"}}
 		if _, err := f.CreateCollection(ctx, spec, nil); err != nil && errcode.From(err).Code != errcode.CollectionExists {
 			return err
 		}
@@ -94,7 +94,7 @@ func encode(m *Message, maxBytes int) value.Value {
 	}
 	doc := value.Object(members...)
 	if maxBytes > 0 {
-		withCopy := doc.With("message", value.String(base64.StdEncoding.EncodeToString(whole.Copy())))
+		withCopy := doc.With(fabric.RetainedCopy, value.String(base64.StdEncoding.EncodeToString(whole.Copy())))
 		if len(value.AppendJSON(nil, withCopy)) <= maxBytes {
 			return withCopy
 		}
@@ -107,7 +107,7 @@ func Copies(coll *fabric.Collection) map[string][]string {
 	if !retains(coll) {
 		return nil
 	}
-	return map[string][]string{"payload": {"value"}, "message": {"key", "value", "payload", "properties", "tag"}}
+	return map[string][]string{"payload": {"value"}, fabric.RetainedCopy: {"key", "value", "payload", "properties", "tag"}}
 }
 
 // documentKey returns the key of the document for the key of a message. It keeps prefixes, and shortens a long key with a hash.
@@ -208,7 +208,7 @@ func decode(d *fabric.Document) Message {
 	doc, _ := d.Value() // it was stored as an object
 	key, _ := doc.Get("key")
 	m := Message{Key: key.Str(), Stamp: d.Stamp}
-	if text, ok := doc.Get("message"); ok {
+	if text, ok := doc.Get(fabric.RetainedCopy); ok {
 		data, _ := base64.StdEncoding.DecodeString(text.Str()) // anything else is no copy
 		if whole, err := delivery.DecodeCopy(data); err == nil && len(whole.Payload) > 0 {
 			if m.Payload, m.JSON, m.Tag = whole.Payload, whole.JSON, whole.Tag; whole.Properties != nil {
