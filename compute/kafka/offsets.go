@@ -179,23 +179,24 @@ func (s *Source) start(ctx context.Context, ids []partitionID, fresh map[string]
 			}
 			at = Position{nearest, noEpoch}
 		}
-		s.offsets[id.topic].Partitions[id.number], s.queues[id] = at, &queue{id: id, fetched: at.Next}
+		s.offsets[id.topic].Partitions[id.number], s.queues[id] = at, &queue{id: id, fetched: at}
 		s.client.ResumeFetchPartitions(id.asSet())
 	}
+	s.client.UpdateFetchMaxBytes(fetchBytes, int32(min(max(s.share()/2, minPartitionBytes), maxPartitionBytes)))
 	s.consume(ids)
 	return nil
 }
 
 func (id partitionID) asSet() map[string][]int32 { return map[string][]int32{id.topic: {id.number}} }
 
-// consume makes the client fetch partitions from their offsets.
+// consume makes the client fetch partitions from the ends of their queues.
 func (s *Source) consume(ids []partitionID) {
 	from := map[string]map[int32]kgo.Offset{}
 	for _, id := range ids {
 		if from[id.topic] == nil {
 			from[id.topic] = map[int32]kgo.Offset{}
 		}
-		at := s.offsets[id.topic].Partitions[id.number]
+		at := s.queues[id].fetched
 		from[id.topic][id.number] = kgo.NoResetOffset().At(at.Next).WithEpoch(at.Epoch)
 	}
 	s.client.AddConsumePartitions(from)

@@ -31,7 +31,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return "Kafka refuses the record: " + e.Cause.Error() }
 
-// OpenSink connects to a cluster, aborts what an earlier Sink with the id has left open, and returns the last mark that one has committed.
+// OpenSink connects to a cluster, aborts what an earlier Sink with the id has left open, and returns the last committed mark.
 func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string, err error) {
 	options := []kgo.Opt{kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0)}
 	if cfg.Partition != "" {

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"container/heap"
 	"context"
 	"errors"
 	"fmt"
@@ -16,13 +15,9 @@ const (
 	refreshInterval = 5 * time.Second
 	fetchWait       = 250 * time.Millisecond // a resumed partition waits for the fetch that is in flight
 	pollWait        = time.Second
-	mergeWait       = 5 * time.Second // how long the other partitions wait for one whose records do not come
 
-	fetchBytes     = 4 << 20
-	partitionBytes = 512 << 10 // of one partition in a fetch
-	queueBytes     = 4 << 20   // a partition with more in memory is not fetched
-	bufferBytes    = 64 << 20  // with more in memory, no partition waits for another
-	recordOverhead = 160       // the memory of a record besides its content
+	fetchBytes                           = 4 << 20
+	minPartitionBytes, maxPartitionBytes = 64 << 10, 512 << 10 // of one partition in a fetch
 )
 
 // Source reads topics. It merges their partitions by the timestamps of the records, so that the events of a backlog are not late.
@@ -34,30 +29,11 @@ type Source struct {
 	queues       map[partitionID]*queue
 	lost         []string      // for the next call of Lost
 	refreshAt    time.Duration // monotonic
-	filledAt     time.Duration // when an awaited partition last got records
-}
+	capacity     int           // of all queues, in bytes
 
-// queue holds the records of a partition that are fetched and not yet given.
-type queue struct {
-	id      partitionID
-	records []*kgo.Record
-	bytes   int
-	paused  bool
-
-	fetched  int64         // the offset after the last fetched record
-	end      int64         // the offset after the last committed record, as last seen
-	deadline time.Duration // when the others stop waiting for its next record; 0 before they begin
-}
-
-// behind reports whether the partition's next record exists and has not been fetched.
-func (q *queue) behind() bool { return len(q.records) == 0 && q.fetched < q.end }
-
-func sizeOf(r *kgo.Record) int {
-	size := recordOverhead + len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	return size
+	// The merge counts only the time in which the source fetches, because its caller may pause for long.
+	polled   time.Duration
+	filledAt time.Duration // when an awaited partition last got records
 }
 
 // OpenSource connects to a cluster and continues from offsets, which are nil for a new source.
@@ -67,11 +43,11 @@ func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) 
 		return nil, err
 	}
 	c, err := newClient(cfg, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxPartitionBytes(partitionBytes), kgo.WithDecompressor(d))
+		kgo.FetchMaxWait(fetchWait), kgo.WithDecompressor(d))
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}}
+	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, capacity: bufferBytes}
 	if err := s.refreshIfDue(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -110,11 +86,17 @@ func (s *Source) refreshIfDue(ctx context.Context) error {
 
 // Wait fetches records for Take, unless there are some. It waits for about a second at most.
 func (s *Source) Wait(ctx context.Context) error {
-	if err := s.refreshIfDue(ctx); err != nil || len(s.ready()) > 0 {
+	if err := s.refreshIfDue(ctx); err != nil {
 		return err
 	}
+	if filled := s.ready(); len(filled) > 0 {
+		if !filled[0].records[0].placeholder {
+			return nil
+		}
+		filled.refill()
+	}
 	for _, q := range s.queues {
-		switch full := q.bytes > min(queueBytes, bufferBytes/2/len(s.queues)); {
+		switch full := q.bytes > s.share() || q.trimmed(); {
 		case full && !q.paused:
 			q.paused = true
 			s.client.PauseFetchPartitions(q.id.asSet())
@@ -126,14 +108,31 @@ func (s *Source) Wait(ctx context.Context) error {
 	waitCtx, cancel := context.WithTimeout(ctx, pollWait)
 	defer cancel()
 	var err error
+	start := s.client.cfg.Clock.Monotonic()
 	fetches := s.client.PollFetches(waitCtx)
+	s.polled += min(s.client.cfg.Clock.Monotonic()-start, pollWait)
 	s.decompressor.bytes.Store(0)
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if err == nil && !errors.Is(p.Err, context.DeadlineExceeded) {
 			err = s.enqueue(&p)
 		}
 	})
+	s.rewind(s.trim())
 	return err
+}
+
+// rewind pauses partitions whose records were discarded, and makes the client fetch those again once they are resumed.
+func (s *Source) rewind(ids []partitionID) {
+	if len(ids) == 0 {
+		return
+	}
+	set := map[string][]int32{}
+	for _, id := range ids {
+		set[id.topic], s.queues[id].paused = append(set[id.topic], id.number), true
+	}
+	s.client.RemoveConsumePartitions(set)
+	s.client.PauseFetchPartitions(set)
+	s.consume(ids)
 }
 
 func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
@@ -157,77 +156,11 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		return fmt.Errorf("%s: %w", id, p.Err)
 	}
 	if q.deadline != 0 && len(p.Records) > 0 {
-		s.filledAt = s.client.cfg.Clock.Monotonic()
+		s.filledAt = s.polled
 	}
 	for _, r := range p.Records {
-		q.records, q.bytes, q.fetched, q.deadline = append(q.records, r), q.bytes+sizeOf(r), r.Offset+1, 0
+		q.push(r)
 	}
 	q.end = max(q.end, p.LastStableOffset)
 	return nil
-}
-
-// ready returns the queues with records, or none while they have to wait for a partition that may have earlier ones.
-func (s *Source) ready() (filled byTime) {
-	now, bytes, waits := s.client.cfg.Clock.Monotonic(), 0, false
-	for _, q := range s.queues {
-		if bytes += q.bytes; len(q.records) > 0 {
-			filled = append(filled, q)
-		} else if q.behind() {
-			if q.deadline == 0 {
-				q.deadline = now + mergeWait
-			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so the wait lasts while they fill in turn
-				q.deadline = max(q.deadline, s.filledAt+mergeWait)
-			}
-			waits = waits || now < q.deadline // compaction may have removed the records
-		}
-	}
-	if waits && bytes < bufferBytes {
-		return nil
-	}
-	return filled
-}
-
-// Take gives fetched records to take until that returns false, and moves the offsets past them.
-func (s *Source) Take(take func(*Record) (more bool)) {
-	filled := s.ready()
-	heap.Init(&filled)
-	for more := true; more && len(filled) > 0; {
-		q := filled[0]
-		r := q.records[0]
-		q.records[0] = nil
-		q.records, q.bytes = q.records[1:], q.bytes-sizeOf(r)
-		s.offsets[q.id.topic].Partitions[q.id.number] = Position{r.Offset + 1, r.LeaderEpoch}
-		if !r.Attrs.IsControl() {
-			more = take(&Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
-		}
-		switch {
-		case q.behind():
-			return
-		case len(q.records) == 0:
-			heap.Pop(&filled)
-		default:
-			heap.Fix(&filled, 0)
-		}
-	}
-}
-
-// byTime is a heap of queues with records. The markers of transactions come first, because their time is the broker's.
-type byTime []*queue
-
-func (h byTime) Len() int      { return len(h) }
-func (h byTime) Swap(i, k int) { h[i], h[k] = h[k], h[i] }
-func (h *byTime) Push(q any)   { *h = append(*h, q.(*queue)) }
-
-func (h byTime) Less(i, k int) bool {
-	a, b := h[i].records[0], h[k].records[0]
-	if a.Attrs.IsControl() != b.Attrs.IsControl() {
-		return a.Attrs.IsControl()
-	}
-	return a.Timestamp.Before(b.Timestamp)
-}
-
-func (h *byTime) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"testing"
 	"time"
@@ -14,6 +15,10 @@ import (
 )
 
 // Package pipelinerunner has the other tests of sources and sinks.
+
+type stoppedClock struct{ env.Clock }
+
+func (stoppedClock) Monotonic() time.Duration { return 0 }
 
 func check(t *testing.T, err error) {
 	if t.Helper(); err != nil {
@@ -34,7 +39,7 @@ func openBacklog(t *testing.T, partitions int32, codec kgo.CompressionCodec, rec
 	for _, r := range records {
 		check(t, producer.ProduceSync(t.Context(), r).FirstErr())
 	}
-	source, err := OpenSource(t.Context(), Config{Kafka: &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topics: []string{"in"}}, Clock: &steppedClock{},
+	source, err := OpenSource(t.Context(), Config{Kafka: &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topics: []string{"in"}}, Clock: stoppedClock{},
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return env.Real().Net.Dial(ctx, "tcp", address)
 		}}, nil)
@@ -88,5 +93,21 @@ func TestCompressedBacklogComesInParts(t *testing.T) {
 	records := inTurn(50, 2, func(int) int { return 960_000 })
 	if wantRecords(t, openBacklog(t, 2, kgo.Lz4Compression(), records), records) >= 50*960_000 {
 		t.Error("the source held all records at once")
+	}
+}
+
+// TestBacklogLargerThanTheBuffer has more partitions than records fit into the buffer.
+func TestBacklogLargerThanTheBuffer(t *testing.T) {
+	t.Parallel()
+	const partitions, buffer = 70, 2 << 20
+	random := rand.New(rand.NewPCG(1, 2))
+	records := inTurn(3*partitions, partitions, func(int) int { return random.IntN(70_000) })
+	for _, r := range records[partitions:] {
+		r.Partition = random.Int32N(partitions)
+	}
+	source := openBacklog(t, partitions, kgo.NoCompression(), records)
+	source.capacity = buffer
+	if peak := wantRecords(t, source, records); peak > buffer {
+		t.Errorf("the source held %d bytes", peak)
 	}
 }

@@ -1,0 +1,180 @@
+package kafka
+
+import (
+	"bytes"
+	"container/heap"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The merge needs the time of the next record of each partition. Brokers send whole batches, and one of each partition may not fit into memory.
+// Then the source discards the latest records, and keeps a placeholder with the time of the first one in each partition. It fetches them again
+// when the merge reaches that time.
+
+const (
+	mergeWait = 5 * time.Second // how long the other partitions wait for one whose records do not come
+
+	bufferBytes      = 64 << 20
+	queueBytes       = 4 << 20 // a partition with more in memory is not fetched
+	recordOverhead   = 128     // the memory of a record besides its content
+	refillPartitions = 16      // fetched again together, to save round trips
+)
+
+// entry is a record in a queue.
+type entry struct {
+	Record
+	epoch       int32
+	control     bool // it marks the end of a transaction
+	placeholder bool // its content and the later records of the partition were discarded
+}
+
+func (e *entry) size() int { return recordOverhead + len(e.Key) + len(e.Value) }
+
+// queue holds the records of a partition that are fetched and not yet given.
+type queue struct {
+	id      partitionID
+	records []*entry
+	bytes   int
+	paused  bool
+
+	fetched  Position      // where the next fetch begins
+	end      int64         // the offset after the last committed record, as last seen
+	deadline time.Duration // the value of Source.polled at which the others stop waiting for its next record; 0 before they begin
+}
+
+// behind reports whether the partition's next record exists and has not been fetched.
+func (q *queue) behind() bool { return len(q.records) == 0 && q.fetched.Next < q.end }
+
+// trimmed reports whether the queue ends in a placeholder.
+func (q *queue) trimmed() bool { return len(q.records) > 0 && q.records[len(q.records)-1].placeholder }
+
+// push appends a copy of a record. The original would keep its whole response in memory.
+func (q *queue) push(r *kgo.Record) {
+	if q.trimmed() {
+		q.truncate(len(q.records) - 1)
+	}
+	e := &entry{epoch: r.LeaderEpoch, control: r.Attrs.IsControl(),
+		Record: Record{Topic: q.id.topic, Partition: q.id.number, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}}
+	q.records, q.bytes = append(q.records, e), q.bytes+e.size()
+	q.fetched, q.end, q.deadline = Position{r.Offset + 1, r.LeaderEpoch}, max(q.end, r.Offset+1), 0
+}
+
+// truncate keeps the first n entries.
+func (q *queue) truncate(n int) {
+	for _, e := range q.records[n:] {
+		q.bytes -= e.size()
+	}
+	q.records = slices.Delete(q.records, n, len(q.records))
+}
+
+// share returns the bytes up to which a queue is filled in advance.
+func (s *Source) share() int { return min(queueBytes, s.capacity/2/len(s.queues)) }
+
+// trim keeps the earliest half of a buffer that has overflowed. It returns the partitions that have lost records.
+func (s *Source) trim() (ids []partitionID) {
+	held := 0
+	for _, q := range s.queues {
+		held += q.bytes
+	}
+	if held <= s.capacity {
+		return nil
+	}
+	var rests byTime // copies of the queues, from which a trial merge removes the records to keep
+	for _, q := range s.queues {
+		if len(q.records) > 0 {
+			rests = append(rests, new(*q))
+		}
+	}
+	heap.Init(&rests)
+	for kept := 0; kept < s.capacity/2 && len(rests) > 0; rests.advance() {
+		kept += rests[0].records[0].size()
+	}
+	for _, rest := range rests {
+		if q, first := s.queues[rest.id], rest.records[0]; !first.placeholder {
+			q.truncate(len(q.records) - len(rest.records))
+			first.Key, first.Value, first.placeholder = nil, nil, true
+			q.records, q.bytes, q.fetched = append(q.records, first), q.bytes+first.size(), Position{first.Offset, first.epoch}
+			ids = append(ids, q.id)
+		}
+	}
+	return ids
+}
+
+// ready returns the queues with entries, or none while they have to wait for a partition that may have earlier records.
+func (s *Source) ready() (filled byTime) {
+	waits := false
+	for _, q := range s.queues {
+		if len(q.records) > 0 {
+			filled = append(filled, q)
+		} else if q.behind() {
+			if q.deadline == 0 {
+				q.deadline = s.polled + mergeWait
+			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so the wait lasts while they fill in turn
+				q.deadline = max(q.deadline, s.filledAt+mergeWait)
+			}
+			waits = waits || s.polled < q.deadline // compaction may have removed the records
+		}
+	}
+	if waits {
+		return nil
+	}
+	heap.Init(&filled)
+	return filled
+}
+
+// Take gives fetched records to take until that returns false, and moves the offsets past them.
+func (s *Source) Take(take func(*Record) (more bool)) {
+	for filled := s.ready(); len(filled) > 0 && !filled[0].records[0].placeholder; {
+		q, e := filled[0], filled[0].records[0]
+		q.records[0], q.bytes = nil, q.bytes-e.size()
+		filled.advance()
+		s.offsets[q.id.topic].Partitions[q.id.number] = Position{e.Offset + 1, e.epoch}
+		if !e.control && !take(&e.Record) || q.behind() {
+			return
+		}
+	}
+}
+
+// byTime is a heap of queues with entries. The markers of transactions come first, because their time is the broker's.
+type byTime []*queue
+
+// advance removes the earliest entry.
+func (h *byTime) advance() {
+	q := (*h)[0]
+	if len(q.records) == 1 {
+		heap.Pop(h)
+		q.records = nil
+		return
+	}
+	q.records = q.records[1:]
+	heap.Fix(h, 0)
+}
+
+// refill removes the placeholders of the earliest queues, so that their partitions are fetched again.
+func (h *byTime) refill() {
+	for range min(refillPartitions, len(*h)) {
+		if q := heap.Pop(h).(*queue); q.trimmed() {
+			q.truncate(len(q.records) - 1)
+		}
+	}
+}
+
+func (h byTime) Len() int      { return len(h) }
+func (h byTime) Swap(i, k int) { h[i], h[k] = h[k], h[i] }
+func (h *byTime) Push(q any)   { *h = append(*h, q.(*queue)) }
+
+func (h byTime) Less(i, k int) bool {
+	a, b := h[i].records[0], h[k].records[0]
+	if a.control != b.control {
+		return a.control
+	}
+	return a.Time < b.Time || a.Time == b.Time && !a.placeholder && b.placeholder
+}
+
+func (h *byTime) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}
