@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -99,7 +100,12 @@ func (m *mapping) add(field, from string) (hint string) {
 // resolve checks the attributes against the fields of their source.
 func (m *mapping) resolve(fields []Field) (hint string) {
 	const textHint = `take fields from a text with map.regex.A = '(.*)', map.attributes = "line = 'A[1]'"`
-	if m.text && len(m.attributes) == 0 {
+	switch {
+	case !m.text && len(m.patterns) > 0:
+		return "write map.type = 'text', or leave out map.regex"
+	case m.text && len(m.enclosing) > 0:
+		return "leave out map.enclosing.element: a text has no members"
+	case m.text && len(m.attributes) == 0:
 		return textHint
 	}
 	for i := range m.attributes {
@@ -112,6 +118,9 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 			return shortened(a.field) + " is not a field: it has " + names(fields)
 		}
 		a.field = fields[at].Name
+		if slices.ContainsFunc(m.attributes[:i], func(earlier attribute) bool { return earlier.field == a.field }) {
+			return "name " + shortened(a.field) + " only once in map.attributes"
+		}
 		if pattern := m.patterns[a.pattern]; m.text && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
 			return textHint
 		}
@@ -169,6 +178,9 @@ func (m *mapping) items(payload []byte) ([]value.Value, error) {
 	}
 	if content = memberAt(content, m.enclosing); content.Kind() == value.KindArray {
 		return content.Items(), nil
+	}
+	if content.IsNull() && len(m.enclosing) > 0 {
+		return nil, errors.New("the payload has nothing at map.enclosing.element")
 	}
 	return []value.Value{content}, nil
 }

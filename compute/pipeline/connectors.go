@@ -115,7 +115,13 @@ func (s *Stream) connectorOption(option, setting string) (hint string, known boo
 	case option == "type" && k != nil:
 		return "write one type", true
 	case option == "type":
-		return "", s.connectorType(setting)
+		if known = s.connectorType(setting); known && s.streamOption != "" {
+			hint = "write the type before " + s.streamOption
+		}
+		return hint, known
+	case k == nil && slices.Contains([]string{"key", "stream", "stream.list", "topic.field", "subscription.initial.position"}, option):
+		s.streamOption = option
+		return "", false
 	case option == "sink.id":
 		if s.Sink.Kind != ToHTTP && s.Sink.Kind != ToQuery && s.RepliesOf() == "" {
 			return "write type = 'http-call', 'http-call-response' or 'query-worker' before it", true
@@ -191,7 +197,9 @@ func (c *checker) linkConnector(s *Stream) {
 	case c.Placement == Everywhere || s.Local:
 		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
 	case c.Placement == ByKey && k.repliesOf != "":
-		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') or 'origin'")
+		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') above the program")
+	case c.Placement == ByOrigin && k.repliesOf != "" && !c.defaultsToOne() && c.combinesRowsOf(s):
+		c.fail(s.at, "any location may make a call, so the replies of "+s.Name+" could miss their join, pattern or window", "write @App:placement('one') above the program")
 	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:
 		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka", maxKafkaStreams), "list several topics in a source, or write topic = '{{field}}' in a sink")
 	case s.form == formSink && s.Input:
@@ -202,8 +210,8 @@ func (c *checker) linkConnector(s *Stream) {
 		return
 	}
 	s.Target = connectorStream(c.Name, s.Name, InboxSuffix)
-	if s.Kafka() != nil && !c.explicitPlacement && c.Placement == ByOrigin {
-		c.Placement = SingleLocation // the origin of the records changes when another location takes over the source
+	if c.defaultsToOne() {
+		c.Placement = SingleLocation
 	}
 	properties := kafkaProperties
 	if k.Kafka == nil {
@@ -214,6 +222,29 @@ func (c *checker) linkConnector(s *Stream) {
 			c.fail(s.at, s.Name+" has no property trp:"+shortened(a.property), "known are "+shortenedList(properties))
 		}
 	}
+}
+
+// defaultsToOne reports whether a program without a placement reads Kafka. The origin of the records changes when another location takes over the source.
+func (c *checker) defaultsToOne() bool {
+	return !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil })
+}
+
+// combinesRowsOf reports whether the rows of a source, or rows made of them, reach a join of streams, a pattern or a window.
+func (c *checker) combinesRowsOf(source *Stream) bool {
+	isStream := func(n name) bool { s := c.stream(n.text); return s == nil || !s.Table }
+	reached := []string{source.Name}
+	for i := 0; i < len(reached); i++ {
+		for _, s := range c.statements {
+			switch {
+			case !s.reads(reached[i]):
+			case len(s.stages) > 0, s.join != nil && isStream(s.from) && isStream(s.join.other):
+				return true
+			case !slices.Contains(reached, s.into.text):
+				reached = append(reached, s.into.text)
+			}
+		}
+	}
+	return slices.ContainsFunc(c.Queries, func(q *Query) bool { return q.Window != nil && slices.Contains(reached, q.Into.Name) })
 }
 
 // StatusProperty is the property of a reply that has its HTTP status.

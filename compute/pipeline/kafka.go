@@ -29,6 +29,7 @@ type Kafka struct {
 	// Only a sink has these. The texts can contain {{field}}.
 	Topic, Key, Partition string
 	NoTransactions        bool
+	LocalDurability       bool // rows are sent before a second location has them
 }
 
 // Secrets lists the secrets that the connection needs.
@@ -136,7 +137,11 @@ func (k *Kafka) connectionOption(option, setting string) (hint string, known boo
 
 func brokerList(setting string) (brokers []string, hint string) {
 	brokers = commaList(strings.ToLower(setting))
-	if slices.ContainsFunc(brokers, func(b string) bool { return !brokerForm.MatchString(b) }) {
+	invalid := func(broker string) bool {
+		_, err := strconv.ParseUint(broker[strings.LastIndexByte(broker, ':')+1:], 10, 16)
+		return err != nil || !brokerForm.MatchString(broker)
+	}
+	if slices.ContainsFunc(brokers, invalid) {
 		hint = "write hosts with their ports, as in 'a.example.org:9092, b.example.org:9092'"
 	}
 	return brokers, hint
@@ -149,8 +154,8 @@ func (k *Kafka) sourceOption(option, setting string) (hint string, known bool) {
 			hint = "write topics of letters, digits and the signs . _ -, with commas between them"
 		}
 	case "partition.no.list":
-		for _, item := range commaList(setting) {
-			n, err := strconv.ParseUint(item, 10, 31)
+		for item := range strings.SplitSeq(setting, ",") {
+			n, err := strconv.ParseUint(strings.TrimSpace(item), 10, 31)
 			if k.Partitions = append(k.Partitions, int32(n)); err != nil {
 				hint = "write numbers, as in '0,1,2'"
 			}
@@ -193,6 +198,8 @@ func (k *Kafka) sinkOption(option, setting string) (hint string, known bool) {
 		if k.Key = setting; strings.Contains(sample, "{{") {
 			hint = "write a field as {{name}}"
 		}
+	case "durability":
+		k.LocalDurability, hint = either(setting, "local", "2")
 	case "enable.transactions":
 		k.NoTransactions, hint = either(setting, "false", "true")
 	default:

@@ -91,8 +91,9 @@ type Stream struct {
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
 
-	Aggregated bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
-	Connector  *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
+	Connector    *Connector // nil unless it exchanges messages with Kafka, or has to do with replies
+	streamOption string     // an option that was applied as that of an ordinary stream, so no type of a connector may follow
 
 	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
 	// they are faults of the pipeline.
