@@ -6,9 +6,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -117,6 +119,11 @@ func (d *database) Unsubscribe(ctx context.Context, stream, subscription string)
 func (d *database) Backlog(ctx context.Context, stream, subscription string) (int64, error) {
 	info, err := StreamsOf(d.service).Subscription(ctx, d.call(subscription), stream, subscription)
 	return info.Backlog, err
+}
+
+func (d *database) AwaitSecondCopy(ctx context.Context, commits clock.Vector) error {
+	_, members := d.fabric.Membership()
+	return d.service.planet.Await(ctx, d.tenant, d.name, replication.Want{Held: commits, Copies: min(2, len(members.Remaining()))})
 }
 
 func (d *database) CheckStorage(ctx context.Context) error {

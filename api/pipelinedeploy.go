@@ -79,13 +79,14 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, err
 	}
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
-	if err := p.provision(ctx, c, &d, plan); err != nil {
+	defer d.ReleaseUnusedLinks(ctx, env)
+	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return PipelineInfo{}, err
 	}
 	if err := setStarts(ctx, c, &d, previous, plan); err != nil {
 		return PipelineInfo{}, err
 	}
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}})
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}, Certain: true})
 	if err != nil {
 		return PipelineInfo{}, AsError(err)
 	}
@@ -196,18 +197,12 @@ func setStarts(ctx context.Context, c *Call, d, previous *pipelinerunner.Definit
 }
 
 // provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
-func (p Pipelines) provision(ctx context.Context, c *Call, d *pipelinerunner.Definition, plan *flow.Plan) error {
-	if err := pipelinerunner.RequireSchedules(ctx, c.Fabric, plan.Program); err != nil {
-		return AsError(err)
-	}
-	if err := pipelinerunner.RequireCells(ctx, c.Fabric, plan.Program); err != nil {
-		return AsError(err)
-	}
-	if err := pipelinerunner.RequireTopics(ctx, c.Fabric, plan.Program); err != nil {
-		return AsError(err)
-	}
-	if err := pipelinerunner.RequireWebhooks(ctx, c.Fabric, plan.Program); err != nil {
-		return AsError(err)
+func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
+		pipelinerunner.RequireSchedules, pipelinerunner.RequireCells, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
+		if err := require(ctx, c.Fabric, plan.Program); err != nil {
+			return AsError(err)
+		}
 	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
 		return AsError(err)
@@ -220,10 +215,11 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d *pipelinerunner.Def
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil {
 		return AsError(err)
 	}
-	for _, s := range pipelinerunner.KafkaStreams(d.Text) {
-		if _, err := StreamsOf(p.service).Subscribe(ctx, c, s.Target, d.LinkSubscription(), stream.FromLatest, SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name}); err != nil {
-			return err
-		}
+	if err := d.DeclareLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, previous, func(target, name, from string) error {
+		_, err := StreamsOf(p.service).Subscribe(ctx, c, target, name, from, SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name})
+		return err
+	}); err != nil {
+		return err
 	}
 	subscribed := d.SubscribedStream(plan)
 	if subscribed == "" {

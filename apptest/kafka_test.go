@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/selvedge-db/selvedge/client"
 )
 
 // TestKafkaAcrossLocations numbers the records of one topic into another through a crash, a move and an eviction.
@@ -35,12 +37,7 @@ func TestKafkaAcrossLocations(t *testing.T) {
 CREATE SINK b WITH (type = 'kafka', bootstrap.servers = '%[1]s', topic = 'out') (n LONG, total LONG); INSERT INTO b SELECT count() AS n, sum(v) AS total FROM a;`
 	_, err = here.DeployPipeline(t.Context(), "p", fmt.Sprintf(program, address, "missing"))
 	must(t, err)
-	until(t, "the status at the other location", func() string {
-		if info, err := there.Pipeline(t.Context(), "p"); !strings.Contains(fmt.Sprint(info), "the topic missing does not exist") {
-			return fmt.Sprint(info, err)
-		}
-		return ""
-	})
+	awaitPipelineStatus(t, there, "the topic missing does not exist")
 	_, err = here.DeployPipeline(t.Context(), "p", fmt.Sprintf(program, address, "in"))
 	must(t, err)
 
@@ -68,13 +65,28 @@ CREATE SINK b WITH (type = 'kafka', bootstrap.servers = '%[1]s', topic = 'out') 
 	topics.produce()
 	topics.check()
 
-	_, err = here.MovePipeline(t.Context(), "p")
-	must(t, err)
 	until(t, "equal digests", m.digestsDiffer)
+	m.processes[0].kill() // so that the eviction discards the next steps
+	topics.produce()
+	awaitPipelineStatus(t, there, "until a second location has them")
 	m.processes[1].kill()
+	m.launch(0)
+	m.processes[0].waitReady()
 	topics.produce()
 	must(t, here.Evict(t.Context(), m.names[1]))
+	_, err = here.MovePipeline(t.Context(), "p")
+	must(t, err)
 	topics.check()
+}
+
+func awaitPipelineStatus(t *testing.T, c *client.Client, want string) {
+	t.Helper()
+	until(t, "the status of the pipeline", func() string {
+		if info, err := c.Pipeline(t.Context(), "p"); !strings.Contains(fmt.Sprint(info), want) {
+			return fmt.Sprint(info, err)
+		}
+		return ""
+	})
 }
 
 // numberedTopics writes the numbers from 1 to the topic in, and reads their running count and sum from out.

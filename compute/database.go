@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/requests"
@@ -31,6 +32,8 @@ type Database interface {
 	Unsubscribe(ctx context.Context, stream, subscription string) error
 	// Backlog counts the unacknowledged messages of a subscription.
 	Backlog(ctx context.Context, stream, subscription string) (int64, error)
+	// AwaitSecondCopy waits until another location has some commits on disk, unless the fabric has only one.
+	AwaitSecondCopy(ctx context.Context, commits clock.Vector) error
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
 	// Turn waits for the tenant's share of the processor, for work outside of Transact. When it is done, the caller passes to

@@ -2,7 +2,6 @@ package pipelinerunner
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -17,13 +16,8 @@ import (
 // linkInfix follows the name of a pipeline in the names of the tasks and subscriptions of its links.
 const linkInfix = ":kafka:"
 
-// LinkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
-func (d *Definition) LinkSubscription() string {
-	return SubscriptionPrefix + d.Name + linkInfix + d.created
-}
-
-// KafkaStreams lists the sources and sinks of Kafka in a program.
-func KafkaStreams(text string) []*pipeline.Stream {
+// kafkaStreams lists the sources and sinks of Kafka in a program.
+func kafkaStreams(text string) []*pipeline.Stream {
 	program, err := pipeline.Read(text)
 	if err != nil {
 		return nil // a later version wrote it
@@ -34,7 +28,7 @@ func KafkaStreams(text string) []*pipeline.Stream {
 // Secrets lists the secrets that the pipeline uses.
 func (d *Definition) Secrets() []string {
 	secrets := d.Grant().Secrets
-	for _, s := range KafkaStreams(d.Text) {
+	for _, s := range kafkaStreams(d.Text) {
 		secrets = append(secrets, s.Kafka().Secrets()...)
 	}
 	return secrets
@@ -42,12 +36,12 @@ func (d *Definition) Secrets() []string {
 
 // links lists the sources and sinks of Kafka, and the sinks that only earlier programs have, whose rows may still wait.
 func (d *Definition) links() (current, former []*pipeline.Stream) {
-	current = KafkaStreams(d.Text)
+	current = kafkaStreams(d.Text)
 	for _, text := range d.earlierPrograms() {
 		if !strings.Contains(strings.ToLower(text), "bootstrap") { // saves parsing
 			continue
 		}
-		for _, s := range KafkaStreams(text) {
+		for _, s := range kafkaStreams(text) {
 			if s.Output && !hasTarget(current, s.Target) && !hasTarget(former, s.Target) {
 				former = append(former, s)
 			}
@@ -58,23 +52,6 @@ func (d *Definition) links() (current, former []*pipeline.Stream) {
 
 func hasTarget(streams []*pipeline.Stream, target string) bool {
 	return slices.ContainsFunc(streams, func(s *pipeline.Stream) bool { return s.Target == target })
-}
-
-// ReleaseLinks removes the subscriptions of links that a definition has and its successor lacks. Either may be nil.
-func ReleaseLinks(ctx context.Context, db compute.Database, d, next *Definition) (err error) {
-	if d == nil {
-		return nil
-	}
-	var kept []*pipeline.Stream
-	if next != nil {
-		kept = slices.Concat(next.links())
-	}
-	for _, s := range slices.Concat(d.links()) {
-		if !hasTarget(kept, s.Target) {
-			err = errors.Join(err, db.Unsubscribe(ctx, s.Target, d.LinkSubscription()))
-		}
-	}
-	return err
 }
 
 // linkTasks lists a task for each link of a pipeline.

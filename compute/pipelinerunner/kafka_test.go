@@ -325,7 +325,7 @@ func TestKafkaStoredOffsets(t *testing.T) {
 	l.stop()
 	l.deploy(b.source(", auto.offset.reset = 'latest'"))
 	w := &fabric.PartitionWrite{Key: l.link("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
-		State: []byte(`{"offsets":{"in":{"partitions":{"0":{"next":1,"epoch":0}}}},"failure":"earlier","failedAt":1}`)}
+		State: []byte(`{"offsets":{"in":{"partitions":{"0":{"next":1,"epoch":0}}}},"expired":1,"failure":"earlier","failedAt":1}`)}
 	_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "p-k-inbox", Partition: w}}})
 	l.check(err)
 	later := &kgo.Record{Topic: "in", Partition: 1, Timestamp: time.Now().Add(time.Second), Value: []byte(`{"v":3}`)} // the state does not know this partition

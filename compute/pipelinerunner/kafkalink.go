@@ -35,6 +35,7 @@ const (
 // linkState is the stored state of a link.
 type linkState struct {
 	Offsets  kafka.Offsets `json:"offsets,omitempty"`
+	Expired  uint64        `json:"expired,omitempty"`  // the unsent rows that a fault has reported
 	Failure  string        `json:"failure,omitempty"`  // why the link waits, for the status at other locations
 	FailedAt int64         `json:"failedAt,omitempty"` // Unix milliseconds
 }
@@ -59,12 +60,12 @@ type link struct {
 
 // run implements compute.Task.Run.
 func (l *link) run(ctx context.Context) (err error) {
-	l.subscription, err = partition.Lookup(stream.NewLog(l.Fabric, l.stream.Target, ""), l.def.LinkSubscription())
+	l.subscription, err = partition.Lookup(stream.NewLog(l.Fabric, l.stream.Target, ""), l.def.linkSubscription())
 	if errors.Is(err, delivery.ErrGone) || err == nil && l.subscription == nil {
 		if l.former {
 			return nil
 		}
-		return errcode.Fail(errcode.SubscriptionNotFound, "the position of %s in Kafka was dropped with the stream %s: deploy the pipeline again", l.stream.Name, l.stream.Target)
+		return errcode.Fail(errcode.SubscriptionNotFound, "the position of %s in the stream %s was removed: deploy the pipeline again", l.stream.Name, l.stream.Target)
 	}
 	if err == nil {
 		err = l.acquire(ctx)
@@ -78,9 +79,12 @@ func (l *link) run(ctx context.Context) (err error) {
 	return err
 }
 
-// acquire waits until this location owns the partition. Meanwhile it fails with the failure that the owner has stored.
+// acquire waits until this location owns the partition. Until then it fails with the failure that the owner has stored.
 func (l *link) acquire(ctx context.Context) error {
-	set := l.Streams.Set(l.subscription)
+	set, interval := l.Streams.Set(l.subscription), linkInterval
+	if l.former {
+		interval = idleInterval
+	}
 	for {
 		if err := l.claim(ctx, set); err != nil {
 			return err
@@ -92,7 +96,7 @@ func (l *link) acquire(ctx context.Context) error {
 			return shownError(l.state.Failure)
 		}
 		l.healthy()
-		if err := env.Sleep(ctx, l.Clock, linkInterval); err != nil {
+		if err := env.Sleep(ctx, l.Clock, interval); err != nil {
 			return err
 		}
 	}
@@ -134,21 +138,26 @@ func (l *link) loadState() (err error) {
 	return json.Unmarshal(l.record, &l.state)
 }
 
-// copy runs the source or sink. It reads the secrets each time, so a changed password takes effect once the old one fails.
+// copy runs the source or sink.
 func (l *link) copy(ctx context.Context) (err error) {
 	if l.plan, err = Compile(l.def.Text); err != nil {
 		return err
 	}
 	l.cluster = kafka.Config{Kafka: l.stream.Kafka(), Credentials: map[string]string{}, Dial: l.HTTP.Dial, Clock: l.Clock}
-	for _, name := range l.cluster.Secrets() {
-		if l.cluster.Credentials[name], err = function.ReadSecret(ctx, l.Fabric, name); err != nil {
-			return l.failure(ctx, function.SecretError(err, name))
-		}
-	}
 	if l.stream.Input {
 		return (&sourceLink{link: l}).read(ctx)
 	}
 	return (&sinkLink{link: l, limit: linkRecords}).write(ctx)
+}
+
+// readSecrets precedes each connection, so a changed password takes effect once the old one fails.
+func (l *link) readSecrets(ctx context.Context) (err error) {
+	for _, name := range l.cluster.Secrets() {
+		if l.cluster.Credentials[name], err = function.ReadSecret(ctx, l.Fabric, name); err != nil {
+			return function.SecretError(err, name)
+		}
+	}
+	return nil
 }
 
 // verify fails if the link may commit nothing, so that it does not act on Kafka either.
@@ -167,7 +176,7 @@ func (l *link) failure(ctx context.Context, cause error) error {
 	}
 	text = "Kafka of " + l.stream.Name + ", at " + l.Location + ": " + strings.ToValidUTF8(text[:min(len(text), 1000)], "")
 	if now := l.Clock.WallMs(); text != l.state.Failure && now >= l.state.FailedAt+failureInterval.Milliseconds() {
-		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, linkState{l.state.Offsets, text, now}); err != nil {
+		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, linkState{Offsets: l.state.Offsets, Expired: l.state.Expired, Failure: text, FailedAt: now}); err != nil {
 			return err
 		}
 	}

@@ -4,25 +4,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// copyTimeout is how long rows wait for a second location before the status says so.
+const copyTimeout = 3 * time.Second
+
 // sinkLink sends the rows in the stream of a sink to Kafka. It commits there first, and then its position here. If it stops in between,
 // the mark in Kafka tells the next run which rows to skip.
 type sinkLink struct {
 	*link
-	sink  *kafka.Sink // nil after a refusal, until the next step
+	sink  *kafka.Sink // nil while it is not connected
 	sent  sentMark
 	limit int // of the rows in the next transaction; it shrinks to find a row that Kafka refuses
 }
@@ -33,16 +39,14 @@ func (l *sinkLink) write(ctx context.Context) error {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		changed := l.owned.Changed()
-		// Other locations may run the earlier program for a moment. This is read first, so that the step sees all their rows.
-		final := l.former && l.Fabric.Streams().PublishedUpto(0).Millis() >= l.def.DeployedAt+retireInterval.Milliseconds()
 		more, err := l.step(ctx)
 		switch {
 		case err != nil:
 			return err
 		case more:
 			continue
-		case final:
-			return l.DB.Unsubscribe(ctx, l.stream.Target, l.subscription.Name)
+		case l.former: // a location that is cut off may still add rows
+			l.disconnect()
 		}
 		timer.Reset(idleInterval)
 		select {
@@ -63,6 +67,9 @@ func (l *sinkLink) disconnect() {
 
 // connect opens the sink. Its id is the same at all locations, and differs in a copy of the fabric under another name.
 func (l *sinkLink) connect(ctx context.Context) (err error) {
+	if err := l.readSecrets(ctx); err != nil {
+		return err
+	}
 	var mark string
 	l.sink, mark, err = kafka.OpenSink(ctx, l.cluster, strings.Join([]string{"selvedge", l.Tenant, l.Name, l.def.Name, l.subscription.ID}, "."))
 	if err == nil {
@@ -76,9 +83,15 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 	if err := l.verify(); err != nil {
 		return false, err
 	}
+	if err := l.reportExpired(ctx); err != nil {
+		return false, err
+	}
 	scanned, err := l.scan()
 	if err != nil {
 		return false, err
+	}
+	if err := l.awaitSecondCopy(ctx, scanned.Messages); err != nil {
+		return false, l.failure(ctx, err)
 	}
 	if l.sink == nil && (!l.former || len(scanned.Messages) > 0) {
 		if err := l.connect(ctx); err != nil {
@@ -86,6 +99,9 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 	out := l.newOutput()
+	if len(scanned.Messages) > 0 && l.sent.forgetDiscarded(l.Fabric) {
+		out.fault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkMember())
+	}
 	if records := l.records(ctx, out, scanned.Messages); len(records) > 0 {
 		var refused *kafka.RefusedError
 		switch err := l.sink.Send(ctx, records, l.sent.String()); {
@@ -103,12 +119,52 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" {
-		if err := l.commit(ctx, nil, out, scanned.End, linkState{}); err != nil {
+		if err := l.commit(ctx, nil, out, scanned.End, linkState{Expired: l.state.Expired}); err != nil {
 			return false, err
 		}
 	}
 	l.healthy()
 	return len(scanned.Messages) > 0, nil
+}
+
+// reportExpired records a fault if the retention has deleted more unsent rows. Each location has its own count, so it can also fall.
+func (l *sinkLink) reportExpired(ctx context.Context) error {
+	v, coll, err := l.owned.Log.Open()
+	if err != nil {
+		return err
+	}
+	next := l.state
+	next.Expired, err = v.Skipped(coll, l.subscription.ID)
+	if closeView(v); err != nil || next.Expired == l.state.Expired {
+		return err
+	}
+	out := l.newOutput()
+	if next.Expired > l.state.Expired {
+		out.fault(0, "rows have expired before they were sent to Kafka: to outlast longer outages, raise the retention of the stream "+l.stream.Target,
+			value.Member{Name: "expired", Value: value.Int(int64(next.Expired - l.state.Expired))}, l.sinkMember())
+	}
+	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
+}
+
+// awaitSecondCopy waits until rows would survive the loss of this location. Otherwise its heir would compute them again, under ids that the mark
+// does not cover. The rows of other locations already have two copies.
+func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Message) error {
+	self, _ := l.Fabric.Membership()
+	own := clock.Row{Origin: self}
+	for i := range messages {
+		if stamp := messages[i].Stamp; stamp.Origin == self {
+			own.Time = stamp.Time
+		}
+	}
+	if own.Time == 0 || l.cluster.LocalDurability {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	if err := l.DB.AwaitSecondCopy(ctx, clock.VectorOf(own)); err != nil {
+		return fmt.Errorf("the rows wait until a second location has them, unless the sink has durability = 'local': %w", err)
+	}
+	return nil
 }
 
 // scan reads the rows of the next transaction, from no more origins than a mark holds.
@@ -141,7 +197,11 @@ func (l *sinkLink) records(ctx context.Context, out *Output, messages []delivery
 }
 
 func (l *sinkLink) fault(out *Output, m *delivery.Message, cause error) {
-	out.fault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, value.Member{Name: "sink", Value: value.String(l.stream.Name)})
+	out.fault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, l.sinkMember())
+}
+
+func (l *sinkLink) sinkMember() value.Member {
+	return value.Member{Name: "sink", Value: value.String(l.stream.Name)}
 }
 
 // sinkRecord returns the record for a row.
@@ -210,4 +270,19 @@ func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
 	}
 	*m = append(*m, sentRow{stamp, index})
 	return true
+}
+
+// forgetDiscarded moves the mark back to the rows that still exist, and reports whether it had others.
+func (m *sentMark) forgetDiscarded(f *fabric.Fabric) (discarded bool) {
+	var kept sentMark
+	for _, row := range *m {
+		if recalled := f.Recall(clock.VectorOf(clock.Row{Origin: row.stamp.Origin, Time: row.stamp.Time})); len(recalled.Lost) > 0 {
+			discarded, row.stamp.Time, row.index = true, recalled.Seen.At(row.stamp.Origin), math.MaxUint32
+		}
+		if row.stamp.Time != 0 {
+			kept = append(kept, row)
+		}
+	}
+	*m = kept
+	return discarded
 }

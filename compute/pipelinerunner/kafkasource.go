@@ -36,6 +36,9 @@ type sourceLink struct {
 }
 
 func (l *sourceLink) read(ctx context.Context) (err error) {
+	if err := l.readSecrets(ctx); err != nil {
+		return l.failure(ctx, err)
+	}
 	if l.source, err = kafka.OpenSource(ctx, l.cluster, l.state.Offsets); err != nil {
 		return l.failure(ctx, err)
 	}

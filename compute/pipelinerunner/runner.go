@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
@@ -59,7 +60,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, r.linkTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
-		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}) // the name of a pipeline has no space
+		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsolete}) // the name of a pipeline has no space
 	}
 	return tasks, err
 }
@@ -96,14 +97,21 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 	}}
 }
 
+// listComplete is List for callers that take a missing definition for a dropped one. A fabric is empty while it receives a snapshot.
+func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error) {
+	core := f.Core()
+	all, err = List(f)
+	return all, err == nil && f.Here() && f.Core() == core, err
+}
+
 // cleanUp removes the local state and the outbox subscription of a definition that was replaced or dropped, unless its successor needs them.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	if old.id == "" {
 		return nil
 	}
-	all, err := List(r.cfg.Fabric)
-	if err != nil {
-		return err
+	all, complete, err := listComplete(r.cfg.Fabric)
+	if !complete {
+		return err // removeObsolete runs after each snapshot
 	}
 	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
 	if successor < 0 {
@@ -115,24 +123,26 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	return err
 }
 
-// removeObsolete removes the local states and outbox subscriptions that became obsolete while no runner was active, because they would keep
+// removeObsolete removes the local states and subscriptions that became obsolete while no runner was active, because they would keep
 // their cells and messages forever. Later cleanUp does that.
 func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
-	// A definition is stored before its subscription. Reading in the opposite order never takes a new subscription for an obsolete one.
+	// A definition is stored before the subscription of its outbox. Reading in the opposite order never takes a new subscription for an obsolete one.
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 	if err != nil {
 		return err
 	}
-	all, err := List(r.cfg.Fabric)
-	if err != nil {
-		return err
+	upto := r.cfg.Fabric.Watermark().Millis()
+	all, complete, err := listComplete(r.cfg.Fabric)
+	if !complete {
+		return cmp.Or(err, compute.ErrRestart)
 	}
 	if err = dropLocalStates(ctx, r.cfg.Fabric); err != nil && r.cfg.Fabric.WritesRefused() != nil {
 		return compute.ErrRestart
 	}
 	for _, s := range stored {
 		name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)
-		if !isOutbox || !strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") || slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) }) {
+		obsolete := isOutbox && strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") && !slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) })
+		if !obsolete && !r.isObsoleteLink(s, all, upto) {
 			continue
 		}
 		if r.cfg.Fabric.WritesRefused() != nil {

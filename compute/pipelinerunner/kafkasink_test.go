@@ -1,0 +1,204 @@
+package pipelinerunner_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// Await implements api.Planet. The only location has nobody to wait for.
+func (l *location) Await(context.Context, string, string, replication.Want) error { return nil }
+
+// restartWith gives the runner another database.
+func (l *location) restartWith(wrap func(compute.Database) compute.Database) {
+	l.stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	environment := l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams)
+	environment.DB = wrap(environment.DB)
+	var runner sync.WaitGroup
+	runner.Go(func() { api.PipelinesOf(l.service).Run(ctx, environment) })
+	l.stop = func() { cancel(); runner.Wait() }
+}
+
+const withoutSink = `CREATE STREAM s (v LONG); INSERT INTO out SELECT v FROM s;`
+
+// stalledSink returns a program whose sink never dials, because its secret is no certificate. It can run in virtual time.
+func (l *location) stalledSink() string {
+	l.check(api.FunctionsOf(l.service).SetSecret(l.t.Context(), l.call(), "ca", "not a certificate"))
+	return `@App:name('p') CREATE STREAM s (v LONG);
+CREATE SINK k WITH (type = 'kafka', bootstrap.servers = 'kafka.invalid:1', topic = 'out', security.protocol = 'SSL', ssl.ca.secret = 'ca') (v LONG);
+INSERT INTO k SELECT v FROM s;`
+}
+
+func (l *location) wantRefusal(program, want string) {
+	l.t.Helper()
+	_, err := api.PipelinesOf(l.service).Deploy(l.t.Context(), l.call(), api.PipelineRequest{Name: "p", Text: program, Active: true})
+	if err == nil || !strings.Contains(err.Error(), want) {
+		l.t.Fatalf("the deployment gives %v, want %s", err, want)
+	}
+}
+
+// TestKafkaRetiredSinkKeepsItsPosition matters because another location may be deploying the sink again at that moment.
+func TestKafkaRetiredSinkKeepsItsPosition(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(l.stalledSink())
+		first := l.link("p-k-outbox").ID
+		l.deploy(withoutSink)
+		l.pass(2 * time.Minute)
+		l.awaitStatus("")
+		if l.deploy(l.stalledSink()); l.link("p-k-outbox").ID != first {
+			l.t.Error("the retirement has removed the subscription")
+		}
+	})
+}
+
+// TestKafkaLateSubscriptionSkipsNoRow removes the subscription of a sink, as a concurrent deployment does when it fails.
+func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
+	t.Parallel()
+	b, l := newBroker(t), onNetwork(t, loopback)
+	l.stop()
+	l.deploy(b.sink(""))
+	l.check(l.service.RunnerEnv("demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(t.Context(), "p-k-outbox", l.link("p-k-outbox").Name))
+	l.start()
+	l.publish("s", `{"v":1}`)
+	l.awaitMessages("p-k-outbox", "1")
+	l.awaitStatus("deploy the pipeline again")
+	l.deploy(b.sink(""))
+	l.publish("s", `{"v":2}`)
+	b.wantKeys("1", "2")
+}
+
+func TestKafkaUnsentRowsKeepTheirProgram(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(l.stalledSink())
+		l.publish("s", `{"v":1}`)
+		l.pass(time.Second)
+		l.stop()
+		for i := range 32 {
+			l.deploy(withoutSink + strings.Repeat(" ", i+1))
+		}
+		l.wantRefusal(withoutSink, "drop the stream p-k-outbox")
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "p-k-outbox"))
+		l.deploy(withoutSink)
+	})
+}
+
+func TestKafkaFailedDeploymentLeavesNoSubscription(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.createStream("s")
+		_, err := api.StreamsOf(l.service).Subscribe(l.t.Context(), l.call(), "s", "pipeline-p", stream.FromLatest, api.SubscriptionSpec{Type: "shared"})
+		l.check(err)
+		if l.wantRefusal(l.stalledSink(), "remove it first"); l.link("p-k-outbox") != nil {
+			l.t.Error("the sink has a subscription and no pipeline")
+		}
+	})
+}
+
+// TestKafkaStartRemovesObsoleteSubscriptions leaves a subscription without a definition, as a crash during a deployment does.
+func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		restart := func(after time.Duration, kept bool) {
+			l.t.Helper()
+			l.stop()
+			time.Sleep(after)
+			l.pass(time.Second)
+			l.start()
+			if l.pass(time.Second); (l.link("p-k-outbox") != nil) != kept {
+				l.t.Fatalf("the subscription is kept: %v", !kept)
+			}
+		}
+		l.deploy(l.stalledSink())
+		restart(time.Hour, true)
+		l.drop()
+		l.deploy(l.stalledSink())
+		_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
+		l.check(err)
+		restart(0, true) // the deployment may still be running
+		restart(time.Hour, false)
+	})
+}
+
+func TestKafkaExpiredRowsAreAFault(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: "p-k-outbox", Retention: time.Minute})
+		l.check(err)
+		l.deploy(l.stalledSink())
+		l.publish("s", `{"v":1}`, `{"v":2}`)
+		l.pass(3 * time.Minute)
+		l.wantMessages("p-k-outbox", "")
+		l.awaitMessages("p-faults", `"expired":2`)
+	})
+}
+
+// cutOff is the database of a location that reaches no other until it is healed.
+type cutOff struct {
+	compute.Database
+	healed *atomic.Bool
+}
+
+func (c cutOff) AwaitSecondCopy(context.Context, clock.Vector) error {
+	if c.healed.Load() {
+		return nil
+	}
+	return context.DeadlineExceeded
+}
+
+func TestKafkaSinkWaitsForASecondCopy(t *testing.T) {
+	t.Parallel()
+	b, l := newBroker(t), onNetwork(t, loopback)
+	var healed atomic.Bool
+	l.restartWith(func(db compute.Database) compute.Database { return cutOff{db, &healed} })
+	l.deploy(b.sink(""))
+	l.publish("s", `{"v":1}`)
+	l.awaitStatus("second location")
+	if n := b.PartitionInfo("out", 0).HighWatermark; n > 0 {
+		t.Fatalf("the topic has %d records that an eviction could discard", n)
+	}
+	healed.Store(true)
+	b.wantKeys("1")
+	healed.Store(false)
+	l.deploy(b.sink(", durability = 'local'"))
+	l.publish("s", `{"v":2}`)
+	b.wantKeys("1", "2")
+}
+
+// TestKafkaSinkReportsDiscardedSteps gives Kafka the mark of a row that the fabric does not know, as after a restore of all locations.
+func TestKafkaSinkReportsDiscardedSteps(t *testing.T) {
+	t.Parallel()
+	b, l := newBroker(t), onNetwork(t, loopback)
+	l.stop()
+	l.deploy(b.sink(""))
+	lost := clock.Stamp{Origin: 2, Time: l.fabric.Seen().At(1)}
+	l.fabric.SetWatermark(lost.Time)
+	b.request(&kmsg.OffsetCommitRequest{Group: "selvedge.demo._system.p." + l.link("p-k-outbox").ID, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "out", TopicID: b.TopicInfo("out").TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, Metadata: new(fmt.Sprintf("%s-0", lost))}}}}})
+	l.start()
+	l.publish("s", `{"v":1}`)
+	l.awaitMessages("p-faults", "may get them again")
+	l.stop()
+	l.start()
+	l.publish("s", `{"v":2}`)
+	b.wantKeys("1", "2")
+	l.publish("s", `{"v":3}`) // a second fault would be committed before this row is sent
+	b.wantKeys("1", "2", "3")
+	l.awaitMessages("p-faults", "may get them again")
+}

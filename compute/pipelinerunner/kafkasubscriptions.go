@@ -1,0 +1,99 @@
+package pipelinerunner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// The subscription of a link is created before its definition is stored. A sink that a program removes keeps it for as long as the definition has
+// the earlier program, because another location may add the sink again at any moment.
+
+// deploymentTime is longer than any deployment takes from its subscriptions to its definition.
+const deploymentTime = 30 * time.Minute
+
+// linkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
+func (d *Definition) linkSubscription() string {
+	return SubscriptionPrefix + d.Name + linkInfix + d.created
+}
+
+// linksWithout lists the links of a definition that another one lacks. Either may be nil.
+func (d *Definition) linksWithout(other *Definition) []*pipeline.Stream {
+	if d == nil {
+		return nil
+	}
+	links := slices.Concat(d.links())
+	if len(links) == 0 || other == nil || other.created != d.created {
+		return links
+	}
+	kept := slices.Concat(other.links())
+	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
+}
+
+// DeclareLinks calls subscribe for each link of a new definition. It refuses a definition that has no room for the program of a sink with unsent rows.
+func (d *Definition) DeclareLinks(ctx context.Context, db compute.Database, previous *Definition, subscribe func(stream, name, from string) error) error {
+	for _, s := range previous.linksWithout(d) {
+		if backlog, err := db.Backlog(ctx, s.Target, d.linkSubscription()); err == nil && s.Output && backlog > 0 { // a dropped stream has no rows
+			return errcode.Fail(errcode.ResourceLimit, "%d rows wait for the sink %s, and the pipeline cannot keep its earlier program any longer: "+
+				"add the sink again, or drop the stream %s to discard them", backlog, s.Name, s.Target)
+		}
+	}
+	added := d.linksWithout(previous)
+	for _, s := range kafkaStreams(d.Text) {
+		from := stream.FromLatest
+		if !hasTarget(added, s.Target) { // if its subscription is gone, the previous program has still written rows
+			from = time.UnixMilli(previous.DeployedAt).UTC().Format(time.RFC3339Nano)
+		}
+		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReleaseLinks removes the subscriptions of links that a definition has and its successor lacks. Either may be nil.
+func ReleaseLinks(ctx context.Context, db compute.Database, d, next *Definition) (err error) {
+	for _, s := range d.linksWithout(next) {
+		err = errors.Join(err, db.Unsubscribe(ctx, s.Target, d.linkSubscription()))
+	}
+	return err
+}
+
+// ReleaseUnusedLinks undoes DeclareLinks if the deployment has failed, even after its caller has left.
+func (d *Definition) ReleaseUnusedLinks(ctx context.Context, env compute.Env) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
+	defer cancel()
+	all, complete, err := listComplete(env.Fabric)
+	if complete && !slices.Contains(all, *d) {
+		var stored *Definition
+		if i := slices.IndexFunc(all, func(other Definition) bool { return other.Name == d.Name }); i >= 0 {
+			stored = &all[i]
+		}
+		err = ReleaseLinks(ctx, env.DB, d, stored)
+	}
+	if err != nil {
+		env.Log.Warn("a failed deployment leaves subscriptions for Kafka behind", "pipeline", d.Name, "error", err)
+	}
+}
+
+// isObsoleteLink reports whether a subscription is that of a link whose pipeline is dropped or was never stored. all has the definitions
+// that any location has stored before the Unix millisecond upto.
+func (r *Runner) isObsoleteLink(s compute.SubscriptionID, all []Definition, upto int64) bool {
+	name, _ := pipeline.ConnectorOwner(s.Stream)
+	created, isLink := strings.CutPrefix(s.Name, SubscriptionPrefix+name+linkInfix)
+	since, _ := strconv.ParseInt(created, 10, 64) // 0 if an earlier version has created the pipeline
+	if !isLink || upto < since+deploymentTime.Milliseconds() || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
+		return false
+	}
+	declared, err := partition.Lookup(stream.NewLog(r.cfg.Fabric, s.Stream, ""), s.Name)
+	return err == nil && declared != nil && declared.Spec.Pipeline != "" // a user may have chosen such a name
+}
