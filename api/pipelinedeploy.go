@@ -79,7 +79,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, err
 	}
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
-	defer d.ReleaseUnusedLinks(ctx, env)
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d)
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return PipelineInfo{}, err
 	}
@@ -215,7 +215,7 @@ func (p Pipelines) provision(ctx context.Context, c *Call, d, previous *pipeline
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil {
 		return AsError(err)
 	}
-	if err := d.DeclareLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, previous, func(target, name, from string) error {
+	if err := pipelinerunner.DeclareLinks(ctx, p.service.RunnerEnv(c.Tenant, c.FabricName, c.Fabric, nil).DB, d, previous, func(target, name, from string) error {
 		_, err := StreamsOf(p.service).Subscribe(ctx, c, target, name, from, SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name})
 		return err
 	}); err != nil {

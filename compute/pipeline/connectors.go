@@ -191,6 +191,9 @@ func (c *checker) linkConnector(s *Stream) {
 	if k == nil || k.Kafka == nil && k.repliesOf == "" {
 		return
 	}
+	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil }) {
+		c.Placement = SingleLocation // the origin of the records changes when another location takes over the source
+	}
 	switch {
 	case c.Name == "":
 		c.fail(s.at, s.Name+" needs a stream that is named after the pipeline", "write @App:name('...') above the program")
@@ -198,7 +201,7 @@ func (c *checker) linkConnector(s *Stream) {
 		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
 	case c.Placement == ByKey && k.repliesOf != "":
 		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') above the program")
-	case c.Placement == ByOrigin && k.repliesOf != "" && !c.defaultsToOne() && c.combinesRowsOf(s):
+	case c.Placement == ByOrigin && k.repliesOf != "" && c.combinesRowsOf(s, c.statements):
 		c.fail(s.at, "any location may make a call, so the replies of "+s.Name+" could miss their join, pattern or window", "write @App:placement('one') above the program")
 	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:
 		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka", maxKafkaStreams), "list several topics in a source, or write topic = '{{field}}' in a sink")
@@ -210,9 +213,6 @@ func (c *checker) linkConnector(s *Stream) {
 		return
 	}
 	s.Target = connectorStream(c.Name, s.Name, InboxSuffix)
-	if c.defaultsToOne() {
-		c.Placement = SingleLocation
-	}
 	properties := kafkaProperties
 	if k.Kafka == nil {
 		properties = c.replyProperties(s)
@@ -224,17 +224,14 @@ func (c *checker) linkConnector(s *Stream) {
 	}
 }
 
-// defaultsToOne reports whether a program without a placement reads Kafka. The origin of the records changes when another location takes over the source.
-func (c *checker) defaultsToOne() bool {
-	return !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil })
-}
-
 // combinesRowsOf reports whether the rows of a source, or rows made of them, reach a join of streams, a pattern or a window.
-func (c *checker) combinesRowsOf(source *Stream) bool {
-	isStream := func(n name) bool { s := c.stream(n.text); return s == nil || !s.Table }
+func (p *Program) combinesRowsOf(source *Stream, statements []*statement) bool {
+	isStream := func(n name) bool {
+		return !slices.ContainsFunc(p.Streams, func(s *Stream) bool { return s.Table && s.Name == n.text })
+	}
 	reached := []string{source.Name}
 	for i := 0; i < len(reached); i++ {
-		for _, s := range c.statements {
+		for _, s := range statements {
 			switch {
 			case !s.reads(reached[i]):
 			case len(s.stages) > 0, s.join != nil && isStream(s.from) && isStream(s.join.other):
@@ -244,7 +241,7 @@ func (c *checker) combinesRowsOf(source *Stream) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(c.Queries, func(q *Query) bool { return q.Window != nil && slices.Contains(reached, q.Into.Name) })
+	return slices.ContainsFunc(p.Queries, func(q *Query) bool { return q.Window != nil && slices.Contains(reached, q.Into.Name) })
 }
 
 // StatusProperty is the property of a reply that has its HTTP status.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -119,6 +120,7 @@ func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
 			l.t.Helper()
 			l.stop()
 			time.Sleep(after)
+			synctest.Wait()
 			l.pass(time.Second)
 			l.start()
 			if l.pass(time.Second); (l.link("p-k-outbox") != nil) != kept {

@@ -26,28 +26,33 @@ func (d *Definition) linkSubscription() string {
 	return SubscriptionPrefix + d.Name + linkInfix + d.created
 }
 
-// linksWithout lists the links of a definition that another one lacks. Either may be nil.
-func (d *Definition) linksWithout(other *Definition) []*pipeline.Stream {
-	if d == nil {
+// linkChange is the replacement of one definition by another, as it affects links. Either may be nil.
+type linkChange struct{ from, to *Definition }
+
+func (c linkChange) added() []*pipeline.Stream { return linkChange{c.to, c.from}.removed() }
+
+func (c linkChange) removed() []*pipeline.Stream {
+	if c.from == nil {
 		return nil
 	}
-	links := slices.Concat(d.links())
-	if len(links) == 0 || other == nil || other.created != d.created {
+	links := slices.Concat(c.from.links())
+	if len(links) == 0 || c.to == nil || c.to.created != c.from.created {
 		return links
 	}
-	kept := slices.Concat(other.links())
+	kept := slices.Concat(c.to.links())
 	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
 }
 
 // DeclareLinks calls subscribe for each link of a new definition. It refuses a definition that has no room for the program of a sink with unsent rows.
-func (d *Definition) DeclareLinks(ctx context.Context, db compute.Database, previous *Definition, subscribe func(stream, name, from string) error) error {
-	for _, s := range previous.linksWithout(d) {
+func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definition, subscribe func(stream, name, from string) error) error {
+	change := linkChange{previous, d}
+	for _, s := range change.removed() {
 		if backlog, err := db.Backlog(ctx, s.Target, d.linkSubscription()); err == nil && s.Output && backlog > 0 { // a dropped stream has no rows
 			return errcode.Fail(errcode.ResourceLimit, "%d rows wait for the sink %s, and the pipeline cannot keep its earlier program any longer: "+
 				"add the sink again, or drop the stream %s to discard them", backlog, s.Name, s.Target)
 		}
 	}
-	added := d.linksWithout(previous)
+	added := change.added()
 	for _, s := range kafkaStreams(d.Text) {
 		from := stream.FromLatest
 		if !hasTarget(added, s.Target) { // if its subscription is gone, the previous program has still written rows
@@ -62,14 +67,14 @@ func (d *Definition) DeclareLinks(ctx context.Context, db compute.Database, prev
 
 // ReleaseLinks removes the subscriptions of links that a definition has and its successor lacks. Either may be nil.
 func ReleaseLinks(ctx context.Context, db compute.Database, d, next *Definition) (err error) {
-	for _, s := range d.linksWithout(next) {
+	for _, s := range (linkChange{d, next}).removed() {
 		err = errors.Join(err, db.Unsubscribe(ctx, s.Target, d.linkSubscription()))
 	}
 	return err
 }
 
 // ReleaseUnusedLinks undoes DeclareLinks if the deployment has failed, even after its caller has left.
-func (d *Definition) ReleaseUnusedLinks(ctx context.Context, env compute.Env) {
+func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
 	all, complete, err := listComplete(env.Fabric)
