@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,15 +28,16 @@ type guard struct {
 	reasons map[string]string // name of the refusal -> text
 	alarm   string            // the clock is behind: writes go on, health tells
 	fabrics func() []*hosted
-	heardOf bool          // some other clock is known
-	holding chan struct{} // closed when the hold ends
+	heardOf bool            // some other clock is known
+	peers   map[string]bool // the locations whose clocks count now
+	holding chan struct{}   // closed when the hold ends
 	tell    func(level, kind, text string)
 }
 
 // newGuard makes a guard that trusts no clock yet: until another location's is heard (untilHeard), or until it is known
 // that there is nobody to hear (release).
 func newGuard(c env.Clock, maxOffset time.Duration, fabrics func() []*hosted) *guard {
-	g := &guard{clock: clock.NewGuard(maxOffset.Milliseconds()), env: c, reasons: map[string]string{}, fabrics: fabrics}
+	g := &guard{clock: clock.NewGuard(maxOffset.Milliseconds()), env: c, reasons: map[string]string{}, peers: map[string]bool{}, fabrics: fabrics}
 	g.trusted.Clock, g.tell = c, func(string, string, string) {}
 	_, g.seen = g.read()
 	g.trusted.offset.Store(g.seen)
@@ -126,6 +128,7 @@ func (g *guard) heard(peer string, offsetMs, agoMs int64) {
 		return // it was measured against a clock that has moved since
 	}
 	g.clock.Heard(peer, offsetMs+g.trusted.offset.Load()-g.seen)
+	g.peers[peer] = true
 	first := !g.heardOf
 	g.heardOf = true
 	g.mu.Unlock()
@@ -210,7 +213,9 @@ func (g *guard) lead() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	lead := g.seen + g.clock.Median() - g.trusted.offset.Load()
-	if g.settled {
+	// A single peer does not show that this clock is the wrong one. If the peer's was set back, its stamps go on from
+	// the right time, and all its writes would wait here until its clock had caught up with them.
+	if g.settled || len(g.peers) == 1 {
 		return max(lead, 0)
 	}
 	return lead
@@ -272,6 +277,7 @@ func (g *guard) forget() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clock.Retain(func(location string) bool { return members[location] })
+	maps.DeleteFunc(g.peers, func(location string, _ bool) bool { return !members[location] })
 }
 
 // checkDisk looks at the room left where the data lies.

@@ -429,9 +429,12 @@ func checkClocks(t *testing.T, d *node.Dev, ahead string) {
 			continue
 		}
 		eventually(t, name+" takes writes", func() bool { return d.Node(name).Health().ReadOnly == "" })
-		put(t, fabrics[name], "c", "from-"+name, 1)
-		for _, other := range names {
-			eventually(t, "the write of "+name+" at "+other, func() bool { return has(t, fabrics[other], "c", "from-"+name) })
+		// The first write may arrive before replication knows how the clocks differ.
+		for _, key := range []string{"first-of-" + name, "second-of-" + name} {
+			put(t, fabrics[name], "c", key, 1)
+			for _, other := range names {
+				eventually(t, key+" at "+other, func() bool { return has(t, fabrics[other], "c", key) })
+			}
 		}
 	}
 	limit := time.Now().Add(5 * time.Second).UnixMilli()
