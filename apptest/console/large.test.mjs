@@ -84,7 +84,8 @@ large('regions open on zoom, and a search finds locations in closed ones', async
   await europe.waitFor()
   const counts = await page.getByTestId('planet-regions').locator('.muted').allTextContents()
   assert.equal(counts.reduce((sum, text) => sum + Number(text), 0), size, 'each location is in one region')
-  assert.equal(await label(page, 'mad').isVisible(), false)
+  // A closed region still names a location whose link is behind, as a link of a busy planet can be at any moment.
+  await label(page, 'mad').waitFor({ state: 'hidden' })
   await shot(page, 'planet-large')
 
   await page.getByTestId('planet-region-Europe').click()
