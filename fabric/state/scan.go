@@ -21,6 +21,15 @@ func (t *Table) ScanReverse(from, to []byte, visit func(key, value []byte) bool)
 	(&scan{table: t, visit: visit, reverse: true}).run(from, to)
 }
 
+// deleteScanned is Delete for the cell that a scan is visiting. It needs no read, also beyond maxScannedBytes.
+func (t *Table) deleteScanned(key, value []byte) {
+	e := t.entry(key)
+	if e == nil {
+		e = t.add(key, t.arena.copy(value))
+	}
+	t.set(e, nil)
+}
+
 // scan merges the stored cells of a range with the dirty ones.
 type scan struct {
 	table    *Table

@@ -108,7 +108,7 @@ func (t Timers) Fire(upto int64, fire func(at int64, key, value []byte) (fired b
 				t.lowerBound(timer)
 				return false
 			}
-			t.Cancel(at, key)
+			t.table.deleteScanned(t.cellKey(make([]byte, 0, keyBuffer), at, key), value)
 			if done = fire(at, key, value); !done {
 				if _, replaced := t.Get(at, key); !replaced {
 					t.Set(at, key, value)
