@@ -143,7 +143,7 @@ func limitKeys() []ConfigKey {
 		durationKey("history-age", "24h", "How long change feeds can go back.", func(l *LimitsConfig) *time.Duration { return &l.HistoryAge }),
 		sizeKey("history-size", "1GiB", "How much log is kept for change feeds beyond what replication needs.", func(l *LimitsConfig) *int64 { return &l.HistorySize }),
 		durationKey("audit-age", "2160h", "How long entries of the [audit log](../operate/security.md#the-audit-log) are kept.", func(l *LimitsConfig) *time.Duration { return &l.AuditAge }),
-		sizeKey("cache", "256MiB", "Memory for caching what is on disk; what the memtables take is taken from it.", func(l *LimitsConfig) *int64 { return &l.Cache }),
+		sizeKey("cache", "256MiB", "Memory for caching what is on disk. Memtables take up to three quarters of it.", func(l *LimitsConfig) *int64 { return &l.Cache }),
 		sizeKey("state-cache", "64MiB", "Memory for caching the state of pipelines, subscriptions and incremental queries.", func(l *LimitsConfig) *int64 { return &l.StateCache }),
 		sizeKey("state-size", "10GiB", "Most state of one slice of a pipeline; beyond it, events that need new state are faults.", func(l *LimitsConfig) *int64 { return &l.StateSize }),
 		sizeKey("memtable", "64MiB", "Memory that collects writes before they go to sorted files.", func(l *LimitsConfig) *int64 { return &l.Memtable }),

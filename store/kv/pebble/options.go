@@ -76,14 +76,14 @@ func (o Options) withDefaults() Options {
 // Shared is a block cache and a set of open tables that several stores of one
 // process use together.
 type Shared struct {
-	cache *pebble.Cache
+	floor *cacheFloor
 	files *pebble.FileCache
 }
 
 // NewShared makes a cache for many stores. Close it after the last of them.
 func NewShared(cacheBytes int64, openFiles int) *Shared {
 	return &Shared{
-		cache: pebble.NewCache(max(cacheBytes, 1<<20)),
+		floor: newCacheFloor(max(cacheBytes, 1<<20)),
 		files: pebble.NewFileCache(4, max(openFiles, 16)),
 	}
 }
@@ -91,7 +91,7 @@ func NewShared(cacheBytes int64, openFiles int) *Shared {
 // Close gives the memory back.
 func (s *Shared) Close() {
 	s.files.Unref()
-	s.cache.Unref()
+	s.floor.cache.Unref()
 }
 
 // logger keeps the library from ending the process.
@@ -127,7 +127,7 @@ func (o Options) engine(d *DB) *pebble.Options {
 		EventListener:               o.listener(d),
 	}
 	if o.Shared != nil {
-		e.Cache, e.FileCache = o.Shared.cache, o.Shared.files
+		e.Cache, e.FileCache = o.Shared.floor.cache, o.Shared.files
 	}
 	if d.groups != nil {
 		e.Experimental.SpanPolicyFunc = d.groups.spans
@@ -162,6 +162,7 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 			d.reportDamage(Damage{o.FS.PathBase(i.Path), i.Details})
 		},
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { d.stalls.Add(1) },
+		WALCreated:      func(pebble.WALCreateInfo) { d.rotated.Store(true) },
 		FlushEnd:        func(i pebble.FlushInfo) { room(i.Err) },
 		CompactionEnd:   func(i pebble.CompactionInfo) { room(i.Err) },
 	}

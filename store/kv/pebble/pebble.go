@@ -77,6 +77,8 @@ type DB struct {
 	onWarning func(error)
 	discarded []Tail
 	damaged   damagedFiles
+	shared    *Shared     // nil if the store has its own cache
+	rotated   atomic.Bool // it has begun a memtable since chargeMemtables
 
 	closed atomic.Bool
 	// active counts calls inside the library; idle is signalled when it falls
@@ -189,6 +191,7 @@ func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
 	if err := d.commit(own.b); err != nil {
 		return nil, err
 	}
+	d.chargeMemtables()
 	return &pending{db: d, b: own.b}, nil
 }
 
@@ -327,6 +330,9 @@ func (d *DB) Close() error {
 	}
 	for d.active.Load() > 0 {
 		<-d.idle
+	}
+	if d.shared != nil {
+		d.shared.floor.charge(d, 0)
 	}
 	err := mark(d.db.Close())
 	if fatal := d.guard.fatal(); fatal != nil {
