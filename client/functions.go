@@ -27,8 +27,6 @@ type Deployment struct {
 	// Only Client.Deployment sets Code and Versions.
 	Code     string       `json:"code,omitempty"`
 	Versions []Deployment `json:"versions,omitempty"`
-
-	Figures *FunctionFigures `json:"figures,omitempty"` // set only by Client.Deployments with WithFigures
 }
 
 // FunctionLog is a line of the log of a function.
@@ -45,15 +43,11 @@ func functionPath(name string, rest string) string {
 }
 
 // Deployments lists the functions of the fabric.
-func (c *Client) Deployments(ctx context.Context, details ...DeploymentDetail) ([]Deployment, error) {
+func (c *Client) Deployments(ctx context.Context) ([]Deployment, error) {
 	var answer struct {
 		Result []Deployment `json:"result"`
 	}
-	query := url.Values{}
-	for _, detail := range details {
-		query.Set(string(detail), "true")
-	}
-	err := c.do(ctx, &call{method: http.MethodGet, path: "/functions", query: query, repeat: repeatSafe}, &answer)
+	err := c.do(ctx, &call{method: http.MethodGet, path: "/functions", repeat: repeatSafe}, &answer)
 	return answer.Result, err
 }
 
