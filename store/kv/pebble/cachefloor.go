@@ -38,11 +38,3 @@ func (f *cacheFloor) charge(d *DB, bytes int64) {
 	f.release()
 	f.release = f.cache.Reserve(int(f.nominal - min(max(excess, 0), f.nominal)))
 }
-
-// chargeMemtables runs after each commit, since only a new memtable raises their size.
-func (d *DB) chargeMemtables() {
-	if d.shared != nil && d.rotated.CompareAndSwap(true, false) {
-		m := d.db.Metrics().MemTable
-		d.shared.floor.charge(d, int64(m.Size+m.ZombieSize))
-	}
-}

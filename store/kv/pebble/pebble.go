@@ -78,7 +78,7 @@ type DB struct {
 	discarded []Tail
 	damaged   damagedFiles
 	shared    *Shared     // nil if the store has its own cache
-	rotated   atomic.Bool // it has begun a memtable since chargeMemtables
+	rotated   atomic.Bool // it has begun a memtable that the cache has not been charged for
 
 	closed atomic.Bool
 	// active counts calls inside the library; idle is signalled when it falls
@@ -191,7 +191,10 @@ func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
 	if err := d.commit(own.b); err != nil {
 		return nil, err
 	}
-	d.chargeMemtables()
+	if d.shared != nil && d.rotated.CompareAndSwap(true, false) { // only a new memtable raises their size
+		m := d.db.Metrics().MemTable
+		d.shared.floor.charge(d, int64(m.Size+m.ZombieSize))
+	}
 	return &pending{db: d, b: own.b}, nil
 }
 
