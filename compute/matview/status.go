@@ -91,17 +91,23 @@ func (s *status) behindLocked(order uint64) bool {
 	return awaitable && (s.core != s.fabric.Core() || s.order < order && (s.watch == nil || s.watch.Lacks(s.order, order)))
 }
 
-// awaitOrder returns when behind is false for order.
-func (s *status) awaitOrder(ctx context.Context, order uint64) error {
+// awaitOrder returns when behind is false for an order of a core.
+func (s *status) awaitOrder(ctx context.Context, core *fabric.Core, order uint64) error {
+	caughtUp := func() bool {
+		if s.fabric.Core() != core {
+			order = 0 // a snapshot has restarted the numbers, and the rebuild covers all earlier writes
+		}
+		return !s.behindLocked(order)
+	}
 	s.mu.Lock()
-	watch, behind := s.watch, s.behindLocked(order)
+	watch, behind := s.watch, !caughtUp()
 	s.mu.Unlock()
 	if behind && watch != nil {
 		if err := watch.Await(ctx, order); err != nil {
 			return err
 		}
 	}
-	return s.await(ctx, func() bool { return !s.behindLocked(order) })
+	return s.await(ctx, caughtUp)
 }
 
 // awaitBuilt returns when the rows are complete or the view has failed.

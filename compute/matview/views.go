@@ -265,10 +265,11 @@ func (v *Views) AllBehind() (names []string) {
 // Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
 // for a query that is in its first build, needs full refreshes, or has failed.
 func (v *Views) Await(ctx context.Context, names []string) error {
+	core := v.cfg.Fabric.Core()
 	newest := v.cfg.Fabric.NewestOrder()
 	for _, name := range names {
 		if w := v.find(name); w != nil {
-			if err := w.status.awaitOrder(ctx, newest); err != nil {
+			if err := w.status.awaitOrder(ctx, core, newest); err != nil {
 				return err
 			}
 		}
