@@ -47,22 +47,36 @@ func (c linkChange) removed() []*pipeline.Stream {
 func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definition, subscribe func(stream, name, from string) error) error {
 	change := linkChange{previous, d}
 	for _, s := range change.removed() {
-		if backlog, err := db.Backlog(ctx, s.Target, d.linkSubscription()); err == nil && s.Output && backlog > 0 { // a dropped stream has no rows
+		if !s.Output {
+			continue
+		}
+		backlog, err := db.Backlog(ctx, s.Target, d.linkSubscription())
+		if err != nil && !isDropped(err) {
+			return err
+		}
+		if backlog > 0 {
 			return errcode.Fail(errcode.ResourceLimit, "%d rows wait for the sink %s, and the pipeline cannot keep its earlier program any longer: "+
 				"add the sink again, or drop the stream %s to discard them", backlog, s.Name, s.Target)
 		}
 	}
 	added := change.added()
-	for _, s := range kafkaStreams(d.Text) {
+	current := kafkaStreams(d.Text)
+	for _, s := range slices.Concat(d.links()) {
 		from := stream.FromLatest
 		if !hasTarget(added, s.Target) { // if its subscription is gone, the previous program has still written rows
 			from = time.UnixMilli(previous.DeployedAt).UTC().Format(time.RFC3339Nano)
 		}
-		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil {
+		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil && (hasTarget(current, s.Target) || !isDropped(err)) {
 			return err
 		}
 	}
 	return nil
+}
+
+// isDropped reports whether an error says that a stream or its subscription is gone.
+func isDropped(err error) bool {
+	code := errcode.From(err).Code
+	return code == errcode.CollectionNotFound || code == errcode.CollectionType || code == errcode.SubscriptionNotFound
 }
 
 // ReleaseLinks removes the subscriptions of links that a definition has and its successor lacks. Either may be nil.
