@@ -115,7 +115,8 @@ func (d *dispatcher) fromFeed(f *feed) error {
 // match returns the one flight for all subscriptions of a feed that select a message, or nil.
 func (d *dispatcher) match(f *feed, m *message) (out *flight) {
 	for _, sub := range f.subscriptions {
-		if m.Batch() < f.Starts[sub.Filter] || !d.selects(sub, f.stream.Name, m) {
+		early := m.CopyBytes() == 0 && m.Batch() < f.Starts[sub.Filter] // a parked copy has no batch
+		if early || !d.selects(sub, f.stream.Name, m) {
 			continue
 		}
 		if out == nil {

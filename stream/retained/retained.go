@@ -61,7 +61,8 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		return w
 	}
 	maxBytes := f.Limits().DocumentBytes
-	if coll, ok := f.Collection(name); ok && coll.Local || feature.Lacks(f.FeatureLevel(), feature.Cells) {
+	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates()
+	if coll, ok := f.Collection(name); ok && coll.Local || !upgraded {
 		maxBytes = 0 // a local document never merges, and an older location would show the copy to roles that hide its fields
 	}
 	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
