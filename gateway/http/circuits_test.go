@@ -70,7 +70,9 @@ func TestConnectionsCountNothingHidden(t *testing.T) {
 		rootKey: "[{output collection orders 1 0}] [{input stream a 0 1} {input stream b 0 1} {output stream c 0 0}]",
 		clerk:   "[] [{input stream a 0 1} {input stream b 0 0} {output stream c 0 0}]",
 	} {
-		var functions []client.Deployment
+		var functions []struct {
+			Figures struct{ Connections []client.Connection }
+		}
 		var pipeline client.Pipeline
 		for path, into := range map[string]any{"/functions?figures=true": &functions, "/pipelines/p": &pipeline} {
 			result := field(t, w.good(200, "GET", base+path, "", "Authorization", "apikey "+key), "result")
