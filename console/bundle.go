@@ -15,8 +15,7 @@ import (
 
 // The frame (app/main.js, the shell around all pages) and each page (page.js)
 // are bundled with the modules of their folder that they import, so that each is
-// one request and not forty. The modules of app that only pages import are one
-// more bundle (app/parts.js), for which the frame does not wait.
+// one request and not forty.
 //
 // esbuild's own code splitting would emit a chunk for every combination of
 // pages that share a module. Instead, each module is assigned to one bundle,
@@ -95,12 +94,7 @@ func (f *folder) bundle(files map[string]*file) error {
 	if err := f.scan(); err != nil {
 		return err
 	}
-	if f.path == frameFolder {
-		f.assignBundle(frameFolder + "/parts.js")
-		f.assignBundle(frameFolder + "/main.js") // last, so that it gets the modules that both import
-	} else {
-		f.assignBundle(f.path + "/page.js")
-	}
+	f.assignBundle()
 	types := kinds()
 	for name, m := range f.modules {
 		if f.contains(name) && m.entry != name {
@@ -146,10 +140,14 @@ func (f *folder) scan() error {
 	return nil
 }
 
-// assignBundle puts the modules that an entry imports into its bundle.
+// assignBundle puts the modules that the folder's entry imports into its bundle.
 // Shared modules stay alone, and so do those of a worker, because a page cannot
 // run in a worker.
-func (f *folder) assignBundle(entry string) {
+func (f *folder) assignBundle() {
+	entry := f.path + "/page.js"
+	if f.path == frameFolder {
+		entry = f.path + "/main.js"
+	}
 	members, unbundled := map[string]bool{}, map[string]bool{}
 	f.collect(entry, members)
 	for name := range f.modules {
