@@ -280,6 +280,16 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+	if h.reg.ID == systemID && len(h.fabric.Status().Members.Counted()) <= 1 {
+		// A copy from before the end of the first start would lack the root user and its key.
+		select {
+		case <-n.serving:
+		case <-n.ctx.Done():
+			return nil, noFabric(systemID)
+		case <-ctx.Done():
+			return nil, noFabric(systemID)
+		}
+	}
 	return h.letIn(ctx, request)
 }
 
