@@ -71,6 +71,9 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 		return PipelineInfo{}, err
 	}
 	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
+	if err == nil && abandoned != "" {
+		err = previous.CheckDrop(c.Fabric)
+	}
 	if err != nil {
 		return PipelineInfo{}, err
 	}

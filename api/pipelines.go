@@ -213,6 +213,9 @@ func (p Pipelines) Drop(ctx context.Context, c *Call, name string) error {
 		return err
 	}
 	d, err := findPipeline(c, name)
+	if err == nil {
+		err = d.CheckDrop(c.Fabric)
+	}
 	if err != nil {
 		return err
 	}

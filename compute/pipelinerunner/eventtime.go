@@ -141,11 +141,11 @@ const (
 )
 
 // withRevision adds a revision to the properties of a message. The id has the name of the table, which the partition of a later incarnation inherits.
-func (p *Processor) withRevision(properties []byte, r *flow.Revision) []byte {
+func withRevision(properties []byte, pipelineName, table string, r *flow.Revision) []byte {
 	if r == nil {
 		return properties
 	}
-	id := value.String(p.program.def.Name + "/" + p.cells.name + "/" + r.ID)
+	id := value.String(pipelineName + "/" + table + "/" + r.ID)
 	return value.AppendJSON(nil, value.Lazy(properties).With(revisionProperty, value.String(string(r.Kind))).With(rowIDProperty, id))
 }
 

@@ -3,6 +3,7 @@ package pipelinerunner
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -12,7 +13,7 @@ import (
 )
 
 // With the placement "everywhere", each location processes all messages as one partition. It stores the record in the local
-// collection reserved.PipelineStates, as {"state": BASE64} under the id of the pipeline, and its cells in a local table.
+// collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline, and its cells in a local table.
 
 // openLocal resumes a pipeline with the placement "everywhere".
 func (r *pipelineRun) openLocal(ctx context.Context) (*partitionRun, error) {
@@ -52,29 +53,44 @@ func (d *Definition) localState(v *fabric.View) ([]byte, error) {
 }
 
 func (d *Definition) localStateWrite(state []byte) fabric.Write {
-	doc := value.Object(value.Member{Name: "state", Value: value.String(base64.StdEncoding.EncodeToString(state))})
+	doc := value.Object(value.Member{Name: "name", Value: value.String(d.Name)}, value.Member{Name: "state", Value: value.String(base64.StdEncoding.EncodeToString(state))})
 	return fabric.NewWrite(fabric.Upsert, reserved.PipelineStates, d.id, doc)
 }
 
-// dropLocalStates removes the records and cells that this location has of pipelines which no longer exist.
-func dropLocalStates(ctx context.Context, f *fabric.Fabric) error {
+// dropLocalStates removes the records and cells that this location has of pipelines which no longer exist. It retracts their provisional
+// rows first. A non-empty id limits it to one pipeline, because another one may still be committing its last step.
+func dropLocalStates(ctx context.Context, f *fabric.Fabric, id string) error {
+	for {
+		t, err := nextLocalDrop(f, id)
+		if err != nil || len(t.Writes) == 0 {
+			return err
+		}
+		if _, err = f.Commit(ctx, t); err != nil {
+			return err
+		}
+	}
+}
+
+// nextLocalDrop returns the next transaction of dropLocalStates, which is empty when nothing is left.
+func nextLocalDrop(f *fabric.Fabric, only string) (t fabric.Transaction, err error) {
 	v := f.View()
 	defer closeView(v)
 	all, err := list(v)
 	if _, exists := v.Collection(reserved.PipelineStates); !exists || err != nil {
-		return err
+		return t, err
 	}
-	var t fabric.Transaction
+	var failed error
 	err = v.Each(reserved.PipelineStates, "", false, func(stored fabric.Document) bool {
-		if id := stored.Key; !slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
-			w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, id, value.Null())
-			w.IgnoreAbsent = true
-			t.Writes, t.Cells = append(t.Writes, w), append(t.Cells, fabric.CellsWrite{Table: localTable(id), Drop: true})
+		id := stored.Key
+		if only != "" && id != only || slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
+			return true
 		}
-		return true
+		if t, failed = retractLocalRows(f, v, &stored); len(t.Writes) == 0 {
+			w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, stored.Key, value.Null())
+			w.IgnoreAbsent = true
+			t.Writes, t.Cells = []fabric.Write{w}, []fabric.CellsWrite{{Table: localTable(stored.Key), Drop: true}}
+		}
+		return false
 	})
-	if err == nil && len(t.Writes) > 0 {
-		_, err = f.Commit(ctx, t)
-	}
-	return err
+	return t, errors.Join(err, failed)
 }

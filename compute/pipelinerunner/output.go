@@ -62,11 +62,7 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		if depth != int(row.Depth) {
 			depth, properties = int(row.Depth), nextDepth(row.Depth)
 		}
-		m := codec.Message{EventTime: row.Time, Properties: p.withRevision(properties, row.Revision), Payload: row.Text, JSON: true}
-		if row.Into.Key >= 0 {
-			key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
-			m.Key = []byte(plainText(key))
-		}
+		m := rowMessage(row, withRevision(properties, out.pipeline, p.cells.name, row.Revision))
 		if err := out.publishRow(v, row, &m); err != nil {
 			p.run.Faults++
 			out.fault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
@@ -85,6 +81,15 @@ func (p *Processor) output(v *fabric.View, r *flow.Result, messages []*delivery.
 		}
 	}
 	return out
+}
+
+func rowMessage(row *flow.Row, properties []byte) codec.Message {
+	m := codec.Message{EventTime: row.Time, Properties: properties, Payload: row.Text, JSON: true}
+	if row.Into.Key >= 0 {
+		key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
+		m.Key = []byte(plainText(key))
+	}
+	return m
 }
 
 // hasLostStream reports whether a row retracts one in a stream that was dropped since. The pipeline must not wait for that stream,

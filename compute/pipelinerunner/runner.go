@@ -115,7 +115,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	}
 	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
 	if successor < 0 {
-		err = dropLocalStates(ctx, r.cfg.Fabric)
+		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
 		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()))
@@ -136,7 +136,7 @@ func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	if !complete {
 		return cmp.Or(err, compute.ErrRestart)
 	}
-	if err = dropLocalStates(ctx, r.cfg.Fabric); err != nil && r.cfg.Fabric.WritesRefused() != nil {
+	if err = dropLocalStates(ctx, r.cfg.Fabric, ""); err != nil && r.cfg.Fabric.WritesRefused() != nil {
 		return compute.ErrRestart
 	}
 	for _, s := range stored {

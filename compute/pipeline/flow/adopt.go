@@ -37,7 +37,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 			r.chains[i].build(r, &p.queries[i])
 			r.chains[i].readMarks(newDecoder(from.appendMarks(nil)))
 		} else if from.id != 0 {
-			from.drop(table, previous.queries[oldIndex].Into)
+			from.drop(table)
 		}
 	}
 	r.buildNewChains()

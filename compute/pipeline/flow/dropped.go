@@ -2,6 +2,7 @@ package flow
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -11,7 +12,7 @@ import (
 // The cells of a query that a deployment has dropped or restarted may be too many for one step. What is left to do is stored under
 // the id 0, which no query has:
 //
-//	a timer (phase, the prefix of some cells) -> the query's stream | its key field | the rest of the first key that is left
+//	a timer (phase, the prefix of some cells) -> the rest of the first key that is left
 const (
 	retractPhase = iota // the cells are provisional rows
 	deletePhase
@@ -23,18 +24,13 @@ const deletedBytesPerWork = 16
 func droppedRanges(table *state.Table) state.Timers { return state.NewTimers(table, []byte{0}) }
 
 // drop schedules the removal of a query's cells.
-func (c *chain) drop(table *state.Table, into *pipeline.Stream) {
-	keyField := ""
-	if into.Output && into.Key >= 0 {
-		keyField = into.Fields[into.Key].Name
-	}
-	cell := appendText(appendText(nil, []byte(into.Target)), []byte(keyField))
+func (c *chain) drop(table *state.Table) {
 	for _, op := range c.all {
 		if _, ok := op.(previewer); ok {
-			droppedRanges(table).Insert(retractPhase, op.base().key(previewSpace), cell)
+			droppedRanges(table).Insert(retractPhase, op.base().key(previewSpace), nil)
 		}
 	}
-	droppedRanges(table).Insert(deletePhase, c.prefix(), cell)
+	droppedRanges(table).Insert(deletePhase, c.prefix(), nil)
 }
 
 // removeDropped retracts the provisional rows of dropped queries and deletes their cells. It returns false if the step became full first.
@@ -42,24 +38,62 @@ func (c *chain) drop(table *state.Table, into *pipeline.Stream) {
 func removeDropped(r *Run) (done bool) {
 	ranges := droppedRanges(r.table)
 	return ranges.Fire(deletePhase, func(phase int64, prefix, timer []byte) bool {
-		dec := decoder{timer, &r.damaged}
-		into := formerOutput(string(dec.text()), string(dec.text()))
-		from, to, finished := slices.Concat(prefix, dec.b), state.PrefixEnd(prefix), true
+		from, to, finished := slices.Concat(prefix, timer), state.PrefixEnd(prefix), true
 		r.table.Scan(from, to, func(key, cell []byte) bool {
 			if r.full() {
 				to, finished = bytes.Clone(key), false
 				return false
 			}
 			if r.work += cellWork + (len(key)+len(cell))/deletedBytesPerWork; phase == retractPhase {
-				retract(r, into, key, cell)
+				r.out.Rows = append(r.out.Rows, withStepText(r, retraction(key, decoder{cell, &r.damaged})))
 			}
 			return true
 		})
 		if r.table.DeleteRange(from, to); !finished {
-			ranges.Set(phase, prefix, slices.Concat(timer[:len(timer)-len(dec.b)], to[len(prefix):]))
+			ranges.Set(phase, prefix, to[len(prefix):])
 		}
 		return finished
 	})
+}
+
+// TakeRetractions deletes up to limit provisional rows from a table, and returns their retractions. It does not need the program, which
+// may be gone. A damaged cell gives no row, so that it cannot keep a pipeline from being dropped.
+func TakeRetractions(table *state.Table, limit int) (rows []Row, err error) {
+	const maxBytes = 1 << 20
+	size := 0
+	hasRoom := func() bool { return len(rows) < limit && size < maxBytes }
+	for id := nextQuery(table, []byte{0}); id != nil && hasRoom(); id = nextQuery(table, id) {
+		prefix := slices.Concat(id, []byte{windowSlot, previewSpace})
+		table.Scan(prefix, state.PrefixEnd(prefix), func(key, cell []byte) bool {
+			damaged := false
+			if row := retraction(key, decoder{bytes.Clone(cell), &damaged}); !damaged {
+				rows, size = append(rows, row), size+len(key)+len(cell)
+			}
+			table.Delete(key)
+			return hasRoom()
+		})
+	}
+	return rows, table.Err()
+}
+
+// nextQuery returns the first chain.prefix after another that has cells, or nil.
+func nextQuery(table *state.Table, after []byte) (prefix []byte) {
+	table.Scan(state.PrefixEnd(after), nil, func(key, _ []byte) bool {
+		if _, n := binary.Uvarint(key); n > 0 {
+			prefix = bytes.Clone(key[:n])
+		}
+		return false
+	})
+	return prefix
+}
+
+// appendOutput appends the arguments of formerOutput.
+func appendOutput(b []byte, into *pipeline.Stream) []byte {
+	keyField := ""
+	if into.Key >= 0 {
+		keyField = into.Fields[into.Key].Name
+	}
+	return appendText(appendText(b, []byte(into.Target)), []byte(keyField))
 }
 
 // formerOutput describes a stream that the current program may not have.

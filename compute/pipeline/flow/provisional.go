@@ -100,7 +100,7 @@ func (o *operatorBase) putPosition(space byte, at groupPosition) {
 // previews remembers the provisional rows of a window until they are finalized, also by a later program without @App:provisional.
 //
 //	previewedSpace              -> the groupPosition at which previews continue; absent once all are finalized
-//	previewSpace | groupPosition -> time, depth | the row as JSON
+//	previewSpace | groupPosition -> the query's stream | its key field | time, depth | the row as JSON
 type previews struct{ *operatorBase }
 
 const (
@@ -134,7 +134,7 @@ func (p previews) emit(at groupPosition, emitGroup func()) {
 	emitGroup()
 	if p.r.previewing, out.Faults = false, out.Faults[:faults]; first < len(out.Rows) {
 		row, key := &out.Rows[first], at.append(p.key(previewSpace))
-		row.Revision, p.cell = newRevision(Provisional, key), append(appendMeta(p.cell[:0], row.eventMeta), row.Text...)
+		row.Revision, p.cell = newRevision(Provisional, key), append(appendMeta(appendOutput(p.cell[:0], row.Into), row.eventMeta), row.Text...)
 		p.table.Insert(key, p.cell)
 	}
 }
@@ -150,15 +150,23 @@ func (p previews) finalize(at groupPosition, first int) {
 		out.Rows[first].Revision = newRevision(Final, key)
 		return
 	}
-	retract(p.r, p.q.Into, key, cell)
+	row := retraction(key, p.decode(cell))
+	row.Into = p.q.Into
+	out.Rows = append(out.Rows, withStepText(p.r, row))
 }
 
-// retract emits the retraction of the provisional row in a cell.
-func retract(r *Run, into *pipeline.Stream, key, cell []byte) {
-	dec := decoder{cell, &r.damaged}
-	m, start := dec.meta(), len(r.texts)
-	r.texts = append(r.texts, dec.b...)
-	r.out.Rows = append(r.out.Rows, Row{Into: into, Text: slices.Clip(r.texts[start:]), eventMeta: m, Revision: newRevision(Retracted, key)})
+// retraction returns the retraction of the provisional row in a cell. Its text points into the cell.
+func retraction(key []byte, cell decoder) Row {
+	into, m := formerOutput(string(cell.text()), string(cell.text())), cell.meta()
+	return Row{Into: into, Text: cell.b, eventMeta: m, Revision: newRevision(Retracted, key)}
+}
+
+// withStepText copies the text of a row to the buffer of the step, where it counts towards the step's size.
+func withStepText(r *Run, row Row) Row {
+	start := len(r.texts)
+	r.texts = append(r.texts, row.Text...)
+	row.Text = slices.Clip(r.texts[start:])
+	return row
 }
 
 func (o *tumblingWindow) preview(mark int64) (done bool) {

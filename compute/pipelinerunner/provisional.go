@@ -1,0 +1,107 @@
+package pipelinerunner
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/consumer"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// CheckDrop refuses to discard the subscription of a pipeline that has provisional rows, or may still emit some. Only the owner of a
+// partition can retract them, and it may be cut off. With the placement "everywhere", each location retracts its own after the drop.
+func (d *Definition) CheckDrop(f *fabric.Fabric) error {
+	plan, err := Compile(d.Text)
+	if err != nil || d.SubscribedStream(plan) == "" {
+		return nil // a program of a later version can be dropped too
+	}
+	const refusal = "the pipeline cannot be dropped, or lose all its inputs, "
+	stable := f.Core().Stable() // read before the view opens, so that the view has the steps up to it
+	v := f.View()
+	defer closeView(v)
+	switch open, err := d.hasProvisionalRows(f, v, d.SubscribedStream(plan)); {
+	case err != nil:
+		return errcode.From(stream.Translate(err))
+	case open:
+		return errcode.Fail(errcode.BadParameter, refusal+"while it has provisional rows: deploy it without their queries, and let it run until it has retracted them")
+	case plan.Program.Provisional > 0 && !d.Stopped:
+		return errcode.Fail(errcode.BadParameter, refusal+"while it can emit provisional rows: stop it first, or deploy it without @App:provisional")
+	case plan.Program.Provisional == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
+		return nil
+	}
+	switch stored, found, err := v.Get(Collection, d.Name); {
+	case err != nil:
+		return errcode.From(err)
+	case found && !stable.Covers(stored.Stamp):
+		return errcode.Fail(errcode.BadParameter, refusal+"while another location may emit provisional rows: try again when all locations have its last deployment")
+	}
+	return nil
+}
+
+func isProvisional(text string) bool {
+	program, err := pipeline.Read(text)
+	return err == nil && program.Provisional > 0
+}
+
+// hasProvisionalRows reports whether a partition has rows that it has neither replaced nor retracted.
+func (d *Definition) hasProvisionalRows(f *fabric.Fabric, v *fabric.View, subscribed string) (bool, error) {
+	coll, exists := v.Collection(subscribed)
+	if !exists || coll.Stream == nil {
+		return false, nil
+	}
+	s, err := partition.Lookup(stream.NewLog(f, subscribed, ""), SubscriptionPrefix+d.Name)
+	if errors.Is(err, delivery.ErrGone) {
+		return false, nil
+	}
+	if err != nil || s == nil {
+		return false, err
+	}
+	var rows []flow.Row
+	var failed error
+	tables := f.Streams().Tables()
+	err = tables.Each(v, fabric.SubscriptionTable(fabric.SubscriptionKey(coll, s.Name), s.ID, ""), func(id fabric.TableID, _ int64) bool {
+		var table *state.Table
+		if table, failed = tables.Open(v, id); failed == nil {
+			rows, failed = flow.TakeRetractions(table, 1)
+			table.Discard()
+		}
+		return len(rows) == 0 && failed == nil
+	})
+	return len(rows) > 0, errors.Join(err, failed)
+}
+
+// retractionsPerCommit bounds the transactions of retractLocalRows.
+const retractionsPerCommit = 1000
+
+// retractLocalRows returns a transaction that retracts some provisional rows of a local state. It is empty if the state has none.
+func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document) (t fabric.Transaction, err error) {
+	id := localTable(stored.Key)
+	table, err := f.Streams().Tables().Open(v, id)
+	if err != nil {
+		return t, err
+	}
+	rows, err := flow.TakeRetractions(table, retractionsPerCommit)
+	if err != nil || len(rows) == 0 {
+		return t, err
+	}
+	name, _ := value.Lazy(stored.Text).Get("name")
+	out := Output{maxMessageBytes: f.Limits().DocumentBytes}
+	for i := range rows {
+		if row := &rows[i]; !hasLostStream(v, row) && row.Depth < consumer.MaxDepth {
+			m := rowMessage(row, withRevision(nextDepth(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
+			_ = out.publish(row.Into.Target, &m) // if it is too large, so was the provisional row
+		}
+	}
+	fence := fabric.NewWrite(fabric.Update, reserved.PipelineStates, stored.Key, value.Object(value.Member{Name: "retracted", Value: value.String(rows[0].Revision.ID)}))
+	fence.IfRev = stored.Rev() // of two concurrent cleanups, only one publishes these rows
+	return fabric.Transaction{Writes: []fabric.Write{fence}, Messages: out.Messages(), Cells: []fabric.CellsWrite{{Table: id, Changes: table.Changes()}}}, nil
+}

@@ -1,0 +1,97 @@
+package pipelinerunner_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
+
+const (
+	keyedInput  = "CREATE STREAM s (k LONG); "
+	countsByKey = keyedInput + "INSERT INTO out SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;"
+	otherInput  = "CREATE STREAM other (k LONG); INSERT INTO copies SELECT k FROM other;"
+)
+
+// emitProvisional lets time pass without the watermark of the fabric, until the stream out has n provisional rows.
+func (l *location) emitProvisional(placement string, n int) {
+	l.deploy("@App:provisional('1 sec') @App:placement('" + placement + "') " + countsByKey)
+	l.pass(time.Second)
+	var events []string
+	for k := range n {
+		events = append(events, fmt.Sprintf(`{"k": %d}`, k))
+	}
+	for part := range slices.Chunk(events, 1000) {
+		l.publish("s", part...)
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func (l *location) wantRetracted(n int) {
+	l.t.Helper()
+	kinds, ids, rows := l.property("out", "selvedge-row"), l.property("out", "selvedge-row-id"), l.messages("out")
+	if strings.Join(kinds, "") != strings.Repeat("provisional", n)+strings.Repeat("retracted", n) || !slices.Equal(ids[:n], ids[n:]) || !slices.Equal(rows[:n], rows[n:]) {
+		l.t.Errorf("%d messages of the kinds %q, want %d rows and their retractions", len(ids), slices.Compact(kinds), n)
+	}
+}
+
+func (l *location) wantDropRefused(want string) {
+	l.t.Helper()
+	if err := api.PipelinesOf(l.service).Drop(l.t.Context(), l.call(), "p"); err == nil || !strings.Contains(err.Error(), want) {
+		l.t.Fatalf("the drop gives %v, want %s", err, want)
+	}
+	l.wantRefusal(otherInput, want)
+}
+
+func TestProvisionalRowsPreventADrop(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.emitProvisional("key", 1)
+		l.wantDropRefused("has provisional rows")
+		l.stop()
+		l.deploy("@App:placement('key') " + keyedInput + "INSERT INTO copies SELECT k FROM s;")
+		l.wantDropRefused("has provisional rows")
+		l.start()
+		l.pass(time.Second)
+		l.drop()
+		l.wantRetracted(1)
+	})
+}
+
+func TestADropWaitsUntilNoLocationEmitsProvisionalRows(t *testing.T) {
+	t.Parallel()
+	atLocationWith(t, func(c *fabric.Config) { c.OnDurable = func() {} }, func(l *location) {
+		l.stop()
+		l.fabric.SetStable(l.fabric.Seen())
+		l.deploy("@App:provisional('1 sec') @App:placement('one') " + countsByKey)
+		l.wantDropRefused("stop it first")
+		l.deploy("@App:placement('one') " + countsByKey)
+		l.wantDropRefused("when all locations have")
+		l.fabric.SetStable(l.fabric.Seen())
+		l.pass(time.Second)
+		l.drop()
+	})
+}
+
+func TestLocalProvisionalRowsAreRetracted(t *testing.T) {
+	t.Parallel()
+	for rows, discard := range map[int]func(*location){
+		1:    (*location).drop,
+		2:    func(l *location) { l.deploy(otherInput) },
+		1001: func(l *location) { l.stop(); l.drop(); l.start() }, // more than one commit holds
+	} {
+		atLocation(t, func(l *location) {
+			l.emitProvisional("everywhere", rows)
+			discard(l)
+			l.pass(time.Second)
+			if l.wantRetracted(rows); l.documents(reserved.PipelineStates) > 0 {
+				l.t.Error("the state is left")
+			}
+		})
+	}
+}
