@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -81,7 +82,7 @@ func nextLocalDrop(f *fabric.Fabric, only string) (t fabric.Transaction, err err
 	}
 	var failed error
 	err = v.Each(reserved.PipelineStates, "", false, func(stored fabric.Document) bool {
-		id := stored.Key
+		id := strings.TrimSuffix(stored.Key, expiredSuffix)
 		if only != "" && id != only || slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
 			return true
 		}

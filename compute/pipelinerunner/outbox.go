@@ -140,7 +140,7 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
 		upto := r.Fabric.Streams().PublishedUpto(0).Millis()
 		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
-		if err != nil || backlog > 0 || upto < d.DeployedAt+retireInterval.Milliseconds() {
+		if err != nil || backlog > 0 || upto < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
 			continue
 		}
 		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))

@@ -78,6 +78,7 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 	}
 	if r.program.def.HasOutbox() {
 		background.Go(func() { r.sendOutbox(ctx) })
+		background.Go(func() { r.watchExpired(ctx) })
 		background.Go(func() { r.retireFormerSinks(ctx) })
 	}
 	timer := r.Clock.Timer(0)

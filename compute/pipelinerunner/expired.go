@@ -1,0 +1,126 @@
+package pipelinerunner
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Each location deletes expired messages itself, and counts those that a subscription still needed. Only the origin may know the rows of a
+// location that was cut off, so each location reports its own count. It stores the last one in reserved.PipelineStates:
+//
+//	ID:expired  {"subscription": ID, "count": N}
+const expiredSuffix = ":expired"
+
+// expiredInterval is how often a location looks for rows that have expired in an outbox.
+const expiredInterval = time.Minute
+
+// watchExpired calls reportExpired until the context ends.
+func (r *pipelineRun) watchExpired(ctx context.Context) {
+	for {
+		if err := r.reportExpired(ctx); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
+			r.Log.Warn("the expired rows of an outbox cannot be reported yet", "pipeline", r.program.def.Name, "error", err)
+		}
+		if env.Sleep(ctx, r.Clock, expiredInterval) != nil {
+			return
+		}
+	}
+}
+
+// reportExpired records a fault if the retention has deleted more unsent rows of the outbox.
+func (r *pipelineRun) reportExpired(ctx context.Context) error {
+	d := &r.program.def
+	t, err := r.expiredReport()
+	if err != nil || len(t.Writes) == 0 {
+		return err
+	}
+	if err := errors.Join(reserved.Ensure(ctx, r.Fabric, reserved.PipelineStates), AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program)); err != nil {
+		return err
+	}
+	_, err = r.Fabric.Commit(ctx, t)
+	return err
+}
+
+// expiredReport returns the transaction of reportExpired, which is empty if there is nothing to report. It fails to commit after a concurrent report.
+func (r *pipelineRun) expiredReport() (t fabric.Transaction, err error) {
+	d, v := &r.program.def, r.Fabric.View()
+	defer closeView(v)
+	id, count, err := countExpired(v, stream.NewLog(r.Fabric, d.Name+OutboxSuffix, ""), d.outboxSubscription())
+	if err != nil || count == 0 {
+		return t, err
+	}
+	w := fabric.NewWrite(fabric.Insert, reserved.PipelineStates, d.id+expiredSuffix,
+		value.Object(value.Member{Name: "count", Value: value.Int(count)}, value.Member{Name: "subscription", Value: value.String(id)}))
+	if _, exists := v.Collection(w.Collection); exists {
+		stored, found, err := v.Get(w.Collection, w.Key)
+		if err != nil {
+			return t, err
+		}
+		if found {
+			w.Op, w.IfRev = fabric.Replace, stored.Rev()
+			count -= reportedIn(value.Lazy(stored.Text), id)
+		}
+	}
+	if count <= 0 {
+		return t, nil
+	}
+	out := Output{pipeline: d.Name, maxMessageBytes: r.program.maxMessageBytes}
+	out.fault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
+		value.Member{Name: "expired", Value: value.Int(count)}, value.Member{Name: "location", Value: value.String(r.Location)})
+	return fabric.Transaction{Writes: []fabric.Write{w}, Messages: out.Messages()}, nil
+}
+
+// reportedIn returns the stored count, unless it is that of an earlier subscription.
+func reportedIn(doc value.Value, subscriptionID string) (n int64) {
+	if id, _ := doc.Get("subscription"); id.Str() == subscriptionID {
+		count, _ := doc.Get("count")
+		n, _ = count.Int64()
+	}
+	return n
+}
+
+// countExpired returns how many messages a global or local subscription has missed, and an id that changes when the count starts again.
+func countExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {
+	coll, exists := v.Collection(log.Name)
+	if !exists || coll.Stream == nil {
+		return "", 0, nil
+	}
+	if !coll.Local {
+		s, err := partition.Lookup(log, name)
+		if err != nil || s == nil {
+			return "", 0, err
+		}
+		skipped, err := s.Skipped(v, coll)
+		return s.ID, int64(skipped), err
+	}
+	parked, err := stream.ParkedTable{Log: log, ID: fabric.PositionTable(coll, name)}.Summary(v, coll)
+	if err != nil {
+		return "", 0, err
+	}
+	err = v.Positions(coll, func(p fabric.Position) bool {
+		if p.Name == name {
+			count = int64(p.Skipped) + parked.Skipped
+		}
+		return p.Name < name
+	})
+	return hex.EncodeToString([]byte(coll.ID())), count, err
+}
+
+// forgetExpired removes the stored count together with the subscription of the outbox, because a local one has no id of its own.
+func (d *Definition) forgetExpired(ctx context.Context, f *fabric.Fabric) error {
+	if _, exists := f.Collection(reserved.PipelineStates); !exists {
+		return nil
+	}
+	w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, d.id+expiredSuffix, value.Null())
+	w.IgnoreAbsent = true
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	return err
+}

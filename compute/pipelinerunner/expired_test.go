@@ -1,0 +1,33 @@
+package pipelinerunner_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
+
+func TestExpiredRowsOfTheOutboxAreAFault(t *testing.T) {
+	t.Parallel()
+	for _, placement := range []string{"origin", "everywhere"} {
+		atLocation(t, func(l *location) {
+			_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: "p-http", Retention: time.Minute, Local: placement == "everywhere"})
+			l.check(err)
+			l.deploy("@App:placement('" + placement + "') " + querySink)
+			for _, rows := range [][]string{{`{}`, `{}`}, {`{}`}} {
+				l.pass(time.Second)
+				l.stop()
+				l.publish("p-http", rows...)
+				l.pass(3 * time.Minute)
+				l.start()
+			}
+			l.pass(61 * time.Second)
+			l.awaitMessages("p-faults", `"expired":2`, `"expired":1`)
+			l.drop()
+			if l.pass(time.Second); l.documents(reserved.PipelineStates) > 0 {
+				l.t.Error("the count is left")
+			}
+		})
+	}
+}
