@@ -130,3 +130,12 @@ func TestNoMatchRunsBackwards(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedSnapshotsAreAFault(t *testing.T) {
+	t.Parallel()
+	c := onCells(t, compile(t, "@App:language('2') CREATE STREAM s (k LONG); INSERT INTO o SELECT k FROM s OUTPUT SNAPSHOT EVERY 1 sec;"), nil)
+	rows, faults := do(c.Run, 20_000_000, event(1000, `{"k": 1}`), event(2000, `{"k": 2}`))
+	if len(rows) != 3 || len(faults) != 1 || !strings.Contains(faults[0].Err.Error(), "from the event time 3000 on") {
+		t.Errorf("rows %q, faults %v", rows, faults)
+	}
+}

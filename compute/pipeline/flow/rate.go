@@ -2,6 +2,7 @@ package flow
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric/state"
@@ -204,6 +205,11 @@ func (o *timeRate) advance() bool {
 func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 	dec := o.decode(timer)
 	if required := dec.bool(); !required && end < o.nextSnapshot(end) {
+		if o.q.language2 {
+			o.r.out.Faults = append(o.r.out.Faults, Fault{Event: -1, Err: fmt.Errorf(
+				"OUTPUT SNAPSHOT into %s skips the periods without rows from the event time %d on: they begin more than %d periods behind the watermark %d",
+				o.q.Into.Name, end-o.interval, maxRepeatedSnapshots, o.mark)})
+		}
 		o.scheduleSnapshot(o.mark, false)
 		return true
 	}
@@ -216,7 +222,11 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		}
 		return done
 	})
-	if next := o.nextSnapshot(plus(end, o.interval)); done && next > end {
+	next := plus(end, o.interval)
+	if !o.q.language2 { // language 2 skips when the timer fires, because only then it knows that the period has no rows
+		next = o.nextSnapshot(next)
+	}
+	if done && next > end {
 		o.scheduleSnapshot(next, false)
 	}
 	return done
