@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -121,10 +120,12 @@ func (p Pipelines) Get(_ context.Context, c *Call, name string) (PipelineInfo, e
 
 // describe reports the state of a pipeline, as far as this location knows it.
 func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo {
+	entry, _ := p.service.pipelineRunners.Load(c.Fabric)
+	runner, _ := entry.(*pipelinerunner.Runner)
 	out := PipelineInfo{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
-		Locations: d.LocationNames(), BlockedReason: p.status(c, d)}
+		Locations: d.LocationNames(), BlockedReason: runner.BlockedReason(c.Fabric, d)}
 	out.FaultMessages = faultMessages(c, out.Faults)
-	plan, err := pipelinerunner.Compile(d.Text)
+	plan, err := runner.Plan(d)
 	if err != nil {
 		out.BlockedReason = "this version does not know the program: " + err.Error()
 		return out
@@ -137,19 +138,6 @@ func (p Pipelines) describe(c *Call, d *pipelinerunner.Definition) PipelineInfo 
 	out.Connections = d.Connections(&p.service.functions.logOf(c.area()).PipelineTraffic, plan, &progress, out.Backlog)
 	compute.HideCounts(out.Connections, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
 	return out
-}
-
-// status reports why a pipeline does not run at this location, or is empty.
-func (p Pipelines) status(c *Call, d *pipelinerunner.Definition) string {
-	if runner, running := p.service.pipelineRunners.Load(c.Fabric); running {
-		if err := runner.(*pipelinerunner.Runner).Status(d.Name); err != nil {
-			return AsError(err).Message
-		}
-	}
-	if _, members := c.Fabric.Membership(); d.Stranded(members) {
-		return "the fabric does not live in " + strings.Join(d.LocationNames(), ", ") + " any more: move the pipeline to another location"
-	}
-	return ""
 }
 
 // progress reads the stored states of a pipeline, and adds the partitions and the backlog of its subscription to out.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -34,6 +36,7 @@ func retryPolicy() backoff.Policy {
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
+	plans      sync.Map // has a value of type compiled for the text of a program
 }
 
 // New returns a runner that has not started.
@@ -52,9 +55,23 @@ func (r *Runner) Status(name string) error {
 	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix))
 }
 
+// BlockedReason says why a pipeline does not run at this location, or is empty. The runner may be nil.
+func (r *Runner) BlockedReason(f *fabric.Fabric, d *Definition) string {
+	if r != nil {
+		if err := r.Status(d.Name); err != nil {
+			return errcode.From(err).Message
+		}
+	}
+	if _, members := f.Membership(); d.Stranded(members) {
+		return "the fabric does not live in " + strings.Join(d.LocationNames(), ", ") + " any more: move the pipeline to another location"
+	}
+	return ""
+}
+
 // tasks lists what the supervisor has to run for the stored definitions.
 func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 	all, err := List(r.cfg.Fabric)
+	r.prunePlans(all)
 	for _, d := range all {
 		tasks = append(tasks, r.sourcesTask(d), r.pipelineTask(d))
 		tasks = append(tasks, r.linkTasks(d)...)

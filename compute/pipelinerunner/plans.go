@@ -1,0 +1,36 @@
+package pipelinerunner
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+)
+
+// compiled is the result of Compile.
+type compiled struct {
+	plan *flow.Plan
+	err  error
+}
+
+// Plan is Compile with a cache, for callers that describe a stored pipeline. They share the plan, and must not run it. The runner may be nil.
+func (r *Runner) Plan(d *Definition) (*flow.Plan, error) {
+	if r == nil {
+		return Compile(d.Text)
+	}
+	entry, found := r.plans.Load(d.Text)
+	if !found {
+		plan, err := Compile(d.Text)
+		entry, _ = r.plans.LoadOrStore(d.Text, compiled{plan, err})
+	}
+	c := entry.(compiled)
+	return c.plan, c.err
+}
+
+// prunePlans frees the plans that no definition has any more.
+func (r *Runner) prunePlans(all []Definition) {
+	for text := range r.plans.Range {
+		if !slices.ContainsFunc(all, func(d Definition) bool { return d.Text == text }) {
+			r.plans.Delete(text)
+		}
+	}
+}
