@@ -72,7 +72,7 @@ func (p Pipelines) Deploy(ctx context.Context, c *Call, r PipelineRequest) (Pipe
 	}
 	abandoned, err := d.InheritFrom(previous, plan, partition.NewID(p.service.rand))
 	if err == nil && abandoned != "" {
-		err = previous.CheckDrop(c.Fabric)
+		err = pipelinerunner.CheckDrop(c.Fabric, previous)
 	}
 	if err != nil {
 		return PipelineInfo{}, err

@@ -202,7 +202,7 @@ func (p Pipelines) Drop(ctx context.Context, c *Call, name string) error {
 	}
 	d, err := findPipeline(c, name)
 	if err == nil {
-		err = d.CheckDrop(c.Fabric)
+		err = pipelinerunner.CheckDrop(c.Fabric, d)
 	}
 	if err != nil {
 		return err

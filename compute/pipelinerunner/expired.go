@@ -115,11 +115,11 @@ func countExpired(v *fabric.View, log stream.Log, name string) (id string, count
 }
 
 // forgetExpired removes the stored count together with the subscription of the outbox, because a local one has no id of its own.
-func (d *Definition) forgetExpired(ctx context.Context, f *fabric.Fabric) error {
+func forgetExpired(ctx context.Context, f *fabric.Fabric, id string) error {
 	if _, exists := f.Collection(reserved.PipelineStates); !exists {
 		return nil
 	}
-	w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, d.id+expiredSuffix, value.Null())
+	w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, id+expiredSuffix, value.Null())
 	w.IgnoreAbsent = true
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	return err

@@ -6,6 +6,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 func TestExpiredRowsOfTheOutboxAreAFault(t *testing.T) {
@@ -18,8 +20,10 @@ func TestExpiredRowsOfTheOutboxAreAFault(t *testing.T) {
 			for _, rows := range [][]string{{`{}`, `{}`}, {`{}`}} {
 				l.pass(time.Second)
 				l.stop()
+				l.streams.Stop() // it would keep the rows in memory
 				l.publish("p-http", rows...)
 				l.pass(3 * time.Minute)
+				l.streams = partition.Start(partition.Config{Clock: env.Real().Clock, Rand: env.Real().Rand})
 				l.start()
 			}
 			l.pass(61 * time.Second)

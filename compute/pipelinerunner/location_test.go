@@ -53,7 +53,7 @@ func atLocationWith(t *testing.T, configure func(*fabric.Config), test func(l *l
 			TenantLimits: func(string) *api.TenantLimits { return l.limits.Load() },
 			Delivery:     func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
 		defer l.service.Close()
-		defer l.streams.Stop()
+		defer func() { l.streams.Stop() }()
 		l.start()
 		defer func() { l.stop() }()
 		test(l)

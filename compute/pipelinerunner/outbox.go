@@ -109,7 +109,9 @@ func (d *Definition) FaultOwner() faults.Owner {
 	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, Faults: d.Name + FaultsSuffix}
 	owner.Since, _ = strconv.ParseInt(d.created, 10, 64) // 0 if it is unknown
 	if d.HasOutbox() {
-		sinks := sync.OnceValues(d.httpSinks)
+		sinks := sync.OnceValues(func() (current, earlier []*pipeline.Stream) {
+			return httpSinks(d.Text), httpSinks(d.earlierPrograms()...)
+		})
 		owner.Outbox = d.Name + OutboxSuffix
 		owner.UpdateRequest = func(request value.Value) value.Value {
 			current, earlier := sinks()

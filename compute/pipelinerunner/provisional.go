@@ -19,7 +19,7 @@ import (
 
 // CheckDrop refuses to discard the subscription of a pipeline that has provisional rows, or may still emit some. Only the owner of a
 // partition can retract them, and it may be cut off. With the placement "everywhere", each location retracts its own after the drop.
-func (d *Definition) CheckDrop(f *fabric.Fabric) error {
+func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	plan, err := Compile(d.Text)
 	if err != nil || d.SubscribedStream(plan) == "" {
 		return nil // a program of a later version can be dropped too
@@ -28,7 +28,7 @@ func (d *Definition) CheckDrop(f *fabric.Fabric) error {
 	stable := f.Core().Stable() // read before the view opens, so that the view has the steps up to it
 	v := f.View()
 	defer closeView(v)
-	switch open, err := d.hasProvisionalRows(f, v, d.SubscribedStream(plan)); {
+	switch open, err := hasProvisionalRows(f, v, d.Name, d.SubscribedStream(plan)); {
 	case err != nil:
 		return errcode.From(stream.Translate(err))
 	case open:
@@ -53,12 +53,12 @@ func isProvisional(text string) bool {
 }
 
 // hasProvisionalRows reports whether a partition has rows that it has neither replaced nor retracted.
-func (d *Definition) hasProvisionalRows(f *fabric.Fabric, v *fabric.View, subscribed string) (bool, error) {
+func hasProvisionalRows(f *fabric.Fabric, v *fabric.View, name, subscribed string) (bool, error) {
 	coll, exists := v.Collection(subscribed)
 	if !exists || coll.Stream == nil {
 		return false, nil
 	}
-	s, err := partition.Lookup(stream.NewLog(f, subscribed, ""), SubscriptionPrefix+d.Name)
+	s, err := partition.Lookup(stream.NewLog(f, subscribed, ""), SubscriptionPrefix+name)
 	if errors.Is(err, delivery.ErrGone) {
 		return false, nil
 	}

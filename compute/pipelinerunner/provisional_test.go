@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -20,7 +21,11 @@ const (
 
 // emitProvisional lets time pass without the watermark of the fabric, until the stream out has n provisional rows.
 func (l *location) emitProvisional(placement string, n int) {
-	l.deploy("@App:provisional('1 sec') @App:placement('" + placement + "') " + countsByKey)
+	head := "@App:provisional('1 sec') @App:placement('" + placement + "') "
+	if placement == "everywhere" {
+		head += "CREATE STREAM LOCAL out (k LONG, n LONG); "
+	}
+	l.deploy(head + countsByKey)
 	l.pass(time.Second)
 	var events []string
 	for k := range n {
@@ -30,6 +35,7 @@ func (l *location) emitProvisional(placement string, n int) {
 		l.publish("s", part...)
 	}
 	time.Sleep(5 * time.Second)
+	synctest.Wait()
 }
 
 func (l *location) wantRetracted(n int) {

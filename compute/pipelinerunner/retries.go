@@ -10,20 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// httpSinks returns the http sinks of the program, and those of the earlier ones.
-func (d *Definition) httpSinks() (current, earlier []*pipeline.Stream) {
-	for _, text := range d.earlierPrograms() {
-		earlier = append(earlier, httpSinksOf(text)...)
+// httpSinks returns the http sinks of some programs, except for those that a later version wrote.
+func httpSinks(texts ...string) (sinks []*pipeline.Stream) {
+	for _, text := range texts {
+		if program, err := pipeline.Read(text); err == nil {
+			sinks = append(sinks, program.Streams...)
+		}
 	}
-	return httpSinksOf(d.Text), earlier
-}
-
-func httpSinksOf(text string) []*pipeline.Stream {
-	program, err := pipeline.Read(text)
-	if err != nil {
-		return nil // a later version wrote it
-	}
-	return slices.DeleteFunc(program.Streams, func(s *pipeline.Stream) bool { return !s.Output || s.Sink.Kind != pipeline.ToHTTP })
+	return slices.DeleteFunc(sinks, func(s *pipeline.Stream) bool { return !s.Output || s.Sink.Kind != pipeline.ToHTTP })
 }
 
 // updateRequest builds a failed request again with the current options of its sink, because an operator corrects the sink and then retries

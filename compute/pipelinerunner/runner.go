@@ -135,7 +135,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
-		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()), old.forgetExpired(ctx, r.cfg.Fabric))
+		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()), forgetExpired(ctx, r.cfg.Fabric, old.id))
 	}
 	return err
 }
