@@ -12,17 +12,18 @@ import (
 
 func TestExpiredRowsOfTheOutboxAreAFault(t *testing.T) {
 	t.Parallel()
-	for _, placement := range []string{"origin", "everywhere"} {
+	for _, local := range []bool{false, true} {
 		atLocation(t, func(l *location) {
-			_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: "p-http", Retention: time.Minute, Local: placement == "everywhere"})
+			_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: "p-http", Retention: time.Minute, Local: local})
 			l.check(err)
-			l.deploy("@App:placement('" + placement + "') " + querySink)
+			l.deploy(querySink)
 			for _, rows := range [][]string{{`{}`, `{}`}, {`{}`}} {
 				l.pass(time.Second)
 				l.stop()
 				l.streams.Stop() // it would keep the rows in memory
 				l.publish("p-http", rows...)
-				l.pass(3 * time.Minute)
+				l.pass(13 * time.Minute) // an idle fabric deletes messages every ten minutes
+				l.wantMessages("p-http", "")
 				l.streams = partition.Start(partition.Config{Clock: env.Real().Clock, Rand: env.Real().Rand})
 				l.start()
 			}
