@@ -97,3 +97,20 @@ func TestAFailureMayBeReportedAgain(t *testing.T) {
 		c.receive("b")
 	})
 }
+
+func TestAWholeWindowMayBeAcknowledgedLate(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
+		connected(t, kind, smallWindow, func(t *testing.T, c *connection) {
+			all := numbered("m", smallWindow)
+			c.publish("k", 0, all...)
+			c.receive(all...)
+			<-time.After(time.Minute + time.Second/2)
+			for _, payload := range all {
+				c.send(payload, stream.Acknowledgement{})
+			}
+			c.consumer.Leave(false)
+			c.expect(0)
+		})
+	}
+}

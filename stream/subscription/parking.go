@@ -1,6 +1,9 @@
 package subscription
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // FirstRecalled is the lowest ID.Number of a message that has returned from parking. No batch has such a number.
 const FirstRecalled = 1 << 63
@@ -45,15 +48,14 @@ func (w *window) InTransit(id ID) bool {
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
 	m.mayPark = false
-	used := m.occupancy(m.now, m.blocked)
-	keys := m.keysToPark(used)
+	keys := m.keysToPark()
 	for i := range m.items {
 		it := &m.items[i]
 		switch {
 		case it.countsAsDone():
 			continue
 		case it.state == parking:
-		case m.waitsLong(it, used) && (it.failed == 0 || m.blocked[it.key] == nil):
+		case m.waitsLong(it) && (it.failed == 0 || m.blocked[it.key] == nil):
 			it.park(ParkedAlone)
 		case keys[it.key]:
 			m.unbind(m.first + uint64(i))
@@ -73,7 +75,7 @@ func (m *Machine) Park() (out []Unfinished) {
 
 // keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages, which may
 // come back, and would have to be parked between the others.
-func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
+func (m *Machine) keysToPark() map[uint64]bool {
 	if len(m.blocked) == 0 {
 		return nil
 	}
@@ -84,43 +86,23 @@ func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
 			continue
 		}
 		if parks, seen := keys[it.key]; !seen {
-			keys[it.key] = m.waitsLong(it, used)
+			keys[it.key] = m.waitsLong(it)
 		} else if parks {
-			keys[it.key] = it.state == ready || it.state == delayed || it.state == failedUnstored
+			keys[it.key] = (it.state == ready || it.state == delayed || it.state == failedUnstored) && !it.awaitsLateAck(m.consumers)
 		}
 	}
 	return keys
 }
 
-// occupancy counts the messages that stay in the window because of timeouts. Those that are only read ahead do not count.
-type occupancy struct {
-	timedOut int
-	held     int // behind a message of their key that awaits a retry
+// waitsLong reports whether a message waits for a time and can do so outside the window.
+func (m *Machine) waitsLong(it *item) bool {
+	exhausted := m.Attempts > 0 && it.failed >= m.Attempts
+	return m.Parks && it.wait(m.now) > 0 && !exhausted && !it.awaitsLateAck(m.consumers)
 }
 
-func (w *window) occupancy(now time.Duration, blocked blockedKeys) (used occupancy) {
-	for i := range w.items {
-		switch it := &w.items[i]; {
-		case it.timedOut && it.wait(now) > 0:
-			used.timedOut++
-		case it.state == ready && blocked[it.key] != nil:
-			used.held++
-		}
-	}
-	return used
-}
-
-// waitsLong reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
-// because a slow consumer may still acknowledge it.
-func (m *Machine) waitsLong(it *item, used occupancy) bool {
-	if !m.Parks || it.wait(m.now) == 0 || m.Attempts > 0 && it.failed >= m.Attempts {
-		return false
-	}
-	waiting := used.timedOut
-	if it.failed > 1 { // any backlog of a key fills the window, so the first timeout is exempt
-		waiting += used.held
-	}
-	return !it.timedOut || waiting > m.Window/2 || m.consumer(it.last) == nil
+// awaitsLateAck reports whether a slow consumer may still acknowledge a message. Only the window knows that consumer, so the message stays there.
+func (it *item) awaitsLateAck(connected []*consumer) bool {
+	return it.timedOut && slices.ContainsFunc(connected, func(c *consumer) bool { return c.number == it.last })
 }
 
 // wait returns how long the message may not be delivered.
