@@ -91,10 +91,11 @@ func (e *execution) build(q *Query) {
 		return
 	}
 	env, readable := q.caller.CircuitEnv(plan.Collections)
-	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.room.admit() {
+	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.room.admit(e.key.Tenant) {
 		return
 	}
-	u.scanned, u.circuit = 0, &liveCircuit{fabric: f, plan: plan, room: &q.registry.room, requests: make(chan chan<- answer), ended: make(chan struct{})}
+	u.scanned, u.circuit = 0, &liveCircuit{fabric: f, plan: plan, room: &q.registry.room, tenant: e.key.Tenant,
+		requests: make(chan chan<- answer), ended: make(chan struct{})}
 	go u.circuit.run(e.ctx, env)
 }
 
@@ -103,6 +104,7 @@ type liveCircuit struct {
 	fabric   *fabric.Fabric
 	plan     *circuit.Plan
 	room     *room
+	tenant   string
 	requests chan chan<- answer // has a receiver while the circuit is built and has no backlog
 	ended    chan struct{}
 	err      error // why it has ended
@@ -139,7 +141,7 @@ func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
 
 func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 	defer close(c.ended)
-	s := &scratch{room: c.room, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
+	s := &scratch{room: c.room, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
 	defer s.close(ctx)
 	if s.table, c.err = circuitrunner.OpenTable(c.fabric, s.id); c.err != nil {
 		return
