@@ -44,6 +44,7 @@ type Counter struct {
 	spans    map[span]*summary
 	first    uint64 // spans before this number are forgotten
 	surveyed bool   // the times of the spans were read from the index of stamps
+	keyed    bool   // a count has asked for a key group; until then group 0 has all messages, and none is decoded
 }
 
 // span is a range of batch numbers. Its size is a power of fanout, and divides from.
@@ -98,6 +99,9 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	tail, err := c.Log.Tail(r)
 	if err != nil {
 		return nil, err
+	}
+	if !c.keyed && slices.ContainsFunc(selections, func(s Selection) bool { return s.Keyed }) {
+		c.keyed, c.spans, c.surveyed = true, nil, false
 	}
 	if c.spans == nil {
 		c.spans = map[span]*summary{}
@@ -240,6 +244,10 @@ func (c *Counter) summarize(b *Batch) originSummary {
 		return known.origins[0]
 	}
 	o, r, m := summaryOf(b.Stamp), codec.ReadMessages(b.Data), codec.Message{}
+	if !c.keyed {
+		o.messages[0] = int64(r.Messages)
+		return o
+	}
 	heavy := r.Messages >= heavyMessages
 	for r.Next(&m) {
 		o.messages[KeyGroup(m.Key)]++

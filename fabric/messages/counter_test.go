@@ -138,3 +138,25 @@ func TestCounterReadsLittleOfALongStream(t *testing.T) {
 		t.Errorf("%d scans without a backlog, %d for the first count of one, %d for the second", handled, first, again)
 	}
 }
+
+func TestCounterDecodesMessagesOnlyForKeyGroups(t *testing.T) {
+	t.Parallel()
+	l := newTestLog(t)
+	l.publish(600)
+	count := func(c *Counter, selections ...Selection) []int64 {
+		counts, err := c.Count(l, 0, selections)
+		l.check(err)
+		return counts
+	}
+	c, both := &Counter{Log: l.log}, []Selection{{}, {Keyed: true, Group: 1}}
+	want := count(&Counter{Log: l.log}, both...)
+	if got := count(c, Selection{}); got[0] != want[0] {
+		t.Errorf("%d messages, want %d", got[0], want[0])
+	}
+	if c.spans[span{0, fanout * fanout}].origins[0].messages[1] != 0 {
+		t.Error("a count of all messages has hashed their keys")
+	}
+	if got := count(c, both...); !slices.Equal(got, want) {
+		t.Errorf("a later count by key gives %v, want %v", got, want)
+	}
+}
