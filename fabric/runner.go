@@ -30,6 +30,8 @@ type Config struct {
 	// before, it names those that it waits for. nil: nobody else writes.
 	Fresh      func(ctx context.Context) (behind []string, err error)
 	QueueLimit int // transactions waiting to be sequenced; beyond it callers get Overloaded
+	// CheckGrowth fails while the tenant stores so much that state tables must not grow. It is nil for no limit.
+	CheckGrowth func() error
 	// OnDurable is called, on a goroutine of the fabric, when something became durable.
 	OnDurable func()
 	// OnFailure is called once when the store has failed for good.

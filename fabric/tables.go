@@ -59,6 +59,12 @@ func (ts *Tables) Cache() *state.Cache { return ts.cache }
 // MaxBytes returns the size beyond which a writer must not add cells to a table.
 func (ts *Tables) MaxBytes() int64 { return ts.core.limits.StateBytes }
 
+// MayGrow reports whether both MaxBytes and the tenant's storage limit let a table of this size take further cells.
+func (ts *Tables) MayGrow(bytes int64) bool {
+	f := ts.core.streams.fabric
+	return bytes < ts.MaxBytes() && (f == nil || f.cfg.CheckGrowth == nil || f.cfg.CheckGrowth() == nil)
+}
+
 // Replicates reports whether replicated tables may be written, which needs a global subscription and feature.Cells at every member. It then
 // stays true, also after a restart without contact to the others, and older versions cannot join.
 func (ts *Tables) Replicates() bool {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -21,10 +22,16 @@ func upkeepEngine(n *Node) *query.Engine {
 func upkeepConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
-		CheckGrowth: func() error { return n.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, nil).CheckGrowth() },
+		CheckGrowth: n.web.growthCheck(h.reg.Tenant, h.reg.Name),
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
 			return api.UpkeepTurn(ctx, n.web.service, h.reg.Tenant)
 		}}
+}
+
+// growthCheck returns compute.Env.CheckGrowth for a fabric. It asks the service at the first check, because the fabric may not be open yet.
+func (w *web) growthCheck(tenant, name string) func() error {
+	check := sync.OnceValue(func() func() error { return w.service.RunnerEnv(tenant, name, nil, nil).CheckGrowth })
+	return func() error { return check()() }
 }
 
 // upkeepMemory limits the memory of one step that updates a materialized query, in bytes.

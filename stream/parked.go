@@ -36,7 +36,7 @@ func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View,
 	if err != nil {
 		return nil, err
 	}
-	view := &parking.View{Table: table, Accepts: table.Bytes() < streams.Tables().MaxBytes() && (!t.Replicated || streams.Tables().Replicates())}
+	view := &parking.View{Table: table, Accepts: streams.Tables().MayGrow(table.Bytes()) && (!t.Replicated || streams.Tables().Replicates())}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return v.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.KeepMs = 2 * coll.Stream.Kept().Milliseconds()

@@ -221,7 +221,12 @@ const growthFactor = 2
 // CheckGrowth fails if a tenant is so far beyond its storage limit that background work must not store more.
 func (m *Meter) CheckGrowth(name string) error {
 	t := (*m.byName.Load())[name]
-	if t == nil || t.stored.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
+	if t == nil {
+		return nil
+	}
+	t.background.Add(1) // a connected consumer parks messages without any request that would cause a measurement
+
+	if t.stored.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
 		return nil
 	}
 	if l, stored := t.limits(), t.stored.Load(); l != nil && l.StoredBytes > 0 && stored/growthFactor >= l.StoredBytes {

@@ -165,3 +165,20 @@ func TestBackgroundWorkIsMeasuredAndStopsAtTwiceTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestGrowthWithoutRequestsIsMeasured(t *testing.T) {
+	t.Parallel()
+	b := (&hand{now: time.Hour}).book(2)
+	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
+	var w Work
+	if err := b.Begin(t.Context(), &w, "one", Streams); err != nil {
+		t.Fatal(err)
+	}
+	defer b.End(&w)
+	for _, stored := range []int64{0, 200, 50} {
+		b.Measure(func(string) int64 { return stored })
+		if err := b.CheckGrowth("one"); (err != nil) != (stored == 200) {
+			t.Errorf("with %d bytes: %v", stored, err)
+		}
+	}
+}

@@ -75,9 +75,9 @@ func (p *Parked) Due(streamID string) (at int64, found bool) {
 	return dueOf([]byte(table.first)), true
 }
 
-// Add parks a message that has a due time. It returns false if the table has reached its size limit.
+// Add parks a message that has a due time. It returns false if the table may not grow.
 func (p *Parked) Add(s *Stream, m *Message) bool {
-	if p.tables[s.ID].bytes >= s.log.Core.Streams().Tables().MaxBytes() {
+	if !s.log.Core.Streams().Tables().MayGrow(p.tables[s.ID].bytes) {
 		return false
 	}
 	c := p.change(s)

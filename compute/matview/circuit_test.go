@@ -141,6 +141,11 @@ func TestAFailingRowFailsARanking(t *testing.T) {
 
 func TestViewsOnlyShrinkWithoutStorage(t *testing.T) {
 	t.Parallel()
+	t.Run("incremental", func(t *testing.T) { onlyShrinks(t, "a.n == b.n", true) })
+	t.Run("refreshed", func(t *testing.T) { onlyShrinks(t, "a.n <= b.n", false) })
+}
+
+func onlyShrinks(t *testing.T, join string, incremental bool) {
 	in(t, func(p *place) {
 		var full atomic.Bool
 		p.views.Load().Close()
@@ -150,20 +155,25 @@ func TestViewsOnlyShrinkWithoutStorage(t *testing.T) {
 			}
 			return nil
 		}}))
-		p.define("pairs", "FOR a IN orders FOR b IN orders FILTER a.n == b.n RETURN {_key: CONCAT(a._key, b._key)}")
+		want := func(keys ...string) {
+			p.Helper()
+			time.Sleep(time.Second) // the cooldown of a refresh
+			p.want("pairs", keys...)
+		}
+		p.define("pairs", "FOR a IN orders FOR b IN orders FILTER "+join+" RETURN {_key: CONCAT(a._key, b._key)}")
 		p.put("orders", "a", `{"n":1}`)
 		p.put("orders", "b", `{"n":1}`)
-		p.want("pairs", "aa", "ab", "ba", "bb")
+		want("aa", "ab", "ba", "bb")
 		full.Store(true)
 		p.commit(fabric.NewWrite(fabric.Remove, "orders", "b", value.Null()))
-		p.want("pairs", "aa")
+		want("aa")
 		p.put("orders", "c", `{"n":1}`)
-		if p.want("pairs", "aa"); p.state("pairs").Fault != "no storage" {
+		if want("aa"); p.state("pairs").Fault != "no storage" {
 			p.Errorf("%+v", p.state("pairs"))
 		}
 		full.Store(false)
-		time.Sleep(5 * time.Second)
-		if p.want("pairs", "aa", "ac", "ca", "cc"); p.state("pairs").Fault != "" {
+		time.Sleep(2 * time.Minute)
+		if want("aa", "ac", "ca", "cc"); p.state("pairs").Fault != "" || p.state("pairs").Incremental != incremental {
 			p.Errorf("%+v", p.state("pairs"))
 		}
 	})

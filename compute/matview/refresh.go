@@ -145,6 +145,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 		return nil, err
 	}
 	var writes []fabric.Write
+	growth := 0 // in bytes
 	snapshot := v.fabric.View()
 	err = snapshot.Each(v.name, "", false, func(d fabric.Document) bool {
 		row, exists := result[d.Key]
@@ -153,7 +154,9 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 			writes = append(writes, v.remove(d.Key))
 		case bytes.Equal(value.AppendJSON(nil, row), d.Text):
 			delete(result, d.Key)
+			return true
 		}
+		growth -= len(d.Text)
 		return true
 	})
 	_ = snapshot.Close() // it was only read
@@ -162,6 +165,12 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(result)) {
 		writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, result[key]))
+		growth += len(value.AppendJSON(nil, result[key]))
+	}
+	if check := v.views.cfg.CheckGrowth; check != nil && growth > 0 {
+		if err := check(); err != nil {
+			return nil, err
+		}
 	}
 	for part := range slices.Chunk(writes, maxCommitRows) { // usually there is one part
 		commit := func() error {

@@ -48,7 +48,7 @@ type Config struct {
 	// Turn waits for a share of the processor, which the tenant pays for. The function end gets the time that was already charged
 	// through the turn. Nil means no waiting.
 	Turn         func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
-	CheckGrowth  func() error  // fails while the tenant stores so much that incremental views must not grow; nil for no limit
+	CheckGrowth  func() error  // fails while the tenant stores so much that views must not grow; nil for no limit
 	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
 	Clock        env.Clock
 	Log          *slog.Logger // nil for none

@@ -39,6 +39,8 @@ type broker struct {
 	close   func()
 	limits  api.Limits
 	tenant  api.TenantLimits // a test may change them while the server is idle
+
+	quotaErr error // the result of fabric.Config.CheckGrowth
 }
 
 func (b *broker) Fabric(string, string) (*fabric.Fabric, error)   { return b.fabric, nil }
@@ -66,7 +68,8 @@ func newBroker(t *testing.T, limits api.Limits) *broker {
 func (b *broker) open(first bool) {
 	t, machine := b.t, env.Real()
 	var err error
-	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: b.db, Env: machine, Options: fabric.Options{Number: 1}})
+	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: b.db, Env: machine, Options: fabric.Options{Number: 1},
+		CheckGrowth: func() error { return b.quotaErr }})
 	must(t, err)
 	if first {
 		must(t, b.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "demo/_system", Name: "fra"}))

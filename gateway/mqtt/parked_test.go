@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -140,5 +141,20 @@ func TestAResumedFlightStandsForTheCopyOfItsGroup(t *testing.T) {
 		p.expect("news/a=1 q1")
 		p.cut()
 		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=1 q1 dup", "nothing")
+	})
+}
+
+func TestASessionParksNothingBeyondTheQuota(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		b.quotaErr = errors.New("no storage")
+		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		b.publishDelayed(time.Minute, "late")
+		p.expect("nothing")
+		b.expectParked(false)
+		b.crash(p)
+		<-time.After(time.Minute)
+		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/a=late")
 	})
 }

@@ -3,6 +3,7 @@ package delivery
 import (
 	"hash/fnv"
 	"math"
+	"time"
 
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -13,10 +14,14 @@ import (
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
+	err = s.checkRoom()
 	s.machine.Tick(s.clock.Monotonic())
 	pending, after, limit := s.machine.Wanted()
-	demand, recalls := s.machine.Demand(), s.recallDue()
+	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
 	s.mu.Unlock()
+	if err != nil {
+		return false, err
+	}
 	if len(pending) > 0 {
 		err := s.fillPending(pending)
 		return err == nil, err
@@ -29,6 +34,8 @@ func (s *runner) fill() (more bool, err error) {
 	switch {
 	case s.end == after && after != subscription.ID{}:
 		return false, nil
+	case stalled:
+		return false, s.checkStream()
 	case limit == 0 || demand == 0:
 		err := s.checkStream()
 		return err == nil, err
@@ -44,6 +51,19 @@ func (s *runner) fill() (more bool, err error) {
 		s.end = after
 	}
 	return more && len(messages) > 0, nil
+}
+
+// roomCheckInterval is how often a subscription that cannot park finds out whether it can again.
+const roomCheckInterval = 10 * time.Second
+
+// checkRoom calls Lot.CheckRoom if that is due. The caller holds mu, which it releases while it waits.
+func (s *runner) checkRoom() error {
+	if !s.lot.Full() || s.clock.Monotonic() < s.nextRoomCheck {
+		return nil
+	}
+	s.nextRoomCheck = s.clock.Monotonic() + roomCheckInterval
+	defer s.lockStoring()()
+	return s.lot.CheckRoom()
 }
 
 // checkStream finds out whether the stream has ended while there is no reason to read it. Such a stream signals a change at once.

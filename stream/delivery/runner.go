@@ -44,6 +44,8 @@ type runner struct {
 	// Only the runner's goroutine uses the fields below.
 	changed <-chan struct{} // closed when there may be more to read than after the last round
 	end     subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
+
+	nextRoomCheck time.Duration
 }
 
 // flushWaiter is a caller that waits until a change is durable.
@@ -170,6 +172,9 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	}
 	if s.config.Wanted != nil {
 		wait = min(wait, skippedStoreInterval) // the stream may signal only wanted messages
+	}
+	if s.lot.Full() {
+		wait = min(wait, roomCheckInterval)
 	}
 	if at, ok := s.machine.Wake(); ok {
 		wait = min(wait, max(0, at-now))

@@ -102,13 +102,27 @@ func (l *Lot) refresh(v *View) {
 	}
 }
 
+// Full reports whether the table accepted no further messages when it was last read.
+func (l *Lot) Full() bool { return l.source != nil && !l.machine.Parks }
+
+// Stalled reports whether the runner must not read further messages. Those of a parked key would have to join its queue in a full table.
+func (l *Lot) Stalled() bool { return l.Full() && l.header.queues > 0 }
+
+// CheckRoom reads whether the table accepts messages. That can change without a commit of the lot, as when its tenant deletes documents.
+func (l *Lot) CheckRoom() error {
+	return l.source.ReadParked(func(v *View) error {
+		l.refresh(v)
+		return nil
+	})
+}
+
 // Message is a message of the stream.
 type Message struct {
 	subscription.Message
 	Ref Ref
 }
 
-// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall and Prepare always have to.
+// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckRoom and Prepare always have to.
 func (l *Lot) OfferNeedsCommit() bool {
 	return l.machine.Mode == subscription.KeyShared && len(l.recalled) > 0
 }

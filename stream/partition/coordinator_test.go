@@ -34,8 +34,10 @@ func startCoordinator(t *testing.T) *Coordinator {
 }
 
 // unclaimed declares a global subscription g of a stream s in a fabric of one location.
-func unclaimed(t *testing.T, kind string) *Set {
-	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+func unclaimed(t *testing.T, kind string) *Set { return unclaimedWithQuota(t, kind, nil) }
+
+func unclaimedWithQuota(t *testing.T, kind string, checkGrowth func() error) *Set {
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, CheckGrowth: checkGrowth})
 	check(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	check(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}))

@@ -2,6 +2,8 @@ package partition
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,13 +15,20 @@ import (
 // connection is a consumer of a local subscription that stays connected, and whose messages time out after a minute.
 type connection struct {
 	*subscriber
-	consumer *delivery.Consumer
-	ids      map[string]string // by payload
+	consumer  *delivery.Consumer
+	ids       map[string]string // by payload
+	overQuota *atomic.Bool
 }
 
 func connected(t *testing.T, kind string, limit int, test func(t *testing.T, c *connection)) {
 	synctest.Test(t, func(t *testing.T) {
-		set := unclaimed(t, kind)
+		var overQuota atomic.Bool
+		set := unclaimedWithQuota(t, kind, func() error {
+			if overQuota.Load() {
+				return errors.New("no storage")
+			}
+			return nil
+		})
 		s := &subscriber{t: t, log: set.sub.Log, coordinator: set.coordinator}
 		cursor := s.cursor()
 		cursor.Spec = stream.Spec{Type: kind}
@@ -28,7 +37,7 @@ func connected(t *testing.T, kind string, limit int, test func(t *testing.T, c *
 		start.Config.Timeout = time.Minute
 		k, err := s.coordinator.subscriptions.Join(t.Context(), cursor.Key(), limit, cursor.Spec.Mode(), func() (delivery.Start, error) { return start, nil })
 		check(t, err)
-		test(t, &connection{s, k, map[string]string{}})
+		test(t, &connection{s, k, map[string]string{}, &overQuota})
 	})
 }
 

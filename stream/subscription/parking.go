@@ -47,7 +47,7 @@ func (w *window) InTransit(id ID) bool {
 // not done, in order. A selected message is never delivered from the window again. The caller passes those whose cells it commits to
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
-	m.mayPark = false
+	m.mayPark = !m.Parks // the messages that stay now are selected once parking is possible
 	keys := m.keysToPark()
 	for i := range m.items {
 		it := &m.items[i]
