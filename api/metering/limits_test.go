@@ -182,3 +182,17 @@ func TestGrowthWithoutRequestsIsMeasured(t *testing.T) {
 		}
 	}
 }
+
+// Background work starts before a location can read plans.
+func TestGrowthNeedsNoPlanBeforeTheFirstMeasurement(t *testing.T) {
+	t.Parallel()
+	b := (&hand{now: time.Hour}).book(2)
+	b.PlanVersion = func() uint64 { t.Error("the version of the plans was read"); return 1 }
+	b.Plan = func(string) *Limits { t.Error("a plan was read"); return nil }
+	var w Work
+	b.BeginBackground(t.Context(), &w, "one")
+	defer b.End(&w)
+	if err := b.CheckGrowth("one"); err != nil {
+		t.Error(err)
+	}
+}

@@ -211,3 +211,33 @@ func TestReadsWaitAfterASnapshot(t *testing.T) {
 		}
 	})
 }
+
+func TestAReadThatWaitsAcrossASnapshotEnds(t *testing.T) {
+	t.Parallel()
+	in(t, func(p *place) {
+		p.define("all", "FOR o IN orders RETURN o.n")
+		other := p.second()
+		defer other.close()
+		step := other.stepwise()
+		for step(); !other.state("all").Complete; {
+			step()
+		}
+		for i := range 20 {
+			other.put("orders", "a", fmt.Sprintf(`{"n":%d}`, i))
+		}
+		ended := make(chan error, 1)
+		go func() { ended <- other.views.Load().Await(p.Context(), []string{"all"}) }()
+		p.pull(other)
+		other.install(p, 2)
+		if settled(); len(ended) > 0 {
+			p.Fatal("the read does not wait for the rebuild")
+		}
+		for other.views.Load().Behind("all") {
+			step()
+		}
+		if len(ended) == 0 {
+			p.Fatal("the read waits after the rebuild")
+		}
+		p.check(<-ended)
+	})
+}

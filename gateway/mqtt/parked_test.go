@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
@@ -156,5 +157,34 @@ func TestASessionParksNothingBeyondTheQuota(t *testing.T) {
 		b.crash(p)
 		<-time.After(time.Minute)
 		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/a=late")
+	})
+}
+
+// The window of one message stays full, so the feed still has the start of the last filter when the copy is due.
+func TestANewFilterGetsItsParkedCopy(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		retention, h := 10*time.Second, lastingHello(5, "a")
+		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
+		h.properties += rawProperty(packets.PropReceiveMaximum, rawUint16(1))
+		writer, p := b.newPeer(5, "writer"), b.greet(h, "CONNACK 00")
+		p.subscribe("news/b", 1)
+		for i := range 3 {
+			writer.publish(flagQoS1, fmt.Sprint("news/b=", i))
+			synctest.Wait()
+		}
+		id := p.expect("news/b=0 q1")
+		p.subscribe("news/c", optionSkipRetained) // the feed takes its queue, so the next two messages share a later read
+		writer.publish(flagQoS1, "news/b=3")
+		p.subscribe("news/a", 1|optionSkipRetained)
+		b.publishDelayed(15*time.Second, "late")
+		synctest.Wait()
+		p.answer(packets.Puback, id)
+		p.accept("news/b=1")
+		id = p.expect("news/b=2 q1")
+		<-time.After(15 * time.Second)
+		b.expectParked(true)
+		p.answer(packets.Puback, id)
+		p.accept("news/b=3", "news/a=late")
 	})
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -73,6 +76,22 @@ func TestTheCopyMakesNoDocumentTooLarge(t *testing.T) {
 		doc := encode(&m, documentLimit)
 		if expectMessage(t, doc, m); len(value.AppendJSON(nil, doc)) > documentLimit {
 			t.Errorf("the document for %d bytes is too large", length)
+		}
+	}
+}
+
+func TestTheCopyNeedsEveryLocationUpgraded(t *testing.T) {
+	t.Parallel()
+	const unknown = 0
+	for level, want := range map[uint32]bool{unknown: false, feature.Cells - 1: false, feature.Cells: true} {
+		f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
+			Feature: func() uint32 { return level }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		if _, got := Write(f, "s", &samples[0]).Document.Get(fabric.RetainedCopy); got != want {
+			t.Errorf("at level %d the document has a copy: %t", level, got)
 		}
 	}
 }
