@@ -144,7 +144,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	if out == nil {
 		return more, err
 	}
-	if r.CheckGrowth != nil && r.processor.cells.size() > size {
+	if r.CheckGrowth != nil && (r.processor.cells.size() > size || out.storesDocuments()) {
 		if err := r.CheckGrowth(); err != nil { // the events wait, because faults would take storage too
 			return false, err
 		}

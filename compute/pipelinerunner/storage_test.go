@@ -10,8 +10,17 @@ import (
 
 func TestStateWaitsForTheStorageOfItsTenant(t *testing.T) {
 	t.Parallel()
+	waitsForStorage(t, "INSERT INTO b SELECT k, count() AS n FROM a GROUP BY k;")
+}
+
+func TestTableRowsWaitForTheStorageOfTheirTenant(t *testing.T) {
+	t.Parallel()
+	waitsForStorage(t, "CREATE TABLE b (k LONG); INSERT INTO b SELECT k FROM a;")
+}
+
+func waitsForStorage(t *testing.T, statements string) {
 	atLocation(t, func(l *location) {
-		l.deploy("CREATE STREAM a (k LONG); INSERT INTO b SELECT k, count() AS n FROM a GROUP BY k;")
+		l.deploy("CREATE STREAM a (k LONG); " + statements)
 		l.publish("a", `{"k":1}`)
 		l.pass(15 * time.Second)
 		l.service.MeasureTenants()

@@ -1,0 +1,12 @@
+package pipelinerunner
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// storesDocuments reports whether a step may add to the documents of its tenant. As for clients, only removals are known not to.
+func (o *Output) storesDocuments() bool {
+	return slices.ContainsFunc(o.Writes, func(w fabric.Write) bool { return w.Op != fabric.Remove })
+}
