@@ -46,9 +46,6 @@ type Owner struct {
 	Outbox string // the stream of its requests; empty if nothing sends them
 	Since  int64  // Unix milliseconds; earlier faults are those of a dropped owner with the same name
 
-	// UpdateRequest, unless nil, returns what to queue in place of a failed request.
-	UpdateRequest func(request value.Value) value.Value
-
 	// Only a function has these.
 	Function *function.Function
 	Consumes func(stream string) bool
@@ -146,12 +143,8 @@ func (r *run) retry(ctx context.Context, fault *delivery.Message) error {
 	case !fault.Tag.Fault:
 		r.result.Unmarked++
 	case isRequest:
-		request := outbox.Copy(&m.Message, 0)
-		if r.owner.UpdateRequest != nil {
-			request.Value = r.owner.UpdateRequest(request.Value)
-		}
 		err = r.commit(ctx, fault, nil, func(ctx context.Context, tx compute.Tx) error {
-			return tx.Publish(ctx, source, []consumer.Message{request})
+			return tx.Publish(ctx, source, []consumer.Message{outbox.Copy(&m.Message, 0)})
 		})
 		if !consumer.IsTooLarge(err) {
 			return err

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -109,14 +108,7 @@ func (d *Definition) FaultOwner() faults.Owner {
 	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, Faults: d.Name + FaultsSuffix}
 	owner.Since, _ = strconv.ParseInt(d.created, 10, 64) // 0 if it is unknown
 	if d.HasOutbox() {
-		sinks := sync.OnceValues(func() (current, earlier []*pipeline.Stream) {
-			return httpSinks(d.Text), httpSinks(d.earlierPrograms()...)
-		})
 		owner.Outbox = d.Name + OutboxSuffix
-		owner.UpdateRequest = func(request value.Value) value.Value {
-			current, earlier := sinks()
-			return updateRequest(request, current, earlier)
-		}
 	}
 	return owner
 }
