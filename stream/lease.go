@@ -164,7 +164,7 @@ func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err er
 	case parked && (a.Failed || a.Released):
 		return nil
 	case parked:
-		err = delivery.ErrNotHeld
+		err = k.DoneParked(id, ref, a.UpTo)
 	}
 	return Translate(cmp.Or(err, readErr))
 }

@@ -74,3 +74,21 @@ func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	data, err := parking.CopyIn(s.parked, ref)
 	return data != nil, err
 }
+
+// DoneParked is Done, or DoneUpTo, for a message that was parked after its delivery to this consumer.
+func (c *Consumer) DoneParked(id subscription.ID, ref parking.Ref, upTo bool) error {
+	s := c.runner
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.lockStoring()()
+	defer s.wake()
+	switch {
+	case upTo && !s.machine.Mode.Cumulative():
+		return subscription.ErrCumulative
+	case c.err != nil || !s.lot.Acknowledge(c.number, id, ref):
+		return ErrNotHeld
+	case upTo:
+		return s.machine.DoneUpTo(id)
+	}
+	return nil
+}

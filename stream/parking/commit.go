@@ -40,6 +40,7 @@ type Commit struct {
 	header   header
 	earliest timer                     // of the timers that were set
 	parked   []subscription.Unfinished // they leave the window
+	failures []failure                 // those of them that were delivered
 	finished []subscription.ID         // recalled messages that are done
 	updated  map[subscription.ID]entry // recalled messages that stay in the window with another failed attempt
 }
@@ -95,6 +96,9 @@ func (l *Lot) Committed(c *Commit) {
 		if l.leaving.messages--; u.Parking == subscription.ParkedByKey {
 			l.leaving.byKey[u.Key]--
 		}
+	}
+	for _, f := range c.failures[:min(len(c.failures), max(0, l.machine.Window-len(l.failures)))] {
+		l.failures[f.ref] = f
 	}
 }
 
@@ -175,6 +179,7 @@ func (w *writer) add(u subscription.Unfinished) error {
 	w.view.Table.Insert(m.Ref.cell(), m.Data)
 	w.view.Table.Insert(e.cell(), e.encode())
 	w.touch(e)
+	w.noteFailure(u, e)
 	return nil
 }
 
@@ -199,6 +204,7 @@ func (w *writer) update(u subscription.Unfinished, old entry) {
 		w.view.Table.Put(e.cell(), e.encode())
 	}
 	w.touch(e)
+	w.noteFailure(u, e)
 	if w.leave(u); u.Parking == subscription.NotParked {
 		w.updated[u.ID] = e
 	}

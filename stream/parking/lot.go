@@ -40,6 +40,7 @@ type Lot struct {
 	ids      map[Ref]subscription.ID  // of the recalled messages
 	expired  map[subscription.ID]bool // recalled only to be removed
 	queues   map[uint64]recalledQueue // by key
+	failures map[Ref]failure          // of parked messages; at most as many as the window holds
 	recalls  uint64                   // numbers the recalled messages
 
 	leaving  leaving
@@ -84,7 +85,7 @@ func Open(source Source, machine *subscription.Machine) (*Lot, error) {
 }
 
 func (l *Lot) reset(h header) {
-	l.header, l.unread = h, h.first
+	l.header, l.unread, l.failures = h, h.first, map[Ref]failure{}
 	l.recalled, l.ids = map[subscription.ID]entry{}, map[Ref]subscription.ID{}
 	l.expired, l.queues = map[subscription.ID]bool{}, map[uint64]recalledQueue{}
 }
@@ -216,6 +217,7 @@ func (l *Lot) remember(id subscription.ID, e entry) {
 		l.queues[e.key] = recalledQueue{q.messages + 1, max(q.last, e.sequence)}
 	}
 	l.recalled[id], l.ids[e.ref] = e, id
+	delete(l.failures, e.ref)
 }
 
 // forget records that a message has left the window.
@@ -227,7 +229,9 @@ func (l *Lot) forget(id subscription.ID) {
 	delete(l.recalled, id)
 	delete(l.ids, e.ref)
 	delete(l.expired, id)
-	if q := l.queues[e.key]; e.queued && q.messages == 1 {
+	if l.failures[e.ref].acknowledged { // it was never counted in its queue
+		delete(l.failures, e.ref)
+	} else if q := l.queues[e.key]; e.queued && q.messages == 1 {
 		delete(l.queues, e.key)
 	} else if e.queued {
 		l.queues[e.key] = recalledQueue{q.messages - 1, q.last}

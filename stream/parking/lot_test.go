@@ -39,7 +39,8 @@ type published struct {
 	key            uint64
 	due, retryAt   int64
 	held           bool
-	acked, durable bool // of its acknowledgement
+	consumer       uint64 // of its last delivery
+	acked, durable bool   // of its acknowledgement
 }
 
 func (w *world) ReadParked(read func(*View) error) error {
@@ -115,7 +116,7 @@ func (w *world) deliver() {
 		if w.lot.ordered(m.key) && m.due == 0 && slices.ContainsFunc(w.messages[:i], waits) {
 			w.check(fmt.Errorf("message %d overtakes %d", i, slices.IndexFunc(w.messages, waits)))
 		}
-		m.held, w.held = true, append(w.held, d)
+		m.held, m.consumer, w.held = true, d.Consumer, append(w.held, d)
 	}
 }
 
@@ -132,6 +133,18 @@ func (w *world) answer(i int, delayMs int64) {
 	default:
 		m.acked = true
 		w.check(w.machine.Done(id))
+	}
+}
+
+// acknowledgeLate lets a consumer try to acknowledge a message that may be parked.
+func (w *world) acknowledgeLate() {
+	i, consumer := len(w.messages)-1-w.rng.IntN(min(len(w.messages), 12)), 1+w.rng.Uint64N(2)
+	m, id := &w.messages[i], subscription.ID{Number: uint64(i + 1)}
+	if w.pending != nil || !w.lot.Acknowledge(consumer, id, refOf(id)) {
+		return
+	}
+	if m.acked = true; m.held || m.consumer != consumer {
+		w.check(fmt.Errorf("consumer %d acknowledges message %d: %+v", consumer, i, *m))
 	}
 }
 
@@ -180,6 +193,9 @@ func (w *world) round(delayMs func(index int) int64) {
 }
 
 func (w *world) step() {
+	if len(w.messages) > 0 && w.rng.IntN(4) == 0 {
+		w.acknowledgeLate()
+	}
 	switch n := w.rng.IntN(100); {
 	case n < 12:
 		w.messages = append(w.messages, published{key: w.rng.Uint64N(4), due: w.rng.Int64N(4) / 3 * (w.nowMs + w.rng.Int64N(100))})
@@ -219,7 +235,7 @@ func runSeed(seed uint64, mutant string) error {
 	if i := slices.IndexFunc(w.messages, func(m published) bool { return !m.durable }); i >= 0 && w.err == nil {
 		return fmt.Errorf("message %d is lost", i)
 	}
-	if h := w.lot.header; w.err == nil && (w.cells.Len() > 1 || h.messages != 0 || h.queues != 0 || len(w.lot.ids)+len(w.lot.queues) > 0) {
+	if h := w.lot.header; w.err == nil && (w.cells.Len() > 1 || h.messages != 0 || h.queues != 0 || len(w.lot.ids)+len(w.lot.queues)+len(w.lot.failures) > 0) {
 		return fmt.Errorf("%d cells are left, with the header %+v", w.cells.Len(), h)
 	}
 	return w.err

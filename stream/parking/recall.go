@@ -37,6 +37,11 @@ func (l *Lot) Recall(nowMs int64) (first bool, err error) {
 	return first, err
 }
 
+func (l *Lot) nextID(ref Ref) subscription.ID {
+	l.recalls++
+	return subscription.ID{Number: subscription.FirstRecalled + l.recalls, Index: ref.Index}
+}
+
 // recall is one call of Recall.
 type recall struct {
 	*Lot
@@ -81,9 +86,8 @@ func (r *recall) take(e entry) bool {
 	if len(r.messages) == r.limit || r.view.err() != nil {
 		return false
 	}
-	r.recalls++
-	id := subscription.ID{Number: subscription.FirstRecalled + r.recalls, Index: e.ref.Index}
-	m := subscription.Message{ID: id, Offset: offset, Key: e.key, Failed: e.failed, Done: e.ref.Stamp.Less(r.view.Truncated)}
+	id := r.nextID(e.ref)
+	m := subscription.Message{ID: id, Offset: offset, Key: e.key, Failed: e.failed, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
 	if e.failed > 0 {
 		m.Delay, r.retries = Until(e.at, r.nowMs), true
 	}

@@ -204,6 +204,35 @@ func TestAKeyWaitsBehindItsParkedRetry(t *testing.T) {
 	})
 }
 
+// A consumer may acknowledge a message after it has reported its failure, as long as nobody else has received it.
+func TestAcknowledgementAfterAFailure(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
+		for i, rest := range [][]string{{"b", "c"}, {"a", "c"}, {"a", "b"}} {
+			inBothScopes(t, kind, func(t *testing.T, s *subscriber) {
+				s.publish("a", 0, "a", "b", "c")
+				s.publish("q", 0, "held") // it keeps the lease, in the same key group
+				got := s.pull(4)
+				some := func(from, to int) stream.PullResult {
+					return stream.PullResult{Lease: got.Lease, Messages: got.Messages[from:to]}
+				}
+				check(t, s.answer(some(0, 3), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+				synctest.Wait()
+				for range 2 {
+					check(t, s.answer(some(i, i+1), stream.Acknowledgement{UpTo: kind == "exclusive"}))
+				}
+				if backlog, _ := s.figures(); backlog != 3 {
+					t.Errorf("the backlog is %d, want 3", backlog)
+				}
+				check(t, s.answer(some(3, 4), stream.Acknowledgement{}))
+				s.expect(2)
+				<-time.After(10 * time.Second)
+				s.expect(0, rest...)
+			})
+		}
+	}
+}
+
 func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, compact := range []bool{false, true} {

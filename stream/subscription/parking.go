@@ -23,11 +23,12 @@ const (
 
 // Unfinished is a message whose state belongs in cells: it is to be parked, or it was recalled.
 type Unfinished struct {
-	ID      ID
-	Key     uint64
-	Failed  uint16
-	Wait    time.Duration // until it may be delivered
-	Parking Parking
+	ID       ID
+	Key      uint64
+	Failed   uint16
+	Wait     time.Duration // until it may be delivered
+	Parking  Parking
+	FailedBy uint64 // the consumer of its last delivery, which may still acknowledge it; 0 for none
 }
 
 // MayPark reports whether Park may select further messages although the position is unchanged.
@@ -41,6 +42,19 @@ func (w *window) InTransit(id ID) bool {
 	}
 	it := w.at(number)
 	return it.state == parking || id.Recalled() && !it.delivered && it.state != done
+}
+
+// Unpark lets Done accept a message in transit, if its last delivery went to this consumer. The caller calls Done next, and has no commit under way.
+func (w *window) Unpark(id ID, consumer uint64) bool {
+	number, _ := w.find(id)
+	if !w.InTransit(id) || w.at(number).failedBy != consumer {
+		return false
+	}
+	it := w.at(number)
+	if it.delivered = true; it.state == parking {
+		it.state = delayed
+	}
+	return true
 }
 
 // Park selects the messages that leave the window. It returns them, those that were selected before, and the recalled messages that are
@@ -62,7 +76,7 @@ func (m *Machine) Park() (out []Unfinished) {
 			it.park(ParkedByKey)
 		}
 		if it.state == parking || it.id.Recalled() {
-			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failed, Wait: it.wait(m.now), Parking: it.parking})
+			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failed, Wait: it.wait(m.now), Parking: it.parking, FailedBy: it.failedBy})
 		}
 	}
 	for key, parked := range keys {
@@ -116,6 +130,9 @@ func (it *item) wait(now time.Duration) time.Duration {
 func (it *item) park(how Parking) {
 	if it.state == ready {
 		it.until = 0 // it may be the timeout of an earlier delivery
+	}
+	if it.delivered {
+		it.failedBy = it.last
 	}
 	it.state, it.parking, it.delivered, it.last = parking, how, false, 0
 }

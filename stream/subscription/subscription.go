@@ -61,13 +61,14 @@ type Config struct {
 
 // Message is what the machine needs to know of a message.
 type Message struct {
-	ID      ID
-	Offset  ID            // of a recalled message in the stream, for DoneUpTo; zero if the stream has deleted it
-	Key     uint64        // hash of its key; 0 for none
-	Delay   time.Duration // before its first delivery, or before the retry of a recalled message
-	Failed  uint16        // attempts of a recalled message
-	Parking Parking       // selects it as Park does
-	Done    bool          // no consumer wants this message, nor the earlier ones that were not offered
+	ID       ID
+	Offset   ID            // of a recalled message in the stream, for DoneUpTo; zero if the stream has deleted it
+	Key      uint64        // hash of its key; 0 for none
+	Delay    time.Duration // before its first delivery, or before the retry of a recalled message
+	Failed   uint16        // attempts of a recalled message
+	Parking  Parking       // selects it as Park does
+	FailedBy uint64        // see Unfinished
+	Done     bool          // no consumer wants this message, nor the earlier ones that were not offered
 }
 
 // Delivery is a message for a consumer, or for the dead-letter stream.
@@ -112,6 +113,7 @@ type item struct {
 	timedOut  bool   // its last delivery has ended with a timeout
 	delivered bool   // at least once
 	last      uint64 // the consumer that it was delivered to last
+	failedBy  uint64 // replaces last from its selection for parking until its next delivery
 }
 
 type consumer struct {
@@ -187,7 +189,7 @@ func (m *Machine) Offer(messages []Message) {
 		m.changes++ // messages that the stream has deleted drop out of the position
 	}
 	for _, msg := range messages {
-		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failedBy: msg.FailedBy, failed: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
 		delete(m.laterAttempts, msg.ID)
 		if msg.ID.Recalled() {
 			it.offset = msg.Offset
@@ -197,7 +199,7 @@ func (m *Machine) Offer(messages []Message) {
 		}
 		switch {
 		case msg.Done:
-			it.state = done
+			it.state, it.delivered = done, msg.FailedBy != 0
 			m.finished++
 			m.changes++
 		case msg.Parking != NotParked:

@@ -64,7 +64,7 @@ func (r *runner) publish(t *rapid.T) {
 		}
 	}
 	delay := max(0, rapid.IntRange(-40, 10).Draw(t, "delay"))
-	r.messages = append(r.messages, &expected{message: Message{id, ID{}, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), 0, NotParked, false}})
+	r.messages = append(r.messages, &expected{message: Message{id, ID{}, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), 0, NotParked, 0, false}})
 }
 
 // read offers what the machine wants.

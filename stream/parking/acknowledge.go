@@ -1,0 +1,37 @@
+package parking
+
+import "github.com/selvedge-db/selvedge/stream/subscription"
+
+// failure is a parked message whose last consumer may still acknowledge it. It is not stored, because consumers end with the lot.
+type failure struct {
+	entry
+	consumer     uint64
+	acknowledged bool // the next commit removes its cells
+}
+
+func (w *writer) noteFailure(u subscription.Unfinished, e entry) {
+	if u.FailedBy != 0 && u.Parking != subscription.NotParked {
+		w.failures = append(w.failures, failure{entry: e, consumer: u.FailedBy})
+	}
+}
+
+// Acknowledge finishes a message that is parked or in transit, and reports whether its last delivery went to this consumer.
+// Like Recall, it has to wait for the outcome of a prepared commit.
+func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref) bool {
+	if recalledAs, ok := l.ids[ref]; ok {
+		id = recalledAs
+	}
+	if l.machine.Unpark(id, consumer) {
+		return l.machine.Done(id) == nil
+	}
+	f, found := l.failures[ref]
+	if !found || f.consumer != consumer {
+		return false
+	}
+	if !f.acknowledged { // it is recalled as done, without the earlier messages of its queue
+		id, f.acknowledged = l.nextID(ref), true
+		l.failures[ref], l.recalled[id], l.ids[ref] = f, f.entry, id
+		l.machine.Offer([]subscription.Message{{ID: id, FailedBy: consumer, Done: true}})
+	}
+	return true
+}
