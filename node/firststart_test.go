@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -15,10 +16,11 @@ import (
 func TestJoinDuringTheFirstStart(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 0, "fra", "syd")
+	const syncLatency = 100 * time.Millisecond // so that the join arrives between two commits of the start; no result depends on it
 	slow := disk.NewFault(disk.Real())
 	slow.Plan(func(_ int64, op disk.Op) error {
 		if op.Kind == "sync" && strings.HasSuffix(op.Path, ".log") {
-			time.Sleep(100 * time.Millisecond) // a slow disk lets the join arrive between two commits of the start
+			return env.Sleep(t.Context(), env.RealClock(), syncLatency)
 		}
 		return nil
 	})
