@@ -74,8 +74,11 @@ static:
 TEST_SIZE ?= short
 # Tests, and the servers that they start, have small heaps and much garbage, so they collect it less often.
 TESTENV = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE)
+# Linked test binaries are kept here (.ci/toolexec). An empty value turns that off.
+LINK_CACHE ?= $(shell $(GO) env GOCACHE)/selvedge-tests
 # Without vet, which is a stage of its own.
-GOTEST  = $(TESTENV) SELVEDGE_BINARY='$(CURDIR)/$(BIN)' $(GO) test -vet=off -count=1
+RUNTESTS = $(TESTENV) LINK_CACHE='$(LINK_CACHE)' $(GO) test -toolexec='"$(CURDIR)/.ci/toolexec"' -vet=off -count=1
+GOTEST   = SELVEDGE_BINARY='$(CURDIR)/$(BIN)' $(RUNTESTS)
 # The locations of these stages share one cache of the compiled JavaScript engine, instead of one in each new data folder.
 test-planets stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
 # These packages start planets and mostly wait for them, so more of their tests run at once than there are cores.
@@ -128,7 +131,7 @@ UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits.
-RACETEST   = $(TESTENV) GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -vet=off -count=1 -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
+RACETEST   = GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
 race: race-units race-node
 
 race-units:
@@ -233,4 +236,4 @@ fuzz:
 	done
 
 clean:
-	rm -rf bin dist
+	rm -rf bin dist $(if $(LINK_CACHE),'$(LINK_CACHE)'/*.test '$(LINK_CACHE)'/*.test.race)

@@ -18,7 +18,8 @@ trap 'rm -rf "$work"' EXIT
 chmod 0755 "$work" # the service's user reads from it
 mkdir "$work/source"
 git archive "$previous" | tar -x -C "$work/source"
-(cd "$work/source" && CGO_ENABLED=0 $go build -trimpath -ldflags "-s -w -X main.version=$previous" -o "$work/selvedge" ./cmd/selvedge)
+# go run keeps the linked program in the build cache, where the upgrade tests of apptest find it too.
+(cd "$work/source" && CGO_ENABLED=0 $go run -exec cp -trimpath -ldflags "-s -w -X main.version=$previous" ./cmd/selvedge "$work/selvedge")
 $go run -C packaging . -out "$work/old" -deb -binary "$work/selvedge"
 $go run -C packaging . -out "$work/new" -binary "$PWD/bin/selvedge"
 $go test -c -tags packages -o "$work/packages.test" ./apptest
