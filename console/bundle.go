@@ -15,7 +15,8 @@ import (
 
 // The frame (app/main.js, the shell around all pages) and each page (page.js)
 // are bundled with the modules of their folder that they import, so that each is
-// one request and not forty.
+// one request and not forty. The modules of app that only pages import are one
+// more bundle (app/parts.js), for which the frame does not wait.
 //
 // esbuild's own code splitting would emit a chunk for every combination of
 // pages that share a module. Instead, each module is assigned to one bundle,
@@ -94,7 +95,12 @@ func (f *folder) bundle(files map[string]*file) error {
 	if err := f.scan(); err != nil {
 		return err
 	}
-	f.assignBundle()
+	if f.path == frameFolder {
+		f.assignBundle(frameFolder + "/parts.js")
+		f.assignBundle(frameFolder + "/main.js") // last, so that it gets the modules that both import
+	} else {
+		f.assignBundle(f.path + "/page.js")
+	}
 	types := kinds()
 	for name, m := range f.modules {
 		if f.contains(name) && m.entry != name {
@@ -140,14 +146,10 @@ func (f *folder) scan() error {
 	return nil
 }
 
-// assignBundle puts the modules that the folder's entry imports into its bundle.
+// assignBundle puts the modules that an entry imports into its bundle.
 // Shared modules stay alone, and so do those of a worker, because a page cannot
 // run in a worker.
-func (f *folder) assignBundle() {
-	entry := f.path + "/page.js"
-	if f.path == frameFolder {
-		entry = f.path + "/main.js"
-	}
+func (f *folder) assignBundle(entry string) {
 	members, unbundled := map[string]bool{}, map[string]bool{}
 	f.collect(entry, members)
 	for name := range f.modules {

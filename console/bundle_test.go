@@ -75,6 +75,9 @@ func TestBundleConsole(t *testing.T) {
 			if dir := path.Dir(target); dir != frameFolder && dir != path.Dir(name) && isModule(target) && !slices.Contains(sharedModules, target) {
 				t.Errorf("%s imports %s of another page: add it to sharedModules", name, target)
 			}
+			if path.Dir(target) == frameFolder && target != "app/main.js" && target != "app/parts.js" {
+				t.Errorf("%s requests %s by itself: add it to app/parts.js", name, target)
+			}
 			if strings.HasSuffix(name, "worker.js") && path.Dir(target) != path.Dir(name) {
 				t.Errorf("the worker %s imports %s, which may need a page", name, target)
 			}

@@ -5,7 +5,7 @@
 // Handler serves /console/ and what is below it, out of memory: files under
 // app, pages and vendor, style.css, and index.html for every other address, so
 // that a link into the console opens where it points. The modules of app and of
-// each page are bundled into app/main.js and the page.js of that page (bundle.go):
+// each page are bundled into app/main.js, app/parts.js and the page.js of that page (bundle.go):
 // one request in place of forty, with source maps to the files. A file has
 // an ETag of its content, is asked for anew each time (Cache-Control:
 // no-cache) and is sent compressed to those who take gzip. A file that is not

@@ -8,6 +8,7 @@ import { Layout } from '../../console/pages/graph/layout.js'
 import { matches, position } from '../../console/pages/graph/filter.js'
 import { pathsOf } from '../../console/pages/graph/queries.js'
 import { start, test } from './harness.mjs'
+import { oneRenderer } from './tabs.mjs'
 
 const hostile = '<img src=x onerror=alert(1)>\u202egnp.exe'
 const stations = ['berlin', 'hamburg', 'hanover', 'cologne', 'frankfurt', 'munich', 'zurich', 'vienna']
@@ -18,7 +19,7 @@ const lines = [
 ]
 
 // Large layouts need the optimizing compiler, which the shared browser has turned off.
-const { planet } = await start({ locations: 2, args: ['--wan', '5'], browserArgs: [] })
+const { planet } = await start({ locations: 2, args: ['--wan', '5'], browserArgs: oneRenderer })
 await planet.api('POST', '/graph', { name: 'railway', edgeDefinitions: [{ collection: 'lines', from: ['stations'], to: ['stations'] }] })
 await planet.api('POST', '/document/stations', stations.map((key) => ({ _key: key, name: key[0].toUpperCase() + key.slice(1), lat: places[key][0], lon: places[key][1], country: key === 'zurich' ? 'CH' : key === 'vienna' ? 'AT' : 'DE' })))
 await planet.api('POST', '/document/lines', lines.map(([from, to, km]) => ({ _key: `${from}-${to}`, _from: `stations/${from}`, _to: `stations/${to}`, km })))

@@ -35,9 +35,9 @@ function hasSharedMemory() {
 // Most pages of the tests close before optimized code has repaid its compilation, and the next page runs the same scripts.
 const shortLivedPages = '--js-flags=--max-opt=1 --no-flush-bytecode --min-semi-space-size=32'
 // Without these, every new tab starts a renderer for about:blank and ends it at the first navigation.
-const oneRenderer = ['--disable-site-isolation-trials', '--renderer-process-limit=1']
+export const oneRenderer = ['--disable-site-isolation-trials', '--renderer-process-limit=1']
 
-/** @param {string[]} [args] more arguments for Chromium. A browser that has a list, even an empty one, compiles and isolates as for users. */
+/** @param {string[]} [args] more arguments for Chromium. With an empty list the browser compiles and isolates as for users. */
 export async function launchBrowser(args = [shortLivedPages, ...oneRenderer]) {
   // Loading Playwright is slow, and some of the client's tests need only a planet.
   const { chromium } = await import('playwright-core')

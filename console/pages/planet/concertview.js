@@ -9,7 +9,7 @@ import { flag, mark, say, show } from './paint.js'
 import { placeName } from './words.js'
 
 const title = 'Sold-out concert'
-const redrawMs = 100
+const redrawMs = 250
 const stages = { ready: 0, opening: 0, selling: 0, cut: 1, healed: 2, counting: 2, done: 3 }
 const states = { closed: '', open: 'selling', waiting: 'waits for the others', 'sold out': 'sold out' }
 
