@@ -82,7 +82,7 @@ func TestSystemFabricHasMetadata(t *testing.T) {
 	}
 	for _, fabric := range []string{"", "_system"} {
 		for _, n := range []*node.Node{fra, syd} {
-			if err := n.Evict(within(t), "demo", fabric, "nope"); api.AsError(err).Code != api.LocationNotFound {
+			if _, err := askAnchor(t, func() error { return n.Evict(within(t), "demo", fabric, "nope") }); api.AsError(err).Code != api.LocationNotFound {
 				t.Errorf("evicting a location that is not there: %v", err)
 			}
 		}

@@ -132,7 +132,7 @@ func TestLocationJoinsWhenAllStartAgain(t *testing.T) {
 	dir := t.TempDir()
 	d := startSparse(t, 4, dir)
 	first, anchor := d.Nodes()[0], d.Nodes()[2].Local().Name
-	if err := d.Nodes()[2].SetAnchor(within(t), "demo", "_system", anchor, false); err != nil {
+	if err := moveAnchorVia(t, d.Nodes()[2], "_system", anchor); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the new anchor", func() bool { return anchorAt(t, first, "_system") == anchor })

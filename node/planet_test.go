@@ -352,7 +352,7 @@ func TestEvictedLocationIsRefusedAndComesBackAsNew(t *testing.T) {
 	// An eviction keeps only what has reached another member.
 	eventually(t, "the write at tok", func() bool { return has(t, at(t, d, "tok", "_system"), "c", "before") })
 	before := syd.Status().Self
-	if err := d.Node("tok").Evict(within(t), "demo", "", "syd"); err != nil {
+	if err := evictVia(t, d.Node("tok"), "", "syd"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "syd stops, as it is to join again", func() bool { return d.Node("syd") == nil })

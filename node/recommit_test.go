@@ -148,7 +148,7 @@ func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
 	}
 	makeCollection(t, syd, "new")
 	write(t, syd, insert("c", "a", `{}`), insert("new", "b", `{}`))
-	if err := d.Node("tok").Evict(within(t), "demo", "", "syd"); err != nil {
+	if err := evictVia(t, d.Node("tok"), "", "syd"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })

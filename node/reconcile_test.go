@@ -215,7 +215,7 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 	}
 	at(t, d, "tok", "shop")
 	here := at(t, d, "syd", "shop")
-	if err := fra.SetAnchor(within(t), "demo", "shop", "tok", false); err != nil {
+	if err := moveAnchorVia(t, fra, "shop", "tok"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })

@@ -17,7 +17,7 @@ func evictCreator(t *testing.T, creator, other *node.Node) clock.Origin {
 		t.Fatal(err)
 	}
 	before := f.Status().Self
-	if err := other.SetAnchor(within(t), "demo", "_system", name, false); err != nil {
+	if err := moveAnchorVia(t, other, "_system", name); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the new anchor", func() bool { return anchorAt(t, other, "_system") == name })

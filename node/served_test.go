@@ -138,7 +138,7 @@ func TestAnchorMovesAndIsTakenOver(t *testing.T) {
 
 	// There and back, asked at a location that is neither.
 	for _, to := range []string{"syd", "fra"} {
-		if err := tok.SetAnchor(within(t), "demo", "shop", to, false); err != nil {
+		if err := moveAnchorVia(t, tok, "shop", to); err != nil {
 			t.Fatalf("moving the anchor to %s: %v", to, err)
 		}
 		if got := anchorAt(t, tok, "shop"); got != to {
@@ -170,7 +170,7 @@ func TestAnchorMovesAndIsTakenOver(t *testing.T) {
 		}
 		eventually(t, "tok knows the new anchor of "+name, func() bool { return anchorAt(t, tok, name) == "syd" })
 	}
-	if err := tok.Evict(within(t), "demo", "", "fra"); err != nil {
+	if err := evictVia(t, tok, "", "fra"); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"shop", "_system"} {
