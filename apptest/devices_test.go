@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // Each device sends a reading in the second minute of an hour, another in the seventh, and a receipt in the fourteenth. So it has totals in three
@@ -55,6 +56,9 @@ func TestManyDevices(t *testing.T) {
 	t.Parallel()
 	m, links := newDistantMesh(t, []string{"GOGC=", "GOMEMLIMIT="}) // memory is measured with the defaults of a server
 	p := &devicePlanet{planetOfProcesses: m, devices: 100_000}
+	if testsize.Short() && os.Getenv("CI") != "true" {
+		p.devices = 12_000 // two requests to each location in each phase
+	}
 	if text := os.Getenv("SELVEDGE_TEST_DEVICES"); text != "" {
 		var err error
 		p.devices, err = strconv.ParseInt(text, 10, 64)

@@ -272,6 +272,9 @@ func newExampleWorld(t *testing.T) *exampleWorld {
 	}
 	w.environment = []string{asProgram + "=1", "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + w.folder, "TMPDIR=" + w.folder,
 		fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", w.port), "SELVEDGE_API_KEY=demo.root.secret", "GOCOVERDIR=" + w.folder}
+	for _, name := range []string{"GOGC", "SELVEDGE_TEST_ENGINE"} { // the Makefile sets them to save processor time
+		w.environment = append(w.environment, name+"="+os.Getenv(name))
+	}
 	line := fmt.Sprintf("selvedge dev --locations fra,syd,tok --wan none --port %d --api-key demo.root.secret --root-password docs", w.port)
 	began := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
