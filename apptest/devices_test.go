@@ -64,7 +64,7 @@ func TestManyDevices(t *testing.T) {
 		p.devices, err = strconv.ParseInt(text, 10, 64)
 		must(t, err)
 	}
-	p.patience = patience * time.Duration(1+p.devices/100_000)
+	p.patience = patience * time.Duration(1+max(1, p.devices/100_000))
 	p.deploy()
 	const fra, syd, tok = 0, 1, 2
 	first, second, receipt := deviceRound{"readings", 1}, deviceRound{"readings", 6}, deviceRound{"receipts", 13}
