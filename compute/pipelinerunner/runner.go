@@ -131,7 +131,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 		return err // removeObsolete runs after each snapshot
 	}
 	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
-	if successor < 0 {
+	if successor < 0 && old.id != "" {
 		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
