@@ -31,12 +31,21 @@ func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
 
 // In returns the table as a view shows it. Of the Log it needs only the Core.
 func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+	view, err := t.open(v, coll)
+	if tables := t.Log.Core.Streams().Tables(); err == nil {
+		view.Accepts = tables.MayGrow(view.Table.Bytes()) && (!t.Replicated || tables.Replicates())
+	}
+	return view, err
+}
+
+// open is In for readers. Asking whether the table may grow would have the tenant's storage measured again.
+func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	streams := t.Log.Core.Streams()
 	table, err := streams.Tables().Open(v, t.ID)
 	if err != nil {
 		return nil, err
 	}
-	view := &parking.View{Table: table, Accepts: streams.Tables().MayGrow(table.Bytes()) && (!t.Replicated || streams.Tables().Replicates())}
+	view := &parking.View{Table: table}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return v.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.KeepMs = 2 * coll.Stream.Kept().Milliseconds()
@@ -47,7 +56,7 @@ func (t ParkedTable) In(v *fabric.View, coll *fabric.Collection) (*parking.View,
 
 // Summary describes the parked messages in a view.
 func (t ParkedTable) Summary(v *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
-	view, err := t.In(v, coll)
+	view, err := t.open(v, coll)
 	if err != nil {
 		return parking.Summary{}, err
 	}

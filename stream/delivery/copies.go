@@ -82,13 +82,15 @@ func (c *Consumer) DoneParked(id subscription.ID, ref parking.Ref, upTo bool) er
 	defer s.mu.Unlock()
 	defer s.lockStoring()()
 	defer s.wake()
+	done := s.machine.Done
+	if upTo {
+		done = s.machine.DoneUpTo
+	}
 	switch {
 	case upTo && !s.machine.Mode.Cumulative():
 		return subscription.ErrCumulative
-	case c.err != nil || !s.lot.Acknowledge(c.number, id, ref):
+	case c.err != nil || !s.lot.Acknowledge(c.number, id, ref, done):
 		return ErrNotHeld
-	case upTo:
-		return s.machine.DoneUpTo(id)
 	}
 	return nil
 }

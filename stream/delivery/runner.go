@@ -288,6 +288,7 @@ func (s *runner) remove(c *Consumer, vanished bool) {
 	s.leftAt = s.clock.Monotonic()
 	s.machine.Tick(s.leftAt) // the wait for a retry begins now
 	s.machine.Leave(c.number, vanished)
+	s.lot.Leave(c.number)
 	c.err, c.queue = ErrLeft, nil
 	c.wake()
 	s.wake()

@@ -1,6 +1,10 @@
 package parking
 
-import "github.com/selvedge-db/selvedge/stream/subscription"
+import (
+	"maps"
+
+	"github.com/selvedge-db/selvedge/stream/subscription"
+)
 
 // failure is a parked message whose last consumer may still acknowledge it. It is not stored, because consumers end with the lot.
 type failure struct {
@@ -15,17 +19,25 @@ func (w *writer) noteFailure(u subscription.Unfinished, e entry) {
 	}
 }
 
+// Leave forgets the failures of a consumer that has left.
+func (l *Lot) Leave(consumer uint64) {
+	maps.DeleteFunc(l.failures, func(_ Ref, f failure) bool { return f.consumer == consumer && !f.acknowledged })
+}
+
 // Acknowledge finishes a message that is parked or in transit, and reports whether its last delivery went to this consumer.
-// Like Recall, it has to wait for the outcome of a prepared commit.
-func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref) bool {
+// done is Machine.Done or Machine.DoneUpTo. Like Recall, it has to wait for the outcome of a prepared commit.
+func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref, done func(subscription.ID) error) bool {
 	if recalledAs, ok := l.ids[ref]; ok {
 		id = recalledAs
 	}
 	if l.machine.Unpark(id, consumer) {
-		return l.machine.Done(id) == nil
+		return done(id) == nil
 	}
 	f, found := l.failures[ref]
 	if !found || f.consumer != consumer {
+		return false
+	}
+	if !id.Recalled() && done(id) != nil { // a cumulative acknowledgement covers messages in the window
 		return false
 	}
 	if !f.acknowledged { // it is recalled as done, without the earlier messages of its queue

@@ -140,7 +140,7 @@ func (w *world) answer(i int, delayMs int64) {
 func (w *world) acknowledgeLate() {
 	i, consumer := len(w.messages)-1-w.rng.IntN(min(len(w.messages), 12)), 1+w.rng.Uint64N(2)
 	m, id := &w.messages[i], subscription.ID{Number: uint64(i + 1)}
-	if w.pending != nil || !w.lot.Acknowledge(consumer, id, refOf(id)) {
+	if w.pending != nil || !w.lot.Acknowledge(consumer, id, refOf(id), w.machine.Done) {
 		return
 	}
 	if m.acked = true; m.held || m.consumer != consumer {

@@ -233,6 +233,21 @@ func TestAcknowledgementAfterAFailure(t *testing.T) {
 	}
 }
 
+func TestCumulativeAcknowledgementOfAParkedMessage(t *testing.T) {
+	t.Parallel()
+	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
+		s.publish("", 0, "earlier", "failed", "later")
+		got := s.pull(3)
+		got.Messages = got.Messages[1:2]
+		check(t, s.answer(got, stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+		synctest.Wait()
+		check(t, s.answer(got, stream.Acknowledgement{UpTo: true}))
+		s.restart()
+		<-time.After(time.Minute)
+		s.expect(0, "later")
+	})
+}
+
 func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, compact := range []bool{false, true} {

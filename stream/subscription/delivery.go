@@ -273,7 +273,8 @@ func (m *Machine) DoneUpTo(id ID) error {
 	for i := range items {
 		it := &items[i]
 		refused := m.Parks && !it.timedOut && it.failed > 0 && it.state != sent
-		if it.id == id || it.delivered && !refused && !offset.Less(it.offset) {
+		unordered := !ok && it.id.Recalled() // it may have been delivered after the message
+		if it.id == id || it.delivered && !refused && !unordered && !offset.Less(it.offset) {
 			m.finish(it)
 		}
 	}
@@ -292,7 +293,7 @@ func (m *Machine) finish(it *item) {
 		if it.state != parking { // the stored position has passed a parked message
 			m.changes++
 		}
-		it.state = done
+		it.state, it.delivered = done, it.delivered || it.failedBy != 0
 		m.finished++
 	}
 }

@@ -1,9 +1,6 @@
 package subscription
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // FirstRecalled is the lowest ID.Number of a message that has returned from parking. No batch has such a number.
 const FirstRecalled = 1 << 63
@@ -62,18 +59,22 @@ func (w *window) Unpark(id ID, consumer uint64) bool {
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
 	m.mayPark = !m.Parks // the messages that stay now are selected once parking is possible
-	keys := m.keysToPark()
+	used := m.occupancy(m.now, m.blocked)
+	keys := m.keysToPark(used)
 	for i := range m.items {
 		it := &m.items[i]
 		switch {
 		case it.countsAsDone():
 			continue
 		case it.state == parking:
-		case m.waitsLong(it) && (it.failed == 0 || m.blocked[it.key] == nil):
+		case m.waitsLong(it, used) && (it.failed == 0 || m.blocked[it.key] == nil):
 			it.park(ParkedAlone)
 		case keys[it.key]:
 			m.unbind(m.first + uint64(i))
 			it.park(ParkedByKey)
+		}
+		if it.failedBy != 0 && m.consumer(it.failedBy) == nil {
+			it.failedBy = 0
 		}
 		if it.state == parking || it.id.Recalled() {
 			out = append(out, Unfinished{ID: it.id, Key: it.key, Failed: it.failed, Wait: it.wait(m.now), Parking: it.parking, FailedBy: it.failedBy})
@@ -89,7 +90,7 @@ func (m *Machine) Park() (out []Unfinished) {
 
 // keysToPark selects the keys whose first message awaits a retry. A key stays while a consumer has one of its messages, which may
 // come back, and would have to be parked between the others.
-func (m *Machine) keysToPark() map[uint64]bool {
+func (m *Machine) keysToPark(used occupancy) map[uint64]bool {
 	if len(m.blocked) == 0 {
 		return nil
 	}
@@ -100,23 +101,43 @@ func (m *Machine) keysToPark() map[uint64]bool {
 			continue
 		}
 		if parks, seen := keys[it.key]; !seen {
-			keys[it.key] = m.waitsLong(it)
+			keys[it.key] = m.waitsLong(it, used)
 		} else if parks {
-			keys[it.key] = (it.state == ready || it.state == delayed || it.state == failedUnstored) && !it.awaitsLateAck(m.consumers)
+			keys[it.key] = it.state == ready || it.state == delayed || it.state == failedUnstored
 		}
 	}
 	return keys
 }
 
-// waitsLong reports whether a message waits for a time and can do so outside the window.
-func (m *Machine) waitsLong(it *item) bool {
-	exhausted := m.Attempts > 0 && it.failed >= m.Attempts
-	return m.Parks && it.wait(m.now) > 0 && !exhausted && !it.awaitsLateAck(m.consumers)
+// occupancy counts the messages that stay in the window because of timeouts. Those that are only read ahead do not count.
+type occupancy struct {
+	timedOut int
+	held     int // behind a message of their key that awaits a retry
 }
 
-// awaitsLateAck reports whether a slow consumer may still acknowledge a message. Only the window knows that consumer, so the message stays there.
-func (it *item) awaitsLateAck(connected []*consumer) bool {
-	return it.timedOut && slices.ContainsFunc(connected, func(c *consumer) bool { return c.number == it.last })
+func (w *window) occupancy(now time.Duration, blocked blockedKeys) (used occupancy) {
+	for i := range w.items {
+		switch it := &w.items[i]; {
+		case it.timedOut && it.wait(now) > 0:
+			used.timedOut++
+		case it.state == ready && blocked[it.key] != nil:
+			used.held++
+		}
+	}
+	return used
+}
+
+// waitsLong reports whether a message waits for a time and can do so outside the window. After a timeout it stays while there is room,
+// because a slow consumer may still acknowledge it.
+func (m *Machine) waitsLong(it *item, used occupancy) bool {
+	if !m.Parks || it.wait(m.now) == 0 || m.Attempts > 0 && it.failed >= m.Attempts {
+		return false
+	}
+	waiting := used.timedOut
+	if it.failed > 1 { // any backlog of a key fills the window, so the first timeout is exempt
+		waiting += used.held
+	}
+	return !it.timedOut || waiting > m.Window/2 || m.consumer(it.last) == nil
 }
 
 // wait returns how long the message may not be delivered.

@@ -19,15 +19,18 @@ func parkingMachine(t *testing.T, window int) *Machine {
 	return m
 }
 
-func TestTimedOutMessagesAreParkedWhenTheirConsumerLeaves(t *testing.T) {
+func TestASlowConsumerMayAcknowledgeWhileThereIsRoom(t *testing.T) {
 	t.Parallel()
-	m := parkingMachine(t, 3)
-	m.Tick(time.Second)
-	if parked := m.Park(); len(parked) != 0 {
-		t.Errorf("%v are parked while their consumer is connected", parked)
-	}
-	if m.Leave(1, false); len(m.Park()) != 3 {
-		t.Error("the window keeps the messages of a consumer that has left")
+	for window, want := range map[int]int{10: 0, 4: 3} {
+		m := parkingMachine(t, window)
+		m.Tick(time.Second)
+		parked := m.Park()
+		if holder, _ := m.Holder(ID{Number: 1}); len(parked) != want || (holder == 1) != (want == 0) {
+			t.Errorf("a window of %d parks %v, and the holder is %d", window, parked, holder)
+		}
+		if m.Leave(1, false); len(m.Park()) != 3 {
+			t.Errorf("a window of %d keeps the messages of a consumer that has left", window)
+		}
 	}
 }
 
@@ -40,21 +43,22 @@ func TestACumulativeAcknowledgementSparesFailedMessages(t *testing.T) {
 	}
 }
 
-func TestAKeyIsParkedAfterItsLateAcknowledgement(t *testing.T) {
+func TestAKeyThatFillsTheWindowIsParkedAtItsSecondTimeout(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: KeyShared, Timeout: time.Second, Backoff: time.Minute, MaxBackoff: time.Minute, Window: 4, Parks: true}, Position{})
-	if err := m.Join(1, 2); err != nil {
+	if err := m.Join(1, 1); err != nil {
 		t.Fatal(err)
 	}
 	for number := range uint64(4) {
 		m.Offer([]Message{{ID: ID{Number: number + 1}, Key: 7}})
+	}
+	for timeouts, want := range []int{0, 4} {
+		m.Tick(m.now + time.Hour)
 		m.Next()
-	}
-	err := m.Fail(ID{Number: 1}, 0)
-	if m.Tick(time.Second); err != nil || len(m.Park()) != 0 {
-		t.Errorf("a timed-out message is parked behind a failed one (%v)", err)
-	}
-	if err := m.Done(ID{Number: 2}); err != nil || len(m.Park()) != 3 || !m.InTransit(ID{Number: 1}) {
-		t.Errorf("the key stays in the window (%v)", err)
+		m.Tick(m.now + time.Second)
+		if parked := m.Park(); len(parked) != want || m.InTransit(ID{Number: 1}) != (want > 0) {
+			t.Errorf("timeout %d parks %v", timeouts+1, parked)
+		}
+		m.Stored(m.Change())
 	}
 }
