@@ -55,6 +55,7 @@ type guard struct {
 	// syncTime is how many nanoseconds the syncs of the log have taken.
 	syncTime atomic.Int64
 	log      atomic.Pointer[file] // the newest one
+	reserved reservations
 	// unnamed are the tables that were made while the store is being opened and that no manifest can name yet: when
 	// opening fails they go, as they take room.
 	unnamed struct {
@@ -216,6 +217,7 @@ func (g *guard) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) 
 	if g.fatal() == nil {
 		f, err := g.FS.ReuseForWrite(oldname, newname, c)
 		if err == nil {
+			g.reserved.rename(oldname, newname)
 			return g.track(f, newname), nil
 		}
 		if err = g.judge(newname, "reuse", err); err != nil {
@@ -404,7 +406,11 @@ func (f *file) Preallocate(offset, length int64) error {
 	if f.g.fatal() != nil {
 		return nil
 	}
-	return f.File.Preallocate(offset, length)
+	err := f.File.Preallocate(offset, length)
+	if err == nil {
+		f.g.reserved.add(f.g.FS, f.name, offset+length)
+	}
+	return err
 }
 
 // Close closes the file below in any case, and hides its failure when the

@@ -306,7 +306,7 @@ func (d *DB) Metrics() kv.Metrics {
 	}
 	defer d.leave()
 	e := d.db.Metrics()
-	m.DiskBytes = int64(e.DiskSpaceUsage())
+	m.DiskBytes = int64(e.DiskSpaceUsage()) + d.guard.reserved.unwritten(d.guard.FS)
 	m.MemtableBytes = int64(e.MemTable.Size)
 	m.CacheBytes = e.BlockCache.Size
 	m.CacheHits, m.CacheMisses = e.BlockCache.Hits, e.BlockCache.Misses
