@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -43,11 +44,11 @@ func defaultOf(k ConfigKey) any {
 // variables are not, since other programs read some too. All that is wrong
 // comes in one error.
 func LoadConfig(text []byte, environment []string) (Config, error) {
-	return LoadConfigWithin(0, text, environment)
+	return LoadConfigWithin(Resources{}, text, environment)
 }
 
-// LoadConfigWithin is LoadConfig with defaults that fit into a container of the given bytes of memory, or 0 for no limit.
-func LoadConfigWithin(container int64, text []byte, environment []string) (Config, error) {
+// LoadConfigWithin is LoadConfig with defaults that fit into the given resources.
+func LoadConfigWithin(r Resources, text []byte, environment []string) (Config, error) {
 	k := koanf.New(".")
 	if err := k.Load(yamlFile(text), nil); err != nil {
 		return Config{}, fmt.Errorf("configuration is not YAML: %w", err)
@@ -65,7 +66,7 @@ func LoadConfigWithin(container int64, text []byte, environment []string) (Confi
 		return Config{}, fmt.Errorf("configuration from the environment: %w", err)
 	}
 	c := DefaultConfig()
-	c.Limits.fitInto(container)
+	c.Limits.fitInto(r, cmp.Or(k.String("data"), c.Data))
 	wrong := unknownKeys(k)
 	for _, key := range ConfigKeys() {
 		if !k.Exists(key.Path) || k.Get(key.Path) == nil {

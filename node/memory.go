@@ -22,17 +22,3 @@ func heapLimit(container int64, gomemlimit string) int64 {
 	}
 	return container / 4 * 3
 }
-
-// fitInto lowers the limits that are too large for a container of the given bytes. No collection frees what they allow.
-func (l *LimitsConfig) fitInto(container int64) {
-	if container <= 0 {
-		return
-	}
-	const smallestMemtable = 1 << 20
-	l.Cache = min(l.Cache, container/4)
-	l.StateCache = min(l.StateCache, container/16)
-	l.Memtable = min(l.Memtable, max(container/16, smallestMemtable))
-	for _, limit := range []*int64{&l.Query.Memory, &l.Query.CursorMemory, &l.Job.Memory} {
-		*limit = min(*limit, container/2)
-	}
-}

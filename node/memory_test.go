@@ -8,7 +8,7 @@ func TestContainerLowersOnlyDefaults(t *testing.T) {
 	file := []byte("location: {name: fra}\ndata: data\nmesh: {create: true, key: one-secret-for-all-locations}\n")
 	load := func(container int64, environment ...string) LimitsConfig {
 		t.Helper()
-		c, err := LoadConfigWithin(container, file, append(environment, "SELVEDGE_ROOT_KEY=_mm.root.secret"))
+		c, err := LoadConfigWithin(Resources{Container: container}, file, append(environment, "SELVEDGE_ROOT_KEY=_mm.root.secret"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,6 +27,23 @@ func TestContainerLowersOnlyDefaults(t *testing.T) {
 	}
 	if got := [...]int64{heapLimit(1024, ""), heapLimit(1024, "2GiB"), heapLimit(1024, "off"), heapLimit(0, "")}; got != [...]int64{768, 0, 0, 0} {
 		t.Errorf("the limits of the heap are %v", got)
+	}
+}
+
+func TestSmallMachineLowersOnlyDefaults(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	file := []byte("location: {name: fra}\ndata: small\nroot-key: _mm.root.secret\nmesh: {create: true, key: one-secret-for-all-locations}\n")
+	volume := func(folder string) int64 { return map[string]int64{"small": 512 * mib, "large": 8192 * mib}[folder] }
+	for variable, want := range map[string][2]int64{"A=": {4, 64}, "SELVEDGE_DATA=large": {32, 256}, "SELVEDGE_DATA=unknown": {32, 256},
+		"SELVEDGE_LIMITS_MEMTABLE=64MiB": {64, 64}, "SELVEDGE_LIMITS_DISK_RESERVE=256MiB": {4, 256}} {
+		c, err := LoadConfigWithin(Resources{Memory: 512 * mib, Volume: volume}, file, []string{variable})
+		if l := c.Limits; err != nil || [2]int64{l.Memtable / mib, l.DiskReserve / mib} != want || l.Cache != 128*mib || l.Query != DefaultConfig().Limits.Query {
+			t.Errorf("%s: %+v, %v", variable, l, err)
+		}
+	}
+	if volumeBytes(t.TempDir()+"/not/there/yet") <= 0 {
+		t.Error("a new folder has no volume")
 	}
 }
 

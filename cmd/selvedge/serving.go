@@ -153,13 +153,13 @@ func (a *app) serveCommand() *cobra.Command {
 			if err != nil {
 				return usagef("configuration: %w", err)
 			}
-			container := env.ContainerMemory()
-			cfg, err := node.LoadConfigWithin(container, text, a.environment)
+			resources := node.MachineResources()
+			cfg, err := node.LoadConfigWithin(resources, text, a.environment)
 			if err != nil {
 				return usagef("%s: %w", file, err)
 			}
 			cfg.Logger, cfg.FunctionCommand = newLogger(a.err, cfg.Log), a.functions
-			node.LimitHeap(container, cfg.Logger)
+			node.LimitHeap(resources.Container, cfg.Logger)
 			node.PaceGC()
 			return a.serve(cmd.Context(), cfg)
 		},
