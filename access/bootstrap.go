@@ -24,7 +24,8 @@ type Root struct {
 // Bootstrap makes the collections, the token secret and the root user and key
 // where they are missing, and returns what it made: a Password or APIKey that
 // was there before comes back empty, as nobody knows it any more. It runs at
-// the location that creates the planet, at every start.
+// the location that creates the planet, at every start. A given APIKey that
+// DropKey has removed is not created again, and comes back empty too.
 func (a *Access) Bootstrap(ctx context.Context, want Root) (Root, error) {
 	made := Root{Tenant: want.Tenant, NoPassword: want.NoPassword}
 	keyID, secret := RootUser, ""
@@ -166,6 +167,9 @@ func (a *Access) makeRootKey(ctx context.Context, tenant, id, secret string) (st
 	if secret != "" {
 		if _, err := a.byKey(whole); err == nil {
 			return whole, nil
+		}
+		if removed, err := rootKeyRemoved(a, id, secret); err != nil || removed {
+			return "", err
 		}
 	} else if old, err := a.findKey(tenant, id); err != nil || old != nil {
 		return "", err

@@ -170,8 +170,11 @@ func (a *Access) Keys(tenant string) ([]Key, error) {
 
 // DropKey removes a key.
 func (a *Access) DropKey(ctx context.Context, tenant, id string) error {
-	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{
-		fabric.NewWrite(fabric.Remove, keysCollection, tenant+":"+id, value.Null())}})
+	writes, err := keyRemoval(a, tenant, id)
+	if err != nil {
+		return err
+	}
+	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: writes})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return fmt.Errorf("%w: %s", ErrKeyNotFound, id)
 	}

@@ -46,7 +46,7 @@ func locationKeys() []ConfigKey {
 			func(c *Config) any { return &c.Encryption.KeyFile }},
 		{"encryption.key", "text", "", "The keys themselves, with commas between, in the place of `encryption.key-file`.",
 			func(c *Config) any { return &c.Encryption.Key }},
-		{"root-key", "text", "", "API key of the user root, TENANT.KEYID.SECRET. Needed at the first start where `mesh.create` is true; take it out afterwards. A later start with another key of the same tenant makes that one good, which is the way back in when the key is lost.",
+		{"root-key", "text", "", "API key of the user root, TENANT.KEYID.SECRET. Needed at the first start where `mesh.create` is true; take it out afterwards. A later start with another key of the same tenant makes that one good, which is the way back in when the key is lost. A key that was removed through the API stays invalid.",
 			func(c *Config) any { return &c.RootKey }},
 		{"root-password", "text", "", "Password of the user root. Without it root has no password and can only use the key. A later start with another one changes it.",
 			func(c *Config) any { return &c.RootPassword }},

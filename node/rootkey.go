@@ -44,7 +44,7 @@ func (n *Node) wantRootKey() error {
 }
 
 // openRoot makes the first user and its key, when they are not there yet. A key or password that the operator gives at
-// a later start is made good if it is not; nothing is made up then.
+// a later start is made good if it is not, except a key that was removed; nothing is made up then.
 func (n *Node) openRoot(ctx context.Context) error {
 	want := access.Root{Tenant: n.tenant, Password: n.cfg.RootPassword, NoPassword: n.shared.open}
 	_, err := n.access.User(n.tenant, access.RootUser)
@@ -66,14 +66,16 @@ func (n *Node) openRoot(ctx context.Context) error {
 		want.APIKey = n.cfg.RootKey
 	}
 	n.made, err = n.access.Bootstrap(ctx, want)
-	if fabric.CodeOf(err) != fabric.ReadOnly || n.guard.onHold() == "" {
-		return err
+	if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.onHold() != "" {
+		// Something is to be written, and writes begin in a moment.
+		if err := n.guard.held(ctx); err != nil {
+			return err
+		}
+		n.made, err = n.access.Bootstrap(ctx, want)
 	}
-	// Something is to be written, and writes begin in a moment.
-	if err := n.guard.held(ctx); err != nil {
-		return err
+	if err == nil && want.APIKey != "" && n.made.APIKey == "" {
+		n.log.Warn("the configured root key was removed and stays invalid: delete the setting, or give it a new secret to regain access")
 	}
-	n.made, err = n.access.Bootstrap(ctx, want)
 	return err
 }
 

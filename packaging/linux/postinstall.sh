@@ -23,6 +23,7 @@ if [ ! "$upgrade" ]; then
 	[ -z "$(tail -c 1 "$secrets")" ] || echo >>"$secrets" # the last line had no end
 	has SELVEDGE_ROOT_KEY || cat >>"$secrets" <<-EOF
 		# API key of the user root. After you change its last part and restart the service, the new key is valid.
+		# A key that was removed through the API stays invalid.
 		SELVEDGE_ROOT_KEY=_mm.root.$(secret)
 		# Password of the user root for the console. Without it, sign in with the API key.
 		#SELVEDGE_ROOT_PASSWORD=
