@@ -50,6 +50,7 @@ type Identity struct {
 	Subject      string // the device, if its ticket or certificate names it; set only for MQTT
 	Home         bool   // the tenant is the planet's own; set by Authenticate
 	Less         bool   // the credential may do less than its user: a ticket, or an API key with roles or grants of its own
+	Monitor      bool   // the API key has RoleMonitor, so it may only read metrics
 }
 
 // Root tells whether the identity is the first user of its tenant, with all rights of that.

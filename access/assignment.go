@@ -34,6 +34,9 @@ func (as Assignment) members(ctx context.Context, a *Access, h Holder) ([]value.
 	if err := a.system.Require(ctx, feature.Roles); err != nil {
 		return nil, err
 	}
+	if h.Key && isMonitor(as.Roles) {
+		return append(out, field(rolesMember, rolesValue(as.Roles))), nil
+	}
 	roles := map[string][]string{}
 	for fabricName, names := range as.Roles {
 		roles[fabricName] = []string{}

@@ -101,6 +101,9 @@ func (b *rolebook) findPrivileges(h Holder) (*privileges, error) {
 
 // patchHolder merges a patch into the holder's document. A null removes the member.
 func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Member) error {
+	if err := b.refuseMonitor(h); err != nil {
+		return err
+	}
 	collection, key := h.documentKey()
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
 	w.KeepNull = false

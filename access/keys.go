@@ -49,6 +49,8 @@ type apiKey struct {
 	Key
 	sum  [sha256.Size]byte
 	held privileges
+
+	monitor bool // it has RoleMonitor
 }
 
 // SplitKey takes "TENANT.KEYID.SECRET" apart; the tenant may have dots.
@@ -84,13 +86,17 @@ func (a *Access) byKey(text string) (Identity, error) {
 	if _, err := a.alive(tenant, k.User); err != nil {
 		return Identity{}, err
 	}
-	return Identity{Tenant: k.Tenant, User: k.User, KeyID: k.ID, Less: k.held.limited()}, nil
+	return Identity{Tenant: k.Tenant, User: k.User, KeyID: k.ID, Less: k.held.limited(), Monitor: k.monitor}, nil
 }
 
 func keyOf(doc value.Value) *apiKey {
 	k := &apiKey{Key: Key{Tenant: text(doc, "tenant"), ID: text(doc, "keyid"), User: text(doc, "user"), Active: flag(doc, "active")}, held: privilegesOf(doc)}
 	k.CreatedAt, k.Label, k.Until = number(doc, "createdAt"), text(doc, "label"), number(doc, "until")
-	raw, _ := base64.RawStdEncoding.DecodeString(text(doc, "hash"))
+	hash := text(doc, "hash")
+	if h := text(doc, monitorHashMember); h != "" { // an older location may have stored other rights, which do not count
+		hash, k.monitor, k.held.roles, k.held.grants = h, true, monitorRoles(), nil
+	}
+	raw, _ := base64.RawStdEncoding.DecodeString(hash)
 	copy(k.sum[:], raw)
 	if len(raw) != sha256.Size {
 		k.Active = false
@@ -124,6 +130,9 @@ func createKey(ctx context.Context, a *Access, tenant, user, id, secret string, 
 	w, whole := a.keyWrite(fabric.Insert, tenant, user, id, secret)
 	for _, m := range more {
 		w.Document = w.Document.With(m.Name, m.Value)
+	}
+	if isMonitor(privilegesOf(w.Document).roles) {
+		w.Document = monitorDocument(w.Document)
 	}
 	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	if fabric.CodeOf(err) == fabric.KeyExists {

@@ -81,6 +81,9 @@ func roleOf(doc value.Value) Role {
 
 // Role returns one role of a fabric.
 func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
+	if name == RoleMonitor {
+		return Role{}, errMonitorRole
+	}
 	if BuiltIn(name) {
 		return Role{Name: name, Rules: builtIn(name)}, nil
 	}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -96,10 +97,15 @@ func (s signer) current(c *claims) (Identity, error) {
 	if !hmac.Equal([]byte(c.Epoch), []byte(currentEpoch)) {
 		return Identity{}, fmt.Errorf("%w: the token is from before the user's password or the API key was changed", ErrUnauthorized)
 	}
-	if id.KeyID != "" && !id.Less {
-		id.Less, err = s.access.Limited(Holder{Tenant: id.Tenant, Name: id.KeyID, Key: true})
+	if id.KeyID == "" {
+		return id, nil
 	}
-	return id, err
+	k, err := s.access.findKey(id.Tenant, id.KeyID)
+	if err != nil || k == nil {
+		return Identity{}, cmp.Or(err, fmt.Errorf("%w: the API key was removed", ErrUnauthorized))
+	}
+	id.Less, id.Monitor = id.Less || k.held.limited(), k.monitor
+	return id, nil
 }
 
 // epochOf returns the current epoch of the identity's API key, or else of its user's password.

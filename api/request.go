@@ -205,7 +205,7 @@ func (r *Request) authenticate() error {
 			return err
 		}
 	}
-	r.Envelope.Data = r.Operation.Data
+	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
 	if r.Operation.Fabric {
 		return r.service.Begin(r.context(), r.Call, r.Envelope)
 	}

@@ -256,6 +256,8 @@ type Envelope struct {
 	Routing       Routing
 	MQTT          bool               // the topic patterns of roles apply, and the gateway checks each topic and filter against them
 	Device        *credential.Device // takes the place of Authorization
+
+	metrics bool // the operation is open to a monitoring key
 }
 
 // Call is one request under way. It belongs to one goroutine.
@@ -334,6 +336,9 @@ func (s *Service) identify(ctx context.Context, c *Call, e *Envelope) (err error
 		return AsError(err)
 	}
 	c.Identity, c.Tenant = id, id.Tenant
+	if id.Monitor && !e.metrics {
+		return Fail(Forbidden, "an API key with the role %s may only read /metrics", access.RoleMonitor)
+	}
 	if e.Tenant != "" && e.Tenant != id.Tenant {
 		if !id.Admin() {
 			return Fail(Forbidden, "the credential is of another tenant than %s", quote(e.Tenant))

@@ -29,7 +29,11 @@ func TestPipelineMetricsFollowRights(t *testing.T) {
 	watcher := "apikey " + field(t, ask(rootOf, "POST", "/_api/key", `{"keyid": "watcher"}`), "key")
 	ask(rootOf, "PUT", "/_api/apikey/watcher/roles", `["watcher"]`)
 	backlog := regexp.MustCompile(`selvedge_pipeline_backlog_messages\{fabric="_system",pipeline=(.*)\}(.*)`)
-	for credential, want := range map[string]string{rootOf: `"open" 2; "secret" 2; "own",tenant="kim_acme.example" 0`, kim: `"own" 0`, watcher: `"open" 2`} {
+	monitor := func(root string) string {
+		return "apikey " + field(t, ask(root, "POST", "/_api/key", `{"keyid": "monitor", "roles": ["system:monitor"]}`), "key")
+	}
+	const all = `"open" 2; "secret" 2; "own",tenant="kim_acme.example" 0`
+	for credential, want := range map[string]string{rootOf: all, monitor(rootOf): all, kim: `"own" 0`, monitor(kim): `"own" 0`, watcher: `"open" 2`} {
 		var series []string
 		for _, found := range backlog.FindAllStringSubmatch(ask(credential, "GET", "/metrics", ""), -1) {
 			series = append(series, found[1]+found[2])

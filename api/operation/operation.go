@@ -21,6 +21,7 @@ type Spec struct {
 	Removes      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
 	Unmetered    bool // it is not counted for the tenant; the requests inside a batch or a job are
 	WritesSystem bool // it writes to the planet's system fabric, whichever fabric the request names
+	Metrics      bool // it only reads metrics, so a monitoring key may run it
 
 	Transaction Transaction
 	FeedTicket  FeedTicket

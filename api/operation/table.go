@@ -357,7 +357,7 @@ var groups = []group{
 		{ID: "getTime", Right: Authenticated, Scope: OfPlanet},
 		{ID: "getLive", Right: Public, Scope: OfPlanet},
 		{ID: "getReady", Right: Public, Scope: OfPlanet},
-		{ID: "getMetrics", Right: Authenticated, Scope: OfPlanet},
+		{ID: "getMetrics", Right: Authenticated, Scope: OfPlanet, Metrics: true},
 		{ID: "backUp", Right: Planet, Scope: OfPlanet, Transaction: TxIgnored, Audit: AuditAlways},
 	}},
 	// Audit

@@ -148,7 +148,11 @@ func (q *request) health(h *api.Health, healthy bool) error {
 }
 
 func (q *request) getMetrics() error {
-	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, &q.call)
+	viewer := &q.call
+	if id := q.call.Identity; id.Monitor { // it sees the metrics that the root of its tenant sees
+		viewer = &api.Call{Identity: id.TenantRoot(), Tenant: id.Tenant}
+	}
+	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, viewer)
 	if err != nil {
 		return err
 	}
@@ -157,7 +161,7 @@ func (q *request) getMetrics() error {
 	if !all {
 		return q.sendMetricsOf(fabrics)
 	}
-	q.server.scraper.handler(&q.call, q.call.Identity.Admin()).ServeHTTP(q.w, q.hr)
+	q.server.scraper.handler(viewer, viewer.Identity.Admin()).ServeHTTP(q.w, q.hr)
 	return nil
 }
 

@@ -63,3 +63,13 @@ func TestRefusalThatClosesAConnectionIsLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestMonitoringKeyCannotConnect(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		monitor := access.Assignment{Roles: map[string][]string{"_system": {access.RoleMonitor}}}
+		key, err := monitor.CreateKey(t.Context(), b.access, "demo", access.RootUser, "watch")
+		must(t, err)
+		b.greet(hello{level: 4, client: "site", key: key}, "CONNACK 05")
+	})
+}
