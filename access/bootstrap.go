@@ -168,7 +168,7 @@ func (a *Access) makeRootKey(ctx context.Context, tenant, id, secret string) (st
 		if _, err := a.byKey(whole); err == nil {
 			return whole, nil
 		}
-		if removed, err := rootKeyRemoved(a, id, secret); err != nil || removed {
+		if removed, err := a.rootKeyRemoved(id, secret); err != nil || removed {
 			return "", err
 		}
 	} else if old, err := a.findKey(tenant, id); err != nil || old != nil {

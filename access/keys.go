@@ -179,7 +179,7 @@ func (a *Access) Keys(tenant string) ([]Key, error) {
 
 // DropKey removes a key.
 func (a *Access) DropKey(ctx context.Context, tenant, id string) error {
-	writes, err := keyRemoval(a, tenant, id)
+	writes, err := a.removalWrites(tenant, id, tenant == a.planet())
 	if err != nil {
 		return err
 	}
