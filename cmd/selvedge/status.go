@@ -21,7 +21,7 @@ import (
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	var watch, wait, allLinks bool
+	var watch, wait, check, allLinks bool
 	var every, timeout time.Duration
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "status",
@@ -31,8 +31,10 @@ func (a *app) statusCommand() *cobra.Command {
 			"With --wait it asks all the locations and says in a line when each of them has what any had committed at the\n" +
 			"beginning; when that takes longer than --timeout, it fails and says which location lacks what. With --all-links or\n" +
 			"--output json it also shows the state then. The word that something has arrived takes its time to come back, so lags\n" +
-			"need not be zero.",
-		Example: "  selvedge status\n  selvedge status --watch --all-links\n  selvedge status --wait --timeout 1m\n  selvedge status --output json",
+			"need not be zero.\n\n" +
+			"The exit code is 0 whenever the location answers. With --check it is 1 if a location or link is not up, a lag is over a\n" +
+			"minute, or the location that is asked reports a problem of its own.",
+		Example: "  selvedge status\n  selvedge status --check\n  selvedge status --watch --all-links\n  selvedge status --wait --timeout 1m\n  selvedge status --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < 100*time.Millisecond {
@@ -40,6 +42,9 @@ func (a *app) statusCommand() *cobra.Command {
 			}
 			if wait && (watch || timeout <= 0) {
 				return usagef("--wait does without --watch, and needs a --timeout above zero")
+			}
+			if check && (watch || wait) {
+				return usagef("--check cannot be combined with --watch or --wait")
 			}
 			c, err := a.connect(true)
 			if err != nil {
@@ -63,19 +68,11 @@ func (a *app) statusCommand() *cobra.Command {
 			if watch {
 				return a.watchStatus(cmd.Context(), c, every, allLinks)
 			}
-			mesh, err := c.Mesh(cmd.Context())
-			if err != nil {
-				return fmt.Errorf("status: %w", err)
-			}
-			return a.print(mesh, func(w io.Writer) {
-				writeStatus(w, mesh, allLinks)
-				if self, err := c.Self(cmd.Context()); err == nil {
-					writeTroubles(w, &self)
-				}
-			})
+			return showStatus(cmd.Context(), c, a.print, allLinks, check)
 		},
 	})
 	c.Flags().BoolVar(&watch, "watch", false, "show again and again until interrupted")
+	c.Flags().BoolVar(&check, "check", false, "end with exit code 1 if a location or link is unhealthy")
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until every location has what any had committed when the command began")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long --wait may take")
 	c.Flags().DurationVar(&every, "every", time.Second, "pause between two looks of --watch")
