@@ -100,13 +100,8 @@ func (p Pipelines) List(_ context.Context, c *Call) ([]PipelineInfo, error) {
 	return out, nil
 }
 
-// ListForMetrics is List for a call whose rights in the fabric are not known yet. A caller who may not list pipelines gets none.
-func (p Pipelines) ListForMetrics(ctx context.Context, c *Call) ([]PipelineInfo, error) {
-	if p.service.entitle(c) != nil || !c.Rights.Operation("listPipelines") {
-		return nil, nil
-	}
-	return p.List(ctx, c)
-}
+// LoadRights sets the rights of a call that no request has begun, as a scrape makes one for each fabric.
+func (p Pipelines) LoadRights(c *Call) error { return p.service.entitle(c) }
 
 // Get describes a pipeline.
 func (p Pipelines) Get(_ context.Context, c *Call, name string) (PipelineInfo, error) {

@@ -95,6 +95,8 @@ func (r *reader) metricsOf(t *testing.T, location string) string {
 		"POST /_api/collection\n{\"name\": \"figures\"}\n--> 200\n",
 		"POST /_api/document/figures\n{\"_key\": \"a\"}\n--> 202\n",
 		"PUT /_api/pipelines/copy\n{\"text\": \"CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;\"}\n--> 200\n",
+		"PUT /_api/streams/a/subscriptions/mail\n{}\n--> 200\n",
+		"PUT /_api/functions/one\n{\"code\": \"export default () => 1\"}\n--> 200\n",
 	} {
 		r.example(t, block{text: text}, location)
 	}

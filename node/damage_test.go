@@ -136,15 +136,13 @@ func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
 	}
 }
 
-func TestDiscardedTailIsReported(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, "fra")
-	fillShop(s, 5)
-	s.stop("fra")
-	if err := os.Remove(filepath.Join(s.config("fra").Data, pebble.CleanFile)); err != nil {
+// tearLog leaves a data folder as after a crash during its last write.
+func tearLog(t *testing.T, folder string) {
+	t.Helper()
+	if err := os.Remove(filepath.Join(folder, pebble.CleanFile)); err != nil {
 		t.Fatal(err)
 	}
-	logs, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.log"))
+	logs, _ := filepath.Glob(filepath.Join(folder, "*.log"))
 	info, err := os.Stat(slices.Max(logs))
 	if err == nil {
 		err = os.Truncate(slices.Max(logs), info.Size()-14) // the mark of a closed log has 11 bytes
@@ -152,6 +150,14 @@ func TestDiscardedTailIsReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestDiscardedTailIsReported(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	fillShop(s, 5)
+	s.stop("fra")
+	tearLog(t, s.config("fra").Data)
 	n := s.start("fra")
 	if !told(n, "disk", "has discarded the last") {
 		t.Errorf("no event reports the discarded record: %v", n.Notable(nil, 100))

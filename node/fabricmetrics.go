@@ -1,9 +1,14 @@
 package node
 
 import (
+	"context"
+	"errors"
+	"maps"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
 )
 
 // fabricCollector exports the metrics of fabrics to one caller. Fabrics of other tenants get
@@ -47,7 +52,7 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 		metrics := newFabricMetrics(labels)
 		for _, h := range fabrics {
 			metrics.collect(to, h)
-			c.collectPipelines(to, h, tenant, labels)
+			c.collectContents(to, h, tenant, labels)
 		}
 	}
 }
@@ -60,7 +65,8 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 		}
 		to <- metric
 	}
-	s := h.fabric.Status().Counters
+	status := h.fabric.Status()
+	s := status.Counters
 	for event, v := range map[string]uint64{"commits": s.Commits, "entries_applied": s.Entries, "documents_merged": s.Merged,
 		"conflicts": s.Conflicts, "folds": s.Folds, "purges": s.Purges, "expired": s.Expired, "stale": s.Stale, "unmarked": s.Unmarked} {
 		send(m.events, prometheus.CounterValue, float64(v), event)
@@ -71,7 +77,75 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 		"snapshots_given": r.Counters.SnapshotsGiven, "snapshots_taken": r.Counters.SnapshotsTaken, "alarms": r.Counters.Alarms} {
 		send(m.replication, prometheus.CounterValue, float64(v), event)
 	}
-	for location, applied := range r.Applied() {
-		send(m.lag, prometheus.GaugeValue, h.age(applied)/1000, location)
+	// Replication remembers former members, whose lag would grow for ever.
+	applied := r.Applied()
+	for _, location := range memberNames(status.Members) {
+		if upTo, known := applied[location]; known {
+			send(m.lag, prometheus.GaugeValue, h.age(upTo)/1000, location)
+		}
 	}
+}
+
+// collectContents sends the metrics of those pipelines, functions and subscriptions of a fabric that the caller may read.
+func (c fabricCollector) collectContents(to chan<- prometheus.Metric, h *hosted, tenant string, labels prometheus.Labels) {
+	s := fabricScrape{service: c.node.web.service, labels: labels, to: to,
+		call: &api.Call{Identity: c.caller, Tenant: tenant, FabricName: h.reg.Name, Fabric: h.fabric}}
+	if !h.fabric.Here() || !c.allTenants && api.PipelinesOf(s.service).LoadRights(s.call) != nil {
+		return
+	}
+	if err := errors.Join(s.collectPipelines(c.node.ctx), s.collectFunctions(c.node.ctx), s.collectSubscriptions()); err != nil {
+		c.node.log.Warn("some metrics of a fabric are left out", "fabric", h.reg.Name, "error", err)
+	}
+}
+
+// fabricScrape reads the contents of one fabric with the rights of the caller.
+type fabricScrape struct {
+	service *api.Service
+	call    *api.Call
+	labels  prometheus.Labels
+	to      chan<- prometheus.Metric
+}
+
+type metricSample struct {
+	name  string
+	kind  prometheus.ValueType
+	value float64
+	help  string
+}
+
+// send adds the labels of the fabric to labels, and sends the samples with them.
+func (s fabricScrape) send(labels prometheus.Labels, samples ...metricSample) {
+	maps.Copy(labels, s.labels)
+	labels["fabric"] = s.call.FabricName
+	for _, sample := range samples {
+		desc := prometheus.NewDesc(sample.name, sample.help, nil, labels)
+		metric, err := prometheus.NewConstMetric(desc, sample.kind, sample.value)
+		if err != nil {
+			metric = prometheus.NewInvalidMetric(desc, err)
+		}
+		s.to <- metric
+	}
+}
+
+func (s fabricScrape) collectFunctions(ctx context.Context) error {
+	if !s.call.Rights.Operation("listDeployments") || !s.call.Rights.Operation("getDeployment") {
+		return nil
+	}
+	functions := api.FunctionsOf(s.service)
+	all, err := functions.List(ctx, s.call)
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		stats, err := functions.Stats(ctx, s.call, &all[i], false)
+		if err != nil {
+			return err
+		}
+		s.send(prometheus.Labels{"function": all[i].Name},
+			metricSample{"selvedge_function_calls_total", prometheus.CounterValue, float64(stats.Calls), "Calls of a function at this location, including retries."},
+			metricSample{"selvedge_function_failures_total", prometheus.CounterValue, float64(stats.Failed), "Calls of a function at this location that failed."},
+			metricSample{"selvedge_function_fault_messages", prometheus.GaugeValue, float64(stats.FaultMessages),
+				"Messages in the fault stream of a function, including failed HTTP requests; 0 if the caller may not read it."})
+	}
+	return nil
 }

@@ -479,7 +479,13 @@ func (n *Node) Backup(_ context.Context, folder string) error {
 	if there, err := disk.Exists(n.shared.fs, folder); err != nil || there {
 		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
 	}
+	began := n.guard.trusted.WallMs()
 	err := n.db.Backup(n.ctx, folder)
+	if err == nil {
+		if err := n.registry.setLastBackup(began); err != nil {
+			n.log.Warn("the backup is complete, but the metrics will not show it", "error", err)
+		}
+	}
 	if errors.Is(err, kv.ErrCorrupt) {
 		return api.Fail(api.Refused, "the backup was damaged, and is deleted: %v; back up another location, or restore an earlier backup", err).
 			WithHelp("Check the disk. Then stop the location: `selvedge verify` with its data folder names the damaged files.")

@@ -59,6 +59,7 @@ func newRegistry(db kv.DB) registry { return registry{db, &sync.Mutex{}} }
 
 var (
 	identityKey = []byte("nl")
+	backupKey   = []byte("nb") // see healthmetrics.go
 	numberKey   = []byte("nn")
 	droppedKeys = []byte("nd")
 	joinedSpace = []byte("nj")

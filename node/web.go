@@ -208,7 +208,6 @@ var (
 	metricDamaged = prometheus.NewDesc("selvedge_store_damaged_files", "Files of the store in which damage was found since the start.", nil, nil)
 	metricDropped = prometheus.NewDesc("selvedge_store_discarded_bytes", "Unreadable bytes that the start has discarded from the ends of the store's log and manifest.", nil, nil)
 	metricStore   = prometheus.NewDesc("selvedge_store_bytes", "Bytes of the store.", []string{"of"}, nil)
-	metricRefuses = prometheus.NewDesc("selvedge_read_only", "1 while the location takes no writes, 0 while it does.", nil, nil)
 	metricRewrite = prometheus.NewDesc("selvedge_encryption_left_bytes", "Bytes of files that are still to be encrypted with the present key, or to be in plain text again.", nil, nil)
 	metricEnds    = prometheus.NewDesc("selvedge_certificate_ends_seconds", "When the certificate that is shown to these ends, in Unix seconds.", []string{"of"}, nil)
 	metricSyncs   = prometheus.NewDesc("selvedge_store_syncs_total", "Syncs of the store's log.", nil, nil)
@@ -218,9 +217,10 @@ var (
 
 // Describe names the metrics.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricRefuses, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
+	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
 		to <- d
 	}
+	describeHealth(to)
 }
 
 // Collect reads the figures.
@@ -246,9 +246,6 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	for of, end := range c.node.renewal.Ends() {
 		to <- prometheus.MustNewConstMetric(metricEnds, prometheus.GaugeValue, float64(end.Unix()), of)
 	}
-	refuses := 0.0
-	if c.node.Health().ReadOnly != "" {
-		refuses = 1
-	}
-	to <- prometheus.MustNewConstMetric(metricRefuses, prometheus.GaugeValue, refuses)
+	n := c.node
+	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

@@ -1,0 +1,208 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// fillableDisk reports a size of 100 GiB, so that no alert depends on the disk of the machine.
+type fillableDisk struct {
+	disk.FS
+	usedGiB atomic.Uint64
+}
+
+func (d *fillableDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	used := d.usedGiB.Load() << 30
+	return vfs.DiskUsage{TotalBytes: 100 << 30, UsedBytes: used, AvailBytes: 100<<30 - used}, nil
+}
+
+// monitored is a planet whose scrapes become the cases of a ruleTest.
+type monitored struct {
+	*served
+	rules   *ruleTest
+	targets []string
+	last    scrape
+	disk    *fillableDisk // of all locations
+	clocks  map[string]*settable
+}
+
+func newMonitored(s *served, rules *ruleTest) *monitored {
+	return &monitored{served: s, rules: rules, targets: s.names, disk: &fillableDisk{FS: disk.Real()}, clocks: map[string]*settable{}}
+}
+
+func (m *monitored) startWith(cfg node.Config) {
+	m.t.Helper()
+	clock := &settable{Clock: env.RealClock()}
+	n, err := node.StartOnClockAndDisk(within(m.t), cfg, clock, m.disk)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.nodes[cfg.Location.Name], m.clocks[cfg.Location.Name] = n, clock
+}
+
+// await scrapes all targets until a condition holds.
+func (m *monitored) await(what string, holds func(scrape) bool) {
+	m.t.Helper()
+	eventually(m.t, what, func() bool {
+		m.last = scrape{}
+		for _, name := range m.targets {
+			up := fmt.Sprintf(`up{instance=%q,job="selvedge"}`, name)
+			m.last[up] = 0
+			if code, _, text := page(m.t, "http://"+m.config(name).HTTP.Listen+"/metrics", key); code == http.StatusOK {
+				m.last[up] = 1
+				m.last.add(m.t, name, text)
+			}
+		}
+		return holds(m.last)
+	})
+}
+
+// expect waits for a state, and adds the change since the previous state as a case.
+func (m *monitored) expect(what string, holds func(scrape) bool, alerts ...string) {
+	m.t.Helper()
+	before := m.last
+	m.await(what, holds)
+	m.rules.add(what, before, m.last, alerts...)
+}
+
+// positive is the condition that each prefix has a series above 0.
+func positive(prefixes ...string) func(scrape) bool {
+	return func(s scrape) bool {
+		return !slices.ContainsFunc(prefixes, func(prefix string) bool { return s.highest(prefix) == 0 })
+	}
+}
+
+// settled reports whether all locations are ready, linked and up to date.
+func settled(s scrape) bool {
+	for series, v := range s {
+		switch metric, _, _ := strings.Cut(series, "{"); metric {
+		case "up", "selvedge_ready", "selvedge_peer_up":
+			if v == 0 {
+				return false
+			}
+		case "selvedge_replication_lag_seconds", "selvedge_read_only", "selvedge_pipeline_stalled":
+			if v > 0 {
+				return false
+			}
+		case "selvedge_clock_offset_seconds": // a busy machine distorts single measurements
+			if max(v, -v) > 0.5 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// TestAlertRules causes failures, and lets promtool evaluate the rules of the manual over the scrapes.
+func TestAlertRules(t *testing.T) {
+	t.Parallel()
+	rules := newRuleTest(t)
+	m := newMonitored(newServed(t, 0, "fra", "syd", "tok"), rules)
+	m.startHealthy()
+	m.removeLocation()
+	m.failWorkers()
+	m.failMachine()
+	m.losePeer()
+	m.stop("fra")
+	newMonitored(newShop(t, "fra"), rules).damageFiles()
+	rules.run(t)
+}
+
+func (m *monitored) startHealthy() {
+	for _, name := range m.names {
+		m.startWith(m.config(name))
+	}
+	m.awaitContact()
+	if err := m.nodes["fra"].CreateFabric(within(m.t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		m.t.Fatal(err)
+	}
+	makeCollection(m.t, m.at("fra", "shop"), "c")
+	same(m.t, m.at("fra", "shop"), m.at("syd", "shop"), m.at("tok", "shop"))
+	m.shopRequest("fra", "PUT", "/pipelines/copy", `{"locations":["syd"],"text":"@App:placement('one') CREATE STREAM sales (sum LONG); INSERT INTO sums SELECT sum FROM sales;"}`)
+	caller{m.t, m.nodes["fra"]}.wants(200, "", "PUT", "functions/check", `{"stream":"sales","attempts":1,"code":"export default event => { if (!event.value.sum) throw new Error('no sum') }"}`)
+	m.expect("no backup", settled, "SelvedgeBackupOld")
+	m.backUp("fra")
+	m.sell("fra", 1)
+	m.expect("a healthy planet", func(s scrape) bool {
+		return settled(s) && positive("selvedge_function_calls_total", "selvedge_pipeline_events_total")(s)
+	})
+}
+
+func (m *monitored) removeLocation() {
+	if err := m.nodes["tok"].Leave(within(m.t), "demo", "", false); err != nil {
+		m.t.Fatal(err)
+	}
+	m.stop("tok")
+	m.targets = []string{"fra", "syd"}
+	put(m.t, m.at("fra", "shop"), "c", "after-tok", 1)
+	m.expect("no lag after a planned removal", settled)
+}
+
+func (m *monitored) failWorkers() {
+	m.shopRequest("fra", "POST", "/streams/sales/messages", `[{"value":"no sale"}]`)
+	m.shopRequest("fra", "PUT", "/streams/sums/subscriptions/mail", `{}`)
+	m.shopRequest("fra", "POST", "/streams/sums/messages", "["+strings.Repeat(`{"value":1},`, 999)+`{"value":1}]`)
+	m.shopRequest("fra", "POST", "/streams/sums/messages", `[{"value":1}]`)
+	m.expect("a bad message, and a subscription without consumers",
+		positive("selvedge_function_failures_total", "selvedge_function_fault_messages", "selvedge_pipeline_fault_messages"),
+		"SelvedgeFunctionFailing", "SelvedgeFunctionFaults", "SelvedgePipelineFaults", "SelvedgeBacklog")
+}
+
+func (m *monitored) failMachine() {
+	m.disk.usedGiB.Store(90)
+	m.expect("a disk that fills", settled, "SelvedgeDiskLow")
+	m.disk.usedGiB.Store(0)
+
+	release := m.nodes["syd"].Hold()
+	m.expect("a location that waits for other clocks", positive("selvedge_read_only"), "SelvedgeNotReady")
+	release(m.t.Context())
+
+	m.clocks["syd"].ahead.Store(hour)
+	for range 10 {
+		caller{m.t, m.nodes["syd"]}.wants(503, "clock", "POST", "document/c", `{}`)
+	}
+	m.expect("a clock that jumps", func(s scrape) bool {
+		return s.highest("selvedge_clock_offset_seconds") > 3000 && s.highest("selvedge_read_only") == 1
+	}, "SelvedgeClock", "SelvedgeReadOnly", "SelvedgeErrors")
+	m.clocks["syd"].ahead.Store(0)
+	m.await("a clock that is right again", settled)
+}
+
+func (m *monitored) losePeer() {
+	m.stop("syd")
+	m.expect("a dead idle peer", func(s scrape) bool { return s.highest("selvedge_peer_up") == 0 }, "SelvedgeDown", "SelvedgePeerDown", "SelvedgePeerAway")
+	m.sell("fra", 2)
+	m.expect("writes for a dead peer", positive("selvedge_replication_lag_seconds", "selvedge_pipeline_stalled"), "SelvedgeLag", "SelvedgePipelineStalled")
+}
+
+// damageFiles restarts a single location with a damaged table, a torn log and a certificate that ends tomorrow.
+func (m *monitored) damageFiles() {
+	t, cfg, dir := m.t, m.config("fra"), m.t.TempDir()
+	texts := fillShop(m.served, 1000)
+	m.backUp("fra")
+	m.stop("fra")
+	m.start("fra") // this turns the log into a table
+	m.await("the time of the backup after a restart", positive("selvedge_last_backup_timestamp_seconds"))
+	put(t, m.at("fra", "shop"), "c", "torn", 1)
+	m.stop("fra")
+	damageText(t, cfg.Data, texts[500:510])
+	tearLog(t, cfg.Data)
+	writeCertificate(t, dir, 1, time.Now().Add(24*time.Hour))
+	cert := filepath.Join(dir, "cert.pem")
+	cfg.Mesh.Key, cfg.Mesh.TLS = "", node.TLSFiles{Cert: cert, CA: cert, Key: filepath.Join(dir, "key.pem")}
+	m.startWith(cfg)
+	m.expect("damaged files", positive("selvedge_store_damaged_files"), "SelvedgeDamage", "SelvedgeLogDiscarded", "SelvedgeCertificateEnds")
+}

@@ -1,0 +1,91 @@
+package node
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+)
+
+// healthSources are the parts of a location that show its health. Every tenant sees these metrics, so they name no fabric.
+type healthSources struct {
+	health   api.Health
+	system   *hosted // nil while the location rejoins
+	cfg      *Config
+	fs       disk.FS
+	guard    *guard
+	registry registry
+}
+
+var (
+	metricReady      = prometheus.NewDesc("selvedge_ready", "1 while /health/ready answers 200, otherwise 0.", nil, nil)
+	metricReadOnly   = prometheus.NewDesc("selvedge_read_only", "1 while the location takes no writes, 0 while it does.", nil, nil)
+	metricPeerUp     = prometheus.NewDesc("selvedge_peer_up", "1 while the link to another location is up, or a large planet relays its reports; otherwise 0.", []string{"to"}, nil)
+	metricDisk       = prometheus.NewDesc("selvedge_disk_bytes", "Space on the file system of the data folder. Writes are refused when less than the reserve is free.", []string{"of"}, nil)
+	metricClock      = prometheus.NewDesc("selvedge_clock_offset_seconds", "How far the clock of this location is ahead of the median of the clocks that it knows.", nil, nil)
+	metricClockLimit = prometheus.NewDesc("selvedge_clock_offset_limit_seconds", "The setting limits.clock-offset.", nil, nil)
+	metricBackup     = prometheus.NewDesc("selvedge_last_backup_timestamp_seconds", "When the last successful backup of this location began, in Unix seconds; 0 for none.", nil, nil)
+)
+
+func describeHealth(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{metricReady, metricReadOnly, metricPeerUp, metricDisk, metricClock, metricClockLimit, metricBackup} {
+		to <- d
+	}
+}
+
+func (s healthSources) collect(to chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	gauge(metricReady, oneIf(s.health.Ready))
+	gauge(metricReadOnly, oneIf(s.health.ReadOnly != ""))
+	if s.system != nil {
+		up := s.system.heard()
+		for _, name := range memberNames(s.system.fabric.Status().Members) {
+			if name != s.cfg.Location.Name {
+				gauge(metricPeerUp, oneIf(up[name]), name)
+			}
+		}
+	}
+	if usage, err := s.fs.GetDiskUsage(s.cfg.Data); err == nil {
+		gauge(metricDisk, float64(usage.AvailBytes), "free")
+		gauge(metricDisk, float64(usage.TotalBytes), "total")
+		gauge(metricDisk, float64(s.cfg.Limits.DiskReserve), "reserve")
+	}
+	aheadMs, _ := s.guard.standing()
+	gauge(metricClock, aheadMs/1000)
+	gauge(metricClockLimit, s.cfg.Limits.ClockOffset.Seconds())
+	gauge(metricBackup, float64(s.registry.lastBackup())/1000)
+}
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// memberNames lists the members whose logs have not ended. Two incarnations of a location give one name.
+func memberNames(members member.Table) (names []string) {
+	for _, m := range members.Counted() {
+		names = append(names, m.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// setLastBackup stores the time of a backup, so that a restart raises no alert.
+func (r registry) setLastBackup(unixMs int64) error { return r.put(backupKey, unixMs) }
+
+// lastBackup returns the time of the last backup. A missing or unreadable record gives 0, which raises the alert.
+func (r registry) lastBackup() (unixMs int64) {
+	data, found, err := r.db.Get(backupKey)
+	if err != nil || !found || json.Unmarshal(data, &unixMs) != nil {
+		return 0
+	}
+	return unixMs
+}
