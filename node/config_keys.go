@@ -88,7 +88,7 @@ func meshKeys() []ConfigKey {
 			func(c *Config) any { return &c.Mesh.TLS.Cert }},
 		{"mesh.tls.key", "text", "", "PEM file with the private key of `mesh.tls.cert`.",
 			func(c *Config) any { return &c.Mesh.TLS.Key }},
-		{"mesh.create", "bool", "false", "True at exactly one location: it creates the planet. At later starts it changes nothing.",
+		{"mesh.create", "bool", "false", "True at exactly one location: it creates the planet if the data folder is empty. Replace it by `mesh.join` once another location has joined.",
 			func(c *Config) any { return &c.Mesh.Create }},
 		{"mesh.join", "list", "", "Mesh addresses of locations to join through; one that answers is enough. Tried again until one does.",
 			func(c *Config) any { return &c.Mesh.Join }},

@@ -322,6 +322,9 @@ func (n *Node) OnUp(peer mesh.PeerInfo) {
 
 // OnFrame takes a frame of a peer.
 func (n *Node) OnFrame(peer string, frame mesh.Frame) {
+	if !n.founder.contact(peer) {
+		return
+	}
 	id, ofRooms := strings.CutPrefix(frame.Fabric, roomsPrefix)
 	n.mu.Lock()
 	h := n.hosted[id]
@@ -339,6 +342,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
+	n.founder.wake()
 	for _, h := range n.all() {
 		h.down(peer)
 	}

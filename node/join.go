@@ -38,7 +38,10 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		fresh = fresh && reg.ID != systemID
 	}
 	if fresh && n.cfg.Mesh.Create {
-		return n.createPlanet(ctx)
+		if err := n.createPlanet(ctx); err != nil {
+			return err
+		}
+		return n.founder.start()
 	}
 	if fresh {
 		if fabrics, err = n.register(fabrics, registration{ID: systemID, Name: systemID}); err != nil {
@@ -68,6 +71,9 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		}
 	}
 	n.introducePeers()
+	if err := n.founder.start(); err != nil {
+		return err
+	}
 	return n.fabricByID(systemID).awaitReady(ctx)
 }
 
@@ -98,6 +104,9 @@ func (n *Node) resume(ctx context.Context, reg registration) error {
 }
 
 func (n *Node) createPlanet(ctx context.Context) error {
+	if err := n.founder.beforeCreate(ctx); err != nil {
+		return err
+	}
 	n.guard.release() // there is nobody whose clock could be heard
 	if err := n.wantRootKey(); err != nil {
 		return err
@@ -289,6 +298,9 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 		case <-ctx.Done():
 			return nil, noFabric(systemID)
 		}
+	}
+	if n.founder.fenced.Load() {
+		return nil, noFabric(request.Fabric) // the caller tries its other addresses
 	}
 	return h.letIn(ctx, request)
 }

@@ -91,6 +91,7 @@ type Node struct {
 	registry    registry
 	transport   *mesh.Transport
 	guard       *guard
+	founder     *founderCheck
 	access      *access.Access
 	tenant      string
 	web         *web
@@ -177,7 +178,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	}
 	n.log = n.log.With("location", cfg.Location.Name)
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
-	n.failed = make(chan error, 1)
+	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }

@@ -401,61 +401,6 @@ func (h *hosted) age(applied clock.Time) float64 {
 	return float64(max(h.node.env.Clock.WallMs()-oldest.Millis(), 1))
 }
 
-// Evict ends the membership of a location.
-func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
-	if name == "" {
-		name = systemID
-	}
-	h, err := n.find(tenant, name)
-	if err != nil {
-		return err
-	}
-	if _, member := h.fabric.Status().Members.ByName(location); !member {
-		return api.Fail(api.LocationNotFound, "location %q is not a member of fabric %q", location, h.reg.Name)
-	}
-	if h.reg.ID == systemID {
-		return n.evictEverywhere(ctx, location)
-	}
-	if err := h.notAnchor(location); err != nil {
-		return err
-	}
-	if l, ok := n.listings()[h.reg.ID]; ok && l.Locations[location] {
-		members := []value.Member{{Name: location, Value: value.Null()}}
-		if err := n.patchListing(ctx, l, value.Member{Name: "locations", Value: value.Object(members...)}); err != nil {
-			return err
-		}
-	}
-	return n.refusal(n.evict(ctx, h, location, 0))
-}
-
-// evictEverywhere takes a location out of the planet: out of every fabric that is here, the system's last.
-func (n *Node) evictEverywhere(ctx context.Context, location string) error {
-	for _, h := range n.all() {
-		if err := h.notAnchor(location); err != nil {
-			return err
-		}
-	}
-	for _, h := range n.all() {
-		if _, member := h.fabric.Status().Members.ByName(location); member && h.reg.ID != systemID {
-			// Taken off the list, it may be out already, and the fabric gone from here.
-			err := n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
-			if gone := api.AsError(err); err != nil && gone.Code != api.LocationNotFound && gone.Code != api.FabricNotFound {
-				return err
-			}
-		}
-	}
-	return n.refusal(n.evict(ctx, n.fabricByID(systemID), location, 0))
-}
-
-// notAnchor refuses to close out the one that decides on members: nobody would decide any more.
-func (h *hosted) notAnchor(location string) error {
-	if anchorOf(h.fabric.Status().Members) != location {
-		return nil
-	}
-	return api.Fail(api.Refused, "location %q is the anchor of fabric %q: let another member take over first (location anchor NAME; with --force, asked at NAME, when %s is gone for good)",
-		location, h.reg.Name, location)
-}
-
 func (n *Node) refusal(err error) error {
 	if err == nil {
 		return nil

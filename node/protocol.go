@@ -87,6 +87,11 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return n.answerWith(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
 	case forwarding.Method:
 		return holderOf(n).Answer(ctx, from, body)
+	case methodProbe:
+		if string(body) == n.cfg.Location.Name {
+			n.founder.contact(from)
+		}
+		return nil, nil
 	case methodStanding:
 		return n.answerStanding(from, body)
 	case methodLeave, methodLeaveForced:

@@ -47,6 +47,8 @@ type identityRecord struct {
 	Location string `json:"location"`
 	Tenant   string `json:"tenant"`        // of the planet's root
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
+	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
+	KnownTo string `json:"knownTo,omitempty"`
 }
 
 // registry is the part of the store that belongs to the location and to no fabric.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -55,18 +56,23 @@ func counted(n int64, what string) string {
 
 const howToForce = "export what is to stay or empty them; or say so with force, and they are written to a salvage file in the data folder there"
 
-// checkNoLocalData refuses to delete local collections that hold documents.
+// checkNoLocalData refuses to delete local collections that hold documents, and names those of all fabrics.
 func checkNoLocalData(leaving []*hosted) error {
+	var losses []string
 	for _, h := range leaving {
 		text, err := h.describeLocalData()
 		if err != nil {
 			return err
 		}
 		if text != "" {
-			return api.Fail(api.Refused, "%s: %s", text, howToForce)
+			losses = append(losses, text)
 		}
 	}
-	return nil
+	if len(losses) == 0 {
+		return nil
+	}
+	slices.Sort(losses)
+	return api.Fail(api.Refused, "%s: %s", strings.Join(losses, "; "), howToForce)
 }
 
 // keepOwn stops this incarnation's writes and salvages its data, once. After a graceful

@@ -1,0 +1,55 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
+	t.Helper()
+	if err == nil || api.AsError(err).Code != code {
+		t.Fatalf("got %v, want %s", err, code)
+	}
+	for _, part := range parts {
+		if !strings.Contains(err.Error(), part) {
+			t.Errorf("%q is missing in: %v", part, err)
+		}
+	}
+}
+
+func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 2, "fra", "syd")
+	fra, syd := s.nodes["fra"], s.nodes["syd"]
+	for _, spec := range []api.FabricSpec{{Name: "solo", Locations: []string{"fra"}}, {Name: "shop"}} {
+		if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"shop", "_system"} {
+		f := s.at("syd", name)
+		if _, err := f.CreateCollection(within(t), fabric.CollectionSpec{Name: "in-" + name, Type: fabric.DocumentCollection, Local: true}, nil); err != nil {
+			t.Fatal(err)
+		}
+		put(t, f, "in-"+name, "k", 1)
+	}
+	wantFailure(t, syd.Leave(within(t), "demo", "", false), api.Refused, "in-shop", "in-_system")
+
+	s.stop("fra")
+	wantFailure(t, syd.Evict(within(t), "demo", "", "fra"), api.Refused, `anchor of fabric "shop", fabric "_system"`, `"solo" lives only at fra`)
+	for _, name := range []string{"shop", "_system"} {
+		wantFailure(t, syd.Evict(within(t), "demo", name, "syd"), api.Refused, "cannot be reached", "shop", name)
+		if !syd.Listed("demo", "shop", "syd") {
+			t.Fatalf("the refused eviction from %s took syd off the list", name)
+		}
+	}
+
+	err := syd.EvictUnchecked(within(t), "demo", "shop", "syd")
+	wantFailure(t, err, api.DeadlineExceeded, "has begun")
+	if !api.AsError(err).InDoubt {
+		t.Errorf("not in doubt: %v", err)
+	}
+}

@@ -1,0 +1,94 @@
+package node_test
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// listeningClock never ends the delay before a planet is created, so that a slow machine cannot miss the probe.
+type listeningClock struct{ env.Clock }
+
+func (c listeningClock) Timer(d time.Duration) env.Timer {
+	if d == node.CreationDelay {
+		d = time.Hour
+	}
+	return c.Clock.Timer(d)
+}
+
+func TestFounderOnAnEmptyDiskCreatesNoPlanet(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 2, "fra", "syd")
+	s.stop("fra")
+	cfg, e := s.config("fra"), env.Real()
+	e.Clock = listeningClock{e.Clock}
+	if err := os.RemoveAll(cfg.Data); err != nil {
+		t.Fatal(err)
+	}
+	unreachable := cfg
+	unreachable.Mesh.Listen = "127.0.0.1:0"
+	for _, c := range []node.Config{cfg, unreachable} {
+		if _, err := node.StartOn(within(t), c, e); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "syd knows fra") {
+			t.Fatalf("start at %s: %v", c.Mesh.Listen, err)
+		}
+	}
+	syd := s.nodes["syd"]
+	err := errors.Join(syd.SetAnchor(within(t), "demo", "_system", "syd", true), syd.Evict(within(t), "demo", "", "fra"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Mesh.Create, cfg.Mesh.Join, cfg.RootKey = false, []string{s.config("syd").Mesh.Listen}, ""
+	if s.nodes["fra"], err = node.StartOn(within(t), cfg, e); err != nil {
+		t.Fatal(err)
+	}
+	makeCollection(t, s.at("fra", "_system"), "c")
+}
+
+func TestSecondPlanetIsFenced(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 1, "fra")
+	fra := s.nodes["fra"]
+	if _, err := fra.Answer(within(t), "syd", "probe", []byte("another-location")); err != nil {
+		t.Fatal(err)
+	}
+	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	makeCollection(t, s.at("fra", "shop"), "c")
+	put(t, s.at("fra", "shop"), "c", "early", 1)
+	fra.OnFrame("syd", mesh.Frame{Fabric: "_system"})
+	eventually(t, "fra is not ready", func() bool { return !fra.Health().Ready })
+	wantFenced := func(n *node.Node) {
+		t.Helper()
+		shop, err := n.Fabric("demo", "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if h := n.Health(); h.Ready || !strings.Contains(h.ReadOnly, "second planet") || shop.WritesRefused() == nil || !has(t, shop, "c", "early") {
+			t.Errorf("want reads only; health is %+v", h)
+		}
+		if _, err := n.Answer(within(t), "tok", cluster.MethodJoin, []byte(`{"fabric":"_system","name":"tok","nonce":"1","feature":1000}`)); err == nil {
+			t.Error("a location joined the second planet")
+		}
+	}
+	wantFenced(fra)
+	s.stop("fra")
+	wantFenced(s.start("fra"))
+
+	backup, data := s.dir+"/backup", s.config("fra").Data
+	err := s.nodes["fra"].Backup(within(t), backup)
+	s.stop("fra")
+	if err = errors.Join(err, os.RemoveAll(data), node.Restore(within(t), backup, data, false, node.EncryptionConfig{})); err != nil {
+		t.Fatal(err)
+	}
+	s.start("fra")
+	put(t, s.at("fra", "shop"), "c", "restored", 2)
+}
