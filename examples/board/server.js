@@ -1,6 +1,7 @@
 // Starts two locations, and serves the page of the board with tokens for it. $PORT is that of the page; the locations have the next two.
 
 import { spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
@@ -14,8 +15,9 @@ const here = fileURLToPath(new URL('.', import.meta.url))
 const apiKey = 'demo.root.secret'
 
 // The command is that of the repository, or one in the PATH.
+const built = existsSync(`${here}../../go.mod`) ? [`${here}../../bin`] : []
 const selvedge = spawn('selvedge', ['dev', '--locations', 'fra,syd', '--port', String(port + 1), '--api-key', apiKey], {
-  env: { ...process.env, PATH: [`${here}../../bin`, process.env.PATH].join(delimiter) }, stdio: ['ignore', 'pipe', 'inherit'],
+  env: { ...process.env, PATH: [...built, process.env.PATH].join(delimiter) }, stdio: ['ignore', 'pipe', 'inherit'],
 })
 selvedge.on('error', () => { console.error('There is no command selvedge: build it with make, or put it into your PATH.'); process.exit(1) })
 selvedge.on('exit', (code) => process.exit(code ?? 0))
