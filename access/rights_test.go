@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -272,8 +273,13 @@ func TestTicketsOfFormerAdministrators(t *testing.T) {
 	}
 }
 
+// Expiry is rounded down to a second, so only virtual time can test the last second of a ticket.
 func TestTicketsForFabrics(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, ticketsForFabrics)
+}
+
+func ticketsForFabrics(t *testing.T) {
 	a, ctx := people(t, "ann"), t.Context()
 	her := Holder{Tenant: "t", Name: "ann"}
 	own := Role{"own", object(t, `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user && d.shop == @shop"}}`)}
