@@ -87,7 +87,7 @@ type Node struct {
 	shared      shared
 	env         env.Env
 	log         *slog.Logger
-	db          *pebble.DB
+	db          *store
 	registry    registry
 	transport   *mesh.Transport
 	guard       *guard
@@ -262,7 +262,8 @@ func (n *Node) openStore() error {
 	if err != nil {
 		return err
 	}
-	n.db, n.registry = db, newRegistry(db)
+	n.db = &store{DB: db, writer: db}
+	n.registry = newRegistry(n.db)
 	damageWatch{n}.reportDiscarded()
 	id, found, err := n.registry.identity()
 	if err != nil {

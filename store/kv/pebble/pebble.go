@@ -162,6 +162,14 @@ func (d *DB) NewBatch() kv.Batch { return &batch{db: d, most: maxBatchBytes} }
 
 // Apply implements kv.DB.
 func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
+	applied, err := d.apply(b, pebble.Sync)
+	if err != nil {
+		return nil, err
+	}
+	return &pending{db: d, b: applied}, nil
+}
+
+func (d *DB) apply(b kv.Batch, o *pebble.WriteOptions) (*pebble.Batch, error) {
 	own, ok := b.(*batch)
 	if !ok || own.db != d {
 		return nil, fmt.Errorf("apply: batch of type %T was not made by this store", b)
@@ -188,28 +196,33 @@ func (d *DB) Apply(b kv.Batch) (kv.Pending, error) {
 			return nil, err
 		}
 	}
-	if err := d.commit(own.b); err != nil {
+	if err := d.commit(own.b, o); err != nil {
 		return nil, err
 	}
 	if d.shared != nil && d.rotated.CompareAndSwap(true, false) { // only a new memtable raises their size
 		m := d.db.Metrics().MemTable
 		d.shared.floor.charge(d, int64(m.Size+m.ZombieSize))
 	}
-	return &pending{db: d, b: own.b}, nil
+	return own.b, nil
 }
 
 var errApplied = errors.New("batch was applied before; make a new one for each Apply")
 
 // commit hands a batch to the library. Whatever goes wrong inside leaves its
 // commit pipeline blocked, so every failure is fatal.
-func (d *DB) commit(b *pebble.Batch) (err error) {
+func (d *DB) commit(b *pebble.Batch, o *pebble.WriteOptions) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			d.poisoned.Store(true)
 			err = d.guard.die(fmt.Errorf("storage engine panicked: %v\n%s", r, debug.Stack()))
 		}
 	}()
-	if err := d.db.ApplyNoSyncWait(b, pebble.Sync); err != nil {
+	if o.Sync {
+		err = d.db.ApplyNoSyncWait(b, o)
+	} else {
+		err = d.db.Apply(b, o)
+	}
+	if err != nil {
 		return d.guard.die(err)
 	}
 	// A write that failed meanwhile was reported to the guard only.
