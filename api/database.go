@@ -24,7 +24,7 @@ func (s *Service) RunnerEnv(tenant, name string, f *fabric.Fabric, streams *part
 	return compute.Env{Fabric: f, Tenant: tenant, Name: name, Location: s.Local().Name, DB: &database{service: s, tenant: tenant, name: name, fabric: f}, Streams: streams,
 		HTTP: s.functions.sender, Sandbox: s.functions.runner, Deliveries: &s.functions.logOf(tenant + "/" + name).Deliveries,
 		Traffic: &s.functions.logOf(tenant + "/" + name).PipelineTraffic, CheckGrowth: func() error { return limitError(&Call{Tenant: tenant}, s.tenants.CheckGrowth(tenant)) },
-		Clock: s.clock, Rand: s.functions.random, Log: s.functions.log.With("fabric", name)}
+		Clock: s.clock, Rand: s.functions.random, Log: s.functions.log.With("fabric", name), Tracer: s.Tracer}
 }
 
 // database implements compute.Database with the verbs that clients use, so that runners meet the same checks and limits.

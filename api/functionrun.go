@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -81,7 +83,14 @@ func errorForCaller(c *Call, name string, err error) error {
 // invoke runs a function once, in the transaction that the call has joined.
 func (f Functions) invoke(ctx context.Context, c *Call, fn *Deployment, event []byte, host *functionHost) (quickjs.Result, error) {
 	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
-	return f.run(ctx, c, &code, event, host)
+	span := tracing.FromContext(ctx).Child(tracing.Internal, "function", fn.Name)
+	r, err := f.run(ctx, c, &code, event, host)
+	if span != nil && err != nil {
+		errcode.EndSpan(span, functionError(err, fn.Name))
+	} else {
+		span.End("")
+	}
+	return r, err
 }
 
 // run runs code once, in the transaction that the call has joined.

@@ -9,6 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
 // Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
@@ -141,7 +143,11 @@ func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bo
 	w.envelope.Session, w.envelope.Consistency, w.envelope.Idempotency = "", "", ""
 	w.envelope.Address = "" // the password was accepted, so wrong ones from the same address must not block it
 	w.request = Request{Operation: &w.spec, Envelope: &w.envelope, Call: &w.call, Resource: resource, Peer: r.Peer, NotFoundIsRefusal: r.NotFoundIsRefusal, tentative: tentative}
-	return r.service.Do(ctx, &w.request, verb)
+	span := r.service.Tracer.Request(ctx, "", id)
+	err := r.service.Do(tracing.NewContext(ctx, span), &w.request, verb)
+	span.SetFabric(w.call.Tenant, w.call.FabricName)
+	errcode.EndSpan(span, err)
+	return err
 }
 
 func (r *Request) context() context.Context {

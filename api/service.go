@@ -24,6 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -142,7 +143,8 @@ type Config struct {
 	Accounts *Accounts
 	// SignUp, unless nil, lets people make tenants.
 	SignUp *SignUp
-	Log    *slog.Logger // nil for none
+	Log    *slog.Logger    // nil for none
+	Tracer *tracing.Tracer // nil for none
 	// Functions runs functions in JavaScript. The owner of the Config closes it. When it is nil, functions run in this process.
 	Functions FunctionRunner
 	// Networks are those with addresses that are not public, to which functions may send requests all the same.
@@ -191,6 +193,7 @@ type Service struct {
 
 	// Sessions has the persistent MQTT sessions, which are listed with the subscriptions of streams.
 	Sessions SessionDirectory
+	Tracer   *tracing.Tracer // nil while tracing is off
 }
 
 // New makes a service. Close ends what it keeps between requests.
@@ -202,7 +205,7 @@ func New(cfg Config) *Service {
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
 	s.functions = newFunctionRuntime(&cfg)
-	s.rand, s.delivery = cfg.Env.Rand, cfg.Delivery
+	s.rand, s.delivery, s.Tracer = cfg.Env.Rand, cfg.Delivery, cfg.Tracer
 	s.tenants = newMeter(s, &cfg)
 	s.audit = s.openAudit(&cfg)
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {

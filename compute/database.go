@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -82,6 +83,7 @@ type Env struct {
 	Clock      env.Clock
 	Rand       env.Rand
 	Log        *slog.Logger
+	Tracer     *tracing.Tracer // nil while tracing is off
 
 	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
 }

@@ -47,6 +47,7 @@ var tested = map[string]string{
 	"operate/placement.md":       "sh csv",
 	"operate/tenants.md":         "http yaml",          // node
 	"operate/sign-in.md":         "yaml",               // node
+	"operate/tracing.md":         "yaml",               // node
 	"operate/proxies.md":         "yaml nginx haproxy", // apptest
 	"operate/monitoring.md":      "yaml",
 	"operate/security.md":        "sh",

@@ -56,6 +56,7 @@ type ChunkReceipt struct {
 func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, error) {
 	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords
 	var s *sharedCommit
+	spans := startCommitSpans(ctx, nil)
 	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		if inOrder {
@@ -64,6 +65,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 		}
 		for {
 			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), perItem: perItem}
+			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
 			}
@@ -74,6 +76,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 			}
 		}
 	})
+	spans.end(err)
 	if err != nil {
 		return ChunkReceipt{}, err
 	}

@@ -59,7 +59,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last, d.depth = position, max(d.depth, w.Depth)
+	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
 	switch w.Op {
 	case expel:
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored

@@ -41,6 +41,7 @@ type eventBatch struct {
 	stream *schema.Collection
 	count  int
 	data   []byte // without the head of a batch
+	causes causeRuns
 }
 
 func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
@@ -60,6 +61,7 @@ func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
 		text = append(text, side.text[1:]...)
 	}
 	b.data = codec.AppendMessage(b.data, &codec.Message{Key: []byte(key), Properties: depthProperties(d.depth), Payload: append(text, '}'), JSON: true})
+	b.causes = b.causes.add(b.count, d.cause)
 	b.count++
 }
 
@@ -92,7 +94,8 @@ func (p *Prepared) publishChanges(c *Core) {
 	}
 	for _, b := range batches {
 		if b.count > 0 {
-			p.addBatch(c, b.stream, append(codec.AppendMessagesHead(nil, codec.Producer{}, b.count), b.data...), b.count)
+			batch := append(codec.AppendMessagesHead(nil, codec.Producer{}, b.count), b.data...)
+			p.addBatch(c, b.stream, p.spans.mark(batch, b.causes), b.count)
 		}
 	}
 }

@@ -72,6 +72,7 @@ type MessagesWrite struct {
 	Stream string
 	Batch  []byte // codec.AppendMessagesHead, then codec.AppendMessage for each
 	Stored bool   // the messages were accepted before, so the size limit of a message does not apply
+	causes causeRuns
 }
 
 // PositionWrite stores the position of a stream's reader as part of a Transaction. It is not logged, so other locations do not
@@ -177,7 +178,7 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	if bad != nil {
 		return bad
 	}
-	p.addBatch(c, coll, m.Batch, count)
+	p.addBatch(c, coll, p.spans.mark(m.Batch, m.causes), count)
 	return nil
 }
 

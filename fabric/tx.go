@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/overlay"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -65,6 +66,9 @@ type Tx struct {
 	checks  txChecks
 
 	savepoint *Savepoint // nil for none
+
+	cause  cause           // of the next writes
+	causes []*tracing.Span // the spans that were passed to CausedBy
 }
 
 // txPlace is where a transaction runs.
@@ -162,8 +166,15 @@ func (t *Tx) noted(err error) error {
 	return t.fabric.pipeline.withCode(err)
 }
 
-// CausedBy says how many functions and pipelines led to the next writes of a transaction, as in Write.Depth.
-func (t *Tx) CausedBy(depth int) { t.depth = depth }
+// CausedBy says how many functions and pipelines led to the next writes of a transaction, as in Write.Depth. What they publish
+// continues the trace of span or, if that is nil, the trace in the context of the commit.
+func (t *Tx) CausedBy(depth int, span *tracing.Span) {
+	t.depth, t.cause = depth, 0
+	if span != nil {
+		t.causes = append(t.causes, span)
+		t.cause = cause(len(t.causes))
+	}
+}
 
 // View is what the transaction reads. It ends with the transaction and is not to be closed.
 func (t *Tx) View() *View { return t.view }
@@ -207,7 +218,7 @@ func (t *Tx) Write(w Write) (TxWritten, error) {
 	if t.over {
 		return TxWritten{}, failure(BadArgument, "the transaction has ended")
 	}
-	w.Depth = max(w.Depth, t.depth)
+	w.Depth, w.cause = max(w.Depth, t.depth), t.cause
 	in, _ := t.view.state.schema.Collection(w.Collection)
 	return kindOf(in).writeTx(t, in, w)
 }

@@ -43,10 +43,12 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 	if t.lock != nil {
 		how.age = t.lock.Age()
 	}
+	t.ending.request.spans = startCommitSpans(ctx, t.causes)
 	receipt, err := t.fabric.pipeline.commit(ctx, how, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		defer func() { again = true }()
 		return t.ending.prepare(core, wall, inOrder, !again && !inOrder)
 	})
+	t.ending.request.spans.end(err)
 	if t.stamp = receipt.Stamp; CodeOf(err) != Conflict {
 		t.release()
 	}
@@ -133,7 +135,7 @@ func (t *Tx) net() []Write {
 	var out []Write
 	upsert := func(d *writing) Write {
 		w := NewWrite(Upsert, d.collection.Name, d.key, d.value)
-		w.admitted, w.Depth = true, d.depth
+		w.admitted, w.Depth, w.cause = true, d.depth, d.cause
 		return w
 	}
 	for _, d := range t.state.docs {
@@ -144,7 +146,7 @@ func (t *Tx) net() []Write {
 			out = append(out, upsert(d))
 		case d.existed:
 			w := NewWrite(Remove, d.collection.Name, d.key, value.Value{})
-			w.Depth = d.depth
+			w.Depth, w.cause = d.depth, d.cause
 			out = append(out, w)
 		}
 	}

@@ -25,6 +25,7 @@ type publication struct {
 	messages int
 	data     []byte // without the head of a batch
 	producer []byte // the tags of the messages
+	causes   causeRuns
 }
 
 // Publish appends a batch of messages to those that the transaction publishes.
@@ -53,6 +54,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	for r.Next(&m) {
 		to.data = codec.AppendMessage(to.data, &m)
 	}
+	to.causes = to.causes.add(to.messages, t.cause)
 	to.messages += count
 	t.streams.messages += count
 	t.kept += len(batch)
@@ -79,7 +81,7 @@ func (t *Tx) Stamp() clock.Stamp { return t.stamp }
 func (s *txStreams) into(request *Transaction) {
 	for _, p := range s.published {
 		batch := append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(p.producer)}, p.messages), p.data...)
-		request.Messages = append(request.Messages, MessagesWrite{Stream: p.stream.Name, Batch: batch})
+		request.Messages = append(request.Messages, MessagesWrite{Stream: p.stream.Name, Batch: batch, causes: p.causes})
 	}
 	request.Positions, request.Cells = s.positions, s.cells
 }

@@ -32,6 +32,7 @@ type Config struct {
 	Limits       LimitsConfig
 	Functions    FunctionsConfig
 	Log          LogConfig
+	Tracing      TracingConfig
 	// Logger takes the log; nil drops it. It is not a key of the file.
 	Logger *slog.Logger
 	// FunctionCommand calls ServeFunctions, for a process in which functions run. Without it they run in this one, which a function can then
@@ -188,6 +189,7 @@ func (c Config) Validate() []string {
 	c.validateSignIn(say)
 	c.validateSignUp(say)
 	c.validateLimits(say)
+	c.Tracing.validate(say)
 	_, err := c.Functions.networks()
 	say(err != nil, "functions.networks: %v", err)
 	_, err = c.Functions.proxy()

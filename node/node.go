@@ -101,6 +101,7 @@ type Node struct {
 	trusted     *sandbox.Pool // runs the functions of trusted tenants, nil without any
 	meter       *meter
 	usage       usage
+	traces      traces
 	hint        chan struct{} // something in the directory may have changed
 	serving     chan struct{} // closed when the start is complete
 	changed     atomic.Uint64 // grows when a fabric here changes in what the directory is compared with: see reconcilepoll.go
@@ -423,6 +424,7 @@ func (n *Node) end(ctx context.Context) error {
 	if n.db != nil {
 		failed = append(failed, n.db.Close())
 	}
+	n.traces.close(ctx)
 	if n.last != nil {
 		n.last()
 	}

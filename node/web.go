@@ -93,8 +93,11 @@ func (n *Node) openWeb() error {
 			functions = f.newRunner()
 		}
 	}
+	if n.traces, err = n.cfg.Tracing.open(n.cfg.Location.Name, n.env, n.log); err != nil {
+		return err
+	}
 	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
-		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy})
+		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy, Tracer: n.traces.tracer})
 	n.web.service = service
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

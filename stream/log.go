@@ -26,6 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -137,11 +138,13 @@ func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit 
 
 func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 	r := codec.ReadMessages(append([]byte(nil), b.Data...))
-	out := make([]delivery.Message, 0, r.Messages)
+	count := r.Messages
+	out := make([]delivery.Message, 0, count)
 	var m codec.Message
 	for r.Next(&m) {
 		out = append(out, delivery.Message{ID: subscription.ID{Number: b.Number, Index: b.First + uint32(len(out))}, Stamp: b.Stamp, Key: m.Key,
-			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: delivery.TagAt(r.Producer.Name, len(out))})
+			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: delivery.TagAt(r.Producer.Name, len(out)),
+			Trace: messages.TraceAt(r.Producer.Name, count, len(out))})
 	}
 	return out, r.Err()
 }

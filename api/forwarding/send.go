@@ -28,7 +28,9 @@ var (
 )
 
 // Forward runs a request at the holder that it is bound to, else at the first one that accepts it.
-func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (*Reply, error) {
+func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Reply, err error) {
+	span, r := startSpan(ctx, r)
+	defer func() { endSpan(span, err) }()
 	f.mu.Lock()
 	bound, pinned := f.pinned(a)
 	f.mu.Unlock()

@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -57,8 +58,11 @@ type Sender struct {
 func (s *Sender) Run(ctx context.Context) error { return s.Consumer.Consume(ctx, s, 1) }
 
 // Handle implements consumer.Handler for batches of one message.
-func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
+func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) (err error) {
 	m := &messages[0]
+	span := s.Env.TraceMessage("process", s.Consumer.Stream, m)
+	defer func() { errcode.EndSpan(span, err) }()
+	ctx = tracing.NewContext(ctx, span)
 	grant, err := s.Grant(ctx)
 	if err != nil {
 		return errors.Join(consumer.ErrUnavailable, err)
@@ -92,7 +96,7 @@ func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content valu
 	}
 	parameters, _ := content.Get("parameters")
 	return func(ctx context.Context, tx compute.Tx) error {
-		tx.Storage().CausedBy(consumer.Depth(&m.Message)) // that depth already includes the pipeline
+		tx.Storage().CausedBy(consumer.Depth(&m.Message), nil) // that depth already includes the pipeline
 		reply := s.replyTo(content, 0)
 		result, more, err := tx.RunSinkQuery(ctx, name.Str(), parameters)
 		switch {
@@ -120,12 +124,14 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 		return nil, err
 	}
 	at, start := s.Env.Clock.WallMs(), s.Env.Clock.Monotonic()
+	span := startRequestSpan(ctx, &r)
 	answer, err := s.Env.HTTP.Send(ctx, &r, key)
 	r.URL, answer.Location = redactor.Text(r.URL), redactor.Text(answer.Location) // logs, faults and answers show them
 	delivery := requests.Delivery{At: at, Took: s.Env.Clock.Monotonic() - start, ID: id, Attempt: attempt, Method: r.Method, Server: requests.Server(r.URL), Status: answer.Status}
 	if err != nil {
 		delivery.Error = redactor.Text(err.Error())
 	}
+	endRequestSpan(span, &delivery)
 	s.Env.Deliveries.Add(s.Consumer.Subscription, delivery)
 	if reply := s.replyTo(content, answer.Status); len(reply.sources) > 0 && (err == nil || answer.Temporary()) {
 		return func(ctx context.Context, tx compute.Tx) error { return s.publishReply(ctx, tx, m, &reply, answer.Body) }, nil

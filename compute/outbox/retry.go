@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -73,7 +75,10 @@ func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error
 	}
 	next := Copy(&m.Message, attempt)
 	next.Due = s.Env.Clock.WallMs() + delay.Milliseconds()
-	if err := s.Env.DB.Forward(ctx, m, s.Consumer.Stream, []consumer.Message{next}); err != nil {
+	span := s.Env.TraceMessage("postpone", s.Consumer.Stream, m) // the copy continues the trace
+	err := s.Env.DB.Forward(tracing.NewContext(ctx, span), m, s.Consumer.Stream, []consumer.Message{next})
+	errcode.EndSpan(span, err)
+	if err != nil {
 		s.Env.Log.Warn("the wait that a receiver asks for cannot be stored, and ends if the location stops", "stream", s.Consumer.Stream, "error", err)
 		return consumer.Retry(m, delay)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -131,28 +132,47 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 	if err != nil {
 		return err
 	}
+	spans := h.startSpans(messages)
 	err = h.env.DB.Transact(ctx, compute.TxOptions{As: fn, Acks: messages}, func(ctx context.Context, tx compute.Tx) error {
 		for i := range messages {
-			if err := h.call(ctx, tx, fn, &messages[i]); err != nil {
+			if err := h.call(ctx, tx, fn, &messages[i], spans[i]); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+	for _, span := range spans {
+		errcode.EndSpan(span, err)
+	}
 	if err == nil {
 		h.healthy()
 	}
 	return consumer.MarkUnavailable(err)
 }
 
-func (h handler) call(ctx context.Context, tx compute.Tx, fn *function.Function, m *stream.LeasedMessage) error {
+// startSpans returns the spans of the traced messages by index, or nil if there are none.
+func (h handler) startSpans(messages []stream.LeasedMessage) (spans map[int]*tracing.Span) {
+	for i := range messages {
+		if span := h.env.TraceMessage("process", h.consumer.Stream, &messages[i]); span != nil {
+			if spans == nil {
+				spans = map[int]*tracing.Span{}
+			}
+			span.SetInt("messaging.batch.message_count", len(messages))
+			spans[i] = span
+		}
+	}
+	return spans
+}
+
+// call calls the function for a message. span is that of the message, or nil.
+func (h handler) call(ctx context.Context, tx compute.Tx, fn *function.Function, m *stream.LeasedMessage, span *tracing.Span) error {
 	depth := consumer.Depth(&m.Message) + 1
 	if depth > consumer.MaxDepth {
 		return errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
-	tx.Storage().CausedBy(depth)
+	tx.Storage().CausedBy(depth, span)
 	name := h.consumer.Stream
-	return tx.CallFunction(ctx, compute.Invocation{Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth})
+	return tx.CallFunction(tracing.NewContext(ctx, span), compute.Invocation{Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth})
 }
 
 func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error) error {

@@ -28,7 +28,7 @@ func accessAttrs(q *request, took time.Duration) []slog.Attr {
 // set; all headers that replies carry.
 const (
 	allowedHeaders = "authorization, charset, content-type, idempotency-key, if-match, if-none-match, last-event-id, " +
-		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-session, " +
+		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-session, traceparent, tracestate, " +
 		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
 		"x-c8-async, x-c8-version, x-gdn-trxid"
 	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-session, selvedge-session-lost, " +

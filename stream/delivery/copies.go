@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -14,14 +15,19 @@ func (m *Message) Ref() parking.Ref { return parking.Ref{Stamp: m.Stamp, Index: 
 // Copy encodes the message, without its stamp and ID, as a batch of one.
 func (m *Message) Copy() []byte {
 	data := codec.AppendMessagesHead(make([]byte, 0, m.size()), Producer([]Tag{m.Tag}), 1)
-	return codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+	data = codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+	if m.Trace == "" {
+		return data
+	}
+	return messages.WithTraces(data, []messages.TraceRun{{Trace: m.Trace}})
 }
 
 // DecodeCopy is the inverse of Message.Copy. The message shares the memory of data.
 func DecodeCopy(data []byte) (Message, error) {
 	r, m := codec.ReadMessages(data), codec.Message{}
 	r.Next(&m)
-	return Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: TagAt(r.Producer.Name, 0)}, r.Err()
+	return Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON, Tag: TagAt(r.Producer.Name, 0),
+		Trace: messages.TraceAt(r.Producer.Name, 1, 0)}, r.Err()
 }
 
 func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {

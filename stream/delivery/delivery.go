@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -57,6 +58,7 @@ type Message struct {
 	Payload    []byte
 	JSON       bool
 	Tag        Tag
+	Trace      tracing.Context // of the commit that published it; empty unless that was traced
 }
 
 // Tag says how a message was published as an MQTT topic, or that it is a fault. No reply shows it, and no request can set it. It is zero for

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/tracing"
+	"github.com/selvedge-db/selvedge/node/otlp"
+)
+
+// TracingConfig configures OpenTelemetry traces, which are off without an endpoint.
+type TracingConfig struct {
+	Endpoint     string
+	Headers      []string // NAME=VALUE
+	SampleRatio  float64
+	MaxPerSecond int64
+}
+
+func tracingKeys() []ConfigKey {
+	return []ConfigKey{
+		{"tracing.endpoint", "text", "", "URL of an OTLP/HTTP collector for [traces](../operate/tracing.md); `/v1/traces` is added if it has no path. Without it tracing is off.",
+			func(c *Config) any { return &c.Tracing.Endpoint }},
+		{"tracing.headers", "list", "", "Headers of the requests to the collector, each as `NAME=VALUE`.",
+			func(c *Config) any { return &c.Tracing.Headers }},
+		{"tracing.sample-ratio", "number", "0.01", "Share of the requests without a `traceparent` header that are traced, 0 to 1.",
+			func(c *Config) any { return &c.Tracing.SampleRatio }},
+		{"tracing.max-per-second", "integer", "100", "Most requests in a second that are traced by `tracing.sample-ratio`. As many more are traced because their client asks for it.",
+			func(c *Config) any { return &c.Tracing.MaxPerSecond }},
+	}
+}
+
+func (c TracingConfig) validate(say sayer) {
+	say(!(c.SampleRatio >= 0 && c.SampleRatio <= 1), "tracing.sample-ratio: %v: want 0 to 1", c.SampleRatio)
+	if c.Endpoint == "" {
+		say(len(c.Headers) > 0, "tracing.headers: give tracing.endpoint too")
+		return
+	}
+	_, err := otlp.ParseEndpoint(c.Endpoint)
+	say(err != nil, "tracing.endpoint: %v", err)
+	_, err = otlp.ParseHeaders(c.Headers)
+	say(err != nil, "tracing.headers: %v", err)
+	say(c.MaxPerSecond <= 0, "tracing.max-per-second: want more than zero")
+}
+
+// traces is the tracing of a location. It is zero while tracing is off.
+type traces struct {
+	tracer  *tracing.Tracer
+	backend *otlp.Backend
+}
+
+func (c TracingConfig) open(location string, e env.Env, log *slog.Logger) (traces, error) {
+	if c.Endpoint == "" {
+		return traces{}, nil
+	}
+	backend, err := otlp.New(otlp.Config{Endpoint: c.Endpoint, Headers: c.Headers, Location: location, Version: Version, Net: e.Net, Log: log})
+	if err != nil {
+		return traces{}, fmt.Errorf("tracing: %w", err)
+	}
+	return traces{tracing.New(backend, e, c.SampleRatio, c.MaxPerSecond), backend}, nil
+}
+
+func (t traces) close(ctx context.Context) {
+	if t.backend != nil {
+		t.backend.Close(ctx)
+	}
+}

@@ -1,0 +1,156 @@
+package node_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// The client's trace and span, and a text that the test puts wherever a span must not look.
+const (
+	clientTrace  = "0af7651916cd43dd8448eb211c80319c"
+	clientSpan   = "b7ad6b7169203331"
+	confidential = "confidential"
+)
+
+// spanCollector is a mock of an OTLP/HTTP collector.
+type spanCollector struct {
+	t     *testing.T
+	spans sync.Map // collectedSpan by id
+}
+
+type collectedSpan struct{ parent, label string }
+
+func (c *spanCollector) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return // the location is stopping
+	}
+	var data otlp.TracesData
+	if err := proto.Unmarshal(body, &data); err != nil || r.URL.Path != "/v1/traces" || r.Header.Get("X-Key") != confidential {
+		c.t.Errorf("an export to %s with %v: %v", r.URL, r.Header, err)
+	}
+	if bytes.Contains(body, []byte(confidential)) || bytes.Contains(body, []byte(key)) {
+		c.t.Errorf("the spans hold data or a credential: %s", &data)
+	}
+	for _, resource := range data.ResourceSpans {
+		var location string
+		for _, a := range resource.Resource.Attributes {
+			if a.Key == "selvedge.location" {
+				location = a.Value.GetStringValue()
+			}
+		}
+		for _, span := range resource.ScopeSpans[0].Spans {
+			label := location + " " + span.Name
+			if span.Status.GetCode() == otlp.Status_STATUS_CODE_ERROR {
+				label += " failed"
+			}
+			if hex.EncodeToString(span.TraceId) != clientTrace {
+				c.t.Errorf("%s is in another trace", label)
+			}
+			c.spans.Store(hex.EncodeToString(span.SpanId), collectedSpan{hex.EncodeToString(span.ParentSpanId), label})
+		}
+	}
+}
+
+// chain returns the labels from the client's span down to one span, or nil while one of them is missing.
+func (c *spanCollector) chain(id string) (labels []string) {
+	for id != clientSpan {
+		found, _ := c.spans.Load(id)
+		span, ok := found.(collectedSpan)
+		if !ok {
+			return nil
+		}
+		labels, id = slices.Insert(labels, 0, span.label), span.parent
+	}
+	return labels
+}
+
+// await returns the id of a span with a chain of labels.
+func (c *spanCollector) await(chain string) (id string) {
+	c.t.Helper()
+	eventually(c.t, chain, func() bool {
+		for candidate := range c.spans.Range {
+			if id = candidate.(string); strings.Join(c.chain(id), ", ") == chain {
+				return true
+			}
+		}
+		return false
+	})
+	return id
+}
+
+// tracedNewcomer starts fra with the fabric shop, and tok, which forwards to fra because its copy is held back.
+func tracedNewcomer(t *testing.T, collectorURL string) (s *served, fra, tok caller) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s = newServed(t, 0, "fra", "tok")
+	for _, name := range s.names {
+		c := s.config(name)
+		c.Tracing = node.TracingConfig{Endpoint: collectorURL, Headers: []string{"X-Key=" + confidential}, MaxPerSecond: 100}
+		c.Functions.Networks = []string{"127.0.0.0/8"}
+		n, err := node.StartOn(within(t), c, env.Real())
+		check(err)
+		s.nodes[name] = n
+	}
+	s.awaitContact()
+	fra, tok = caller{t, s.nodes["fra"]}, caller{t, s.nodes["tok"]}
+	check(fra.to.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
+	makeCollection(t, s.at("fra", "shop"), "gates")
+	fra.wants(200, "", "POST", "collection", `{"name":"orders","events":true}`)
+	join := node.HoldCopy(tok.to, "demo", "shop")
+	check(fra.to.SetFabricLocations(within(t), "demo", "shop", s.names, false))
+	same(t, s.at("fra", "_system"), s.at("tok", "_system"))
+	check(join(within(t)))
+	eventually(t, "the newcomer is ready", func() bool { return tok.to.Health().Ready })
+	return s, fra, tok
+}
+
+// The function fails until the location that has committed the order has left the fabric, so the trace must reach the other one by replication.
+func TestOneTraceFromRequestToWebhook(t *testing.T) {
+	t.Parallel()
+	spans := &spanCollector{t: t}
+	collector := httptest.NewServer(spans)
+	t.Cleanup(collector.Close)
+	var received sync.Map
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received.Store(r.Header.Get("Traceparent"), true) }))
+	t.Cleanup(webhook.Close)
+	s, fra, tok := tracedNewcomer(t, collector.URL)
+	code := fmt.Sprintf(`export default (event, db) => {
+  if (!db.get('gates', 'open')) throw new Error(event.key)
+  db.request('%s/' + event.key, {body: event.value, headers: {Authorization: event.key}})
+}`, webhook.URL)
+	fra.wants(200, "", "PUT", "functions/notify", fmt.Sprintf(`{"stream":"orders:events","attempts":100,"hosts":[%q],"code":%q}`, webhook.Listener.Addr(), code))
+
+	tok.from("fra", 201, "", "POST", "document/orders?waitForSync=true", `{"_key":"`+confidential+`"}`, "Traceparent", "00-"+clientTrace+"-"+clientSpan+"-01")
+	tok.to.Deafen("demo", "shop", false)
+	const committed = "tok insertDocuments, tok forward, fra insertDocuments, fra commit, "
+	spans.await(committed + "fra process orders:events failed, fra function notify failed")
+	same(t, s.at("fra", "shop"), s.at("tok", "shop"))
+	eventually(t, "fra leaves the fabric", func() bool { return fra.to.Leave(within(t), "demo", "shop", true) == nil })
+	put(t, s.at("tok", "shop"), "gates", "open", 1)
+
+	spans.await(committed + "tok process orders:events, tok function notify")
+	post := spans.await(committed + "tok process orders:events, tok commit, tok process notify-requests, tok POST")
+	if _, ok := received.Load("00-" + clientTrace + "-" + post + "-01"); !ok {
+		t.Error("the webhook did not get the span of its request as traceparent")
+	}
+}
