@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -94,75 +92,6 @@ func (v *encryption) copyKeysTo(dir string) (version int, err error) {
 // IsFile reports whether a file in a store's directory is one of the engine's data files.
 func IsFile(name string) bool {
 	return isTable(name) || strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") || strings.HasPrefix(name, "OPTIONS-")
-}
-
-// rewriteRetryDelay is how long the background pass waits after a failure, such as a full disk.
-const rewriteRetryDelay = time.Minute
-
-// startRewriter rewrites stale files in the background until none is left. It is busy at most half of the time.
-func (d *DB) startRewriter() {
-	if d.encryption.ring == nil {
-		close(d.encryption.done)
-		return
-	}
-	var ctx context.Context
-	ctx, d.encryption.stop = context.WithCancel(context.Background())
-	go func() {
-		defer close(d.encryption.done)
-		for ctx.Err() == nil && d.guard.fatal() == nil {
-			err := d.rewrite(ctx)
-			if err == nil || ctx.Err() != nil || d.guard.fatal() != nil {
-				return
-			}
-			d.warn(err)
-			_ = env.Sleep(ctx, d.guard.clock, rewriteRetryDelay)
-		}
-	}()
-}
-
-func (d *DB) rewrite(ctx context.Context) error {
-	v := &d.encryption
-	stale, err := v.files.Stale(v.covers)
-	if err != nil {
-		return err
-	}
-	var left int64
-	for _, s := range stale {
-		left += s.Size
-	}
-	v.pendingBytes.Store(left)
-	for _, s := range stale {
-		if ctx.Err() != nil || d.guard.fatal() != nil {
-			return ctx.Err()
-		}
-		began := d.guard.clock.Monotonic()
-		if err := v.files.Rewrite(ctx, s.Name); err != nil {
-			return err
-		}
-		v.pendingBytes.Add(-s.Size)
-		if err := env.Sleep(ctx, d.guard.clock, d.guard.clock.Monotonic()-began); err != nil {
-			return err
-		}
-	}
-	if err := v.files.DropOld(); err != nil {
-		return err
-	}
-	return d.finishDecryption()
-}
-
-// finishDecryption removes the ring of a store that is being decrypted, once no encrypted file is left.
-func (d *DB) finishDecryption() error {
-	if !d.encryption.files.Plaintext() {
-		return nil
-	}
-	plain, err := d.encryption.files.Plain(d.dir)
-	if err != nil || !plain {
-		return err
-	}
-	if err := writeFormat(d.disk, d.dir, FormatVersion); err != nil {
-		return err
-	}
-	return d.disk.Remove(d.disk.PathJoin(d.dir, encrypted.RingFile))
 }
 
 // Encryption reports whether new files are encrypted, and how many bytes remain to be encrypted, rekeyed or decrypted.

@@ -143,7 +143,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 		return nil, mark(err)
 	}
 	d.db = db
-	d.startRewriter()
+	rewriter{&d.encryption, d.guard, d.disk, d.dir, d.warn}.start()
 	return d, nil
 }
 
