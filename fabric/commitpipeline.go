@@ -86,7 +86,11 @@ const groupsInFlight = 2
 
 // newPipeline starts the goroutines of a pipeline. They end with close.
 func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *commitPipeline {
-	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, groupsInFlight), groups: make(chan inFlight, groupsInFlight),
+	slots := groupsInFlight
+	if cfg.ApplyWaits {
+		slots = 1 // a second group would hold the sequencing side, and with it the answers of the first
+	}
+	p := &commitPipeline{cfg: cfg, precede: precede, slots: make(chan struct{}, slots), groups: make(chan inFlight, groupsInFlight),
 		resumed: make(chan struct{}, 1), sequenced: make(chan struct{}), persisted: make(chan struct{})}
 	p.core.Store(core)
 	p.queue.wake = make(chan struct{}, 1)

@@ -17,6 +17,8 @@ type Config struct {
 	DB      kv.DB
 	Env     env.Env
 	Options Options
+	// ApplyWaits says that DB.Apply returns only when its batch is durable.
+	ApplyWaits bool
 	// Trust is asked on the sequencing side, before anything is stamped or vouched for, why the clock in Env must not be
 	// used for it now; empty when it may. Then no writes are taken, and time goes on only as others' entries tell it. nil
 	// trusts the clock always.

@@ -1,0 +1,26 @@
+package mesh
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+)
+
+// SecureSibling runs the TLS handshake between two machines of this location; dialled says which end this is.
+// It refuses other locations, which must not see the fabrics that they do not hold. It closes conn when it fails.
+func (id *Identity) SecureSibling(ctx context.Context, conn net.Conn, dialled bool) (*tls.Conn, error) {
+	secured := tls.Server(conn, id.server())
+	if dialled {
+		secured = tls.Client(conn, id.client())
+	}
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close() // a cancelled handshake has closed it already
+		return nil, err
+	}
+	if leaf := secured.ConnectionState().PeerCertificates[0]; !certifies(leaf, id.name) {
+		return nil, errors.Join(fmt.Errorf("%w: the other end belongs to location %q, not to %s", ErrRefused, leaf.Subject.CommonName, id.name), conn.Close())
+	}
+	return secured, nil
+}

@@ -1,0 +1,109 @@
+package replicated
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// A copy is a sequence of frames, each preceded by its length: the position, batches, and an empty frame.
+// It holds keys and values instead of files, so that each machine encrypts with its own data keys.
+
+var errPartial = errors.New("the store holds an unfinished copy; use that of another machine")
+
+// SendCopy writes a consistent copy of a store.
+func SendCopy(store *pebble.DB, to io.Writer) (err error) {
+	snapshot := store.Snapshot()
+	defer func() { err = errors.Join(err, snapshot.Close()) }()
+	position, err := PositionOf(snapshot)
+	if err != nil {
+		return err
+	}
+	if position.Partial {
+		return errPartial
+	}
+	if err := writeFrame(to, position.encode()); err != nil {
+		return err
+	}
+	it, err := snapshot.Scan(nil, []byte(positionKey))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(sendBatches(store, it, to), it.Close()); err != nil {
+		return err
+	}
+	return writeFrame(to, nil)
+}
+
+func sendBatches(store *pebble.DB, it kv.Iterator, to io.Writer) error {
+	for more := it.Next(); more; {
+		b := store.NewBatch()
+		for ; more && b.Len() < partBytes; more = it.Next() {
+			b.Set(it.Key(), it.Value())
+		}
+		data, err := pebble.TakeBatch(b)
+		if err == nil {
+			err = writeFrame(to, data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReceiveCopy replaces the contents of a store that no replica uses. It changes nothing unless the copy is of the group and
+// recent enough for the log. progress gets the bytes received so far.
+func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progress func(bytes int64)) error {
+	frame, err := readFrame(from)
+	if err != nil {
+		return err
+	}
+	position, err := decodePosition(frame)
+	if err != nil {
+		return err
+	}
+	if position.Group != group || !log.Continues(position) {
+		return fmt.Errorf("the copy is at index %d of group %x, from which the log of group %x cannot continue", position.Index, position.Group, group)
+	}
+	b := store.NewBatch()
+	b.DeleteRange([]byte{0}, []byte(positionKey))
+	Position{Group: group, Partial: true}.addTo(b)
+	for received := int64(0); ; received += int64(len(frame)) {
+		if err := store.ApplyUnsynced(b); err != nil {
+			return err
+		}
+		progress(received)
+		if frame, err = readFrame(from); err != nil {
+			return err
+		}
+		if len(frame) == 0 {
+			return applySynced(store, position.addTo(store.NewBatch()))
+		}
+		if b, err = store.BatchOf(frame); err != nil {
+			return err
+		}
+	}
+}
+
+func writeFrame(to io.Writer, data []byte) error {
+	_, err := to.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...))
+	return err
+}
+
+// readFrame allocates as the data arrives, so a wrong length costs no memory.
+func readFrame(from io.Reader) ([]byte, error) {
+	var length uint32
+	if err := binary.Read(from, binary.BigEndian, &length); err != nil {
+		return nil, fmt.Errorf("the copy ended early: %w", err)
+	}
+	data, err := io.ReadAll(io.LimitReader(from, int64(length)))
+	if err == nil && len(data) < int(length) {
+		err = fmt.Errorf("the copy ended early: %w", io.ErrUnexpectedEOF)
+	}
+	return data, err
+}

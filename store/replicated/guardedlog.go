@@ -1,0 +1,69 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// ErrLog marks a failure of the log's store, as opposed to the replicated one.
+var ErrLog = errors.New("the shared log has failed on this machine")
+
+// guardedLog stops the replica when the disk fails. Raft panics if it cannot read an entry or store a term, so those calls
+// pretend to succeed. That is safe, because a stopped replica has no connections and writes nothing.
+type guardedLog struct {
+	*Log
+	replica *Replica
+}
+
+func (l guardedLog) check(err error) error {
+	if err != nil {
+		l.replica.stop(fmt.Errorf("%w: %w", ErrLog, err))
+	}
+	return err
+}
+
+// GetLog implements raft.LogStore.
+func (l guardedLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.Log.GetLog(index, entry)
+	if errors.Is(err, raft.ErrLogNotFound) && l.replica.Err() == nil {
+		return err
+	}
+	if l.check(err) != nil {
+		*entry = raft.Log{Index: index, Type: raft.LogNoop}
+	}
+	return nil
+}
+
+// StoreLogs implements raft.LogStore.
+func (l guardedLog) StoreLogs(entries []*raft.Log) error {
+	if err := l.replica.Err(); err != nil {
+		return err
+	}
+	return l.check(l.Log.StoreLogs(entries))
+}
+
+// DeleteRange implements raft.LogStore.
+func (l guardedLog) DeleteRange(first, last uint64) error {
+	if err := l.replica.Err(); err != nil {
+		return err
+	}
+	return l.check(l.Log.DeleteRange(first, last))
+}
+
+// SetUint64 implements raft.StableStore.
+func (l guardedLog) SetUint64(key []byte, n uint64) error {
+	if l.replica.Err() == nil {
+		_ = l.check(l.Log.SetUint64(key, n))
+	}
+	return nil
+}
+
+// Set implements raft.StableStore.
+func (l guardedLog) Set(key, value []byte) error {
+	if err := l.replica.Err(); err != nil {
+		return err
+	}
+	return l.check(l.Log.Set(key, value))
+}

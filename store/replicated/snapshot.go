@@ -1,0 +1,99 @@
+package replicated
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/hashicorp/raft"
+)
+
+// snapshot says that a store at Position or later needs no entry up to Meta.Index.
+type snapshot struct {
+	Meta     raft.SnapshotMeta `json:"meta"`
+	Position uint64            `json:"position"`
+}
+
+// snapshotBytes is the size of what raft takes for the data of a snapshot: its Position.
+const snapshotBytes = 8
+
+// snapshotStore keeps the latest snapshot in the log's store.
+type snapshotStore struct {
+	log  *Log
+	stop func(error)
+}
+
+// List implements raft.SnapshotStore.
+func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
+	if meta := s.log.snapshot.Load().Meta; meta.Index > 0 {
+		return []*raft.SnapshotMeta{&meta}, nil
+	}
+	return nil, nil
+}
+
+// Open implements raft.SnapshotStore. A later snapshot serves as well as the one that was listed.
+func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	latest := *s.log.snapshot.Load()
+	return &latest.Meta, io.NopCloser(bytes.NewReader(binary.BigEndian.AppendUint64(nil, latest.Position))), nil
+}
+
+// Create implements raft.SnapshotStore.
+func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	return &snapshotSink{store: s, meta: raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
+		Configuration: members, ConfigurationIndex: membersIndex, Size: snapshotBytes}}, nil
+}
+
+// save stores a snapshot. If the log lacks its last entry, a placeholder of that entry replaces the whole log. Raft
+// remembers the end of the old log, so the replica must then restart; it accepts the snapshot when the leader sends it again.
+func (s *snapshotStore) save(next *snapshot) error {
+	l := s.log
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	if next.Meta.Index < l.snapshot.Load().Meta.Index {
+		return errors.New("this machine has a later snapshot")
+	}
+	var last raft.Log
+	if err := l.GetLog(next.Meta.Index, &last); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+		return err
+	}
+	data, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	b := l.db.NewBatch()
+	b.Set([]byte(snapshotKey), data)
+	if last.Term != next.Meta.Term {
+		s.stop(ErrBehind)
+		b.DeleteRange(entryKey(0), entryKey(math.MaxUint64))
+		addEntry(b, &raft.Log{Index: next.Meta.Index, Term: next.Meta.Term, Type: raft.LogNoop})
+	}
+	if err := applySynced(l.db, b); err != nil {
+		return err
+	}
+	l.snapshot.Store(next)
+	return nil
+}
+
+type snapshotSink struct {
+	bytes.Buffer
+	store *snapshotStore
+	meta  raft.SnapshotMeta
+}
+
+// ID implements raft.SnapshotSink.
+func (s *snapshotSink) ID() string { return s.meta.ID }
+
+// Cancel implements raft.SnapshotSink.
+func (s *snapshotSink) Cancel() error { return nil }
+
+// Close implements raft.SnapshotSink.
+func (s *snapshotSink) Close() error {
+	if s.Len() != snapshotBytes {
+		return fmt.Errorf("snapshot of %d bytes, want %d", s.Len(), snapshotBytes)
+	}
+	return s.store.save(&snapshot{s.meta, binary.BigEndian.Uint64(s.Bytes())})
+}

@@ -1,0 +1,47 @@
+package replicated
+
+import "time"
+
+const (
+	// The log is cut after trimInterval or trimBytes, whichever comes first. Both bound what a restart replays.
+	trimInterval = time.Minute
+	trimBytes    = 64 << 20
+	// catchUpFactor times the retention is kept for a machine that is catching up. If the log were cut during each of its
+	// copies, it would never finish.
+	catchUpFactor = 4
+)
+
+// Retention says which entries other machines still need.
+type Retention struct {
+	Needed      uint64 // the lowest Index of all members
+	NeededByUp  uint64 // the lowest Index of the members that answer
+	RetainBytes int64  // how much is kept for a member that does not answer
+}
+
+// Trim takes a snapshot and cuts the log, if that is due. One goroutine calls it regularly.
+func (r *Replica) Trim(keep Retention) error {
+	log, now := r.cfg.Log, r.cfg.Clock.Monotonic()
+	previous := log.snapshot.Load().Meta.Index
+	if now-r.lastCut < trimInterval && log.bytesFrom(previous) < min(trimBytes, keep.RetainBytes) {
+		return nil
+	}
+	size := log.bytesFrom(0)
+	waits := size < catchUpFactor*keep.RetainBytes
+	if waits && keep.NeededByUp < previous {
+		return nil
+	}
+	if r.Index() > previous {
+		if err := r.await(r.ctx, r.raft.Snapshot()); err != nil {
+			return err
+		}
+	}
+	r.lastCut = now
+	first := log.snapshot.Load().Meta.Index
+	if waits {
+		first = min(first, keep.NeededByUp)
+	}
+	if log.bytesFrom(keep.Needed) < keep.RetainBytes {
+		first = min(first, keep.Needed)
+	}
+	return log.cutBefore(first)
+}
