@@ -1,0 +1,288 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/kvtest"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+func TestRecorderKeepsTheContract(t *testing.T) {
+	t.Parallel()
+	kvtest.Run(t, func(*testing.T) kv.DB {
+		s := NewShipper(Config{DB: memory.New(memory.Options{}), Env: env.Real(), Repository: &Repository{}, BufferBytes: 1 << 20})
+		s.recorder.begin()
+		return s.DB()
+	})
+}
+
+func TestEveryMomentIsRestored(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		kvtest.Put(w, w.cfg.DB, "older", "a secret text", "\xffmachine", "1")
+		early := w.now()
+		w.pass(time.Second)
+		w.cfg.SnapshotInterval = 23 * time.Second
+		w.start()
+		kvtest.Put(w, w.shipper.DB(), "newer", "a secret text", "\xffmachine", "2")
+		moments := append(w.write(20, 9, 0), w.write(60, 9, 999*time.Millisecond)...)
+		w.pass(time.Minute)
+		idle := w.now()
+		w.pass(5 * time.Second)
+		w.wantCovered(append(moments, idle)...)
+		w.wantState(Point{}, idle.state)
+		w.wantRefused(&early.at, ErrNotCovered)
+		w.wantRefused(new(time.Now().Add(time.Second)), ErrNotCovered)
+		w.wantDamage(0)
+		if ranges, _ := w.cfg.Repository.Ranges(w.Context()); len(ranges) != 1 || w.shipper.Lag() > 5*time.Second || w.shipper.Buffered() != 0 {
+			w.Errorf("ranges %v, lag %v, buffered %d", ranges, w.shipper.Lag(), w.shipper.Buffered())
+		}
+		w.crash()
+		for name, data := range w.bucket.data {
+			if bytes.Contains(data, []byte("secret")) {
+				w.Errorf("%s has plain text", name)
+			}
+		}
+	})
+}
+
+// unsteadyDB lets other writers overtake, and fails on demand.
+type unsteadyDB struct {
+	kv.DB
+	full, deposed atomic.Bool
+}
+
+type failedPending struct{}
+
+func (failedPending) Wait() error { return kv.ErrSync }
+
+func (db *unsteadyDB) Apply(b kv.Batch) (kv.Pending, error) {
+	if runtime.Gosched(); db.full.Load() {
+		return nil, kv.ErrFull
+	}
+	pending, err := db.DB.Apply(b)
+	if db.deposed.Load() {
+		pending = failedPending{}
+	}
+	return pending, err
+}
+
+func TestConcurrentWritersAndSnapshots(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		w.cfg.DB = &unsteadyDB{DB: w.cfg.DB}
+		w.start()
+		var moments []moment
+		for range 30 {
+			var writers sync.WaitGroup
+			for i := range 20 {
+				writers.Go(func() { kvtest.Commit(w, w.shipper.DB(), w.randomBatch(8)) })
+				if i == 10 {
+					writers.Go(func() { w.must(w.shipper.Snapshot(w.Context(), w.cfg.Repository)) })
+				}
+			}
+			writers.Wait()
+			moments = append(moments, w.now())
+			w.pass(5 * time.Second)
+		}
+		w.wantCovered(moments...)
+	})
+}
+
+func TestOnlyDurableBatchesAreShipped(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		db := &unsteadyDB{DB: w.cfg.DB}
+		w.cfg.DB = db
+		w.start()
+		db.full.Store(true)
+		if _, err := w.shipper.DB().Apply(w.randomBatch(8)); !errors.Is(err, kv.ErrFull) {
+			w.Fatal(err)
+		}
+		full := w.now()
+		w.pass(time.Minute)
+		db.full.Store(false)
+		durable := w.write(1, 8, time.Second)[0]
+		db.deposed.Store(true)
+		_, err := w.shipper.DB().Apply(w.randomBatch(8))
+		w.must(err)
+		lost := w.now()
+		w.pass(time.Minute)
+		w.wantCovered(full)
+		w.wantState(Point{}, durable.state)
+		w.wantRefused(&lost.at, ErrNotCovered)
+	})
+}
+
+func TestOutageOfAnHour(t *testing.T) {
+	t.Parallel()
+	for name, valueBytes := range map[string]int{"within the buffer": 100, "beyond the buffer": 100_000} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inWorld(t, func(w *world) {
+				w.start()
+				w.bucket.down.Store(new(""))
+				moments := w.write(20, valueBytes, 3*time.Minute)
+				if w.shipper.Lag() < time.Hour || w.shipper.Buffered() > w.cfg.BufferBytes+1024 {
+					w.Errorf("lag %v, buffered %d", w.shipper.Lag(), w.shipper.Buffered())
+				}
+				w.bucket.down.Store(nil)
+				w.pass(2 * time.Minute)
+				w.wantCovered(moments[0], moments[8], w.write(1, 8, 5*time.Second)[0])
+				if name == "within the buffer" {
+					w.wantCovered(moments[19])
+				} else {
+					w.wantRefused(&moments[10].at, ErrNotCovered)
+				}
+				if w.shipper.Lag() > 5*time.Second || w.shipper.Buffered() != 0 || w.cfg.DB.Metrics().SnapshotsOpened != 0 {
+					w.Errorf("afterwards: lag %v, buffered %d, %+v", w.shipper.Lag(), w.shipper.Buffered(), w.cfg.DB.Metrics())
+				}
+			})
+		})
+	}
+}
+
+func TestCrashAndStop(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		w.start()
+		shipped, unshipped := w.write(1, 8, 5*time.Second)[0], w.write(1, 8, time.Second)[0]
+		w.crash()
+		w.bucket.down.Store(new(chunkFolder))
+		w.start()
+		w.write(1, 8, 10*time.Second)
+		w.wantRefused(nil, ErrNotCovered) // the newest log has no snapshot yet
+		w.bucket.down.Store(nil)
+		w.pass(2 * time.Minute)
+		last := w.write(1, 8, 0)[0]
+		w.crash()
+		w.must(w.shipper.Flush(w.Context()))
+		w.wantCovered(shipped, last)
+		w.wantRefused(&unshipped.at, ErrNotCovered)
+		w.wantDamage(0)
+	})
+}
+
+func TestSnapshotsShareChunks(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		for i := range 600 {
+			kvtest.Put(w, w.cfg.DB, fmt.Sprintf("doc-%04d", i), strings.Repeat("x", 10_000))
+		}
+		w.start()
+		before := len(w.objects(chunkFolder))
+		w.crash()
+		kvtest.Put(w, w.cfg.DB, "doc-0000a", strings.Repeat("y", 30_000))
+		w.start()
+		if added := len(w.objects(chunkFolder)) - before; before < 5 || added > 2 {
+			w.Errorf("%d chunks, then %d more", before, added)
+		}
+		w.wantState(Point{}, w.now().state)
+	})
+}
+
+func TestRetention(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		foreign := chunkFolder + "fra/notes.txt"
+		w.must(w.bucket.Put(w.Context(), foreign, []byte("x")))
+		w.cfg.LogInterval = time.Hour
+		w.start()
+		moments := w.write(20, 8, 12*time.Hour)
+		w.wantCovered(moments[16:]...)
+		w.wantRefused(&moments[13].at, ErrNotCovered)
+		if chunks, segments := len(w.objects(chunkFolder)), len(w.objects(logFolder)); chunks > 5 || segments > 80 || len(w.objects(foreign)) != 1 {
+			w.Errorf("%d chunks, %d segments, %v", chunks, segments, w.objects(foreign))
+		}
+		w.crash()
+		w.clock.aheadMs.Store((1000 * time.Hour).Milliseconds())
+		w.start()
+		w.wantCovered(moments[16:]...)
+		w.wantDamage(0)
+	})
+}
+
+func TestDamageIsRefusedAndRepaired(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		kvtest.Put(w, w.cfg.DB, "a", "1")
+		w.start()
+		w.flipBit(w.objects(chunkFolder)[0].Name)
+		w.wantRefused(nil, ErrDamaged)
+		w.wantDamage(1)
+		w.must(w.shipper.Snapshot(w.Context(), w.cfg.Repository))
+		w.wantDamage(0)
+		moments := w.write(10, 8, 5*time.Second)
+		log := w.objects(logFolder)
+		other, err := w.bucket.Get(w.Context(), log[4].Name)
+		w.must(err)
+		w.must(w.bucket.Put(w.Context(), log[5].Name, other))
+		w.wantRefused(nil, ErrDamaged)
+		w.must(w.bucket.Delete(w.Context(), log[5].Name))
+		w.wantRefused(nil, ErrNotCovered)
+		w.wantRefused(&moments[9].at, ErrNotCovered)
+		w.wantCovered(moments[0])
+		w.wantDamage(1)
+	})
+}
+
+func TestKeyRotation(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		w.start()
+		before := w.write(1, 8, 5*time.Second)[0]
+		w.crash()
+		key := encrypted.NewKey()
+		w.useKeys(key)
+		w.start()
+		after := w.write(1, 8, 5*time.Second)[0]
+		w.wantCovered(after)
+		w.wantRefused(&before.at, encrypted.ErrKey)
+		w.useKeys(key + "," + testKey)
+		w.wantCovered(before, after)
+	})
+}
+
+func TestClockThatIsSetBack(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		w.start()
+		w.write(2, 8, time.Minute)
+		w.clock.aheadMs.Store(-60_000)
+		w.pass(10 * time.Second)
+		m := w.write(1, 8, 5*time.Second)[0]
+		ranges, err := w.cfg.Repository.Ranges(w.Context())
+		w.must(err)
+		for _, at := range []*time.Time{&m.at, nil} {
+			if _, err := w.restore(Point{Time: at}); err == nil || !strings.Contains(err.Error(), "--generation") {
+				w.Errorf("at %v: %v", at, err)
+			}
+			w.wantState(Point{at, ranges[1].Generation}, m.state)
+		}
+	})
+}
+
+// The sample must never be written anew: later versions have to read it.
+func TestFormatVersion1(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(w *world) {
+		sample, err := os.ReadFile("testdata/version1.json")
+		w.must(err)
+		w.must(json.Unmarshal(sample, &w.bucket.data))
+		w.wantState(Point{Time: new(time.Date(2000, 1, 1, 0, 0, 1, 0, time.UTC))}, "a=1 b=2 c=3 ")
+		w.wantState(Point{}, "c=3 d=4 ")
+	})
+}

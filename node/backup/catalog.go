@@ -1,0 +1,145 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// segmentID is the place of a segment in the log.
+type segmentID struct {
+	generation uint64
+	number     int64
+}
+
+func (id segmentID) generationName() string { return fmt.Sprintf("%016x", id.generation) }
+
+type segmentEntry struct {
+	Object
+	untilMs int64 // this segment and those before it have all batches before that time
+}
+
+type snapshotEntry struct {
+	Object
+	serial int64     // orders snapshots, whatever the clocks say
+	next   segmentID // has the first batch after the snapshot
+	timeMs int64
+}
+
+const (
+	snapshotPattern = "%010d-%016x-%d-%d"
+	segmentPattern  = "%016x-%012d-%d"
+)
+
+// catalog is what the names of a repository's objects say.
+type catalog struct {
+	snapshots []snapshotEntry // by serial
+	segments  map[segmentID]segmentEntry
+}
+
+// Locations lists the locations that have a snapshot in a bucket.
+func Locations(ctx context.Context, b Bucket) (names []string, err error) {
+	objects, err := b.List(ctx, snapshotFolder)
+	for _, o := range objects {
+		if name, file, _ := strings.Cut(strings.TrimPrefix(o.Name, snapshotFolder), "/"); file != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+func (r *Repository) snapshots(ctx context.Context) (all []snapshotEntry, err error) {
+	prefix := r.prefix(snapshotFolder)
+	objects, err := r.Bucket.List(ctx, prefix)
+	for _, o := range objects {
+		s := snapshotEntry{Object: o}
+		if _, err := fmt.Sscanf(o.Name[len(prefix):], snapshotPattern+"\n", &s.serial, &s.next.generation, &s.next.number, &s.timeMs); err == nil {
+			all = append(all, s)
+		}
+	}
+	slices.SortFunc(all, func(a, b snapshotEntry) int {
+		return cmp.Or(cmp.Compare(a.serial, b.serial), cmp.Compare(a.timeMs, b.timeMs))
+	})
+	return all, err
+}
+
+func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
+	prefix := r.prefix(logFolder)
+	objects, err := r.Bucket.List(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	c := &catalog{segments: map[segmentID]segmentEntry{}}
+	for _, o := range objects {
+		id, s := segmentID{}, segmentEntry{Object: o}
+		if _, err := fmt.Sscanf(o.Name[len(prefix):], segmentPattern+"\n", &id.generation, &id.number, &s.untilMs); err == nil {
+			c.segments[id] = s
+		}
+	}
+	if c.snapshots, err = r.snapshots(ctx); err == nil && len(c.snapshots) == 0 {
+		err = fmt.Errorf("there is no complete snapshot of the location %s", r.Location)
+	}
+	return c, err
+}
+
+// follow returns the unbroken run of segments after a snapshot, as far as a time needs them, and the time that they reach.
+func (c *catalog) follow(s snapshotEntry, wantMs int64) (segments []Object, endMs int64) {
+	endMs = s.timeMs
+	for id := s.next; endMs < wantMs; id.number++ {
+		segment, found := c.segments[id]
+		if !found {
+			break
+		}
+		segments, endMs = append(segments, segment.Object), max(endMs, segment.untilMs)
+	}
+	return segments, endMs
+}
+
+// Range is a span of time that can be restored, both ends included.
+type Range struct {
+	From       time.Time `json:"from"`
+	To         time.Time `json:"to"`
+	Generation string    `json:"generation"`
+}
+
+// FormatTime prints a time as a restore takes it.
+func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
+
+func (r Range) String() string {
+	return fmt.Sprintf("%s to %s (generation %s)", FormatTime(r.From), FormatTime(r.To), r.Generation)
+}
+
+func (c *catalog) ranges() (all []Range) {
+	reached := map[uint64]int64{} // by generation, the first segment that no earlier range has
+	for _, s := range c.snapshots {
+		if s.next.number < reached[s.next.generation] {
+			continue
+		}
+		segments, endMs := c.follow(s, endOfTime)
+		reached[s.next.generation] = s.next.number + int64(len(segments))
+		all = append(all, Range{time.UnixMilli(s.timeMs).UTC(), time.UnixMilli(endMs).UTC(), s.next.generationName()})
+	}
+	return all
+}
+
+// coverage lists the ranges for an error message.
+func (c *catalog) coverage() string {
+	var texts []string
+	for _, r := range c.ranges() {
+		texts = append(texts, r.String())
+	}
+	return "it covers " + strings.Join(texts, ", ")
+}
+
+// Ranges lists what can be restored, by the names of the objects alone.
+func (r *Repository) Ranges(ctx context.Context) ([]Range, error) {
+	c, err := r.catalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.ranges(), nil
+}

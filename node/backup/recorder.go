@@ -1,0 +1,280 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+const (
+	// segmentBytes is the size at which a segment is shipped before its interval ends.
+	segmentBytes = 2 << 20
+	// maxBatchBytes keeps a segment within what the compression and one upload take.
+	maxBatchBytes = 1 << 30
+	// clockToleranceMs is how far the clock may go back within a generation.
+	clockToleranceMs = 250
+)
+
+// generation is an unbroken run of batches.
+type generation struct {
+	id         uint64
+	snapshotMs atomic.Int64 // of its last complete snapshot, 0 without one
+	shippedMs  atomic.Int64 // the time that its uploaded segments reach
+}
+
+// openSegment collects batches.
+type openSegment struct {
+	generation *generation
+	number     int64
+	data       []byte
+	batches    []appliedBatch
+	untilMs    int64
+	end        error // why the generation ends with this segment, nil if it goes on
+}
+
+type appliedBatch struct {
+	pending    kv.Pending // nil if the store has refused the batch
+	start, end int        // in the segment's data
+	timeMs     int64
+}
+
+// recorder is a store that copies its batches into segments.
+type recorder struct {
+	kv.DB
+	env      env.Env
+	limit    int64         // of buffered
+	buffered atomic.Int64  // bytes that are recorded and not uploaded
+	due      chan struct{} // the open segment should be cut now
+	buffers  sync.Pool     // of *[]byte, for the operations of batches
+
+	// The locks are taken in this order. Apply may wait for other machines, so it runs without mu.
+	applying sync.RWMutex // shared during Apply; exclusive while the store and the segment must agree
+	stripes  stripeLocks
+	mu       sync.Mutex
+	open     *openSegment // nil between generations
+}
+
+type recordedBatch struct {
+	kv.Batch
+	recorder   *recorder
+	operations *[]byte // nil while there are none
+	oversized  bool
+	stripes    uint64 // a bit for each stripe that it writes
+}
+
+func (b *recordedBatch) record(kind byte, key, operand []byte) {
+	if b.oversized || len(key) > 0 && key[0] == machinePrefix {
+		return
+	}
+	if b.operations == nil {
+		b.operations = b.recorder.buffers.Get().(*[]byte)
+	}
+	if kind == opDeleteRange {
+		b.stripes |= stripesOfRange(key, operand)
+	} else {
+		b.stripes |= stripeOf(key)
+	}
+	*b.operations = appendOperation(*b.operations, kind, key, operand)
+	b.oversized = int64(len(*b.operations)) > min(b.recorder.limit, maxBatchBytes)
+}
+
+func (b *recordedBatch) Set(key, value []byte) {
+	b.Batch.Set(key, value)
+	b.record(opSet, key, value)
+}
+
+func (b *recordedBatch) Delete(key []byte) {
+	b.Batch.Delete(key)
+	b.record(opDelete, key, nil)
+}
+
+func (b *recordedBatch) DeleteRange(lower, upper []byte) {
+	b.Batch.DeleteRange(lower, upper)
+	b.record(opDeleteRange, lower, upper)
+}
+
+// NewBatch implements kv.DB.
+func (r *recorder) NewBatch() kv.Batch { return &recordedBatch{Batch: r.DB.NewBatch(), recorder: r} }
+
+// Apply implements kv.DB.
+func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
+	b, ok := batch.(*recordedBatch)
+	if !ok || b.recorder != r {
+		return nil, fmt.Errorf("apply: batch of type %T was not made by this store", batch)
+	}
+	if b.operations == nil {
+		return r.DB.Apply(b.Batch)
+	}
+	r.applying.RLock()
+	defer r.applying.RUnlock()
+	r.stripes.each(b.stripes, (*sync.Mutex).Lock)
+	defer r.stripes.each(b.stripes, (*sync.Mutex).Unlock)
+	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.
+	s, index := r.append(b)
+	pending, err := r.DB.Apply(b.Batch)
+	if s != nil {
+		r.mu.Lock()
+		if applied := &s.batches[index]; err == nil {
+			applied.pending = pending
+		} else {
+			voidBatch(s.data[applied.start:applied.end])
+		}
+		r.mu.Unlock()
+	}
+	if *b.operations = (*b.operations)[:0]; cap(*b.operations) <= 2*segmentBytes {
+		r.buffers.Put(b.operations)
+	}
+	b.operations = nil
+	return pending, err
+}
+
+var (
+	errBufferFull = errors.New("the writes that wait for the object store exceed backup.buffer")
+	errClockBack  = errors.New("the clock was set back")
+)
+
+// advance moves the open segment to the present, and reports whether it takes batches. The caller holds mu.
+func (r *recorder) advance() bool {
+	s := r.open
+	if s == nil || s.end != nil {
+		return false
+	}
+	now := r.env.Clock.WallMs()
+	if now < s.untilMs-clockToleranceMs {
+		s.end = errClockBack
+		signal(r.due)
+	}
+	s.untilMs = max(s.untilMs, now)
+	return s.end == nil
+}
+
+// append records a batch and returns its place. The segment is nil if no generation takes it.
+func (r *recorder) append(b *recordedBatch) (_ *openSegment, index int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.advance() {
+		return nil, 0
+	}
+	s, start, size := r.open, len(r.open.data), len(*b.operations)
+	if b.oversized || r.buffered.Load()+int64(size) > r.limit || start+size > maxBatchBytes {
+		s.end = errBufferFull
+		signal(r.due)
+		return nil, 0
+	}
+	s.data = appendBatch(s.data, s.untilMs, *b.operations)
+	s.batches = append(s.batches, appliedBatch{start: start, end: len(s.data), timeMs: s.untilMs})
+	r.buffered.Add(int64(len(s.data) - start))
+	if full := int(min(segmentBytes, r.limit/4)); start < full && len(s.data) >= full {
+		signal(r.due)
+	}
+	return s, len(s.batches) - 1
+}
+
+// begin starts a generation unless one is running.
+func (r *recorder) begin() (begun bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open != nil {
+		return false
+	}
+	r.open = &openSegment{generation: &generation{id: r.env.Rand.Uint64()}, untilMs: r.env.Clock.WallMs()}
+	return true
+}
+
+// barrier returns nil when all earlier batches are durable and this process still owns the store. Without it a
+// deposed machine would vouch for a time in which its successor wrote.
+func (r *recorder) barrier() error {
+	pending, err := r.DB.Apply(r.DB.NewBatch())
+	if err != nil {
+		return err
+	}
+	return pending.Wait()
+}
+
+// cut returns the durable part of the open segment, or nil between generations. The next segment reuses the memory of spare.
+// One goroutine at a time may call it.
+func (r *recorder) cut(spare []byte) *openSegment {
+	r.applying.Lock()
+	r.mu.Lock()
+	s := r.open
+	if r.advance() && r.buffered.Load() > r.limit { // even empty segments add up
+		s.end = errBufferFull
+	}
+	if r.open = nil; s != nil && s.end == nil {
+		r.open = &openSegment{generation: s.generation, number: s.number + 1, untilMs: s.untilMs, data: spare[:0]}
+	}
+	r.mu.Unlock()
+	r.applying.Unlock()
+	if s == nil {
+		return nil
+	}
+	var durable appliedBatch
+	var err error
+	for _, b := range s.batches {
+		if b.pending == nil {
+			continue
+		}
+		if err = b.pending.Wait(); err != nil {
+			break
+		}
+		durable = b
+	}
+	if err == nil {
+		if err = r.barrier(); errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync) {
+			err = nil // a full disk refuses batches and loses none
+		}
+	}
+	if err != nil {
+		r.buffered.Add(int64(durable.end - len(s.data)))
+		s.data, s.untilMs, s.end = s.data[:durable.end], durable.timeMs, err
+		r.abandon()
+	}
+	return s
+}
+
+// abandon ends the generation without its open segment.
+func (r *recorder) abandon() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open != nil {
+		r.buffered.Add(-int64(len(r.open.data)))
+		r.open = nil
+	}
+}
+
+// position is a state of the store with its place in the log.
+type position struct {
+	state      kv.Snapshot
+	generation *generation
+	next       segmentID
+	offset     int
+	timeMs     int64
+}
+
+// position holds the present state once it is durable. Between generations it gets a generation without a log.
+func (r *recorder) position() (*position, error) {
+	r.applying.Lock()
+	r.mu.Lock()
+	p := &position{state: r.Snapshot(), generation: &generation{id: r.env.Rand.Uint64()}, timeMs: r.env.Clock.WallMs()}
+	if r.advance() {
+		p.generation, p.next.number, p.offset, p.timeMs = r.open.generation, r.open.number, len(r.open.data), r.open.untilMs
+	}
+	r.mu.Unlock()
+	r.applying.Unlock()
+	p.next.generation = p.generation.id
+	if err := r.barrier(); err != nil {
+		return nil, errors.Join(err, p.state.Close())
+	}
+	return p, nil
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,164 @@
+// Package backup keeps encrypted backups of a store in an object store, and restores the state of any time that they cover.
+//
+// A snapshot is a copy of all keys and values in chunks. Chunks are named by their content and end where the keys say, so
+// snapshots share what has not changed, whichever files the store keeps it in. A generation is an unbroken run of the
+// store's batches, shipped in numbered segments. The state of a time is a snapshot plus the following batches of its generation.
+//
+// # Guarantees
+//
+//   - Only durable batches leave the location, and a restored batch comes with all batches that were visible before it.
+//   - A time that the objects do not cover is refused with ErrNotCovered, and a changed object with ErrDamaged.
+//   - Writers never wait for the object store. When the buffer is full, the generation ends and a later one follows.
+//
+// The loss of the newest objects cannot be detected: the backup then ends earlier.
+//
+// # Format, version 1
+//
+//	snapshots/LOCATION/SERIAL-GENERATION-SEGMENT-TIME   a manifest in JSON
+//	chunks/LOCATION/HMAC                                operations
+//	log/LOCATION/GENERATION-SEGMENT-UNTIL               batches: time (8 bytes), length (uvarint), operations
+//
+// Times are Unix milliseconds. An operation is a kind (1 byte) and two byte strings, each after its length (uvarint).
+// An object is the version (1 byte), the name of a key (16), a salt (32), and its content in S2 under AES-256-GCM.
+// The salt gives each object its own key, and the object's name is authenticated.
+package backup
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+)
+
+var (
+	// ErrDamaged marks an object that is missing, or is not what was written.
+	ErrDamaged = errors.New("the backup is damaged")
+	// ErrNotCovered marks a time whose state the backup does not have.
+	ErrNotCovered = errors.New("the backup does not cover")
+)
+
+// Bucket is a folder in an object store. Its calls end by themselves when the store does not answer.
+type Bucket interface {
+	Put(ctx context.Context, name string, data []byte) error
+	// Get marks the error for a missing object with fs.ErrNotExist.
+	Get(ctx context.Context, name string) ([]byte, error)
+	List(ctx context.Context, prefix string) ([]Object, error)
+	Delete(ctx context.Context, name string) error
+}
+
+// Object is an entry of a listing.
+type Object struct {
+	Name     string
+	Size     int64
+	Modified time.Time
+}
+
+// Repository holds the backups of one location. The first of its keys encrypts, and all decrypt.
+type Repository struct {
+	Bucket   Bucket
+	Location string
+	Keys     *encrypted.Keys
+}
+
+const (
+	snapshotFolder = "snapshots/"
+	chunkFolder    = "chunks/"
+	logFolder      = "log/"
+
+	formatVersion = 1
+	saltOffset    = 1 + 16
+	headerBytes   = saltOffset + 32
+)
+
+func (r *Repository) prefix(folder string) string { return folder + r.Location + "/" }
+
+// chunkName is keyed, so that it does not confirm a guess of the content.
+func (r *Repository) chunkName(content []byte) string {
+	secret, _ := r.Keys.Derive(r.Keys.Names()[0], nil, "selvedge backup chunk name")
+	mac := hmac.New(sha256.New, secret)
+	mac.Write(content)
+	return r.prefix(chunkFolder) + hex.EncodeToString(mac.Sum(nil))
+}
+
+func (r *Repository) cipherOf(header []byte) (cipher.AEAD, error) {
+	name := string(header[1:saltOffset])
+	secret, found := r.Keys.Derive(name, header[saltOffset:headerBytes], "selvedge backup object")
+	if !found {
+		return nil, fmt.Errorf("%w: it is encrypted with the key %q; add that key to the key file", encrypted.ErrKey, name)
+	}
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+// encode compresses and encrypts an object. scratch is optional memory for the compression.
+func (r *Repository) encode(name string, content, scratch []byte) ([]byte, error) {
+	header := make([]byte, headerBytes)
+	header[0] = formatVersion
+	copy(header[1:saltOffset], r.Keys.Names()[0])
+	_, _ = rand.Read(header[saltOffset:]) // never fails
+	box, err := r.cipherOf(header)
+	if err != nil {
+		return nil, err
+	}
+	nonce := make([]byte, box.NonceSize()) // the key is used once
+	return box.Seal(header, nonce, s2.Encode(scratch, content), []byte(name)), nil
+}
+
+// read fetches, authenticates and decompresses an object.
+func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
+	data, err := r.Bucket.Get(ctx, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%w: %s is missing", ErrDamaged, name)
+	case err != nil:
+		return nil, err
+	case len(data) < headerBytes:
+		return nil, fmt.Errorf("%w: %s is truncated", ErrDamaged, name)
+	case data[0] != formatVersion:
+		return nil, fmt.Errorf("%w, or needs a newer selvedge: %s has format %d, not %d", ErrDamaged, name, data[0], formatVersion)
+	}
+	box, err := r.cipherOf(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	content, err := box.Open(nil, make([]byte, box.NonceSize()), data[headerBytes:], []byte(name))
+	if err == nil {
+		content, err = s2.Decode(nil, content)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, name, err)
+	}
+	return content, nil
+}
+
+// isUnreadable tells a fault of one object from a failure of the object store.
+func isUnreadable(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, encrypted.ErrKey)
+}
+
+// writeVerified stores an object and reads it back.
+func (r *Repository) writeVerified(ctx context.Context, name string, content []byte) (size int64, err error) {
+	data, err := r.encode(name, content, nil)
+	if err != nil {
+		return 0, err
+	}
+	if err := r.Bucket.Put(ctx, name, data); err != nil {
+		return 0, err
+	}
+	_, err = r.read(ctx, name)
+	return int64(len(data)), err
+}

@@ -1,0 +1,145 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+const endOfTime = math.MaxInt64
+
+// Point selects a state.
+type Point struct {
+	// Time selects the state with all writes before it. Nil selects the newest state.
+	Time *time.Time
+	// Generation is needed only where the ranges of two generations overlap.
+	Generation string
+}
+
+// Plan is the snapshot and the segments that make up one state.
+type Plan struct {
+	Time  time.Time
+	Store StoreInfo
+
+	repository *Repository
+	manifest   manifest
+	segments   []Object
+	beforeMs   int64
+}
+
+// Plan finds the objects of a state.
+func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
+	c, err := r.catalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{repository: r, beforeMs: endOfTime}
+	timeMs, what := c.newest(at.Generation), "its newest writes, of "
+	if at.Time != nil {
+		timeMs, p.beforeMs, what = at.Time.UnixMilli(), at.Time.UnixMilli(), ""
+	}
+	p.Time = time.UnixMilli(timeMs).UTC()
+	bases := c.bases(timeMs, at.Generation)
+	switch last := c.snapshots[len(c.snapshots)-1]; {
+	case len(bases) == 0 && at.Generation != "":
+		return nil, fmt.Errorf("%w that state in generation %q: %s", ErrNotCovered, at.Generation, c.coverage())
+	case len(bases) == 0:
+		return nil, fmt.Errorf("%w %s%s: %s; choose one of these times with --at", ErrNotCovered, what, FormatTime(p.Time), c.coverage())
+	case len(bases) > 1, at == Point{} && bases[0].next.generation != last.next.generation:
+		return nil, fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
+	}
+	p.segments, _ = c.follow(bases[0], p.beforeMs)
+	if p.manifest, err = r.manifest(ctx, bases[0]); err != nil {
+		return nil, err
+	}
+	p.Store = p.manifest.Store
+	return p, nil
+}
+
+func (id segmentID) matches(generation string) bool {
+	return generation == "" || generation == id.generationName()
+}
+
+// newest returns the latest time that any object has, whether it can be restored or not.
+func (c *catalog) newest(generation string) (timeMs int64) {
+	for _, s := range c.snapshots {
+		if s.next.matches(generation) {
+			timeMs = max(timeMs, s.timeMs)
+		}
+	}
+	for id, s := range c.segments {
+		if id.matches(generation) {
+			timeMs = max(timeMs, s.untilMs)
+		}
+	}
+	return timeMs
+}
+
+// bases returns the last snapshot before a time for each generation that covers it.
+func (c *catalog) bases(timeMs int64, generation string) (found []snapshotEntry) {
+	tried := map[uint64]bool{}
+	for _, s := range slices.Backward(c.snapshots) {
+		if s.timeMs > timeMs || tried[s.next.generation] || !s.next.matches(generation) {
+			continue
+		}
+		tried[s.next.generation] = true
+		if _, endMs := c.follow(s, timeMs); endMs >= timeMs {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// WithoutLog returns the plan for the keys and values of the snapshot alone.
+func (p Plan) WithoutLog() *Plan {
+	p.segments = nil
+	return &p
+}
+
+// Restore writes the state into an empty store. After an error the store holds a part of it, and must be discarded.
+func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress func(done, total int64)) error {
+	var objects []Object
+	for _, c := range p.manifest.Chunks {
+		if filter.wants(c.First, c.Last) {
+			objects = append(objects, Object{Name: c.Name, Size: c.Size})
+		}
+	}
+	chunks := len(objects)
+	objects = append(objects, p.segments...)
+	index, done, total := 0, int64(0), totalSize(objects)
+	read := func(ctx context.Context, o Object) ([]byte, error) { return p.repository.read(ctx, o.Name) }
+	return inOrder(ctx, slices.Values(objects), read, func(o Object, content []byte) (err error) {
+		batch := db.NewBatch()
+		switch {
+		case index < chunks:
+			err = replayOperations(batch, content, filter)
+		case index > chunks:
+			err = replaySegment(batch, content, p.beforeMs, filter)
+		case p.manifest.Offset > len(content):
+			err = errMalformed
+		default:
+			err = replaySegment(batch, content[p.manifest.Offset:], p.beforeMs, filter)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", o.Name, err)
+		}
+		pending, err := db.Apply(batch)
+		index, done = index+1, done+o.Size
+		progress(done, total)
+		if err == nil && index == len(objects) {
+			err = pending.Wait()
+		}
+		return err
+	})
+}
+
+func totalSize(objects []Object) (total int64) {
+	for _, o := range objects {
+		total += o.Size
+	}
+	return total
+}

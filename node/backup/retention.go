@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"slices"
+	"time"
+)
+
+// orphanGrace is how long a chunk without a snapshot stays, because another process may be writing that snapshot.
+const orphanGrace = 24 * time.Hour
+
+// prune deletes what no time within the retention needs. It runs right after a snapshot, and keeps the last one before the retention.
+func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Duration) error {
+	c, err := r.catalog(ctx)
+	if err != nil {
+		return err
+	}
+	// The object store's clock must agree, so that one wrong clock deletes nothing.
+	nowMs = min(nowMs, c.snapshots[len(c.snapshots)-1].Modified.UnixMilli())
+	cutoffMs, keepFromMs := nowMs-retention.Milliseconds(), int64(0)
+	for _, s := range c.snapshots {
+		if s.timeMs <= cutoffMs {
+			keepFromMs = max(keepFromMs, s.timeMs)
+		}
+	}
+	var kept []snapshotEntry
+	var manifests, segments []string
+	for _, s := range c.snapshots {
+		if s.timeMs < keepFromMs {
+			manifests = append(manifests, s.Name)
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	for _, s := range c.segments {
+		if s.untilMs < keepFromMs {
+			segments = append(segments, s.Name)
+		}
+	}
+	// Manifests go first, so that an interruption leaves no snapshot without its parts.
+	if err := r.deleteAll(ctx, manifests); err != nil {
+		return err
+	}
+	if err := r.deleteAll(ctx, segments); err != nil {
+		return err
+	}
+	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
+}
+
+func (r *Repository) pruneChunks(ctx context.Context, kept []snapshotEntry, before time.Time) error {
+	used := map[string]bool{}
+	for _, s := range kept {
+		m, err := r.manifest(ctx, s)
+		if err != nil {
+			return err
+		}
+		for _, c := range m.Chunks {
+			used[c.Name] = true
+		}
+	}
+	prefix := r.prefix(chunkFolder)
+	objects, err := r.Bucket.List(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	var unused []string
+	for _, o := range objects {
+		if isChunk := len(o.Name) == len(prefix)+2*sha256.Size; isChunk && !used[o.Name] && o.Modified.Before(before) {
+			unused = append(unused, o.Name)
+		}
+	}
+	return r.deleteAll(ctx, unused)
+}
+
+func (r *Repository) deleteAll(ctx context.Context, names []string) error {
+	remove := func(ctx context.Context, name string) (struct{}, error) {
+		return struct{}{}, r.Bucket.Delete(ctx, name)
+	}
+	return inOrder(ctx, slices.Values(names), remove, func(string, struct{}) error { return nil })
+}

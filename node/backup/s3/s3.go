@@ -1,0 +1,208 @@
+// Package s3 is a backup.Bucket in an S3-compatible object store. It has no default endpoint, and never asks a
+// metadata service for credentials.
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/backup"
+)
+
+const scheme = "s3://"
+
+// IsURL tells the address of a bucket from a folder.
+func IsURL(text string) bool { return strings.HasPrefix(text, scheme) }
+
+// Address is a folder in a bucket.
+type Address struct{ bucket, prefix string }
+
+// Parse reads s3://BUCKET/PATH. The path may be empty.
+func Parse(text string) (Address, error) {
+	bucket, path, _ := strings.Cut(strings.TrimPrefix(text, scheme), "/")
+	path = strings.TrimSuffix(path, "/")
+	if !IsURL(text) || s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") || path != "" && (path == "." || !fs.ValidPath(path)) {
+		return Address{}, fmt.Errorf("%q: want s3://BUCKET/PATH", text)
+	}
+	if path != "" {
+		path += "/"
+	}
+	return Address{bucket, path}, nil
+}
+
+// Config says where the object store is, and how to sign in.
+type Config struct {
+	Endpoint, Region     string
+	AccessKey, SecretKey string
+	// Environment has variables as NAME=VALUE. Those of AWS stand in for empty fields.
+	Environment []string
+}
+
+// Variables returns the part of an environment that a Config reads.
+func Variables(environment []string) (used []string) {
+	for _, v := range environment {
+		if strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "HOME=") {
+			used = append(used, v)
+		}
+	}
+	return used
+}
+
+func (c *Config) variable(name string) string {
+	for _, v := range slices.Backward(c.Environment) {
+		if text, found := strings.CutPrefix(v, name+"="); found {
+			return text
+		}
+	}
+	return ""
+}
+
+func (c *Config) endpoint() (*url.URL, error) {
+	text := cmp.Or(c.Endpoint, c.variable("AWS_ENDPOINT_URL_S3"), c.variable("AWS_ENDPOINT_URL"))
+	if text == "" {
+		return nil, errors.New("the endpoint of the object store is missing: set $AWS_ENDPOINT_URL, or backup.endpoint of a location, or --endpoint of a command")
+	}
+	u, err := url.Parse(strings.TrimSuffix(text, "/"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Path != "" || u.RawQuery != "" || u.User != nil {
+		return nil, errors.New("the endpoint of the object store is invalid: want https://HOST or http://HOST, with an optional port")
+	}
+	return u, nil
+}
+
+func (c *Config) credentials() (*credentials.Credentials, error) {
+	if c.AccessKey != "" {
+		return credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), nil
+	}
+	if id, secret := c.variable("AWS_ACCESS_KEY_ID"), c.variable("AWS_SECRET_ACCESS_KEY"); id != "" && secret != "" {
+		return credentials.NewStaticV4(id, secret, c.variable("AWS_SESSION_TOKEN")), nil
+	}
+	missing := errors.New("the credentials of the object store are missing: set $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or $AWS_SHARED_CREDENTIALS_FILE")
+	file := c.variable("AWS_SHARED_CREDENTIALS_FILE")
+	if home := c.variable("HOME"); file == "" && home != "" {
+		file = filepath.Join(home, ".aws", "credentials")
+	}
+	if file == "" {
+		return nil, missing
+	}
+	profile := cmp.Or(c.variable("AWS_PROFILE"), "default")
+	fromFile := credentials.NewFileAWSCredentials(file, profile)
+	if v, err := fromFile.GetWithContext(nil); err != nil || v.AccessKeyID == "" { // the parser's error could quote a secret
+		return nil, fmt.Errorf("%w; profile %q cannot be read from %s", missing, profile, file)
+	}
+	return fromFile, nil
+}
+
+// Bucket implements backup.Bucket.
+type Bucket struct {
+	Address   Address
+	client    minio.Core
+	transport *http.Transport
+}
+
+const (
+	answerTimeout = 30 * time.Second
+	// callTimeout ends a transfer that hangs. An upload also gets the time that it takes at minBytesPerSecond.
+	callTimeout       = 10 * time.Minute
+	minBytesPerSecond = 32 << 10
+	attempts          = 4
+)
+
+// Open checks the settings. It makes no request.
+func Open(address string, c Config, network env.Net) (*Bucket, error) {
+	a, err := Parse(address)
+	if err != nil {
+		return nil, err
+	}
+	endpoint, err := c.endpoint()
+	if err != nil {
+		return nil, err
+	}
+	creds, err := c.credentials()
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{DialContext: network.Dial, Proxy: http.ProxyFromEnvironment, DisableCompression: true, MaxIdleConnsPerHost: 8,
+		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: answerTimeout, ResponseHeaderTimeout: answerTimeout}
+	client, err := minio.New(endpoint.Host, &minio.Options{Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: attempts,
+		Region: cmp.Or(c.Region, c.variable("AWS_REGION"), c.variable("AWS_DEFAULT_REGION"))})
+	if err != nil {
+		return nil, fmt.Errorf("the endpoint of the object store is invalid: %w", err)
+	}
+	return &Bucket{a, minio.Core{Client: client}, transport}, nil
+}
+
+// Close releases the connections.
+func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
+
+func (b *Bucket) describe(action, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		err = fs.ErrNotExist
+	}
+	return fmt.Errorf("%s %s%s/%s%s: %w", action, scheme, b.Address.bucket, b.Address.prefix, name, err)
+}
+
+// Put implements backup.Bucket. The object store compares a checksum before it accepts the object.
+func (b *Bucket) Put(ctx context.Context, name string, data []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(data)/minBytesPerSecond)*time.Second)
+	defer cancel()
+	_, err := b.client.Client.PutObject(ctx, b.Address.bucket, b.Address.prefix+name, bytes.NewReader(data), int64(len(data)),
+		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
+	return b.describe("upload", name, err)
+}
+
+// Get implements backup.Bucket. It repeats a download that breaks off, which the library does not.
+func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		body, _, _, err := b.client.GetObject(ctx, b.Address.bucket, b.Address.prefix+name, minio.GetObjectOptions{})
+		if err != nil {
+			return nil, b.describe("download", name, err)
+		}
+		data, err := io.ReadAll(body)
+		if err = errors.Join(err, body.Close()); err == nil || attempt == attempts {
+			return data, b.describe("download", name, err)
+		}
+	}
+}
+
+// List implements backup.Bucket.
+func (b *Bucket) List(ctx context.Context, prefix string) (objects []backup.Object, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a long retention takes thousands of requests
+	defer cancel()
+	for o := range b.client.ListObjectsIter(ctx, b.Address.bucket, minio.ListObjectsOptions{Prefix: b.Address.prefix + prefix, Recursive: true}) {
+		if o.Err != nil {
+			return nil, b.describe("list", prefix, o.Err)
+		}
+		if rest, found := strings.CutPrefix(o.Key, b.Address.prefix+prefix); found {
+			objects = append(objects, backup.Object{Name: prefix + rest, Size: o.Size, Modified: o.LastModified})
+		}
+	}
+	return objects, b.describe("list", prefix, ctx.Err()) // the library ends a cancelled listing without an error
+}
+
+// Delete implements backup.Bucket.
+func (b *Bucket) Delete(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return b.describe("delete", name, b.client.RemoveObject(ctx, b.Address.bucket, b.Address.prefix+name, minio.RemoveObjectOptions{}))
+}

@@ -1,0 +1,264 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// Config describes the backups of a store.
+type Config struct {
+	DB    kv.DB
+	Store StoreInfo
+	Env   env.Env
+	Log   *slog.Logger
+	// OnSnapshot receives the time of each complete snapshot.
+	OnSnapshot func(timeMs int64)
+
+	// Repository receives the log and the scheduled snapshots. If it is nil, there are only snapshots on request.
+	Repository       *Repository
+	LogInterval      time.Duration
+	SnapshotInterval time.Duration
+	Retention        time.Duration
+	BufferBytes      int64
+}
+
+// Shipper sends the snapshots and the log of a store to a repository.
+type Shipper struct {
+	cfg          Config
+	recorder     *recorder
+	snapshotTurn chan struct{} // has an element while a snapshot or the retention runs
+	snapshotDue  chan struct{}
+	queued       chan struct{}
+	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start
+	failing      atomic.Bool  // the last upload of a segment has failed
+	spare        []byte       // memory for the next segment
+	scratch      []byte       // memory for its compression
+
+	mu    sync.Mutex
+	queue []sealedSegment
+}
+
+type sealedSegment struct {
+	generation *generation
+	name       string
+	data       []byte
+	untilMs    int64
+}
+
+// size estimates the memory of a segment in the queue.
+func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 64) }
+
+// NewShipper returns a shipper that records nothing until Run is called.
+func NewShipper(cfg Config) *Shipper {
+	s := &Shipper{cfg: cfg, snapshotTurn: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
+	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1)}
+	s.recorder.buffers.New = func() any { return new([]byte) }
+	s.coveredMs.Store(cfg.Env.Clock.WallMs())
+	return s
+}
+
+// DB returns the store through which all writes must go.
+func (s *Shipper) DB() kv.DB {
+	if s.cfg.Repository == nil {
+		return s.cfg.DB
+	}
+	return s.recorder
+}
+
+// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the shipper.
+func (s *Shipper) Lag() time.Duration {
+	return time.Duration(max(s.cfg.Env.Clock.WallMs()-s.coveredMs.Load(), 0)) * time.Millisecond
+}
+
+// Buffered returns the bytes that wait for the object store.
+func (s *Shipper) Buffered() int64 { return s.recorder.buffered.Load() }
+
+// Run ships until the context ends. It returns at once without a repository.
+func (s *Shipper) Run(ctx context.Context) {
+	if s.cfg.Repository == nil {
+		return
+	}
+	s.scratch = make([]byte, 2*segmentBytes)
+	var loops sync.WaitGroup
+	loops.Go(func() { s.uploadLoop(ctx) })
+	loops.Go(func() { s.snapshotLoop(ctx) })
+	for s.await(ctx, s.recorder.due, s.cfg.LogInterval) {
+		s.seal()
+		signal(s.queued)
+	}
+	loops.Wait()
+}
+
+// Flush ships the last writes, after Run has returned. It does not wait for an object store that is known to fail.
+func (s *Shipper) Flush(ctx context.Context) error {
+	if s.failing.Load() {
+		return errors.New("the object store does not take uploads")
+	}
+	s.seal()
+	return s.drain(ctx)
+}
+
+// await waits for a signal or a timeout, and reports whether the context still lasts.
+func (s *Shipper) await(ctx context.Context, wake <-chan struct{}, timeout time.Duration) bool {
+	timer := s.cfg.Env.Clock.Timer(timeout)
+	defer timer.Stop()
+	select {
+	case <-wake:
+	case <-timer.C():
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// seal queues the open segment. An empty one is shipped too: it proves that nothing was written in its time.
+func (s *Shipper) seal() {
+	open := s.recorder.cut(s.spare)
+	if open == nil {
+		return
+	}
+	if s.spare = nil; cap(open.data) <= 4*segmentBytes {
+		s.spare = open.data
+	}
+	s.recorder.buffered.Add(-int64(len(open.data)))
+	r := s.cfg.Repository
+	name := r.prefix(logFolder) + fmt.Sprintf(segmentPattern, open.generation.id, open.number, open.untilMs)
+	data, err := r.encode(name, open.data, s.scratch)
+	if err != nil {
+		s.recorder.abandon()
+	} else if open.untilMs > 0 { // otherwise none of it is durable
+		sealed := sealedSegment{open.generation, name, data, open.untilMs}
+		s.recorder.buffered.Add(sealed.size())
+		s.mu.Lock()
+		s.queue = append(s.queue, sealed)
+		s.mu.Unlock()
+	}
+	if cause := errors.Join(open.end, err); cause != nil {
+		s.cfg.Log.Warn("the backup has a gap from now until its next snapshot, which begins as soon as possible", "cause", cause)
+	}
+}
+
+// drain uploads the queue in order, so that the log in the bucket never has a hole.
+func (s *Shipper) drain(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.queue) > 0 {
+		next := s.queue[0]
+		s.mu.Unlock()
+		err := s.cfg.Repository.Bucket.Put(ctx, next.name, next.data)
+		s.mu.Lock()
+		if err != nil {
+			return err
+		}
+		s.queue[0], s.queue = sealedSegment{}, s.queue[1:]
+		s.failing.Store(false)
+		s.recorder.buffered.Add(-next.size())
+		next.generation.shippedMs.Store(next.untilMs)
+		s.noteCoverage(next.generation)
+	}
+	return nil
+}
+
+func (s *Shipper) noteCoverage(g *generation) {
+	if snapshotMs := g.snapshotMs.Load(); snapshotMs > 0 {
+		s.coveredMs.Store(max(snapshotMs, g.shippedMs.Load()))
+	}
+}
+
+func (s *Shipper) uploadLoop(ctx context.Context) {
+	retry := backoff.Policy{Min: time.Second, Max: 15 * time.Second}
+	for failures := 0; ctx.Err() == nil; {
+		if err := s.drain(ctx); err == nil {
+			if failures = 0; s.recorder.begin() {
+				signal(s.snapshotDue)
+			}
+			s.await(ctx, s.queued, s.cfg.LogInterval)
+		} else if ctx.Err() == nil {
+			failures++
+			s.failing.Store(true)
+			s.cfg.Log.Warn("the log cannot be shipped to the backup; the location tries again", "error", err)
+			s.await(ctx, nil, retry.Delay(failures))
+		}
+	}
+}
+
+// snapshotLoop takes a new state for each attempt, because holding one through an outage would keep deleted data on disk.
+func (s *Shipper) snapshotLoop(ctx context.Context) {
+	retry, clock := backoff.Policy{Min: time.Second, Max: time.Minute}, s.cfg.Env.Clock
+	for failures, wait := 0, s.cfg.SnapshotInterval; s.await(ctx, s.snapshotDue, wait); {
+		began := clock.Monotonic()
+		err := s.Exclusive(ctx, func() error {
+			if err := s.snapshot(ctx, s.cfg.Repository, false); err != nil {
+				return err
+			}
+			if err := s.cfg.Repository.prune(ctx, clock.WallMs(), s.cfg.Retention); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn("expired backups stay until the next snapshot", "error", err)
+			}
+			return nil
+		})
+		if err == nil {
+			failures, wait = 0, max(s.cfg.SnapshotInterval-(clock.Monotonic()-began), 0)
+		} else if ctx.Err() == nil {
+			failures++
+			wait = retry.Delay(failures)
+			s.cfg.Log.Warn("the snapshot for the backup has failed; the location tries again", "error", err)
+		}
+	}
+}
+
+// Exclusive runs work while no snapshot is being read. Work that removes keys even from the snapshots of a store needs it.
+func (s *Shipper) Exclusive(ctx context.Context, work func() error) error {
+	select {
+	case s.snapshotTurn <- struct{}{}: // a free turn wins over an ended context
+	default:
+		select {
+		case s.snapshotTurn <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer func() { <-s.snapshotTurn }()
+	return work()
+}
+
+// Snapshot writes a snapshot to any repository now. It reads back all of its chunks, and replaces damaged ones.
+func (s *Shipper) Snapshot(ctx context.Context, to *Repository) error {
+	return s.Exclusive(ctx, func() error { return s.snapshot(ctx, to, true) })
+}
+
+const progressInterval = 30 * time.Second
+
+func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) error {
+	p, err := s.recorder.position()
+	if err != nil {
+		return err
+	}
+	signal(s.recorder.due) // so that the log reaches the snapshot
+	var scanned, uploaded int64
+	logged := s.cfg.Env.Clock.Monotonic()
+	w := snapshotWriter{repository: to, rereadAll: rereadAll, progress: func(moreScanned, moreUploaded int64) {
+		scanned, uploaded = scanned+moreScanned, uploaded+moreUploaded
+		if now := s.cfg.Env.Clock.Monotonic(); now-logged >= progressInterval {
+			logged = now
+			s.cfg.Log.Info("a snapshot for the backup is running", "readBytes", scanned, "uploadedBytes", uploaded)
+		}
+	}}
+	if err := errors.Join(w.write(ctx, p, s.cfg.Store), p.state.Close()); err != nil {
+		return err
+	}
+	if to == s.cfg.Repository {
+		p.generation.snapshotMs.Store(p.timeMs)
+		s.noteCoverage(p.generation)
+	}
+	s.cfg.Log.Info("a snapshot for the backup is complete", "readBytes", scanned, "uploadedBytes", uploaded)
+	s.cfg.OnSnapshot(p.timeMs)
+	return nil
+}

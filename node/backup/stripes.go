@@ -1,0 +1,36 @@
+package backup
+
+import (
+	"bytes"
+	"math"
+	"math/bits"
+	"sync"
+)
+
+// stripeLocks order the batches that may write the same key, so that the log has them in the order of the store. Other batches commute.
+type stripeLocks [64]sync.Mutex
+
+// stripePrefixBytes is the length of a fabric's prefix, so that fabrics seldom wait for each other. Any length is correct.
+const stripePrefixBytes = 5
+
+func stripeOf(key []byte) (bit uint64) {
+	var sum byte
+	for _, b := range key[:min(len(key), stripePrefixBytes)] {
+		sum += b
+	}
+	return 1 << (sum % 64)
+}
+
+func stripesOfRange(lower, upper []byte) (mask uint64) {
+	if len(lower) >= stripePrefixBytes && bytes.HasPrefix(upper, lower[:stripePrefixBytes]) {
+		return stripeOf(lower)
+	}
+	return math.MaxUint64
+}
+
+// each visits the locks of a mask in ascending order.
+func (l *stripeLocks) each(mask uint64, visit func(*sync.Mutex)) {
+	for ; mask != 0; mask &= mask - 1 {
+		visit(&l[bits.TrailingZeros64(mask)])
+	}
+}

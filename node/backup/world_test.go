@@ -1,0 +1,210 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/kvtest"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+const testKey = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+
+// fakeBucket is an object store in memory.
+type fakeBucket struct {
+	down     atomic.Pointer[string] // calls for names with this prefix hang for a minute and fail
+	mu       sync.Mutex
+	data     map[string][]byte
+	modified map[string]time.Time
+}
+
+func (b *fakeBucket) call(ctx context.Context, name string, do func()) error {
+	if prefix := b.down.Load(); prefix != nil && strings.HasPrefix(name, *prefix) {
+		return errors.Join(errors.New("timeout"), env.Sleep(ctx, env.RealClock(), time.Minute))
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	do()
+	return nil
+}
+
+func (b *fakeBucket) Put(ctx context.Context, name string, data []byte) error {
+	return b.call(ctx, name, func() { b.data[name], b.modified[name] = slices.Clone(data), time.Now() })
+}
+
+func (b *fakeBucket) Get(ctx context.Context, name string) (data []byte, err error) {
+	if err = b.call(ctx, name, func() { data = slices.Clone(b.data[name]) }); err == nil && data == nil {
+		err = fs.ErrNotExist
+	}
+	return data, err
+}
+
+func (b *fakeBucket) List(ctx context.Context, prefix string) (objects []Object, err error) {
+	err = b.call(ctx, prefix, func() {
+		for _, name := range slices.Sorted(maps.Keys(b.data)) {
+			if strings.HasPrefix(name, prefix) {
+				objects = append(objects, Object{name, int64(len(b.data[name])), b.modified[name]})
+			}
+		}
+	})
+	return objects, err
+}
+
+func (b *fakeBucket) Delete(ctx context.Context, name string) error {
+	return b.call(ctx, name, func() { delete(b.data, name) })
+}
+
+type settableClock struct {
+	env.Clock
+	aheadMs atomic.Int64
+}
+
+func (c *settableClock) WallMs() int64 { return c.Clock.WallMs() + c.aheadMs.Load() }
+
+// world is a store with its shipper, in virtual time.
+type world struct {
+	*testing.T
+	cfg     Config
+	bucket  *fakeBucket
+	clock   *settableClock
+	random  env.Rand
+	shipper *Shipper
+	crash   func()
+}
+
+func inWorld(t *testing.T, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, bucket: &fakeBucket{data: map[string][]byte{}, modified: map[string]time.Time{}}, clock: &settableClock{Clock: env.RealClock()}, random: env.Seeded(1)}
+		w.cfg = Config{DB: memory.New(memory.Options{}), Env: env.Env{Clock: w.clock, Rand: env.Seeded(2)}, Log: slog.New(slog.DiscardHandler), OnSnapshot: func(int64) {},
+			LogInterval: 5 * time.Second, SnapshotInterval: 24 * time.Hour, Retention: 48 * time.Hour, BufferBytes: 1 << 20}
+		w.useKeys(testKey)
+		test(w)
+	})
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) useKeys(text string) {
+	keys, err := encrypted.ParseKeys(text)
+	w.must(err)
+	w.cfg.Repository = &Repository{Bucket: w.bucket, Location: "fra", Keys: keys}
+}
+
+func (w *world) start() {
+	ctx, cancel := context.WithCancel(w.Context())
+	shipper := NewShipper(w.cfg)
+	var running sync.WaitGroup
+	running.Go(func() { shipper.Run(ctx) })
+	w.shipper, w.crash = shipper, func() {
+		cancel()
+		running.Wait()
+	}
+	w.Cleanup(w.crash)
+	w.pass(time.Second)
+}
+
+func (w *world) pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// moment is a time with the contents of the store.
+type moment struct {
+	at    time.Time
+	state string
+}
+
+func (w *world) now() moment {
+	w.pass(time.Millisecond)
+	return moment{time.UnixMilli(w.clock.WallMs()), kvtest.Dump(w, w.cfg.DB, nil, []byte{machinePrefix})}
+}
+
+func (w *world) randomBatch(valueBytes int) kv.Batch {
+	key := func() []byte { return fmt.Appendf(nil, "key-%02d", env.Below(w.random, 30)) }
+	b := w.shipper.DB().NewBatch()
+	if b.Delete(key()); env.Below(w.random, 8) == 0 {
+		b.DeleteRange(key(), key())
+	}
+	b.Set(key(), env.Bytes(w.random, valueBytes))
+	return b
+}
+
+// write applies batches with a pause after each, and returns the moments right after them.
+func (w *world) write(batches, valueBytes int, pause time.Duration) (moments []moment) {
+	for range batches {
+		before := time.Now()
+		if kvtest.Commit(w, w.shipper.DB(), w.randomBatch(valueBytes)); time.Since(before) > 0 {
+			w.Fatal("a write has waited")
+		}
+		moments = append(moments, w.now())
+		w.pass(pause)
+	}
+	return moments
+}
+
+func (w *world) restore(at Point) (string, error) {
+	p, err := w.cfg.Repository.Plan(w.Context(), at)
+	if err != nil {
+		return "", err
+	}
+	db := memory.New(memory.Options{})
+	err = p.Restore(w.Context(), db, nil, func(int64, int64) {})
+	return kvtest.Dump(w, db, nil, nil), err
+}
+
+func (w *world) wantState(at Point, want string) {
+	w.Helper()
+	if got, err := w.restore(at); err != nil || got != want {
+		w.Fatalf("at %v: error %v, state %.60q, want %.60q", at.Time, err, got, want)
+	}
+}
+
+func (w *world) wantCovered(moments ...moment) {
+	w.Helper()
+	for _, m := range moments {
+		w.wantState(Point{Time: &m.at}, m.state)
+	}
+}
+
+func (w *world) wantRefused(at *time.Time, mark error) {
+	w.Helper()
+	if _, err := w.restore(Point{Time: at}); !errors.Is(err, mark) {
+		w.Fatalf("at %v: got %v, want %v", at, err, mark)
+	}
+}
+
+func (w *world) wantDamage(count int) {
+	w.Helper()
+	if report, err := w.cfg.Repository.Verify(w.Context(), func(int64, int64) {}); err != nil || len(report.Damage) != count {
+		w.Fatalf("verify: %v, %q; want %d findings", err, report.Damage, count)
+	}
+}
+
+func (w *world) objects(prefix string) []Object {
+	objects, err := w.bucket.List(w.Context(), prefix)
+	w.must(err)
+	return objects
+}
+
+func (w *world) flipBit(name string) {
+	w.must(w.bucket.call(w.Context(), name, func() { w.bucket.data[name][headerBytes] ^= 1 }))
+}
