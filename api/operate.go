@@ -208,7 +208,7 @@ func (s *Service) SetAnchor(ctx context.Context, c *Call, location string, force
 	return orNil(s.planet.SetAnchor(ctx, c.Tenant, c.FabricName, location, force))
 }
 
-// Backup writes a copy of everything to a new folder on this machine.
+// Backup writes a copy of everything to a new folder on this machine, or to s3://BUCKET/PATH.
 func (s *Service) Backup(ctx context.Context, c *Call, folder string) error {
 	if err := requirePlanetAdmin(c); err != nil {
 		return err
@@ -216,7 +216,7 @@ func (s *Service) Backup(ctx context.Context, c *Call, folder string) error {
 	if folder == "" || strings.ContainsRune(folder, 0) {
 		return Fail(BadParameter, "path is missing: want a folder that does not exist yet")
 	}
-	if !filepath.IsAbs(folder) {
+	if !filepath.IsAbs(folder) && !strings.HasPrefix(folder, "s3://") {
 		return Fail(BadParameter, "path %s: want an absolute one: a relative one would be taken from the server's working directory", quote(folder))
 	}
 	return orNil(s.planet.Backup(ctx, folder))

@@ -246,7 +246,7 @@ type LinkChange struct {
 // Operations are what an operator asks of this location.
 type Operations interface {
 	// Backup writes a consistent copy of everything to a folder that must not
-	// exist, on the machine of the location.
+	// exist, on the machine of the location, or to s3://BUCKET/PATH.
 	Backup(ctx context.Context, folder string) error
 	Health() Health
 	// Limits lists the limits that the configuration sets.

@@ -229,7 +229,7 @@ func (c *Client) Ready(ctx context.Context) error {
 }
 
 // Backup writes a consistent copy of the location to a folder of the
-// server's machine; the folder must not exist yet.
+// server's machine; the folder must not exist yet. It also takes s3://BUCKET/PATH.
 func (c *Client) Backup(ctx context.Context, folder string) error {
 	if err := c.single("backup"); err != nil {
 		return err

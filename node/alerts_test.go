@@ -188,7 +188,7 @@ func (m *monitored) losePeer() {
 	m.expect("writes for a dead peer", positive("selvedge_replication_lag_seconds", "selvedge_pipeline_stalled"), "SelvedgeLag", "SelvedgePipelineStalled")
 }
 
-// damageFiles restarts a single location with a damaged table, a torn log and a certificate that ends tomorrow.
+// damageFiles restarts a single location with a damaged table, a torn log, a missing bucket and a certificate that ends tomorrow.
 func (m *monitored) damageFiles() {
 	t, cfg, dir := m.t, m.config("fra"), m.t.TempDir()
 	texts := fillShop(m.served, 1000)
@@ -203,6 +203,8 @@ func (m *monitored) damageFiles() {
 	writeCertificate(t, dir, 1, time.Now().Add(24*time.Hour))
 	cert := filepath.Join(dir, "cert.pem")
 	cfg.Mesh.Key, cfg.Mesh.TLS = "", node.TLSFiles{Cert: cert, CA: cert, Key: filepath.Join(dir, "key.pem")}
+	useObjectStore(t, &cfg, http.NotFoundHandler())
 	m.startWith(cfg)
 	m.expect("damaged files", positive("selvedge_store_damaged_files"), "SelvedgeDamage", "SelvedgeLogDiscarded", "SelvedgeCertificateEnds")
+	m.expect("an object store that refuses", positive("selvedge_backup_lag_seconds"), "SelvedgeBackupLag")
 }

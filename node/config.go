@@ -25,6 +25,7 @@ type Config struct {
 	MQTT         MQTTConfig
 	Mesh         MeshConfig
 	Encryption   EncryptionConfig
+	Backup       BackupConfig
 	SignIn       SignInConfig
 	SignUp       SignUpConfig
 	RootKey      string
@@ -186,6 +187,7 @@ func (c Config) Validate() []string {
 	c.validateLocation(say)
 	c.validateAddresses(say)
 	c.validateAuthorities(say)
+	c.Backup.validate(say)
 	c.validateSignIn(say)
 	c.validateSignUp(say)
 	c.validateLimits(say)

@@ -93,7 +93,7 @@ func fabricOf(key []byte) (group string, end []byte) {
 
 // forget deletes the tables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
-	n.go_(func(context.Context) { forgetNow(n, id, number) })
+	n.go_(func(context.Context) { n.backups.betweenSnapshots(func() { forgetNow(n, id, number) }) })
 }
 
 func forgetNow(n *Node, id string, number uint32) {

@@ -10,6 +10,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,8 @@ type shared struct {
 	rejoining func()
 	// member is called when the location is a member of its planet, and returns when it may take part; nil where nobody waits for others.
 	member func(context.Context) error
+	// isolatedTenant is the tenant whose data an IsolatedCopy serves, empty for other locations.
+	isolatedTenant string
 	// newKey makes up and keeps the root API key of a planet that has none, nil in serve; remembered says that the key in
 	// the configuration is from there, for a planet that may have it no more.
 	newKey     func(tenant string) (string, error)
@@ -89,6 +92,7 @@ type Node struct {
 	log         *slog.Logger
 	db          *store
 	registry    registry
+	backups     *backups
 	transport   *mesh.Transport
 	guard       *guard
 	founder     *founderCheck
@@ -273,6 +277,9 @@ func (n *Node) openStore() error {
 	if found && id.Location != n.cfg.Location.Name {
 		return fmt.Errorf("data folder %s belongs to location %q, not %q", n.cfg.Data, id.Location, n.cfg.Location.Name)
 	}
+	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
+		return err
+	}
 	if err := n.beReadOnly(); err != nil {
 		return err
 	}
@@ -366,7 +373,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 		return err
 	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
-		Open: n.shared.open, OpenTenant: n.tenant, Home: system.reg.Tenant, Operations: operation.Denials(), CheapHashes: n.cfg.Fixture != nil})
+		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(), CheapHashes: n.cfg.Fixture != nil})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {
 		return err
 	}
@@ -421,6 +428,7 @@ func (n *Node) end(ctx context.Context) error {
 	for _, h := range n.all() {
 		failed = append(failed, h.close())
 	}
+	n.backups.close(ctx)
 	if n.db != nil {
 		failed = append(failed, n.db.Close())
 	}

@@ -122,7 +122,7 @@ func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func(
 		defer close(done)
 		select {
 		case <-h.node.serving:
-			if h.awaitReady(ctx) == nil {
+			if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil {
 				run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
 			}
 		case <-ctx.Done():

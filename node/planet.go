@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
@@ -419,8 +420,11 @@ func (n *Node) refusal(err error) error {
 	return api.Fail(api.Refused, "%v", err)
 }
 
-// Backup writes a consistent copy of the store to a folder, and verifies it. That may take longer than the deadline of a request.
+// Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.
 func (n *Node) Backup(_ context.Context, folder string) error {
+	if s3.IsURL(folder) {
+		return n.backups.snapshot(n.ctx, folder)
+	}
 	if there, err := disk.Exists(n.shared.fs, folder); err != nil || there {
 		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
 	}

@@ -69,7 +69,7 @@ func extrapolate(metric string, before, after float64) string {
 	switch {
 	case strings.HasSuffix(metric, "_total"):
 		step = max(after-before, 0)
-	case metric == "selvedge_replication_lag_seconds" && after > 0:
+	case metric == "selvedge_replication_lag_seconds" && after > 0, metric == "selvedge_backup_lag_seconds" && after > 0:
 		step = 60
 	case metric == "selvedge_last_backup_timestamp_seconds", metric == "selvedge_certificate_ends_seconds", metric == "process_start_time_seconds":
 		after -= float64(time.Now().Unix()) // the clock of promtool starts at 0

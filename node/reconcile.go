@@ -15,6 +15,9 @@ import (
 // reconcile brings what lives here in line with the directory, again and again: fabrics to join, to drop, members to
 // evict, peers to dial.
 func (n *Node) reconcile(ctx context.Context) {
+	if n.shared.isolatedTenant != "" { // its fabrics stay as the backup has them
+		return
+	}
 	n.go_(n.watchStanding)
 	var last time.Duration // when the comparison before this one began
 	for {

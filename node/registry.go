@@ -103,8 +103,10 @@ func (r registry) identity() (identityRecord, bool, error) {
 func (r registry) setIdentity(i identityRecord) error { return r.put(identityKey, i) }
 
 // fabrics lists what is registered, in order of id.
-func (r registry) fabrics() ([]registration, error) {
-	it, err := r.db.Scan(fabricSpace, fabricEnd)
+func (r registry) fabrics() ([]registration, error) { return readRegistrations(r.db) }
+
+func readRegistrations(from kv.Reader) ([]registration, error) {
+	it, err := from.Scan(fabricSpace, fabricEnd)
 	if err != nil {
 		return nil, err
 	}

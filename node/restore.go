@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
@@ -17,6 +18,8 @@ import (
 // after the backup.
 type Restorer struct {
 	Backup, Data string
+	// Plan is the state to restore from an object store. If it is nil, Backup is a folder.
+	Plan *backup.Plan
 	// Alone declares the planet's other locations permanently gone, so the location continues
 	// from the backup without them. Otherwise it rejoins them, copies their data, and keeps
 	// its local collections and subscriptions.
@@ -24,9 +27,11 @@ type Restorer struct {
 	// DiscardDamagedLog accepts the loss of the writes from the first damaged record of the write-ahead log on.
 	DiscardDamagedLog bool
 	Encryption        EncryptionConfig
-	// Progress, if set, receives the bytes done so far. Each byte counts twice: it is copied,
+	// Progress, if set, receives the bytes done so far. Each byte of a folder counts twice: it is copied,
 	// then verified.
 	Progress func(done, total int64)
+
+	filter backup.Filter // of the keys of Plan
 }
 
 // withoutLostAndFound removes the folder that the file system keeps in every mount point.
@@ -35,8 +40,8 @@ func withoutLostAndFound(names []string) []string {
 }
 
 // Restore runs a Restorer that accepts no damage.
-func Restore(ctx context.Context, backup, data string, alone bool, e EncryptionConfig) error {
-	_, err := Restorer{Backup: backup, Data: data, Alone: alone, Encryption: e}.Run(ctx)
+func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionConfig) error {
+	_, err := Restorer{Backup: folder, Data: data, Alone: alone, Encryption: e}.Run(ctx)
 	return err
 }
 
@@ -45,6 +50,12 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
 	if names, err := fs.List(r.Data); err == nil && len(withoutLostAndFound(names)) > 0 {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
+	}
+	if r.Progress == nil {
+		r.Progress = func(int64, int64) {}
+	}
+	if r.Plan != nil {
+		return nil, r.download(ctx)
 	}
 	names, err := fs.List(r.Backup)
 	if err != nil {
@@ -58,9 +69,6 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	}
 	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
 		return nil, err
-	}
-	if r.Progress == nil {
-		r.Progress = func(int64, int64) {}
 	}
 	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool { return name == engineFolder })
 	size, err := r.copyFiles(ctx, fs, names)

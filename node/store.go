@@ -11,6 +11,9 @@ type store struct {
 	writer kv.DB // takes the batches: DB itself, or what passes them on to it
 }
 
+// NewBatch implements kv.DB.
+func (s *store) NewBatch() kv.Batch { return s.writer.NewBatch() }
+
 // Apply implements kv.DB.
 func (s *store) Apply(b kv.Batch) (kv.Pending, error) { return s.writer.Apply(b) }
 

@@ -160,11 +160,12 @@ func apiLimits(l *LimitsConfig) api.Limits {
 		Jobs:         api.JobLimits{Kept: int(l.Job.Kept), Size: l.Job.Size, Memory: l.Job.Memory, TTL: l.Job.Time}}
 }
 
-// serveWeb begins to answer everything.
+// serveWeb begins to answer everything, and to back up what is written.
 func (n *Node) serveWeb() {
 	if err := spoolFolder(&n.cfg).Clear(); err != nil { // the store is open, so no other process uses the folder
 		n.log.Warn("the temporary files of an earlier run cannot be removed", "error", err)
 	}
+	n.go_(n.backups.shipper.Run)
 	n.web.service.Attach(n.access)
 	n.started.Store(true)
 	n.web.server.Open()
@@ -220,7 +221,7 @@ var (
 
 // Describe names the metrics.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds} {
+	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds, metricBackupLag, metricBackupBuffer} {
 		to <- d
 	}
 	describeHealth(to)
@@ -250,5 +251,6 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(metricEnds, prometheus.GaugeValue, float64(end.Unix()), of)
 	}
 	n := c.node
+	n.backups.collect(to)
 	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

@@ -27,6 +27,7 @@ type exportFlags struct {
 	withDefinition, quiet  bool
 	csv                    rowfile.CSVOptions
 	compress               bool // the file's name ends with .gz
+	temporary              bool // the user never sees the files
 }
 
 const escapeFormulasHelp = "A spreadsheet runs a text that begins with =, +, - or @ as a formula, even one from untrusted data.\n" +
@@ -171,7 +172,7 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 		return err
 	}
 	fmt.Fprintf(a.err, "exported %d\n", source.count)
-	if !o.quiet {
+	if !o.quiet && !o.temporary {
 		a.printDefinitionHint(ctx, c, collection, o)
 	}
 	return nil

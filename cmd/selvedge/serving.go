@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/node/logdedup"
 )
 
@@ -256,15 +257,24 @@ func untilEnd(ctx context.Context, p planet, told io.Writer) error {
 }
 
 func (a *app) backupCommand() *cobra.Command {
-	return a.withClientFlags(&cobra.Command{
-		Use:   "backup FOLDER",
+	var to string
+	c := a.withClientFlags(&cobra.Command{
+		Use:   "backup [FOLDER]",
 		Short: "Copy a location's data while it runs",
 		Long: "Copy all data of the location at --url, consistently and while it runs, to a folder on the location's own machine.\n" +
 			"The folder must not exist; a relative one is taken from here, and only where the location is on this machine. restore\n" +
-			"makes a location of it. The location verifies the copy, and deletes it if it is damaged.",
+			"makes a location of it. The location verifies the copy, and deletes it if it is damaged.\n\n" +
+			"With --to s3://BUCKET/PATH the location uploads an encrypted snapshot, without the parts that are there already, and reads it back.\n" +
+			"It takes the endpoint, the credentials and the key from its own configuration. Its setting backup.to makes backups continuous.",
 		Example: "  selvedge backup ./fra-2026-01-31\n  selvedge backup ./syd-2026-01-31 --url http://127.0.0.1:8401",
-		Args:    cobra.ExactArgs(1),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if to != "" {
+				args = append(args, to)
+			}
+			if len(args) != 1 {
+				return usagef("want either a FOLDER or --to s3://BUCKET/PATH")
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
@@ -282,13 +292,18 @@ func (a *app) backupCommand() *cobra.Command {
 			return a.print(map[string]string{"folder": folder}, func(w io.Writer) { fmt.Fprintf(w, "copied to %s\n", folder) })
 		},
 	})
+	c.Flags().StringVar(&to, "to", "", "s3://BUCKET/PATH, in place of a folder")
+	return c
 }
 
 // backupFolder is the folder as the location's machine knows it. A relative one
 // means something only where that is this machine.
 func backupFolder(folder, location string) (string, error) {
-	if filepath.IsAbs(folder) {
+	if filepath.IsAbs(folder) || s3.IsURL(folder) {
 		return folder, nil
+	}
+	if strings.Contains(folder, "://") {
+		return "", usagef("%s: want a folder or s3://BUCKET/PATH", folder)
 	}
 	where, err := url.Parse(location)
 	if err == nil {
@@ -298,41 +313,4 @@ func backupFolder(folder, location string) (string, error) {
 		}
 	}
 	return "", usagef("folder %s: want an absolute path: it is one of the machine of %s, not of this one", folder, location)
-}
-
-func (a *app) restoreCommand() *cobra.Command {
-	var r node.Restorer
-	c := &cobra.Command{
-		Use:   "restore FOLDER --data DIR",
-		Short: "Restore a data folder from a backup",
-		Long: "Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location\n" +
-			"that starts on it is always a new incarnation: it takes up what the others have, and nothing that it had\n" +
-			"acknowledged after the backup is asked from it. When the other locations of its planet are gone for good, --alone\n" +
-			"lets it go on from the backup without them. Local collections and subscriptions are those of the backup. A damaged\n" +
-			"backup is refused. An encrypted one needs its key.",
-		Example: "  selvedge restore ./fra-2026-01-31 --data ./restored",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if r.Data == "" {
-				return usagef("--data is missing: the folder to make")
-			}
-			bar := progress.OfBytes(a.err, "restored")
-			r.Backup, r.Progress = args[0], bar.Set
-			discarded, err := r.Run(cmd.Context())
-			if bar.Close(); err != nil {
-				return fmt.Errorf("restore: %w", err)
-			}
-			for _, tail := range discarded {
-				fmt.Fprintln(a.err, "warning: discarded", tail)
-			}
-			return a.print(map[string]any{"data": r.Data}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data)
-			})
-		},
-	}
-	c.Flags().StringVar(&r.Data, "data", "", "folder to make (required)")
-	keyFileFlag(c, &r.Encryption)
-	c.Flags().BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "accept the loss of all writes from the first damaged record of the write-ahead log on")
-	c.Flags().BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
-	return c
 }

@@ -8,22 +8,32 @@ import (
 
 	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
 
 func (a *app) verifyCommand() *cobra.Command {
 	var encryption node.EncryptionConfig
+	var bucket bucketFlags
+	var listOnly bool
 	c := &cobra.Command{
-		Use:   "verify FOLDER",
+		Use:   "verify BACKUP",
 		Short: "Check a backup or a data folder for damage",
 		Long: "Check a backup, or the data folder of a stopped location: read the manifest, the write-ahead log and every\n" +
 			"block of every table, and compare their checksums. It changes nothing, and exits with 1 if a file is damaged or missing.\n" +
-			"An encrypted folder needs its key.",
+			"An encrypted folder needs its key.\n\n" +
+			"Of a backup at s3://BUCKET/PATH it reads every object that a restore may need, and lists the times that can be restored.\n" + bucketHelp,
 		Example: "  selvedge backup ./fra-2026-02-28\n  selvedge verify ./fra-2026-02-28",
 		Args:    cobra.ExactArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkSource(cmd, args[0], "list"); err != nil {
+				return err
+			}
+			if s3.IsURL(args[0]) {
+				return bucket.verify(cmd.Context(), a, args[0], encryption, listOnly)
+			}
 			bar := progress.OfBytes(a.err, "verified")
 			found, err := node.Verify(cmd.Context(), args[0], encryption, bar.Set)
 			bar.Close()
@@ -40,6 +50,8 @@ func (a *app) verifyCommand() *cobra.Command {
 		},
 	}
 	keyFileFlag(c, &encryption)
+	bucket.add(c)
+	c.Flags().BoolVar(&listOnly, "list", false, "only list the times that a backup in an object store covers")
 	return c
 }
 

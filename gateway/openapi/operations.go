@@ -243,5 +243,5 @@ var placeOperations = []Operation{
 	{Method: "GET", Path: "/health/live", Also: "HEAD /health/live", ID: "getLive", Summary: "Is 200 while the process works.", Replies: `200 Health; 503 Health`},
 	{Method: "GET", Path: "/health/ready", Also: "HEAD /health/ready", ID: "getReady", Summary: "Is 200 while it should be given requests.", Replies: `200 Health; 503 Health`},
 	{Method: "GET", Path: "/metrics", Also: "HEAD /metrics", ID: "getMetrics", Summary: "Gives figures for Prometheus.", Media: "text/plain", Replies: `200`},
-	{Method: "POST", Path: "/backup", ID: "backUp", Names: "path", Summary: "Writes a copy of everything into a new folder on the location's machine.", Body: `{path: string}`, Replies: `200 {...Ok, path: string}`},
+	{Method: "POST", Path: "/backup", ID: "backUp", Names: "path", Summary: "Writes a copy of everything into a new folder on the location's machine, or to s3://BUCKET/PATH.", Body: `{path: string}`, Replies: `200 {...Ok, path: string}`},
 }

@@ -20,6 +20,8 @@ type Config struct {
 	Store StoreInfo
 	Env   env.Env
 	Log   *slog.Logger
+	// CheckSnapshot is called when all of a state is read. An error discards the snapshot.
+	CheckSnapshot func(state kv.Reader) error
 	// OnSnapshot receives the time of each complete snapshot.
 	OnSnapshot func(timeMs int64)
 
@@ -214,7 +216,7 @@ func (s *Shipper) snapshotLoop(ctx context.Context) {
 	}
 }
 
-// Exclusive runs work while no snapshot is being read. Work that removes keys even from the snapshots of a store needs it.
+// Exclusive runs work while no snapshot is being read.
 func (s *Shipper) Exclusive(ctx context.Context, work func() error) error {
 	select {
 	case s.snapshotTurn <- struct{}{}: // a free turn wins over an ended context
@@ -244,7 +246,7 @@ func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) 
 	signal(s.recorder.due) // so that the log reaches the snapshot
 	var scanned, uploaded int64
 	logged := s.cfg.Env.Clock.Monotonic()
-	w := snapshotWriter{repository: to, rereadAll: rereadAll, progress: func(moreScanned, moreUploaded int64) {
+	w := snapshotWriter{repository: to, rereadAll: rereadAll, check: s.cfg.CheckSnapshot, progress: func(moreScanned, moreUploaded int64) {
 		scanned, uploaded = scanned+moreScanned, uploaded+moreUploaded
 		if now := s.cfg.Env.Clock.Monotonic(); now-logged >= progressInterval {
 			logged = now

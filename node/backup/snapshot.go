@@ -79,6 +79,7 @@ func scanChunk(from kv.Reader, lower []byte) (*chunkUpload, error) {
 type snapshotWriter struct {
 	repository *Repository
 	rereadAll  bool
+	check      func(kv.Reader) error
 	progress   func(scanned, uploaded int64)
 	serial     int64
 	stored     map[string]int64 // sizes of the chunks in the bucket
@@ -151,7 +152,7 @@ func (w *snapshotWriter) write(ctx context.Context, p *position, info StoreInfo)
 		w.progress(int64(len(c.content)), uploaded)
 		return nil
 	})
-	if err = errors.Join(scanErr, err); err != nil {
+	if err = errors.Join(scanErr, err, w.check(p.state)); err != nil {
 		return err
 	}
 	return w.publish(ctx, p, &m)

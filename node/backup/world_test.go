@@ -91,6 +91,7 @@ func inWorld(t *testing.T, test func(w *world)) {
 		w := &world{T: t, bucket: &fakeBucket{data: map[string][]byte{}, modified: map[string]time.Time{}}, clock: &settableClock{Clock: env.RealClock()}, random: env.Seeded(1)}
 		w.cfg = Config{DB: memory.New(memory.Options{}), Env: env.Env{Clock: w.clock, Rand: env.Seeded(2)}, Log: slog.New(slog.DiscardHandler), OnSnapshot: func(int64) {},
 			LogInterval: 5 * time.Second, SnapshotInterval: 24 * time.Hour, Retention: 48 * time.Hour, BufferBytes: 1 << 20}
+		w.cfg.CheckSnapshot = func(kv.Reader) error { return nil }
 		w.useKeys(testKey)
 		test(w)
 	})

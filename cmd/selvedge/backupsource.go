@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+)
+
+// bucketFlags are the flags of the commands that read a backup in an object store.
+type bucketFlags struct {
+	store    node.ObjectStoreConfig
+	location string
+}
+
+const bucketHelp = "Credentials for s3://BUCKET/PATH come from $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or from the credentials file of AWS."
+
+func (b *bucketFlags) add(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&b.store.S3.Endpoint, "endpoint", "", "URL of the object store ($AWS_ENDPOINT_URL)")
+	f.StringVar(&b.store.S3.Region, "region", "", "region of the bucket ($AWS_REGION)")
+	f.StringVar(&b.store.Keys.KeyFile, "backup-key-file", "", "file with the keys of a backup in an object store (default: that of --encryption-key-file)")
+	f.StringVar(&b.location, "location", "", "location whose backup to read, if the path has those of several")
+}
+
+// checkSource refuses an invalid address, and for a folder the flags that need an object store.
+func checkSource(cmd *cobra.Command, source string, moreFlags ...string) error {
+	if !s3.IsURL(source) {
+		return refuseFlags(cmd, "needs a backup at s3://BUCKET/PATH, not a folder", append(moreFlags, "endpoint", "region", "backup-key-file", "location")...)
+	}
+	if _, err := s3.Parse(source); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+func refuseFlags(cmd *cobra.Command, reason string, names ...string) error {
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return usagef("--%s %s", name, reason)
+		}
+	}
+	return nil
+}
+
+func (b *bucketFlags) open(ctx context.Context, a *app, address string, dataKeys node.EncryptionConfig) (_ *backup.Repository, release func(), err error) {
+	b.store.S3.Environment = a.environment
+	return b.store.OpenRepository(ctx, address, b.location, dataKeys)
+}
+
+// verify checks a backup in an object store, or only lists what it covers.
+func (b *bucketFlags) verify(ctx context.Context, a *app, address string, dataKeys node.EncryptionConfig, listOnly bool) error {
+	repository, release, err := b.open(ctx, a, address, dataKeys)
+	if err != nil {
+		return fmt.Errorf("verify: %w", err)
+	}
+	defer release()
+	var report backup.Report
+	if listOnly {
+		report.Ranges, err = repository.Ranges(ctx)
+	} else {
+		bar := progress.OfBytes(a.err, "verified")
+		report, err = repository.Verify(ctx, bar.Set)
+		bar.Close()
+	}
+	if err != nil {
+		return fmt.Errorf("verify: %w", err)
+	}
+	err = a.print(report, func(w io.Writer) {
+		for _, r := range report.Ranges {
+			fmt.Fprintln(w, "covers", r)
+		}
+		for _, damage := range report.Damage {
+			fmt.Fprintln(w, damage)
+		}
+		if !listOnly && len(report.Damage) == 0 {
+			fmt.Fprintf(w, "no damage in %s (objects: %d, %s)\n", address, report.Objects, binarySize(report.Bytes))
+		}
+	})
+	if err == nil && len(report.Damage) > 0 {
+		err = fmt.Errorf("verify: parts of %s cannot be read: unless a key is missing, make a new snapshot with selvedge backup --to %[1]s", address)
+	}
+	return err
+}

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+)
+
+// restoreFlags are the flags of the restore command.
+type restoreFlags struct {
+	restorer   node.Restorer
+	bucket     bucketFlags
+	at         string
+	point      backup.Point
+	collection recoveryFlags
+}
+
+const restoreHelp = `Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location
+that starts on it is always a new incarnation: it takes up what the others have, and nothing that it had
+acknowledged after the backup is asked from it. When the other locations of its planet are gone for good, --alone
+lets it go on from the backup without them. Local collections and subscriptions are those of the backup. A damaged
+backup is refused. An encrypted one needs its key.
+
+The backup is a folder or s3://BUCKET/PATH. From the latter, --at restores the state of any time that the backup covers.
+` + bucketHelp + `
+
+With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and promises.`
+
+func (a *app) restoreCommand() *cobra.Command {
+	var o restoreFlags
+	c := a.withClientFlags(&cobra.Command{
+		Use:     "restore BACKUP --data DIR",
+		Short:   "Restore a data folder or a collection from a backup",
+		Long:    restoreHelp,
+		Example: "  selvedge restore ./fra-2026-01-31 --data ./restored",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.restorer.Backup = args[0]
+			if err := o.parse(cmd); err != nil {
+				return err
+			}
+			if err := o.run(cmd.Context(), a); err != nil {
+				return fmt.Errorf("restore: %w", err)
+			}
+			return nil
+		},
+	})
+	f, r := c.Flags(), &o.restorer
+	f.StringVar(&r.Data, "data", "", "folder to make (required, except with --collection)")
+	keyFileFlag(c, &r.Encryption)
+	f.BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "accept the loss of all writes from the first damaged record of the write-ahead log on")
+	f.BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
+	f.StringVar(&o.at, "at", "", "restore the writes before this time, such as 2026-01-31T14:05:00Z (default: all that the backup has)")
+	f.StringVar(&o.point.Generation, "generation", "", "history to restore, if the backup has several for that time")
+	o.bucket.add(c)
+	o.collection.add(c)
+	return c
+}
+
+func (o *restoreFlags) parse(cmd *cobra.Command) error {
+	r := &o.restorer
+	if r.Data == "" && o.collection.name == "" {
+		return usagef("--data is missing: the folder to make; or --collection, to restore one into the running planet")
+	}
+	if err := checkSource(cmd, r.Backup, "at", "generation"); err != nil {
+		return err
+	}
+	if r.DiscardDamagedLog && s3.IsURL(r.Backup) {
+		return usagef("--discard-damaged-log needs a folder: choose a time before the damage with --at")
+	}
+	if cmd.Flags().Changed("at") {
+		at, err := time.Parse(time.RFC3339, o.at)
+		if err != nil {
+			return usagef("--at %q: want a time with its zone, such as 2026-01-31T14:05:00Z or 2026-01-31T15:05:00.250+01:00", o.at)
+		}
+		o.point.Time = &at
+	}
+	return o.collection.check(cmd)
+}
+
+func (o *restoreFlags) run(ctx context.Context, a *app) error {
+	r := o.restorer
+	result := map[string]any{"data": r.Data}
+	if s3.IsURL(r.Backup) {
+		repository, release, err := o.bucket.open(ctx, a, r.Backup, r.Encryption)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if r.Plan, err = repository.Plan(ctx, o.point); err != nil {
+			return err
+		}
+		result["location"], result["at"] = repository.Location, r.Plan.Time
+		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
+	}
+	if o.collection.name != "" {
+		return o.collection.run(ctx, a, r)
+	}
+	bar := progress.OfBytes(a.err, "restored")
+	r.Progress = bar.Set
+	discarded, err := r.Run(ctx)
+	if bar.Close(); err != nil {
+		return err
+	}
+	for _, tail := range discarded {
+		fmt.Fprintln(a.err, "warning: discarded", tail)
+	}
+	if o.point.Time != nil && !r.Alone {
+		fmt.Fprintln(a.err, "warning: without --alone, the location takes the present data of each fabric that has other members")
+	}
+	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })
+}

@@ -1,0 +1,210 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+)
+
+func awaitTrue(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(examplePatience); !holds(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timeout: %s", what)
+		}
+	}
+}
+
+// startSeaweed starts an S3 server on loopback with the bucket "backups", and returns its URL.
+func startSeaweed(t *testing.T) string {
+	t.Helper()
+	dir, port := t.TempDir(), testport.Take(t, 8)
+	identities := write(t, "s3.json", `{"identities":[{"name":"test","credentials":[{"accessKey":"id","secretKey":"secret"}],"actions":["Admin","Read","Write","List"]}]}`)
+	args := []string{"-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
+		"-master.volumeSizeLimitMB=16", "-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
+		"-s3", "-s3.config=" + identities, "-s3.port.iceberg=0", "-s3.localSocket=s3.sock"}
+	for i, part := range []string{"s3", "master", "volume", "filer"} {
+		args = append(args, fmt.Sprintf("-%s.port=%d", part, port+2*i), fmt.Sprintf("-%s.port.grpc=%d", part, port+2*i+1))
+	}
+	var log strings.Builder
+	server := exec.Command("weed", args...)
+	server.Dir, server.Env, server.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, &log
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = server.Process.Kill()
+		if _ = server.Wait(); t.Failed() {
+			t.Log("the end of the log of SeaweedFS:\n", log.String()[max(log.Len()-2000, 0):])
+		}
+	})
+	address := fmt.Sprintf("127.0.0.1:%d", port)
+	admin, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("id", "secret", ""), Region: "us-east-1", MaxRetries: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitTrue(t, "SeaweedFS takes an object", func() bool {
+		_ = admin.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{}) // an earlier attempt may have made it
+		_, err := admin.PutObject(t.Context(), "backups", "probe", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		return err == nil
+	})
+	return "http://" + address
+}
+
+// checkDeletion covers what the retention needs of a real server, since no object of the test grows old enough.
+func checkDeletion(t *testing.T, environment []string) {
+	bucket, err := s3.Open("s3://backups", s3.Config{Environment: environment}, env.Real().Net)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bucket.Close()
+	if objects, err := bucket.List(t.Context(), "probe"); err != nil || len(objects) != 1 || objects[0].Modified.IsZero() {
+		t.Errorf("listed %v, %v", objects, err)
+	}
+	if err := bucket.Delete(t.Context(), "probe"); err != nil {
+		t.Error(err)
+	}
+	if _, err := bucket.Get(t.Context(), "probe"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after the deletion: %v", err)
+	}
+}
+
+// s3Story is a planet that follows the manual's page about backups in S3.
+type s3Story struct {
+	*testing.T
+	dir, keyFile string
+	port         int
+	environment  []string
+	fixture      *node.Fixture
+}
+
+// serve starts the location with this index on a folder.
+func (s *s3Story) serve(index int, folder, settings string) *node.Node {
+	s.Helper()
+	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+2)}[index]
+	cfg, err := node.LoadConfig(fmt.Appendf(nil, "location: {name: %s}\ndata: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-both-of-them, %s\n%s",
+		[]string{"fra", "syd"}[index], filepath.Join(s.dir, folder), s.port+index, s.port+2+index, role, settings), s.environment)
+	if err != nil {
+		s.Fatal(err)
+	}
+	cfg.Fixture = s.fixture
+	n, err := node.Start(s.Context(), cfg)
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(func() { _ = n.Close(context.Background()) })
+	return n
+}
+
+// run runs a line of the page at fra.
+func (s *s3Story) run(line string) result {
+	s.Helper()
+	line = strings.NewReplacer("selvedge ", "", "backup.key", s.keyFile, "./", s.dir+"/").Replace(line)
+	return runWith(s.T, "", s.environment, strings.Fields(line)...)
+}
+
+// await repeats a command that depends on replication.
+func (s *s3Story) await(line string, code int, text string) {
+	s.Helper()
+	awaitTrue(s.T, line, func() bool {
+		r := s.run(line)
+		return r.code == code && strings.Contains(r.out+r.err, text)
+	})
+}
+
+// digest is that of the fabric shop, or empty while the location does not have it.
+func (s *s3Story) digest(n *node.Node) string {
+	c, err := client.New(client.Config{URL: n.URL(), APIKey: testKey, Fabric: "shop"})
+	if err != nil {
+		s.Fatal(err)
+	}
+	d, _ := c.Digest(s.Context(), "")
+	return d.Digest
+}
+
+func TestBackupToS3(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("weed"); err != nil && os.Getenv("CI") == "" {
+		t.Logf("backups in S3 are not tested: install SeaweedFS (%v)", err)
+		return
+	}
+	endpoint := startSeaweed(t)
+	s := &s3Story{T: t, dir: t.TempDir(), port: testport.Take(t, 4), keyFile: write(t, "key", node.NewEncryptionKey()), fixture: node.NewFixture()}
+	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey, "SELVEDGE_BACKUP_LOG_INTERVAL=500ms",
+		"SELVEDGE_BACKUP_ENDPOINT=" + endpoint, "AWS_ENDPOINT_URL=" + endpoint, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"}
+	checkDeletion(t, s.environment)
+	blocks := regexp.MustCompile("(?s)```(?:sh|yaml)\n(.*?)\n```").FindAllStringSubmatch(readText(t, "../../docs/operate/s3-backup.md"), -1)
+	if len(blocks) != 5 {
+		t.Fatalf("the page has %d blocks", len(blocks))
+	}
+	settings, backUp, verify := strings.Replace(blocks[0][1], "backup.key", s.keyFile, 1), blocks[1][1], blocks[2][1]
+	fra, syd := s.serve(0, "fra", settings), s.serve(1, "syd", "encryption: {key-file: "+s.keyFile+"}")
+	atSyd := " --fabric shop --url " + syd.URL()
+	s.run("fabric create shop --locations fra,syd").want(t, exitDone)
+	s.await("fabric locations shop --url "+syd.URL(), exitDone, "fra, syd")
+	s.await("collection create customers --unique email --fabric shop", exitDone, "")
+	s.await(`put customers/ana {"email":"ana"} --fabric shop`, exitDone, "")
+	s.run(backUp).want(t, exitDone, "copied to s3://backups/shop")
+	s.await(`put customers/bob {"email":"bob"}`+atSyd, exitDone, "")
+	s.await("get customers/bob --fabric shop", exitDone, "bob")
+
+	var second time.Time
+	var want string
+	awaitTrue(t, "a second at which nothing changes", func() bool {
+		want = s.digest(fra)
+		second = time.Now().Add(100 * time.Millisecond).Truncate(time.Second).Add(time.Second)
+		time.Sleep(time.Until(second) + 100*time.Millisecond)
+		return want != "" && want == s.digest(fra) && want == s.digest(syd)
+	})
+	at := func(line string, when time.Time) string {
+		return strings.Replace(line, "2026-01-31T14:05:00Z", when.Format(time.RFC3339), 1)
+	}
+	s.run(`put customers/later {"email":"later"} --fabric shop`).want(t, exitDone)
+	s.run("collection drop customers --fabric shop").want(t, exitDone)
+	var restored result
+	awaitTrue(t, "the log reaches that second", func() bool {
+		restored = s.run(at(blocks[3][1], second))
+		return !strings.Contains(restored.err, "does not cover")
+	})
+	restored.want(t, exitDone, "imported 2, skipped 0")
+	s.await("status --wait --fabric shop", exitDone, "")
+	s.await(`put customers/twin {"email":"bob"}`+atSyd, exitFailed, "1210")
+
+	// syd has no continuous backup, and uses the key of its data.
+	s.run("backup --to s3://backups/once --url "+syd.URL()).want(t, exitDone)
+	s.run("restore s3://backups/once --data ./once --backup-key-file backup.key").want(t, exitFailed, "plain text")
+	s.run("restore s3://backups/once --data ./once --encryption-key-file backup.key").want(t, exitDone)
+	s.run("verify ./once --encryption-key-file backup.key").want(t, exitDone)
+
+	for _, n := range []*node.Node{syd, fra} {
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.RemoveAll(s.dir); err != nil {
+		t.Fatal(err)
+	}
+	s.run(verify).want(t, exitDone, "covers", "no damage")
+	s.run(verify+" --location syd").want(t, exitFailed, "backups of fra")
+	s.run(at(blocks[4][1], second.Add(time.Hour))).want(t, exitFailed, "does not cover", "it covers")
+	s.run(at(blocks[4][1], second)).want(t, exitDone, "ready to start")
+	if got := s.digest(s.serve(0, "restored", settings)); got != want {
+		t.Errorf("the restored digest is %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestRestoreOneCollection(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	states := map[string]string{}
+	for _, kind := range []string{"declared", "series", "tree", "local", "empty"} {
+		l.fixture(t, kind, kind)
+		states[kind] = l.state(t, kind)
+	}
+	folder := filepath.Join(t.TempDir(), "backup")
+	l.command(t, "backup", folder).want(t, exitDone)
+	restore := func(args ...string) result {
+		return l.command(t, append([]string{"restore", folder, "--collection"}, args...)...)
+	}
+	wantState := func(name, want string) {
+		t.Helper()
+		if got := l.state(t, name); got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+		}
+	}
+	restore("declared").want(t, exitFailed, "exists", "--replace")
+	restore("unknown", "--as", "declared", "--replace").want(t, exitFailed, "the backup has no collection unknown")
+	l.send(t, `PATCH /document/declared/k {"email":"damaged","stock":3}`)
+	restore("declared", "--overwrite").want(t, exitDone)
+	wantState("declared", states["declared"])
+	restore("tree", "--as", "copy").want(t, exitDone)
+	wantState("copy", strings.ReplaceAll(states["tree"], `"tree"`, `"copy"`))
+	l.send(t, `POST /document/tree {"_key":"later"}`)
+	for kind, want := range states {
+		restore(kind, "--replace").want(t, exitDone)
+		wantState(kind, want)
+	}
+}
+
+func TestRestoreReadsTheCallersTenant(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	l.send(t, `POST /tenant {"email":"kim@acme.example","passwd":"a long enough password"}`, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"of-the-operator"}`)
+	kim := func(args ...string) result {
+		return runWith(t, "", []string{"SELVEDGE_URL=" + l.url, "SELVEDGE_USER=kim@acme.example", "SELVEDGE_PASSWORD=a long enough password"}, args...)
+	}
+	awaitTrue(t, "the tenant's fabric", func() bool { return kim("collection", "create", "c").code == exitDone })
+	kim("put", "c/of-kim", "{}").want(t, exitDone)
+	folder := filepath.Join(t.TempDir(), "backup")
+	l.command(t, "backup", folder).want(t, exitDone)
+	restored := kim("restore", folder, "--collection", "c", "--as", "d", "--output", "json")
+	if restored.want(t, exitDone); !json.Valid([]byte(restored.out)) {
+		t.Errorf("not JSON: %s", restored.out)
+	}
+	kim("export", "d").wantOut(t, `{"_key":"of-kim"}`+"\n")
+	kim("restore", folder, "--collection", "c", "--as", "e", "--tenant", "nobody").want(t, exitFailed, "no fabric _system of the tenant nobody")
+}
+
+func TestBackupCommandsRefuseFlagsWithoutEffect(t *testing.T) {
+	t.Parallel()
+	f := newFakeLocation(t)
+	for line, want := range map[string]string{
+		"backup":                    "either",
+		"backup a --to s3://bucket": "either",
+		"backup --to gs://bucket":   "s3://BUCKET/PATH",
+		"verify a --list":           "not a folder",
+		"restore a --data d --at 2026-01-31T14:05:00Z":   "not a folder",
+		"restore s3://bucket --data d --at 14:05":        "with its zone",
+		"restore s3://bucket --data d --at=":             "with its zone",
+		"restore a --data d --fabric shop":               "belongs to --collection",
+		"restore a --data d --collection c":              "not to --collection",
+		"restore a --collection c --replace --overwrite": "contradicts",
+	} {
+		f.command(t, strings.Fields(line)...).want(t, exitUsage, want)
+	}
+}

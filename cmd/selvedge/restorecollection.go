@@ -1,0 +1,168 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+// recoveryFlags describe the restore of one collection. It is exported from an isolated copy of the backup and imported with the
+// caller's rights, so that the planet checks and replicates it like any other writes.
+type recoveryFlags struct {
+	name, target, tenant, onError string
+	replace, overwrite, rowsOnly  bool
+	confirmation                  confirmation
+}
+
+func (o *recoveryFlags) add(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&o.name, "collection", "", "restore only this collection of --fabric, into the running planet")
+	f.StringVar(&o.target, "as", "", "name of the restored collection (default: its own)")
+	f.StringVar(&o.tenant, "tenant", "", "tenant that has the collection in the backup (default: the caller's)")
+	f.BoolVar(&o.replace, "replace", false, "drop the collection first if it exists")
+	f.BoolVar(&o.overwrite, "overwrite", false, "write the documents into the collection if it exists, and keep those with other keys")
+	f.BoolVar(&o.rowsOnly, "rows-only", false, "restore the documents without the definition")
+	f.StringVar(&o.onError, "on-error", "stop", "stop or skip, when the planet refuses a document")
+	o.confirmation.flag(c)
+}
+
+func (o *recoveryFlags) check(cmd *cobra.Command) error {
+	switch {
+	case o.name == "":
+		return refuseFlags(cmd, "belongs to --collection", "as", "tenant", "replace", "overwrite", "rows-only", "on-error", "yes",
+			"url", "api-key", "user", "password", "ca", "fabric", "context")
+	case o.replace && (o.overwrite || o.rowsOnly):
+		return usagef("--replace contradicts --overwrite and --rows-only")
+	case o.onError != "stop" && o.onError != "skip":
+		return usagef("--on-error %q: want stop or skip", o.onError)
+	}
+	o.target = cmp.Or(o.target, o.name)
+	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
+}
+
+func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error {
+	planet, err := a.connect(true)
+	if err != nil {
+		return err
+	}
+	exists, err := o.checkTarget(ctx, planet)
+	if err == nil && exists && o.replace {
+		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s at every location, and restore it from the backup?", o.target))
+	}
+	if err == nil && o.tenant == "" {
+		err = o.findTenant(ctx, a, planet)
+	}
+	if err != nil {
+		return err
+	}
+	folder, err := os.MkdirTemp("", "selvedge-restore-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(folder) }()
+	r.Data = filepath.Join(folder, "data")
+	file := filepath.Join(folder, "documents.jsonl")
+	if err := o.extract(ctx, a, r, planet.FabricName(), file); err != nil {
+		return err
+	}
+	return o.load(ctx, a, planet, file)
+}
+
+// checkTarget refuses an existing collection unless the flags say what to do with it.
+func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
+	_, err = planet.Collection(ctx, o.target)
+	switch {
+	case client.NumOf(err) == client.NumCollectionNotFound:
+		return false, nil
+	case err == nil && !o.replace && !o.overwrite:
+		return true, advise(fmt.Errorf("the collection %s exists", o.target),
+			"--as NAME restores beside it, --replace drops it first, and --overwrite writes the documents into it")
+	}
+	return true, err
+}
+
+func (o *recoveryFlags) findTenant(ctx context.Context, a *app, planet *client.Client) error {
+	settings, _, err := a.settings()
+	if err != nil {
+		return err
+	}
+	if parts := strings.Split(settings.APIKey, "."); len(parts) > 2 {
+		o.tenant = strings.Join(parts[:len(parts)-2], ".")
+		return nil
+	}
+	users, err := planet.Users(ctx)
+	if err != nil || len(users) == 0 {
+		return advise(errors.Join(errors.New("the caller's tenant is unknown"), err), "name it with --tenant")
+	}
+	o.tenant = users[0].Tenant
+	return nil
+}
+
+// extract writes the collection of the backup to a file, with its definition beside it.
+func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
+	bar := progress.OfBytes(a.err, "read")
+	r.Progress = bar.Set
+	isolated, err := r.OpenIsolated(ctx, o.tenant, fabric)
+	if bar.Close(); err != nil {
+		return err
+	}
+	defer func() { _ = isolated.Close(context.WithoutCancel(ctx)) }() // its folder is deleted
+	source, err := client.New(client.Config{URL: isolated.URL(), HTTP: isolated.HTTP, Fabric: fabric})
+	if err != nil {
+		return err
+	}
+	err = a.export(ctx, source, o.name, &exportFlags{out: file, format: rowfile.JSONL, definition: file + definitionSuffix, temporary: true})
+	if client.NumOf(err) == client.NumCollectionNotFound {
+		return advise(fmt.Errorf("the backup has no collection %s in the fabric %s", o.name, fabric), "if it was dropped, use an earlier backup, or a time before the drop with --at")
+	}
+	if err != nil {
+		return fmt.Errorf("read %s from the backup: %w", o.name, err)
+	}
+	return nil
+}
+
+// load imports an extracted collection. It passes the file as the standard input, because a temporary file cannot be resumed.
+func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client, file string) error {
+	definition, err := readDefinitionFile(file + definitionSuffix)
+	if err != nil {
+		return err
+	}
+	documents, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = documents.Close() }()
+	exists, err := o.checkTarget(ctx, planet) // again, because the extraction can take long
+	if err == nil && exists && o.replace {
+		err = o.drop(ctx, planet, definition.Collection)
+	}
+	if err != nil {
+		return err
+	}
+	a.in = documents
+	return a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
+		reading: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly}})
+}
+
+// drop removes the target, unless the import would then refuse to create it.
+func (o *recoveryFlags) drop(ctx context.Context, planet *client.Client, d client.Definition) error {
+	early, _ := splitDefinition(d)
+	if err := (&collectionRestore{client: planet, file: "the backup", early: early}).checkReferences(ctx); err != nil {
+		return err
+	}
+	if err := planet.DropCollection(ctx, o.target); err != nil {
+		return advise(fmt.Errorf("drop %s: %w", o.target, err), "--overwrite and --as restore without a drop")
+	}
+	return nil
+}

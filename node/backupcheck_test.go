@@ -1,0 +1,33 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/store/kv/kvtest"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+func TestSnapshotWithoutAForgottenFabricIsRefused(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(t.TempDir(), pebble.Options{})
+	must(err)
+	defer func() { must(db.Close()) }()
+	r, prefix := newRegistry(db), layout.Prefix(2)
+	must(r.set(registration{ID: "shop", Name: "shop", Number: 2}))
+	kvtest.Put(t, db, string(prefix)+"document", "1")
+	snapshot := db.Snapshot()
+	defer func() { must(snapshot.Close()) }()
+	must(r.remove("shop"))
+	must(checkNotForgotten(snapshot, db))
+	must(db.Forget(prefix, layout.End(prefix)))
+	if checkNotForgotten(snapshot, db) == nil {
+		t.Error("the snapshot is accepted")
+	}
+}

@@ -1,0 +1,99 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+)
+
+// BackupConfig describes backups in an object store.
+type BackupConfig struct {
+	To               string // receives the log and the scheduled snapshots; empty for neither
+	ObjectStore      ObjectStoreConfig
+	LogInterval      time.Duration
+	SnapshotInterval time.Duration
+	Retention        time.Duration
+	Buffer           int64
+}
+
+// ObjectStoreConfig gives access to the backups in an object store.
+type ObjectStoreConfig struct {
+	S3   s3.Config
+	Keys EncryptionConfig // if empty, those of the data folder
+}
+
+func backupKeys() []ConfigKey {
+	return []ConfigKey{
+		{"backup.to", "text", "", "s3://BUCKET/PATH, which receives the [continuous backup](../operate/s3-backup.md). Without it the location makes backups only on request.",
+			func(c *Config) any { return &c.Backup.To }},
+		{"backup.endpoint", "text", "", "URL of the object store. Without it `AWS_ENDPOINT_URL_S3` or `AWS_ENDPOINT_URL`.",
+			func(c *Config) any { return &c.Backup.ObjectStore.S3.Endpoint }},
+		{"backup.region", "text", "", "Region of the bucket. Without it `AWS_REGION` or `AWS_DEFAULT_REGION`, or else the object store is asked.",
+			func(c *Config) any { return &c.Backup.ObjectStore.S3.Region }},
+		{"backup.access-key", "text", "", "Access key for the object store. Without it `AWS_ACCESS_KEY_ID`, or else the credentials file of AWS.",
+			func(c *Config) any { return &c.Backup.ObjectStore.S3.AccessKey }},
+		{"backup.secret-key", "text", "", "Secret of `backup.access-key`.",
+			func(c *Config) any { return &c.Backup.ObjectStore.S3.SecretKey }},
+		{"backup.encryption.key-file", "text", "", "File with the keys that encrypt backups in an object store, the present one first. Without it the keys of `encryption`.",
+			func(c *Config) any { return &c.Backup.ObjectStore.Keys.KeyFile }},
+		{"backup.encryption.key", "text", "", "The keys themselves, with commas between, in the place of `backup.encryption.key-file`.",
+			func(c *Config) any { return &c.Backup.ObjectStore.Keys.Key }},
+		{"backup.log-interval", "duration", "5s", "Time between two uploads of the log, at least 100ms.",
+			func(c *Config) any { return &c.Backup.LogInterval }},
+		{"backup.snapshot-interval", "duration", "24h", "Time between two snapshots, at least 1m.",
+			func(c *Config) any { return &c.Backup.SnapshotInterval }},
+		{"backup.retention", "duration", "168h", "How far back a restore can go.",
+			func(c *Config) any { return &c.Backup.Retention }},
+		{"backup.buffer", "size", "256MiB", "Memory for writes that wait for the object store; beyond it the backup gets a gap. The default is at most a sixteenth of the memory.",
+			func(c *Config) any { return (*byteSize)(&c.Backup.Buffer) }},
+	}
+}
+
+const minBackupBuffer = 1 << 20
+
+// setDefaults takes the defaults that depend on the machine.
+func (b *BackupConfig) setDefaults(r Resources, environment []string) {
+	b.ObjectStore.S3.Environment = s3.Variables(environment)
+	if r.Memory > 0 {
+		b.Buffer = min(b.Buffer, max(r.Memory/16, minBackupBuffer))
+	}
+}
+
+func (b *BackupConfig) validate(say sayer) {
+	o := b.ObjectStore
+	say((o.S3.AccessKey == "") != (o.S3.SecretKey == ""), "backup: access-key and secret-key belong together")
+	say(o.Keys.KeyFile != "" && o.Keys.Key != "", "backup.encryption: give either key-file or key")
+	if b.To == "" {
+		return
+	}
+	_, err := s3.Parse(b.To)
+	say(err != nil, "backup.to: %v", err)
+	say(b.LogInterval < 100*time.Millisecond, "backup.log-interval: %v: want at least 100ms", b.LogInterval)
+	say(b.SnapshotInterval < time.Minute, "backup.snapshot-interval: %v: want at least 1m", b.SnapshotInterval)
+	say(b.Retention <= 0, "backup.retention: want more than zero")
+	say(b.Buffer < minBackupBuffer, "backup.buffer: %d: want at least 1MiB", b.Buffer)
+}
+
+// open returns the repository of a location, and its bucket, which the caller closes.
+func (o ObjectStoreConfig) open(address, location string, dataKeys EncryptionConfig, network env.Net) (*backup.Repository, *s3.Bucket, error) {
+	keys, err := o.Keys.keys()
+	if err != nil {
+		return nil, nil, fmt.Errorf("keys of the backup: %s", strings.TrimPrefix(err.Error(), ErrConfiguration.Error()+": "))
+	}
+	if keys == nil {
+		if keys, err = dataKeys.keys(); err != nil {
+			return nil, nil, err
+		}
+	}
+	if keys == nil || keys.Plain() {
+		return nil, nil, errors.New("backups in an object store are always encrypted, and the key is missing: " +
+			"set backup.encryption.key-file of a location, or --backup-key-file of restore and verify; `selvedge encryption key` makes a new key")
+	}
+	bucket, err := s3.Open(address, o.S3, network)
+	return &backup.Repository{Bucket: bucket, Location: location, Keys: keys}, bucket, err
+}

@@ -1,0 +1,144 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// backups sends a location's store to object stores.
+type backups struct {
+	cfg        *Config
+	net        env.Net
+	log        *slog.Logger
+	shipper    *backup.Shipper
+	repository *backup.Repository // nil without backup.to
+	bucket     *s3.Bucket         // of the repository
+}
+
+// openBackups routes the writes of a store through a shipper. It makes no request, so an object store that is down does not delay a start.
+func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backups, err error) {
+	b, c := &backups{cfg: cfg, net: e.Net, log: log}, cfg.Backup
+	if c.To != "" {
+		if b.repository, b.bucket, err = c.ObjectStore.open(c.To, cfg.Location.Name, cfg.Encryption, e.Net); err != nil {
+			return nil, fmt.Errorf("%w: backup: %w", ErrConfiguration, err)
+		}
+	}
+	encrypted, _ := db.Encryption()
+	b.shipper = backup.NewShipper(backup.Config{DB: db.writer, Store: backup.StoreInfo{Format: pebble.FormatVersion, Encrypted: encrypted}, Env: e, Log: log,
+		Repository: b.repository, LogInterval: c.LogInterval, SnapshotInterval: c.SnapshotInterval, Retention: c.Retention, BufferBytes: c.Buffer,
+		CheckSnapshot: func(state kv.Reader) error { return checkNotForgotten(state, db) },
+		OnSnapshot: func(timeMs int64) {
+			if err := newRegistry(db).setLastBackup(timeMs); err != nil {
+				log.Warn("the backup is complete, but the metrics will not show it", "error", err)
+			}
+		}})
+	db.writer = b.shipper.DB()
+	return b, nil
+}
+
+// checkNotForgotten refuses a snapshot that has lost a fabric: the destruction of a data key removes its data even from open snapshots.
+func checkNotForgotten(snapshot, present kv.Reader) error {
+	before, err := readRegistrations(snapshot)
+	if err != nil {
+		return err
+	}
+	now, err := readRegistrations(present)
+	if err != nil {
+		return err
+	}
+	registered := map[uint32]bool{}
+	for _, reg := range now {
+		registered[reg.Number] = true
+	}
+	for _, reg := range before {
+		if registered[reg.Number] {
+			continue
+		}
+		prefix := layout.Prefix(reg.Number)
+		it, err := snapshot.Scan(prefix, layout.End(prefix))
+		if err != nil {
+			return err
+		}
+		hasData := it.Next()
+		if err := it.Close(); err != nil || !hasData {
+			return cmp.Or(err, fmt.Errorf("the fabric %s was dropped during the snapshot", reg.Name))
+		}
+	}
+	return nil
+}
+
+// betweenSnapshots delays work that would make a running snapshot fail. Snapshots end when the location stops.
+func (b *backups) betweenSnapshots(work func()) {
+	_ = b.shipper.Exclusive(context.Background(), func() error {
+		work()
+		return nil
+	})
+}
+
+// snapshot writes a snapshot to s3://BUCKET/PATH. The endpoint is always that of the configuration.
+func (b *backups) snapshot(ctx context.Context, address string) error {
+	a, err := s3.Parse(address)
+	if err != nil {
+		return api.Fail(api.BadParameter, "path %v", err)
+	}
+	to := b.repository
+	if to == nil || a != b.bucket.Address {
+		var bucket *s3.Bucket
+		if to, bucket, err = b.cfg.Backup.ObjectStore.open(address, b.cfg.Location.Name, b.cfg.Encryption, b.net); err != nil {
+			return api.Fail(api.Refused, "the location is not set up for an object store: %v", err).
+				WithHelp("The location uploads the backup itself. Add the setting to the configuration of `selvedge serve`, and restart it.")
+		}
+		defer bucket.Close()
+	}
+	if err := b.shipper.Snapshot(ctx, to); err != nil {
+		return api.Fail(api.Refused, "the snapshot has failed: %v", err).
+			WithHelp("Check that the bucket exists, and the location's backup.endpoint and credentials. Another attempt reuses what was uploaded.")
+	}
+	return nil
+}
+
+// flushTimeout fits into the time that a process has to stop, after the handover of its fabrics.
+const flushTimeout = 1500 * time.Millisecond
+
+// close ships the last writes. The store must be open, and have no writers left.
+func (b *backups) close(ctx context.Context) {
+	if b == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	// A requested snapshot that was cancelled may still be reading the store.
+	if err := b.shipper.Exclusive(ctx, func() error { return b.shipper.Flush(ctx) }); err != nil {
+		b.log.Warn("the backup lacks the last writes until the next start", "error", err)
+	}
+	if b.bucket != nil {
+		b.bucket.Close()
+	}
+}
+
+var (
+	metricBackupLag    = prometheus.NewDesc("selvedge_backup_lag_seconds", "Age of the newest state that the continuous backup can restore, at most the time since the start; 0 without backup.to.", nil, nil)
+	metricBackupBuffer = prometheus.NewDesc("selvedge_backup_buffer_bytes", "Writes that wait in memory for the object store. At backup.buffer the backup gets a gap.", nil, nil)
+)
+
+func (b *backups) collect(to chan<- prometheus.Metric) {
+	var lag time.Duration
+	if b.repository != nil {
+		lag = b.shipper.Lag()
+	}
+	to <- prometheus.MustNewConstMetric(metricBackupLag, prometheus.GaugeValue, lag.Seconds())
+	to <- prometheus.MustNewConstMetric(metricBackupBuffer, prometheus.GaugeValue, float64(b.shipper.Buffered()))
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/replication/plan"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// IsolatedCopy is a location that serves one fabric of a backup to its own process. It opens no socket and runs no functions or
+// pipelines, so the planet and the receivers of webhooks never hear of it.
+type IsolatedCopy struct {
+	*Node
+	// HTTP reaches the location. Its requests need no credentials, and have the rights of the tenant's root.
+	HTTP *http.Client
+}
+
+// OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
+func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
+	name := fabricName{tenant, database}
+	if r.Alone = true; r.Plan != nil {
+		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // what a killed process leaves is unreadable
+		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := r.Run(ctx); err != nil {
+		return nil, err
+	}
+	cfg := DefaultConfig()
+	cfg.Data, cfg.Encryption, cfg.Mesh.Key = r.Data, r.Encryption, NewEncryptionKey()
+	cfg.Limits.fitInto(MachineResources(), r.Data)
+	db, err := r.Encryption.openKeyed(r.Data, pebble.Options{})
+	if err != nil {
+		return nil, err
+	}
+	cfg.Location.Name, err = newRegistry(db).keepOnly(name)
+	if err = errors.Join(err, db.Close()); err != nil {
+		return nil, err
+	}
+	e, listener := env.Real(), newPipeListener()
+	e.Net = noNetwork{}
+	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
+		plans: replication.NewPlans(plan.Default()), stateCache: state.NewCache(cfg.Limits.StateCache),
+		pages: func() (map[string]http.Handler, error) { return map[string]http.Handler{}, nil }})
+	if err != nil {
+		return nil, err
+	}
+	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
+}
+
+// serves reports whether the requests to a fabric need this one: it is that fabric, or has the users of the planet or the tenant.
+func (g registration) serves(name fabricName) bool {
+	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == systemID)
+}
+
+// fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.
+func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.Filter, error) {
+	db := memory.New(memory.Options{})
+	defer func() { _ = db.Close() }()
+	registrations := func(first, last []byte) bool {
+		return bytes.Compare(first, fabricEnd) < 0 && bytes.Compare(last, fabricSpace) >= 0
+	}
+	if err := p.WithoutLog().Restore(ctx, db, registrations, func(int64, int64) {}); err != nil {
+		return nil, err
+	}
+	regs, err := newRegistry(db).fabrics()
+	unwanted := map[string]bool{}
+	for _, reg := range regs {
+		unwanted[string(layout.Prefix(reg.Number))] = !reg.serves(name)
+	}
+	return func(first, last []byte) bool {
+		prefix := first[:min(len(first), layout.PrefixLen)]
+		return !unwanted[string(prefix)] || !bytes.HasPrefix(last, prefix)
+	}, err
+}
+
+// keepOnly unregisters the fabrics that one does not need, and returns the name of the location.
+func (r registry) keepOnly(name fabricName) (location string, err error) {
+	regs, err := r.fabrics()
+	if err != nil {
+		return "", err
+	}
+	found, batch := false, r.db.NewBatch()
+	for _, reg := range regs {
+		if !reg.serves(name) {
+			batch.Delete(append(bytes.Clone(fabricSpace), reg.ID...))
+			continue
+		}
+		if err := r.checkComplete(reg); err != nil {
+			return "", err
+		}
+		found = found || name == fabricName{reg.Tenant, reg.Name}
+	}
+	if !found {
+		return "", fmt.Errorf("the backup has no fabric %s of the tenant %s: use another time, or the backup of a location that had it", name.name, name.tenant)
+	}
+	id, _, err := r.identity()
+	return id.Location, errors.Join(err, r.apply(batch))
+}
+
+// checkComplete refuses a fabric that would wait for its data from other locations.
+func (r registry) checkComplete(reg registration) error {
+	core, err := fabric.OpenCore(r.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
+	if err == nil && (reg.Joining || reg.Self == 0 || len(core.Members().Counted()) == 0) {
+		err = fmt.Errorf("the fabric %s was being copied or removed at the time of the backup: use another time or location", reg.Name)
+	}
+	return err
+}
