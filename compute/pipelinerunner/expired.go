@@ -2,15 +2,13 @@ package pipelinerunner
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
-	"time"
 
+	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
-	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,16 +18,13 @@ import (
 //	ID:expired  {"subscription": ID, "count": N}
 const expiredSuffix = ":expired"
 
-// expiredInterval is how often a location looks for rows that have expired in an outbox.
-const expiredInterval = time.Minute
-
 // watchExpired calls reportExpired until the context ends.
 func (r *pipelineRun) watchExpired(ctx context.Context) {
 	for {
 		if err := r.reportExpired(ctx); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
 			r.Log.Warn("the expired rows of an outbox cannot be reported yet", "pipeline", r.program.def.Name, "error", err)
 		}
-		if env.Sleep(ctx, r.Clock, expiredInterval) != nil {
+		if env.Sleep(ctx, r.Clock, outbox.ExpiredInterval) != nil {
 			return
 		}
 	}
@@ -53,7 +48,7 @@ func (r *pipelineRun) reportExpired(ctx context.Context) error {
 func (r *pipelineRun) expiredReport() (t fabric.Transaction, err error) {
 	d, v := &r.program.def, r.Fabric.View()
 	defer closeView(v)
-	id, count, err := countExpired(v, stream.NewLog(r.Fabric, d.Name+OutboxSuffix, ""), d.outboxSubscription())
+	id, count, err := outbox.CountExpired(v, stream.NewLog(r.Fabric, d.Name+OutboxSuffix, ""), d.outboxSubscription())
 	if err != nil || count == 0 {
 		return t, err
 	}
@@ -85,33 +80,6 @@ func reportedIn(doc value.Value, subscriptionID string) (n int64) {
 		n, _ = count.Int64()
 	}
 	return n
-}
-
-// countExpired returns how many messages a global or local subscription has missed, and an id that changes when the count starts again.
-func countExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {
-	coll, exists := v.Collection(log.Name)
-	if !exists || coll.Stream == nil {
-		return "", 0, nil
-	}
-	if !coll.Local {
-		s, err := partition.Lookup(log, name)
-		if err != nil || s == nil {
-			return "", 0, err
-		}
-		skipped, err := s.Skipped(v, coll)
-		return s.ID, int64(skipped), err
-	}
-	parked, err := stream.ParkedTable{Log: log, ID: fabric.PositionTable(coll, name)}.Summary(v, coll)
-	if err != nil {
-		return "", 0, err
-	}
-	err = v.Positions(coll, func(p fabric.Position) bool {
-		if p.Name == name {
-			count = int64(p.Skipped) + parked.Skipped
-		}
-		return p.Name < name
-	})
-	return hex.EncodeToString([]byte(coll.ID())), count, err
 }
 
 // forgetExpired removes the stored count together with the subscription of the outbox, because a local one has no id of its own.

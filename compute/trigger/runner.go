@@ -93,6 +93,8 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		for i := range senders {
 			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, _ func()) error { return sender.Run(ctx) })
 		}
+		add("/requests/expired", t.every(outbox.ExpiredInterval, t.reportExpired))
+		tasks[len(tasks)-1].Cleanup = t.forgetExpired
 	}
 	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnless(ctx, r.needed, t.subscription()) }
 	return tasks

@@ -1,0 +1,40 @@
+package outbox
+
+import (
+	"encoding/hex"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+// ExpiredInterval is how often a location looks for messages that have expired in an outbox.
+const ExpiredInterval = time.Minute
+
+// CountExpired returns how many messages a global or local subscription has missed, and an id that changes when the count starts again.
+func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count int64, err error) {
+	coll, exists := v.Collection(log.Name)
+	if !exists || coll.Stream == nil {
+		return "", 0, nil
+	}
+	if !coll.Local {
+		s, err := partition.Lookup(log, name)
+		if err != nil || s == nil {
+			return "", 0, err
+		}
+		skipped, err := s.Skipped(v, coll)
+		return s.ID, int64(skipped), err
+	}
+	parked, err := stream.ParkedTable{Log: log, ID: fabric.PositionTable(coll, name)}.Summary(v, coll)
+	if err != nil {
+		return "", 0, err
+	}
+	err = v.Positions(coll, func(p fabric.Position) bool {
+		if p.Name == name {
+			count = int64(p.Skipped) + parked.Skipped
+		}
+		return p.Name < name
+	})
+	return hex.EncodeToString([]byte(coll.ID())), count, err
+}

@@ -1,0 +1,51 @@
+package trigger_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+func TestExpiredRequestsAreAFault(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		l.createStream(api.StreamInfo{Name: "f-requests", Retention: time.Minute})
+		l.deploy(api.DeployRequest{Name: "f", Hosts: []string{"127.0.0.1"}}, copyToOut)
+		for _, requests := range [][]string{{`{}`, `{}`}, {`{}`}} {
+			time.Sleep(time.Second)
+			l.stop()
+			l.streams.Stop() // it would keep the requests in memory
+			l.publish("f-requests", requests...)
+			time.Sleep(13 * time.Minute) // an idle fabric deletes messages every ten minutes
+			l.expect("f-requests", "")
+			l.streams = partition.Start(partition.Config{Clock: env.Real().Clock, Rand: env.Real().Rand})
+			l.Cleanup(l.streams.Stop)
+			l.start()
+		}
+		time.Sleep(61 * time.Second)
+		if got := l.messages("f-faults"); len(got) != 2 || !strings.Contains(got[0], `"expired":2`) || !strings.Contains(got[1], `"expired":1`) {
+			l.Errorf("the faults are %q", got)
+		}
+		record := func() []byte {
+			synctest.Wait()
+			v := l.fabric.View()
+			defer func() { _ = v.Close() }()
+			data, _, err := l.fabric.Streams().Record(v, "function/expired/f")
+			l.check(err)
+			return data
+		}
+		if !regexp.MustCompile(`^1 function:f:\w+ \S+ 3$`).Match(record()) {
+			l.Errorf("the record is %q", record())
+		}
+		l.check(api.FunctionsOf(l.service).Drop(l.Context(), l.root(), "f"))
+		if time.Sleep(time.Second); record() != nil {
+			l.Error("the record is left")
+		}
+	})
+}
