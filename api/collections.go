@@ -8,11 +8,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -327,6 +329,11 @@ func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (Col
 	if err := checkNoViewReads(c.Fabric, name); err != nil {
 		return info, err
 	}
+	for _, dropped := range []string{name, rows.EventsOf(name)} {
+		if err := pipelinerunner.CheckStreamDrop(c.Fabric, dropped); err != nil {
+			return info, err
+		}
+	}
 	return info, s.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
 }
 
@@ -427,6 +434,11 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if p.Events != nil && *p.Events && !got.Events && !got.Local {
 		if err := c.Fabric.Require(ctx, feature.Events); err != nil {
 			return CollectionInfo{}, AsError(err)
+		}
+	}
+	if p.Events != nil && !*p.Events {
+		if err := pipelinerunner.CheckStreamDrop(c.Fabric, rows.EventsOf(name)); err != nil {
+			return CollectionInfo{}, err
 		}
 	}
 	if p.Metadata != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream"
@@ -213,6 +214,9 @@ func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
 		return err
 	}
 	shut(v)
+	if err := pipelinerunner.CheckStreamDrop(c.Fabric, name); err != nil {
+		return err
+	}
 	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
 }
 

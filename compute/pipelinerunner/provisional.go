@@ -24,7 +24,35 @@ func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	if err != nil || d.SubscribedStream(plan) == "" {
 		return nil // a program of a later version can be dropped too
 	}
-	const refusal = "the pipeline cannot be dropped, or lose all its inputs, "
+	return checkDiscard(f, d, plan, "the pipeline cannot be dropped, or lose all its inputs,")
+}
+
+// CheckStreamDrop is CheckDrop for a stream, which takes the subscriptions of pipelines and their state with it. It ignores a name
+// that is not that of a stream.
+func CheckStreamDrop(f *fabric.Fabric, name string) error {
+	if coll, exists := f.Collection(name); !exists || coll.Stream == nil {
+		return nil
+	}
+	v := f.View()
+	all, err := list(v)
+	if closeView(v); err != nil {
+		return errcode.From(err)
+	}
+	for i := range all {
+		d := &all[i]
+		plan, err := Compile(d.Text)
+		if err != nil || d.SubscribedStream(plan) != name {
+			continue
+		}
+		if err := checkDiscard(f, d, plan, "the pipeline "+errcode.Quote(d.Name)+" needs the stream "+errcode.Quote(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkDiscard returns an error that begins with refusal if discarding the state of a pipeline could leave provisional rows.
+func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, refusal string) error {
 	stable := f.Core().Stable() // read before the view opens, so that the view has the steps up to it
 	v := f.View()
 	defer closeView(v)
@@ -32,9 +60,9 @@ func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	case err != nil:
 		return errcode.From(stream.Translate(err))
 	case open:
-		return errcode.Fail(errcode.BadParameter, refusal+"while it has provisional rows: deploy it without their queries, and let it run until it has retracted them")
+		return errcode.Fail(errcode.BadParameter, "%s while it has provisional rows: deploy it without their queries, and let it run until it has retracted them", refusal)
 	case plan.Program.Provisional > 0 && !d.Stopped:
-		return errcode.Fail(errcode.BadParameter, refusal+"while it can emit provisional rows: stop it first, or deploy it without @App:provisional")
+		return errcode.Fail(errcode.BadParameter, "%s while it can emit provisional rows: stop it first, or deploy it without @App:provisional", refusal)
 	case plan.Program.Provisional == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
 		return nil
 	}
@@ -42,7 +70,7 @@ func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	case err != nil:
 		return errcode.From(err)
 	case found && !stable.Covers(stored.Stamp):
-		return errcode.Fail(errcode.BadParameter, refusal+"while another location may emit provisional rows: try again when all locations have its last deployment")
+		return errcode.Fail(errcode.BadParameter, "%s while another location may emit provisional rows: try again when all locations have its last deployment", refusal)
 	}
 	return nil
 }

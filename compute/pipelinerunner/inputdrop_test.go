@@ -1,0 +1,55 @@
+package pipelinerunner_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+func (l *location) wantError(err error, want string) {
+	l.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		l.t.Fatalf("got %v, want %s", err, want)
+	}
+}
+
+func TestProvisionalRowsKeepTheirInputStream(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		drop := func(name string) error { return api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), name) }
+		l.createStream("unrelated")
+		l.emitProvisional("key", 1)
+		l.wantError(drop("s"), "has provisional rows")
+		l.check(drop("unrelated"))
+		l.deploy("@App:placement('key') " + keyedInput + "INSERT INTO copies SELECT k FROM s;")
+		l.pass(time.Second)
+		l.check(drop("s"))
+		l.wantRetracted(1)
+	})
+}
+
+func TestProvisionalRowsKeepTheirInputCollection(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.createCollection(api.CollectionRequest{Name: "s", Events: true})
+		l.deploy("@App:provisional('1 sec') @App:placement('one') CREATE SOURCE s WITH (type = 'database') (k LONG); " + strings.TrimPrefix(countsByKey, keyedInput))
+		_, err := l.service.DropCollection(l.t.Context(), l.call(), "s")
+		l.wantError(err, "can emit provisional rows")
+		_, err = l.service.SetProperties(l.t.Context(), l.call(), "s", api.PropertiesChange{Events: new(false)})
+		l.wantError(err, "can emit provisional rows")
+	})
+}
+
+func TestLocalProvisionalRowsOutlastTheirInput(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.emitProvisional("everywhere", 1)
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "s"))
+		l.pass(time.Second)
+		l.drop()
+		l.pass(time.Second)
+		l.wantRetracted(1)
+	})
+}
