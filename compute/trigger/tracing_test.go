@@ -113,3 +113,25 @@ func TestEventsOfABulkWriteAreTraced(t *testing.T) {
 		l.expectTraces("c:events", "/bulk/commit", "/bulk/commit")
 	})
 }
+
+func TestATraceOutlastsRetryAfterAndARestart(t *testing.T) {
+	t.Parallel()
+	r := newReceiver(t)
+	inTracedLocation(t, func(l *tracedLocation) {
+		r.deploy(l.location)
+		for _, event := range []string{`{"path":"/seconds","reply":"out"}`, `{"path":"/own","headers":{"traceparent":"mine"}}`} {
+			_, err := api.FunctionsOf(l.service).Call(l.request("call"), l.root(), "notify", []byte(event))
+			l.check(err)
+		}
+		l.check(l.call("notify", `{"path":"/untraced"}`))
+		for range 2 {
+			l.start()
+			l.check(env.Sleep(l.Context(), env.RealClock(), 90*time.Second))
+			l.stop()
+		}
+		l.expectTraces("out", "/call/commit/postpone notify-requests/commit/process notify-requests/commit")
+		if got := append(r.got("/own", tracing.Header), r.got("/untraced", tracing.Header)...); !slices.Equal(got, []string{"mine", ""}) {
+			l.Errorf("the receiver got the headers %q", got)
+		}
+	})
+}
