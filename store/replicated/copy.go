@@ -84,7 +84,7 @@ func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progr
 		if len(frame) == 0 {
 			return applySynced(store, position.addTo(store.NewBatch()))
 		}
-		if b, err = store.BatchOf(frame); err != nil {
+		if b, err = decodeBatch(store, frame); err != nil {
 			return err
 		}
 	}

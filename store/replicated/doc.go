@@ -9,7 +9,8 @@
 //   - A batch counts only while the claim of its Owner is the latest in the log.
 //   - If Owner.Confirm returns nil, no later Owner existed when it was called. This assumes that the monotonic clocks
 //     of two machines differ by less than a tenth in speed. Writes assume nothing about clocks.
-//   - A replica whose disk has failed sends nothing more.
+//   - An Owner never reads a batch of a later one: its reads fail once it has ended.
+//   - A replica whose disk has failed sends nothing more. A leader whose log hangs for ten seconds is replaced.
 //
 // # Storage
 //

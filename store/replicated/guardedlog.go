@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // ErrLog marks a failure of the log's store, as opposed to the replicated one.
@@ -24,11 +26,24 @@ func (l guardedLog) check(err error) error {
 	return err
 }
 
+// write changes the log unless the replica has stopped.
+func (l guardedLog) write(change func() error) error {
+	if err := l.replica.Err(); err != nil {
+		return err
+	}
+	return l.check(change())
+}
+
 // GetLog implements raft.LogStore.
 func (l guardedLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Log.GetLog(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) && l.replica.Err() == nil {
-		return err
+		select {
+		case <-l.replica.started:
+			return err
+		default: // at its start, raft reads only the entries that must exist
+			err = fmt.Errorf("%w: entry %d is missing", kv.ErrCorrupt, index)
+		}
 	}
 	if l.check(err) != nil {
 		*entry = raft.Log{Index: index, Type: raft.LogNoop}
@@ -38,32 +53,24 @@ func (l guardedLog) GetLog(index uint64, entry *raft.Log) error {
 
 // StoreLogs implements raft.LogStore.
 func (l guardedLog) StoreLogs(entries []*raft.Log) error {
-	if err := l.replica.Err(); err != nil {
-		return err
-	}
-	return l.check(l.Log.StoreLogs(entries))
+	now := l.replica.cfg.Clock.Monotonic()
+	l.replica.writingSince.Store(&now)
+	defer l.replica.writingSince.Store(nil)
+	return l.write(func() error { return l.Log.StoreLogs(entries) })
 }
 
 // DeleteRange implements raft.LogStore.
 func (l guardedLog) DeleteRange(first, last uint64) error {
-	if err := l.replica.Err(); err != nil {
-		return err
-	}
-	return l.check(l.Log.DeleteRange(first, last))
+	return l.write(func() error { return l.Log.DeleteRange(first, last) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (l guardedLog) SetUint64(key []byte, n uint64) error {
-	if l.replica.Err() == nil {
-		_ = l.check(l.Log.SetUint64(key, n))
-	}
+	_ = l.write(func() error { return l.Log.SetUint64(key, n) })
 	return nil
 }
 
 // Set implements raft.StableStore.
 func (l guardedLog) Set(key, value []byte) error {
-	if err := l.replica.Err(); err != nil {
-		return err
-	}
-	return l.check(l.Log.Set(key, value))
+	return l.write(func() error { return l.Log.Set(key, value) })
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -22,18 +21,24 @@ const (
 	entryPrefix = "x" // followed by the index; the value is version, type, term (8 bytes), data
 )
 
+// The keys under which raft stores its vote.
+const (
+	voteTermKey      = "LastVoteTerm"
+	voteCandidateKey = "LastVoteCand"
+)
+
 const entryHeaderBytes = 10
 
 // Log is the part of the shared log that one machine has. It implements raft.LogStore and raft.StableStore.
 type Log struct {
 	db       *pebble.DB
-	saving   sync.Mutex // held while the snapshot changes
+	saving   semaphore // held while the snapshot changes
 	snapshot atomic.Pointer[snapshot]
 }
 
 // OpenLog uses a store for the log. The caller closes the store.
 func OpenLog(db *pebble.DB) (*Log, error) {
-	l, latest := &Log{db: db}, new(snapshot)
+	l, latest := &Log{db: db, saving: newSemaphore()}, new(snapshot)
 	data, found, err := db.Get([]byte(snapshotKey))
 	if err != nil {
 		return nil, err
@@ -42,6 +47,9 @@ func OpenLog(db *pebble.DB) (*Log, error) {
 		if err := json.Unmarshal(data, latest); err != nil {
 			return nil, fmt.Errorf("%w: snapshot of the shared log: %w", kv.ErrCorrupt, err)
 		}
+	}
+	if latest.Version > formatVersion {
+		return nil, fmt.Errorf("%w: snapshot of version %d in the shared log; upgrade this machine", kv.ErrFormat, latest.Version)
 	}
 	l.snapshot.Store(latest)
 	return l, nil
@@ -52,9 +60,18 @@ func (l *Log) Continues(p Position) bool {
 	return p.Group != 0 && !p.Partial && p.Index >= l.snapshot.Load().Position
 }
 
+// covers reports whether the log or its snapshot has a committed entry.
+func (l *Log) covers(index, term uint64) bool {
+	var entry raft.Log
+	return l.GetLog(index, &entry) == nil && entry.Term == term || index <= l.snapshot.Load().Meta.Index
+}
+
 // Bootstrap begins a group of one machine with the data that the store has. It does nothing if the log has entries.
 func (l *Log) Bootstrap(store kv.DB, group uint64, self Member) error {
 	if last, err := l.LastIndex(); err != nil || last > 0 {
+		return err
+	}
+	if err := checkWhole(store); err != nil {
 		return err
 	}
 	if err := applySynced(store, Position{Group: group}.addTo(store.NewBatch())); err != nil {
@@ -67,7 +84,7 @@ func (l *Log) Bootstrap(store kv.DB, group uint64, self Member) error {
 	}
 	cfg := raft.DefaultConfig()
 	cfg.LocalID = raft.ServerID(self.ID)
-	return raft.BootstrapCluster(cfg, l, l, &snapshotStore{log: l}, nil, raft.Configuration{Servers: []raft.Server{{ID: cfg.LocalID, Address: self.raftAddress()}}})
+	return raft.BootstrapCluster(cfg, l, l, &snapshotStore{guardedLog{Log: l}}, nil, raft.Configuration{Servers: []raft.Server{{ID: cfg.LocalID, Address: self.raftAddress()}}})
 }
 
 func entryKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte(entryPrefix), index) }
@@ -98,8 +115,15 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	if !found {
 		return raft.ErrLogNotFound
 	}
+	return decodeEntry(index, data, entry)
+}
+
+func decodeEntry(index uint64, data []byte, entry *raft.Log) error {
 	if err := checkHeader("entry", data, entryHeaderBytes); err != nil {
 		return err
+	}
+	if raft.LogType(data[1]) > raft.LogConfiguration { // raft would panic
+		return fmt.Errorf("%w: entry of type %d in the shared log; upgrade this machine", kv.ErrFormat, data[1])
 	}
 	*entry = raft.Log{Index: index, Type: raft.LogType(data[1]), Term: binary.BigEndian.Uint64(data[2:]), Data: data[entryHeaderBytes:]}
 	return nil
@@ -151,6 +175,10 @@ func (l *Log) bytesFrom(index uint64) int64 {
 func (l *Log) Set(key, value []byte) error {
 	b := l.db.NewBatch()
 	b.Set(append([]byte(votePrefix), key...), value)
+	if string(key) == voteTermKey {
+		// Raft writes the candidate next. After a crash in between, the previous one would get this term's vote, however short its log.
+		b.Delete([]byte(votePrefix + voteCandidateKey))
+	}
 	return applySynced(l.db, b)
 }
 

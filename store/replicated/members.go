@@ -2,9 +2,13 @@ package replicated
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Member is a machine of the group.
@@ -44,19 +48,53 @@ func (r *Replica) IsLeader() bool { return r.Err() == nil && r.raft.State() == r
 
 // Add adds a member, changes its address or makes it a voter. Like Remove and Transfer, it works only at the leader.
 func (r *Replica) Add(ctx context.Context, m Member) error {
+	if strings.Contains(m.ID, "@") {
+		return fmt.Errorf("the ID %q of a machine must not contain @", m.ID)
+	}
 	add := r.raft.AddNonvoter
 	if m.Voter {
 		add = r.raft.AddVoter
 	}
-	return r.await(ctx, add(raft.ServerID(m.ID), m.raftAddress(), 0, callTimeout))
+	return r.await(ctx, func() raft.Future { return add(raft.ServerID(m.ID), m.raftAddress(), 0, callTimeout) })
 }
 
 // Remove removes a member.
 func (r *Replica) Remove(ctx context.Context, m Member) error {
-	return r.await(ctx, r.raft.RemoveServer(raft.ServerID(m.ID), 0, callTimeout))
+	return r.await(ctx, func() raft.Future { return r.raft.RemoveServer(raft.ServerID(m.ID), 0, callTimeout) })
 }
 
 // Transfer passes the leadership on. The Owner should be closed first.
 func (r *Replica) Transfer(ctx context.Context, to Member) error {
-	return r.await(ctx, r.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.raftAddress()))
+	if to.Voter = true; to.ID == r.cfg.Self.ID || !slices.Contains(r.Members(), to) {
+		return fmt.Errorf("machine %s cannot take over: it is not another voting member", to.ID)
+	}
+	if err := r.awaitCaughtUp(ctx, to); err != nil {
+		return err
+	}
+	return r.await(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(raft.ServerID(to.ID), to.raftAddress()) })
+}
+
+// awaitedEntry asks the transport to report when a member has stored an entry.
+type awaitedEntry struct {
+	member  raft.ServerID
+	index   uint64
+	arrived func()
+}
+
+// awaitCaughtUp returns when a member has stored a new entry. Raft's second transfer to a member that does not answer
+// would never end, and raft refuses all writes during a transfer.
+func (r *Replica) awaitCaughtUp(ctx context.Context, m Member) error {
+	waiting, arrived := context.WithCancel(ctx)
+	defer arrived()
+	if !r.awaited.CompareAndSwap(nil, &awaitedEntry{raft.ServerID(m.ID), r.raft.LastIndex() + 1, arrived}) {
+		return raft.ErrLeadershipTransferInProgress
+	}
+	defer r.awaited.Store(nil)
+	if err := r.await(ctx, func() raft.Future { return r.raft.Barrier(0) }); err != nil {
+		return err
+	}
+	if env.Sleep(waiting, r.cfg.Clock, r.cfg.Timeout) == nil {
+		return fmt.Errorf("machine %s cannot take over: it has not caught up within %v", m.ID, r.cfg.Timeout)
+	}
+	return context.Cause(ctx)
 }

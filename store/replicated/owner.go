@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,12 +29,13 @@ var ErrDeposed = errors.New("this machine no longer owns the location")
 type Owner struct {
 	*pebble.DB
 	replica   *Replica
-	epoch     uint64
+	epoch     atomic.Uint64 // 0 until the claim is committed
+	closed    atomic.Bool
 	ctx       context.Context
 	end       context.CancelCauseFunc
-	appending sync.Mutex   // keeps the parts of a batch together
+	appending semaphore    // keeps the parts of a batch together
 	ordinal   uint64       // of the last append
-	renewing  sync.Mutex   // lets concurrent readers share a lease record
+	renewing  semaphore    // lets concurrent readers share a lease record
 	leaseEnd  atomic.Int64 // monotonic
 }
 
@@ -43,20 +43,32 @@ var _ kv.DB = (*Owner)(nil)
 
 // Claim makes the leader the owner. When it returns, the store has all batches of earlier owners, and their leases are over.
 func (r *Replica) Claim() (*Owner, error) {
-	o := &Owner{DB: r.cfg.Store, replica: r}
+	o := &Owner{DB: r.cfg.Store, replica: r, appending: newSemaphore(), renewing: newSemaphore()}
 	o.ctx, o.end = context.WithCancelCause(r.ctx)
 	if previous := r.owner.Swap(o); previous != nil {
-		previous.end(errStaleRecord)
+		previous.end(errSuperseded)
 	}
-	claim := r.raft.Apply(record{kind: claimRecord}.encode(), 0)
-	if err := o.wait(claim); err != nil {
+	claim, err := o.await(func() raft.ApplyFuture { return r.raft.Apply(record{kind: claimRecord}.encode(), 0) })
+	if err != nil {
 		return nil, err
 	}
-	o.epoch = claim.Index()
-	if claim.Response().(outcome).previousEpoch != 0 && env.Sleep(o.ctx, r.cfg.Clock, leaseTime+leaseTime/10) != nil {
-		return nil, o.Err()
+	o.epoch.Store(claim.Index())
+	o.endIfSuperseded()
+	if claim.Response().(outcome).previousEpoch != 0 {
+		_ = env.Sleep(o.ctx, r.cfg.Clock, leaseTime+leaseTime/10) // it fails only if the owner has ended
+	}
+	if err := o.Err(); err != nil {
+		return nil, err
 	}
 	return o, nil
+}
+
+var errSuperseded = errors.New("there is a later owner")
+
+func (o *Owner) endIfSuperseded() {
+	if epoch := o.epoch.Load(); epoch != 0 && epoch < o.replica.lastClaim.Load() {
+		o.end(errSuperseded)
+	}
 }
 
 // Context ends when the owner is deposed or closed.
@@ -64,8 +76,11 @@ func (o *Owner) Context() context.Context { return o.ctx }
 
 // Err returns why the owner cannot write, or nil.
 func (o *Owner) Err() error {
+	if o.ctx.Err() == nil { // unlike Cause, this takes no lock
+		return nil
+	}
 	cause := context.Cause(o.ctx)
-	if cause == nil || errors.Is(cause, errReleased) {
+	if errors.Is(cause, errReleased) {
 		return cause
 	}
 	return deposedError{cause}
@@ -82,6 +97,9 @@ func (e deposedError) Unwrap() []error { return []error{ErrDeposed, kv.ErrSync} 
 // Apply implements kv.DB. The batch is durable on a majority when it returns.
 func (o *Owner) Apply(b kv.Batch) (kv.Pending, error) {
 	data, err := pebble.TakeBatch(b)
+	if err == nil {
+		err = checkBatch(data)
+	}
 	if err == nil {
 		err = o.commit(batchRecord, data)
 	}
@@ -100,8 +118,8 @@ func (committed) Wait() error { return nil }
 func (o *Owner) Confirm() error {
 	called := int64(o.replica.cfg.Clock.Monotonic())
 	if called >= o.leaseEnd.Load() {
-		o.renewing.Lock()
-		defer o.renewing.Unlock()
+		o.renewing.acquire()
+		defer o.renewing.release()
 		if called >= o.leaseEnd.Load() {
 			return o.commit(leaseRecord, nil)
 		}
@@ -111,10 +129,13 @@ func (o *Owner) Confirm() error {
 
 // Close implements kv.DB. It ends the lease, so that the next owner need not wait for that, and leaves the store open.
 func (o *Owner) Close() error {
+	if o.closed.Swap(true) {
+		return kv.ErrClosed
+	}
 	if o.Err() == nil {
 		o.end(errReleased)
 		// Without the record the next owner only starts later.
-		_ = o.replica.await(o.replica.ctx, o.append(releaseRecord, nil))
+		_ = o.replica.await(o.replica.ctx, func() raft.Future { return o.append(releaseRecord, nil) })
 	}
 	return nil
 }
@@ -124,7 +145,7 @@ func (o *Owner) commit(kind recordKind, data []byte) error {
 		return err
 	}
 	began := o.replica.cfg.Clock.Monotonic()
-	if err := o.wait(o.append(kind, data)); err != nil {
+	if _, err := o.await(func() raft.ApplyFuture { return o.append(kind, data) }); err != nil {
 		return err
 	}
 	o.leaseEnd.Store(int64(began + leaseTime)) // overwriting a later end only shortens the lease
@@ -133,10 +154,10 @@ func (o *Owner) commit(kind recordKind, data []byte) error {
 
 // append returns the future of the last part, which counts only if all others did.
 func (o *Owner) append(kind recordKind, data []byte) raft.ApplyFuture {
-	o.appending.Lock()
-	defer o.appending.Unlock()
+	o.appending.acquire()
+	defer o.appending.release()
 	o.ordinal++
-	r := record{kind: partRecord, epoch: o.epoch, ordinal: o.ordinal}
+	r := record{kind: partRecord, epoch: o.epoch.Load(), ordinal: o.ordinal}
 	for ; len(data) > partBytes; r.part++ {
 		r.data, data = data[:partBytes], data[partBytes:]
 		o.replica.raft.Apply(r.encode(), 0)
@@ -145,14 +166,26 @@ func (o *Owner) append(kind recordKind, data []byte) raft.ApplyFuture {
 	return o.replica.raft.Apply(r.encode(), 0)
 }
 
-func (o *Owner) wait(future raft.ApplyFuture) error {
-	err := o.replica.await(o.ctx, future)
+// await ends the owner unless the record counts.
+func (o *Owner) await(submit func() raft.ApplyFuture) (raft.ApplyFuture, error) {
+	var future raft.ApplyFuture
+	err := o.replica.await(o.ctx, func() raft.Future {
+		future = submit()
+		return future
+	})
 	if err == nil {
 		err = future.Response().(outcome).err
 	}
-	if err == nil {
-		return nil
+	if err != nil {
+		o.end(err)
+		return nil, deposedError{err}
 	}
-	o.end(err)
-	return deposedError{err}
+	return future, nil
 }
+
+// semaphore is a lock that is held while waiting for the disk or the network. A sync.Mutex would stop the virtual time of tests.
+type semaphore chan struct{}
+
+func newSemaphore() semaphore { return make(semaphore, 1) }
+func (s semaphore) acquire()  { s <- struct{}{} }
+func (s semaphore) release()  { <-s }

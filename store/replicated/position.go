@@ -54,14 +54,20 @@ func PositionOf(store kv.Reader) (Position, error) {
 
 // Detach makes a copy of a replicated store an ordinary one.
 func Detach(store kv.DB) error {
-	if p, err := PositionOf(store); err != nil {
+	if err := checkWhole(store); err != nil {
 		return err
-	} else if p.Partial {
-		return errPartial
 	}
 	b := store.NewBatch()
 	b.Delete([]byte(positionKey))
 	return applySynced(store, b)
+}
+
+func checkWhole(store kv.Reader) error {
+	p, err := PositionOf(store)
+	if p.Partial {
+		return errPartial
+	}
+	return err
 }
 
 func applySynced(db kv.DB, b kv.Batch) error {

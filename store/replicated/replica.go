@@ -48,6 +48,12 @@ type Replica struct {
 	owner   atomic.Pointer[Owner]
 	work    sync.WaitGroup
 	lastCut time.Duration // monotonic; only Trim uses it
+
+	lastClaim    atomic.Uint64                 // the index of the latest claim that was applied since the start
+	writingSince atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
+	awaited      atomic.Pointer[awaitedEntry]  // set during a handover
+	admitting    sync.Mutex                    // orders additions to work before Close waits for it
+	closing      sync.Once
 }
 
 // cachedEntries are kept in memory, so that sending and applying the latest ones reads no disk.
@@ -64,20 +70,25 @@ func Start(cfg Config) (*Replica, error) {
 	}
 	r := &Replica{cfg: cfg, started: make(chan struct{}), lastCut: cfg.Clock.Monotonic()}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
-	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: streamLayer{cfg.Listener, r}, MaxPool: 3, MaxRPCsInFlight: 1,
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: streamLayer{cfg.Listener, r}, MaxPool: pooledConns, MaxRPCsInFlight: 1,
 		Timeout: callTimeout, Logger: hclog.NewNullLogger()})
-	log := guardedLog{cfg.Log, r}
+	log, in := guardedLog{cfg.Log, r}, inbox{r, make(chan raft.RPC)}
 	cached, err := raft.NewLogCache(cachedEntries, log)
 	if err == nil {
 		r.raft, err = raft.NewRaft(raftConfig(&cfg), &stateMachine{replica: r, store: cfg.Store, position: position}, cached, log,
-			&snapshotStore{cfg.Log, r.stop}, transport{network, r})
+			&snapshotStore{log}, transport{network, r, in})
 	}
 	if err != nil {
 		r.stop(fmt.Errorf("%w: %w", ErrLog, err))
 		return nil, errors.Join(r.Err(), network.Close())
 	}
 	close(r.started)
+	if err := r.Err(); err != nil {
+		r.Close()
+		return nil, err
+	}
 	r.work.Go(r.watchLeader)
+	r.work.Go(func() { in.run(network.Consumer()) })
 	return r, nil
 }
 
@@ -98,25 +109,33 @@ func (r *Replica) watchLeader() {
 		_, ofLeader := o.Data.(raft.LeaderObservation)
 		return ofLeader
 	}))
-	for r.Err() == nil {
-		select {
-		case <-changes:
-		case <-r.raft.LeaderCh():
-		case <-r.ctx.Done():
-		}
+	for {
+		stopped := r.Err() != nil
 		if o := r.owner.Load(); o != nil && !r.IsLeader() {
 			o.end(raft.ErrLeadershipLost)
 		}
 		if r.cfg.OnChange != nil {
 			r.cfg.OnChange()
 		}
+		if stopped {
+			return
+		}
+		select {
+		case <-changes:
+		case <-r.raft.LeaderCh():
+		case <-r.ctx.Done():
+		}
 	}
 }
 
-// await waits for a future. Raft never completes some of those that are pending at its shutdown.
-func (r *Replica) await(ctx context.Context, future raft.Future) error {
+// await submits a request to raft and waits for it. Both can block, so they run on a goroutine that Close waits for.
+func (r *Replica) await(ctx context.Context, submit func() raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- future.Error() }()
+	r.admitting.Lock()
+	if r.Err() == nil && ctx.Err() == nil {
+		r.work.Go(func() { done <- submit().Error() })
+	}
+	r.admitting.Unlock()
 	select {
 	case err := <-done:
 		return err
@@ -134,7 +153,14 @@ func (r *Replica) Index() uint64 { return r.raft.AppliedIndex() }
 
 // Close stops the replica.
 func (r *Replica) Close() {
-	r.stop(kv.ErrClosed)
-	_ = r.raft.Shutdown().Error() // it is always nil
-	r.work.Wait()
+	r.closing.Do(func() {
+		r.admitting.Lock()
+		r.stop(kv.ErrClosed)
+		r.admitting.Unlock()
+		// Raft never completes some of the requests that are pending at its shutdown, so they end first. The log now refuses
+		// the barrier, which makes a leader step down and fail them.
+		r.raft.Barrier(0)
+		r.work.Wait()
+		_ = r.raft.Shutdown().Error() // it is always nil
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 // snapshot says that a store at Position or later needs no entry up to Meta.Index.
 type snapshot struct {
+	Version  int               `json:"version"`
 	Meta     raft.SnapshotMeta `json:"meta"`
 	Position uint64            `json:"position"`
 }
@@ -23,8 +24,7 @@ const snapshotBytes = 8
 
 // snapshotStore keeps the latest snapshot in the log's store.
 type snapshotStore struct {
-	log  *Log
-	stop func(error)
+	log guardedLog
 }
 
 // List implements raft.SnapshotStore.
@@ -51,11 +51,16 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 // remembers the end of the old log, so the replica must then restart; it accepts the snapshot when the leader sends it again.
 func (s *snapshotStore) save(next *snapshot) error {
 	l := s.log
-	l.saving.Lock()
-	defer l.saving.Unlock()
+	l.saving.acquire()
+	defer l.saving.release()
 	if next.Meta.Index < l.snapshot.Load().Meta.Index {
 		return errors.New("this machine has a later snapshot")
 	}
+	return l.write(func() error { return s.replace(next) })
+}
+
+func (s *snapshotStore) replace(next *snapshot) error {
+	l := s.log.Log
 	var last raft.Log
 	if err := l.GetLog(next.Meta.Index, &last); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return err
@@ -67,7 +72,7 @@ func (s *snapshotStore) save(next *snapshot) error {
 	b := l.db.NewBatch()
 	b.Set([]byte(snapshotKey), data)
 	if last.Term != next.Meta.Term {
-		s.stop(ErrBehind)
+		s.log.replica.stop(ErrBehind)
 		b.DeleteRange(entryKey(0), entryKey(math.MaxUint64))
 		addEntry(b, &raft.Log{Index: next.Meta.Index, Term: next.Meta.Term, Type: raft.LogNoop})
 	}
@@ -95,5 +100,5 @@ func (s *snapshotSink) Close() error {
 	if s.Len() != snapshotBytes {
 		return fmt.Errorf("snapshot of %d bytes, want %d", s.Len(), snapshotBytes)
 	}
-	return s.store.save(&snapshot{s.meta, binary.BigEndian.Uint64(s.Bytes())})
+	return s.store.save(&snapshot{formatVersion, s.meta, binary.BigEndian.Uint64(s.Bytes())})
 }

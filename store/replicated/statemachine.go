@@ -46,6 +46,10 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 	case err != nil:
 		return err
 	case r.kind == claimRecord:
+		m.replica.lastClaim.Store(entry.Index)
+		if o := m.replica.owner.Load(); o != nil {
+			o.endIfSuperseded()
+		}
 		return m.advance(entry.Index, entry.Index, nil)
 	case r.epoch != m.position.Epoch:
 		return errStaleRecord
@@ -75,7 +79,7 @@ func (m *stateMachine) advance(index, epoch uint64, batch []byte) (err error) {
 	m.parts = nil
 	b := m.store.NewBatch()
 	if batch != nil {
-		if b, err = m.store.BatchOf(batch); err != nil {
+		if b, err = decodeBatch(m.store, batch); err != nil {
 			return err
 		}
 	}
@@ -94,7 +98,7 @@ func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if len(m.parts) > 0 {
 		return nil, errors.New("a batch has arrived only in part")
 	}
-	return storeSync{m.store, m.position.Index}, nil
+	return storeSync{m.replica, m.position.Index}, nil
 }
 
 // Restore implements raft.FSM.
@@ -111,13 +115,15 @@ func (m *stateMachine) Restore(from io.ReadCloser) error {
 
 // storeSync makes a snapshot by syncing the store.
 type storeSync struct {
-	store *pebble.DB
-	index uint64
+	replica *Replica
+	index   uint64
 }
 
 // Persist implements raft.FSMSnapshot.
 func (s storeSync) Persist(sink raft.SnapshotSink) error {
-	if err := applySynced(s.store, s.store.NewBatch()); err != nil {
+	store := s.replica.cfg.Store
+	if err := applySynced(store, store.NewBatch()); err != nil {
+		s.replica.stop(err)
 		return err
 	}
 	return binary.Write(sink, binary.BigEndian, s.index)

@@ -1,7 +1,10 @@
 package replicated
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"io"
 	"net"
 	"slices"
 	"time"
@@ -14,28 +17,83 @@ import (
 const (
 	callTimeout = 10 * time.Second
 	retryDelay  = 50 * time.Millisecond
+	// pooledConns are kept open to each member.
+	pooledConns = 3
 )
+
+var errDiskHangs = errors.New("the disk of the log does not answer")
 
 // transport is raft's own over the connections of the configuration.
 type transport struct {
 	*raft.NetworkTransport
 	replica *Replica
+	inbox   inbox
 }
 
-// AppendEntries retries by itself. Raft would wait up to ten seconds between attempts, and a machine that has
-// returned could not stand in for another one during that time.
+// Consumer implements raft.Transport.
+func (t transport) Consumer() <-chan raft.RPC { return t.inbox.calls }
+
+// SetHeartbeatHandler declines raft's handler, which changes the term concurrently with the main loop. A deposed leader
+// could then append entries under the term of its successor.
+func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(t.inbox.heartbeat)
+}
+
+// AppendEntries implements raft.Transport.
 func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+	// A follower would also commit entries of its own beyond those that the request has compared.
+	last := request.PrevLogEntry + uint64(len(request.Entries))
+	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
+	err := t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.AppendEntries(id, to, request, reply) })
+	if awaited := t.replica.awaited.Load(); awaited != nil && awaited.member == id && last >= awaited.index && err == nil && reply.Success {
+		awaited.arrived()
+	}
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, request *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, from io.Reader) error {
+	data, err := io.ReadAll(from)
+	if err != nil {
+		return err
+	}
+	return t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.InstallSnapshot(id, to, request, reply, bytes.NewReader(data)) })
+}
+
+// sendAsLeader retries by itself. Raft would wait up to ten seconds between attempts, and a machine that has
+// returned could not stand in for another one during that time.
+func (t transport) sendAsLeader(term uint64, to raft.ServerAddress, send func() error) error {
 	r := t.replica
-	for {
-		err := t.NetworkTransport.AppendEntries(id, to, request, reply)
-		if err == nil || env.Sleep(r.ctx, r.cfg.Clock, retryDelay) != nil {
-			return err
+	<-r.started
+	for r.IsLeader() && r.raft.CurrentTerm() == term { // otherwise the request may mix entries of two leaders
+		err := errDiskHangs // silence makes the others elect a leader that can write
+		if since := r.writingSince.Load(); since == nil || r.cfg.Clock.Monotonic()-*since < callTimeout {
+			err = send()
 		}
-		<-r.started
-		if !r.IsLeader() || r.raft.CurrentTerm() != request.Term || !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.raftAddress() == to }) {
+		if err == nil || env.Sleep(r.ctx, r.cfg.Clock, retryDelay) != nil || !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.raftAddress() == to }) {
 			return err
 		}
 	}
+	return raft.ErrNotLeader
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, request *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
+	return skipBrokenConns(func() error { return t.NetworkTransport.RequestPreVote(id, to, request, reply) })
+}
+
+// RequestVote implements raft.Transport.
+func (t transport) RequestVote(id raft.ServerID, to raft.ServerAddress, request *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
+	return skipBrokenConns(func() error { return t.NetworkTransport.RequestVote(id, to, request, reply) })
+}
+
+// skipBrokenConns gets past the pooled connections to a machine that has restarted. Each would cost a round of the election.
+func skipBrokenConns(send func() error) error {
+	err := send()
+	for i := 0; err != nil && i < pooledConns; i++ {
+		err = send()
+	}
+	return err
 }
 
 // streamLayer gives raft connections that end with the replica.

@@ -1,6 +1,10 @@
 package replicated
 
-import "time"
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 const (
 	// The log is cut after trimInterval or trimBytes, whichever comes first. Both bound what a restart replays.
@@ -26,12 +30,12 @@ func (r *Replica) Trim(keep Retention) error {
 		return nil
 	}
 	size := log.bytesFrom(0)
-	waits := size < catchUpFactor*keep.RetainBytes
+	waits := size/catchUpFactor < keep.RetainBytes
 	if waits && keep.NeededByUp < previous {
 		return nil
 	}
 	if r.Index() > previous {
-		if err := r.await(r.ctx, r.raft.Snapshot()); err != nil {
+		if err := r.await(r.ctx, func() raft.Future { return r.raft.Snapshot() }); err != nil {
 			return err
 		}
 	}
@@ -43,5 +47,5 @@ func (r *Replica) Trim(keep Retention) error {
 	if log.bytesFrom(keep.Needed) < keep.RetainBytes {
 		first = min(first, keep.Needed)
 	}
-	return log.cutBefore(first)
+	return guardedLog{log, r}.write(func() error { return log.cutBefore(first) })
 }
