@@ -39,6 +39,7 @@ var tested = map[string]string{
 	"guides/console.md":          "",
 	"guides/pipelines.md":        "http sql",
 	"operate/mesh.md":            "yaml", // apptest
+	"operate/machines.md":        "yaml", // apptest
 	"operate/backup.md":          "sh yaml",
 	"operate/s3-backup.md":       "sh yaml", // cmd/selvedge
 	"operate/encryption.md":      "sh yaml",

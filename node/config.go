@@ -24,6 +24,7 @@ type Config struct {
 	HTTP         HTTPConfig
 	MQTT         MQTTConfig
 	Mesh         MeshConfig
+	Machine      MachineConfig
 	Encryption   EncryptionConfig
 	Backup       BackupConfig
 	SignIn       SignInConfig
@@ -186,6 +187,7 @@ func (c Config) Validate() []string {
 	}
 	c.validateLocation(say)
 	c.validateAddresses(say)
+	c.Machine.validate(say)
 	c.validateAuthorities(say)
 	c.Backup.validate(say)
 	c.validateSignIn(say)

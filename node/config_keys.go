@@ -22,7 +22,7 @@ func (k ConfigKey) Environment() string { return environmentOf(k.Path) }
 // ConfigKeys lists every key in the order of the documentation.
 func ConfigKeys() []ConfigKey {
 	var all []ConfigKey
-	for _, part := range [][]ConfigKey{locationKeys(), httpKeys(), meshKeys(), backupKeys(), signInKeys(), signUpKeys(), limitKeys(), tenantKeys(), queryKeys(), functionKeys(), logKeys(), tracingKeys()} {
+	for _, part := range [][]ConfigKey{locationKeys(), httpKeys(), meshKeys(), machineKeys(), backupKeys(), signInKeys(), signUpKeys(), limitKeys(), tenantKeys(), queryKeys(), functionKeys(), logKeys(), tracingKeys()} {
 		all = append(all, part...)
 	}
 	return all

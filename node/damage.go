@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"time"
 
@@ -47,13 +48,12 @@ func (w damageWatch) reportDiscarded() {
 }
 
 // scrub finds damage in data that no request reads.
-func (w damageWatch) scrub(ctx context.Context) {
-	n := w.node
+func scrub(ctx context.Context, db *pebble.DB, clock env.Clock, log *slog.Logger) {
 	for {
-		if err := n.db.Scrub(ctx); err != nil && ctx.Err() == nil {
-			n.log.Warn("the check of the store's tables ended early", "error", err)
+		if err := db.Scrub(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("the check of the store's tables ended early", "error", err)
 		}
-		if env.Sleep(ctx, n.env.Clock, scrubInterval) != nil {
+		if env.Sleep(ctx, clock, scrubInterval) != nil {
 			return
 		}
 	}

@@ -35,6 +35,7 @@ type place struct {
 	Latitude, Longitude float64
 	URL, Address        string
 	Copying             string // see copiesUnderWay
+	Machines            string // see ownership.meshAddresses
 }
 
 func (p place) document() value.Value {
@@ -47,6 +48,9 @@ func (p place) document() value.Value {
 		value.Member{Name: "url", Value: value.String(p.URL)},
 		value.Member{Name: "mesh", Value: value.String(p.Address)},
 	)
+	if p.Machines != "" {
+		doc = doc.With("machines", value.String(p.Machines))
+	}
 	if p.Copying != "" {
 		return doc.With("copying", value.String(p.Copying))
 	}
@@ -57,7 +61,7 @@ func placeOf(doc value.Value) place {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	number := func(name string) float64 { v, _ := doc.Get(name); return v.Float64() }
 	return place{Name: text("name"), City: text("city"), Country: text("country"), Latitude: number("latitude"),
-		Longitude: number("longitude"), URL: text("url"), Address: text("mesh"), Copying: text("copying")}
+		Longitude: number("longitude"), URL: text("url"), Address: text("mesh"), Copying: text("copying"), Machines: text("machines")}
 }
 
 // makeDirectory creates the directory's collections.
@@ -80,11 +84,12 @@ func (n *Node) place() place {
 func (n *Node) announce(ctx context.Context) error {
 	system := n.fabricByID(systemID).fabric
 	l, p := n.cfg.Location, n.place()
-	p.Copying = copiesUnderWay(n)
+	p.Copying, p.Machines = copiesUnderWay(n), n.shared.owned.meshAddresses("")
 	if d, found, err := system.Get(ctx, locationsCollection, l.Name); err != nil {
 		return err
 	} else if found {
-		if v, err := d.Value(); err == nil && placeOf(v) == p {
+		v, err := d.Value()
+		if p.Machines = n.shared.owned.meshAddresses(placeOf(v).Machines); err == nil && placeOf(v) == p {
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"strings"
 
@@ -93,32 +94,32 @@ func fabricOf(key []byte) (group string, end []byte) {
 
 // forget deletes the tables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
-	n.go_(func(context.Context) { n.backups.betweenSnapshots(func() { forgetNow(n, id, number) }) })
+	n.go_(func(context.Context) { n.backups.betweenSnapshots(func() { forgetNow(n.db.DB, n.log, id, number) }) })
 }
 
-func forgetNow(n *Node, id string, number uint32) {
+func forgetNow(db *pebble.DB, log *slog.Logger, id string, number uint32) {
 	prefix := layout.Prefix(number)
-	if err := n.db.Forget(prefix, layout.End(prefix)); err != nil {
-		n.log.Warn("the data key of a dropped fabric is still there", "fabric", id, "error", err)
+	if err := db.Forget(prefix, layout.End(prefix)); err != nil {
+		log.Warn("the data key of a dropped fabric is still there", "fabric", id, "error", err)
 	}
 }
 
 // forgetDropped destroys the data keys of unregistered fabrics, which a shutdown or a disk
 // failure after the drop can leave behind.
-func forgetDropped(n *Node) {
-	if n.db.ReadOnly() != nil {
+func forgetDropped(db *pebble.DB, log *slog.Logger) {
+	if db.ReadOnly() != nil {
 		return
 	}
-	groups, err := n.db.KeyedGroups() // read before the registry, because a fabric is registered before it has data
+	groups, err := db.KeyedGroups() // read before the registry, because a fabric is registered before it has data
 	if err != nil {
-		n.log.Warn("data keys of dropped fabrics may be left until the next start", "error", err)
+		log.Warn("data keys of dropped fabrics may be left until the next start", "error", err)
 	}
 	if len(groups) == 0 {
 		return
 	}
-	regs, err := n.registry.fabrics()
+	regs, err := newRegistry(db).fabrics()
 	if err != nil {
-		n.log.Error("what is registered here cannot be read", "error", err)
+		log.Error("what is registered here cannot be read", "error", err)
 		return
 	}
 	registered := map[string]bool{}
@@ -129,7 +130,7 @@ func forgetDropped(n *Node) {
 	for _, group := range groups {
 		var number uint32
 		if _, err := fmt.Sscanf(group, fabricGroup, &number); err == nil && !registered[group] {
-			forgetNow(n, group, number)
+			forgetNow(db, log, group, number)
 		}
 	}
 }

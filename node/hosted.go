@@ -79,7 +79,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	limits.StateBytes = n.cfg.Limits.StateSize
 	limits.History = fabric.HistoryLimits{AgeMs: n.cfg.Limits.HistoryAge.Milliseconds(), Bytes: n.cfg.Limits.HistorySize}
 	var err error
-	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, ApplyWaits: n.shared.owned != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache},
 		CheckGrowth: n.web.growthCheck(reg.Tenant, reg.Name), OnDurable: h.durable, OnFailure: n.storeFailed})

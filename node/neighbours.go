@@ -251,6 +251,7 @@ func (n *Node) addressOf(m member.Member) string {
 		// An error means that the directory has not arrived yet.
 		if d, found, err := v.Get(locationsCollection, m.Name); err == nil && found {
 			if doc, err := d.Value(); err == nil && placeOf(doc).Address != "" {
+				n.meshNet.learn(placeOf(doc.Clone()))
 				return placeOf(doc).Address
 			}
 		}

@@ -82,6 +82,7 @@ type shared struct {
 	remembered bool
 	notables   *notables
 	functions  *sandbox.Process // nil: functions run in this process
+	owned      *ownership       // nil in a location of one machine
 }
 
 // Node is one running location.
@@ -94,6 +95,7 @@ type Node struct {
 	registry    registry
 	backups     *backups
 	transport   *mesh.Transport
+	meshNet     fallbackNet
 	guard       *guard
 	founder     *founderCheck
 	access      *access.Access
@@ -150,13 +152,20 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 	if wrong := cfg.Validate(); len(wrong) > 0 {
 		return nil, fmt.Errorf("%w: %s", ErrConfiguration, wrong[0])
 	}
+	if cfg.Machine.Name != "" {
+		return nil, fmt.Errorf("%w: machine.name: a location of several machines starts with StartMachine", ErrConfiguration)
+	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: pages}
 	s.cache, s.stateCache = pebble.NewShared(cfg.Limits.Cache, openFiles), state.NewCache(cfg.Limits.StateCache)
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, e.Clock, cfg.Logger)
-	last := func() {
+	return startServing(ctx, cfg, s, func() {
 		s.cache.Close()
 		closeFunctions(s.functions)
-	}
+	})
+}
+
+// startServing returns when the location takes writes. It calls last when the location has stopped, or has failed to start.
+func startServing(ctx context.Context, cfg Config, s shared, last func()) (*Node, error) {
 	n, err := start(ctx, cfg, s)
 	if err != nil {
 		last()
@@ -220,7 +229,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	if err := n.openPlanet(ctx); err != nil {
 		return nil, err
 	}
-	if len(n.fabricByID(systemID).fabric.Status().Members.Counted()) > 1 {
+	if len(n.fabricByID(systemID).fabric.Status().Members.Counted()) > 1 && (s.owned == nil || !s.owned.ClockChecked) {
 		n.go_(n.guard.untilHeard)
 	} else {
 		n.guard.release()
@@ -232,18 +241,28 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	if n.meter, err = newMeter(n); err != nil {
 		return nil, err
 	}
+	n.startUpkeep()
+	n.serveWeb()
+	close(n.serving)
+	return n, nil
+}
+
+// startUpkeep starts the background work that belongs to no fabric.
+func (n *Node) startUpkeep() {
+	s, cfg := &n.shared, &n.cfg
 	n.go_(n.meter.run)
-	n.go_(damageWatch{n}.scrub)
+	if s.owned == nil { // each of several machines does this for its own copy
+		n.go_(func(ctx context.Context) { scrub(ctx, n.db.DB, n.env.Clock, n.log) })
+	} else {
+		n.go_(func(ctx context.Context) { s.owned.announceMachines(ctx, n.env.Clock, n.nudge) })
+	}
 	checkDisk := n.awaitRoom
 	if n.db.ReadOnly() == nil {
 		checkDisk = func() { n.guard.checkDisk(s.fs, cfg.Data, cfg.Limits.DiskReserve) }
 		n.go_(n.reconcile)
-		n.go_(func(context.Context) { forgetDropped(n) })
+		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
 	}
 	n.go_(func(ctx context.Context) { n.guard.watch(ctx, checkDisk) })
-	n.serveWeb()
-	close(n.serving)
-	return n, nil
 }
 
 // ErrInUse marks errors of Start and StartDev about a data folder that is served from already.
@@ -259,17 +278,15 @@ func (n *Node) go_(work func(context.Context)) {
 }
 
 func (n *Node) openStore() error {
-	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
-		OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
-	if errors.Is(err, kv.ErrLocked) {
-		return fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)
-	}
-	if err != nil {
+	var err error
+	if owned := n.shared.owned; owned != nil {
+		n.db = &store{DB: owned.Store.DB, writer: owned.Store}
+	} else if n.db, err = openOwnStore(n); err != nil {
 		return err
+	} else {
+		damageWatch{n}.reportDiscarded()
 	}
-	n.db = &store{DB: db, writer: db}
 	n.registry = newRegistry(n.db)
-	damageWatch{n}.reportDiscarded()
 	id, found, err := n.registry.identity()
 	if err != nil {
 		return err
@@ -300,6 +317,12 @@ func (n *Node) openStore() error {
 // it is restarted. The health page goes on. Where the disk was full it asks to be started again at once.
 func (n *Node) storeFailed(err error) {
 	n.broken.Do(func() { // the store says it, and each fabric
+		if n.shared.owned != nil { // the machine knows whether it was deposed or its disk has failed
+			n.log.Info("a write has failed, so the location stops on this machine", "error", err)
+			n.fail(ErrReopen)
+			n.giveUp(ErrReopen)
+			return
+		}
 		if errors.Is(err, kv.ErrFull) {
 			n.log.Error("the disk is full: the location opens its store again, read-only until there is room", "error", err)
 			n.fail(ErrReopen)
@@ -313,11 +336,15 @@ func (n *Node) storeFailed(err error) {
 }
 
 func (n *Node) openTransport() error {
-	identity, err := n.meshIdentity()
+	identity, err := n.shared.meshIdentity(&n.cfg, n.renewal)
 	if err != nil {
 		return err
 	}
-	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: n.env, Handler: n,
+	n.meshNet.Net, n.meshNet.clock = n.env.Net, n.env.Clock
+	if owned := n.shared.owned; owned != nil {
+		n.meshNet.Net = owned.Mesh
+	}
+	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
 		OnCall: n.answer, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
@@ -332,17 +359,17 @@ func (n *Node) openTransport() error {
 	return nil
 }
 
-func (n *Node) meshIdentity() (*mesh.Identity, error) {
-	name := n.cfg.Location.Name
-	if n.shared.authority != nil {
-		return n.shared.authority.Identity(name)
+func (s *shared) meshIdentity(cfg *Config, certificates *renewal.Keeper) (*mesh.Identity, error) {
+	name := cfg.Location.Name
+	if s.authority != nil {
+		return s.authority.Identity(name)
 	}
-	if n.cfg.Mesh.Key != "" {
-		return keyIdentity(&n.cfg)
+	if cfg.Mesh.Key != "" {
+		return keyIdentity(cfg)
 	}
-	files := n.cfg.Mesh.TLS
+	files := cfg.Mesh.TLS
 	var identity *mesh.Identity
-	err := n.renewal.Keep(renewal.Source{Of: "locations", Key: "mesh.tls", Files: []string{files.Cert, files.Key, files.CA},
+	err := certificates.Keep(renewal.Source{Of: "locations", Key: "mesh.tls", Files: []string{files.Cert, files.Key, files.CA},
 		Take: func(pem [][]byte) (err error) {
 			if identity != nil {
 				return identity.Renew(pem[0], pem[1], pem[2])

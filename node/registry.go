@@ -170,6 +170,19 @@ func (r registry) nextNumber() (uint32, error) {
 	return next, r.apply(batch)
 }
 
+// numbers lists the last number that was given and those of the registered fabrics. The list changes with every drop.
+func (r registry) numbers() (numbers []uint32, err error) {
+	last, _, err := r.db.Get(numberKey)
+	if err != nil || len(last) != 4 {
+		return nil, err
+	}
+	regs, err := r.fabrics()
+	for _, reg := range regs {
+		numbers = append(numbers, reg.Number)
+	}
+	return append(numbers, binary.BigEndian.Uint32(last)), err
+}
+
 // admissionKey is where the anchor of a fabric notes for which request it has let a location in.
 func admissionKey(id, location string) []byte {
 	return append(append(append(append([]byte(nil), joinedSpace...), id...), 0), location...)

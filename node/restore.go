@@ -10,7 +10,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
 // Restorer copies a backup into a data folder, which must be empty or absent. The restored
@@ -70,7 +72,9 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool { return name == engineFolder })
+	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool {
+		return name == engineFolder || name == machine.LogFolder || name == machine.DamagedFolder
+	})
 	size, err := r.copyFiles(ctx, fs, names)
 	if err == nil {
 		discarded, err = r.verifyCopy(ctx, size)
@@ -155,7 +159,7 @@ func markRestored(data string, alone bool, e EncryptionConfig) error {
 		regs[i].Restored, regs[i].Alone = true, alone
 		err = r.set(regs[i])
 	}
-	return errors.Join(err, db.Close())
+	return errors.Join(err, replicated.Detach(db), db.Close())
 }
 
 // copyFile copies one file and makes the copy durable.

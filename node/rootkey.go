@@ -61,6 +61,9 @@ func (n *Node) openRoot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if owned := n.shared.owned; owned != nil && owned.takeover {
+		return nil // nobody has asked to reset credentials that were changed since
+	}
 	// A key that was only remembered may have been removed since; without any, the first start was cut short.
 	if !n.shared.remembered || len(keys) == 0 {
 		want.APIKey = n.cfg.RootKey

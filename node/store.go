@@ -1,8 +1,12 @@
 package node
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
 // store is the store of a location. Reads go to the disk of this machine.
@@ -19,3 +23,21 @@ func (s *store) Apply(b kv.Batch) (kv.Pending, error) { return s.writer.Apply(b)
 
 // Close implements kv.DB.
 func (s *store) Close() error { return s.writer.Close() }
+
+// openOwnStore opens the store of a location that has one machine.
+func openOwnStore(n *Node) (*store, error) {
+	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
+		OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
+	if errors.Is(err, kv.ErrLocked) {
+		return nil, fmt.Errorf("data folder %s is in use by another process: %w", n.cfg.Data, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// A damaged table does not keep a single machine from serving the others.
+	if position, _ := replicated.PositionOf(db); position.Group != 0 {
+		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
+			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
+	}
+	return &store{DB: db, writer: db}, nil
+}

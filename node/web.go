@@ -21,6 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
 )
 
@@ -40,6 +41,10 @@ type web struct {
 // listen takes the address for clients, first of all, so that a port in use fails the start before a
 // folder is made.
 func (n *Node) listen(ctx context.Context) error {
+	if owned := n.shared.owned; owned != nil { // the machine holds the ports
+		n.web = &web{url: owned.url}
+		return nil
+	}
 	l := n.shared.listener
 	if l == nil {
 		var err error
@@ -47,29 +52,30 @@ func (n *Node) listen(ctx context.Context) error {
 			return fmt.Errorf("listening for clients: %w", err)
 		}
 	}
-	n.web = &web{listener: l, url: n.cfg.HTTP.publicURL()}
+	n.web = &web{listener: l, url: n.cfg.HTTP.urlOf(l)}
 	if n.cfg.MQTT.Listen != "" {
 		var err error
 		if n.web.devices, err = n.env.Net.Listen(ctx, "tcp", n.cfg.MQTT.Listen); err != nil {
 			return errors.Join(fmt.Errorf("listening for devices: %w", err), l.Close())
 		}
 	}
-	if n.web.url == "" {
-		n.web.url = n.scheme() + "://" + l.Addr().String()
-	}
 	return nil
 }
 
-func (n *Node) scheme() string {
-	if !n.cfg.HTTP.TLS.Empty() {
-		return "https"
+// urlOf is the address that clients are told.
+func (c HTTPConfig) urlOf(l net.Listener) string {
+	switch {
+	case c.publicURL() != "":
+		return c.publicURL()
+	case c.TLS.Empty():
+		return "http://" + l.Addr().String()
 	}
-	return "http"
+	return "https://" + l.Addr().String()
 }
 
 // openWeb starts to answer clients: with the health pages alone until serveWeb.
 func (n *Node) openWeb() error {
-	config, err := n.webTLS()
+	config, err := n.shared.webTLS(&n.cfg, n.renewal)
 	if err != nil {
 		return err
 	}
@@ -180,22 +186,25 @@ func (n *Node) fail(err error) {
 	}
 }
 
-func (n *Node) webTLS() (*tls.Config, error) {
-	files := n.cfg.HTTP.TLS
+func (s *shared) webTLS(cfg *Config, certificates *renewal.Keeper) (*tls.Config, error) {
+	files := cfg.HTTP.TLS
 	switch {
-	case n.shared.tls != nil:
-		n.renewal.Fixed("clients", n.shared.tls.ends)
-		return n.shared.tls.config, nil
+	case s.tls != nil:
+		certificates.Fixed("clients", s.tls.ends)
+		return s.tls.config, nil
 	case files.Empty():
 		return nil, nil
 	}
-	return n.renewal.Pair("http.tls", files.Cert, files.Key)
+	return certificates.Pair("http.tls", files.Cert, files.Key)
 }
 
 func (w *web) close(ctx context.Context) error {
 	if w.server == nil {
 		if w.devices != nil {
 			_ = w.devices.Close()
+		}
+		if w.listener == nil {
+			return nil
 		}
 		return w.listener.Close()
 	}

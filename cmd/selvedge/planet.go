@@ -189,7 +189,12 @@ func inUse(command, data string) error {
 
 func (a *app) serve(ctx context.Context, cfg node.Config) error {
 	return reopening(ctx, func(first bool) error {
-		n, err := unhung(ctx, func() (*node.Node, error) { return node.Start(ctx, cfg) })
+		n, err := unhung(ctx, func() (server, error) {
+			if cfg.Machine.Name != "" {
+				return node.StartMachine(ctx, cfg)
+			}
+			return node.Start(ctx, cfg)
+		})
 		if err != nil {
 			return startError(ctx, "serve", cfg.Data, err)
 		}

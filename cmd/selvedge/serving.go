@@ -38,6 +38,12 @@ type planet interface {
 	Close(ctx context.Context) error
 }
 
+// server is what the serve command runs: a location, or one of its machines.
+type server interface {
+	planet
+	URL() string
+}
+
 // devFlags are the flags of the dev command.
 type devFlags struct {
 	locations, apiKey, rootPassword, data, wan string

@@ -72,7 +72,7 @@ type Server struct {
 	requests atomic.Uint64
 	ending
 	under    underway
-	relays   underway // requests that other locations have forwarded
+	relays   underway // requests that other locations have forwarded, or that a Front has received
 	pool     sync.Pool
 	jobs     sync.WaitGroup // requests in the background
 	starting atomic.Bool
@@ -104,7 +104,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PlainRefused && cfg.TLS == nil {
 		return nil, errors.New("http: refusing plain HTTP needs a TLS configuration")
 	}
-	s.port = s.newPort(&cfg)
+	s.port = newPort(&cfg, s.clock, s.speakMQTT)
 	s.hosts = make(map[string]bool, 2*len(cfg.Hosts))
 	for _, h := range cfg.Hosts {
 		h = plainHost(h)
@@ -127,18 +127,28 @@ func New(cfg Config) (*Server, error) {
 	s.pool.New = func() any { return new(request) }
 	s.under.open, s.under.end = context.WithCancel(context.Background())
 	s.relays.open, s.relays.end = s.under.open, s.under.end
-	s.http = &http.Server{Handler: http.HandlerFunc(s.serve), BaseContext: func(net.Listener) context.Context { return s.under.open }, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: s.connState, ConnContext: withConn, ErrorLog: slog.NewLogLogger(complaints{s.log.Handler()}, slog.LevelDebug)}
+	s.http = newHTTPServer(http.HandlerFunc(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
+	s.http.BaseContext = func(net.Listener) context.Context { return s.under.open }
 	return s, nil
 }
 
-func (s *Server) newPort(cfg *Config) *listen.Port {
+func newHTTPServer(handler http.Handler, markUsed func(net.Conn), log *slog.Logger) *http.Server {
+	connState := func(c net.Conn, state http.ConnState) {
+		if state != http.StateNew {
+			markUsed(c)
+		}
+	}
+	return &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: connState, ConnContext: withConn, ErrorLog: slog.NewLogLogger(complaints{log.Handler()}, slog.LevelDebug)}
+}
+
+func newPort(cfg *Config, clock env.Clock, mqtt func(net.Conn) bool) *listen.Port {
 	connections := cfg.Connections
 	if connections <= 0 {
 		connections = 10_000
 	}
-	return listen.New(listen.Config{Connections: connections, TLS: offered(cfg.TLS), AskCertificates: cfg.AskCertificates, TLSOnly: cfg.PlainRefused, Clock: s.clock,
-		Protocols: []listen.Protocol{{FirstByte: mqttConnect, Serve: s.speakMQTT}}})
+	return listen.New(listen.Config{Connections: connections, TLS: offered(cfg.TLS), AskCertificates: cfg.AskCertificates, TLSOnly: cfg.PlainRefused, Clock: clock,
+		Protocols: []listen.Protocol{{FirstByte: mqttConnect, Serve: mqtt}}})
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
@@ -256,13 +266,6 @@ type connKey struct{}
 
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
-}
-
-// connState tells the port which connections have carried a request.
-func (s *Server) connState(c net.Conn, state http.ConnState) {
-	if state != http.StateNew {
-		s.port.MarkUsed(c)
-	}
 }
 
 // mqttConnect is the first byte of a client that speaks MQTT. No request begins with it.

@@ -1,0 +1,89 @@
+package http
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/gateway/listen"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Front holds the connections of clients on one machine of a location that has several. It outlives the Server, which
+// runs only while the machine owns the location.
+type Front struct {
+	port *listen.Port
+	http *http.Server
+}
+
+// NewFront makes a front with the log and the settings for connections of cfg. mqtt returns when its connection has ended.
+func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
+	port := newPort(&cfg, env.RealClock(), func(conn net.Conn) bool {
+		mqtt(conn)
+		return true
+	})
+	return &Front{port, newHTTPServer(handler, port.MarkUsed, cfg.Log)}
+}
+
+// Serve answers on a listener until Shutdown; it returns nil then.
+func (f *Front) Serve(l net.Listener) error {
+	if err := f.http.Serve(f.port.Listener(l)); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serving HTTP on %s: %w", l.Addr(), err)
+	}
+	return nil
+}
+
+// Shutdown stops accepting, and waits for requests until the context ends.
+func (f *Front) Shutdown(ctx context.Context) {
+	f.port.CloseUnused()
+	if f.http.Shutdown(ctx) != nil {
+		_ = f.http.Close() // it reports what Shutdown did
+	}
+}
+
+// TryHTTP answers a request that a Front has received. During shutdown it returns false without effect.
+func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
+	if !s.relays.lock.TryRLock() {
+		return false
+	}
+	defer s.relays.lock.RUnlock()
+	if s.streams.Err() != nil {
+		return false
+	}
+	ctx, cancel := context.WithCancel(hr.Context())
+	defer cancel()
+	cut := make(chan struct{})
+	abort := func() { // Shutdown cannot close a connection of the front
+		control, past := http.NewResponseController(w), time.Unix(1, 0)
+		_, _ = control.SetReadDeadline(past), control.SetWriteDeadline(past)
+	}
+	keep := context.AfterFunc(s.relays.open, func() {
+		defer close(cut)
+		abort()
+		cancel()
+	})
+	defer func() {
+		if !keep() {
+			<-cut
+			abort() // the handler may have extended the deadlines, and an empty reply would mean success
+		}
+	}()
+	s.serve(w, hr.WithContext(ctx))
+	return true
+}
+
+// TryMQTT is TryHTTP for a connection that speaks MQTT.
+func (s *Server) TryMQTT(conn net.Conn) bool { return s.streams.Err() == nil && s.speakMQTT(conn) }
+
+// HealthProbe reports whether a request asks for a health page, and whether that is the one for liveness.
+func HealthProbe(hr *http.Request) (liveness, ok bool) {
+	var p path
+	if !strings.Contains(hr.URL.Path, "/health/") || hr.Method != http.MethodGet && hr.Method != http.MethodHead || p.cut(hr.URL) != nil {
+		return false, false
+	}
+	return p.at(1) == "live", p.at(0) == "health"
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"cmp"
+	"net"
+	"regexp"
+	"time"
+)
+
+// MachineConfig makes the process one of several machines of its location. Without a name it is the only one.
+type MachineConfig struct {
+	Name      string
+	Listen    string
+	Advertise string
+	Join      []string
+	Timeout   time.Duration
+}
+
+func machineKeys() []ConfigKey {
+	return []ConfigKey{
+		{"machine.name", "text", "", "Name of this machine in a location of [several machines](../operate/machines.md). Without it the location has this machine alone.",
+			func(c *Config) any { return &c.Machine.Name }},
+		{"machine.listen", "text", "", "Address for the other machines of the location, for example 10.0.0.2:8600.",
+			func(c *Config) any { return &c.Machine.Listen }},
+		{"machine.advertise", "text", "", "Address under which the other machines reach this one. Without it the listen address.",
+			func(c *Config) any { return &c.Machine.Advertise }},
+		{"machine.join", "list", "", "Addresses of other machines of the location. Leave it out only for the first start of the first machine.",
+			func(c *Config) any { return &c.Machine.Join }},
+		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
+			func(c *Config) any { return &c.Machine.Timeout }},
+	}
+}
+
+func (m MachineConfig) address() string { return cmp.Or(m.Advertise, m.Listen) }
+
+func (m MachineConfig) validate(say sayer) {
+	if m.Name == "" {
+		say(m.address() != "" || len(m.Join) > 0, "machine.name: missing: each machine of a location needs its own")
+		return
+	}
+	say(!regexp.MustCompile(LocationName).MatchString(m.Name), "machine.name: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Name)
+	say(badAddress(m.Listen), "machine.listen: %q: want HOST:PORT, for example 10.0.0.2:8600", m.Listen)
+	say(!badAddress(m.Listen) && !dialable(m.address()), "machine.advertise: other machines cannot reach %q: want this machine's HOST:PORT", m.address())
+	for _, address := range m.Join {
+		say(!dialable(address), "machine.join: %q: want HOST:PORT of another machine", address)
+	}
+	say(m.Timeout < 50*time.Millisecond || m.Timeout > time.Minute, "machine.timeout: %v: want 50ms to 1m", m.Timeout)
+}
+
+// dialable reports whether an address names one host and port.
+func dialable(address string) bool {
+	host, port, _ := net.SplitHostPort(address)
+	return !badAddress(address) && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
+}

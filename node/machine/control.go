@@ -1,0 +1,74 @@
+package machine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// The requests between machines. All but copyPath are answered with a report.
+const (
+	reportPath = "/report"
+	joinPath   = "/join"  // a joinRequest, to the leader
+	drainPath  = "/drain" // true drains the machine, and false ends that
+	copyPath   = "/copy"
+)
+
+type joinRequest struct {
+	Member replicated.Member `json:"member"`
+	Group  uint64            `json:"group"` // of the data that the machine has; 0 for none
+}
+
+func controlHandler(cfg *Config, s *state, members *Membership) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle(reportPath, controlCall(s, func(context.Context, any) error { return nil }))
+	mux.Handle(joinPath, controlCall(s, members.admit))
+	mux.Handle(drainPath, controlCall(s, func(_ context.Context, drained bool) error {
+		s.update(func(v *view) { v.drained = drained })
+		return nil
+	}))
+	mux.HandleFunc(copyPath, func(w http.ResponseWriter, _ *http.Request) {
+		if err := s.load().stores.sendCopy(copyWriter{w, cfg.Env.Clock}); err != nil {
+			cfg.Log.Warn("the copy for another machine has failed", "error", err) // which misses the last frame
+		}
+	})
+	return mux
+}
+
+func controlCall[T any](s *state, do func(context.Context, T) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, hr *http.Request) {
+		var request T
+		err := json.NewDecoder(hr.Body).Decode(&request)
+		if err == nil {
+			err = do(hr.Context(), request)
+		}
+		switch {
+		case errors.As(err, new(Refusal)):
+			http.Error(w, err.Error(), http.StatusConflict)
+		case err != nil:
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		default:
+			_ = json.NewEncoder(w).Encode(s.report()) // the caller notices a broken reply
+		}
+	}
+}
+
+// copyStallTimeout ends a copy whose receiver hangs, because the sender holds a snapshot for it.
+const copyStallTimeout = time.Minute
+
+type copyWriter struct {
+	to    http.ResponseWriter
+	clock env.Clock
+}
+
+func (w copyWriter) Write(data []byte) (int, error) {
+	if err := http.NewResponseController(w.to).SetWriteDeadline(time.UnixMilli(w.clock.WallMs()).Add(copyStallTimeout)); err != nil {
+		return 0, err
+	}
+	return w.to.Write(data)
+}

@@ -1,0 +1,261 @@
+package machine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// lifecycle takes a machine from opening its stores to following or owning, and back after a failure.
+type lifecycle struct {
+	machine *Machine
+	cfg     *Config
+	state   *state
+	peers   *peers
+	callers []string // machines that have asked for an earlier member of this name
+}
+
+// fatalError ends the machine.
+type fatalError struct{ error }
+
+func (e fatalError) Unwrap() error { return e.error }
+
+// run returns nil when the context ends, or the error that only an operator can repair. While it recovers from any
+// other, the machine still passes its clients on.
+func (l *lifecycle) run(ctx context.Context) error {
+	for failures := 0; ; failures++ {
+		began := l.cfg.Env.Clock.Monotonic()
+		err := l.runStores(ctx)
+		if l.cfg.Env.Clock.Monotonic()-began > time.Minute {
+			failures = 0
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, replicated.ErrBehind):
+			continue
+		case errors.Is(err, kv.ErrCorrupt):
+			if err := l.replaceDamaged(ctx, err); err != nil {
+				return err
+			}
+		case errors.As(err, new(fatalError)), errors.Is(err, ErrConfiguration), errors.Is(err, kv.ErrFormat):
+			return err
+		case errors.Is(err, kv.ErrFull):
+			l.cfg.Log.Error("the disk is full: this machine takes part again when there is room", "error", err)
+			l.state.update(func(v *view) { v.activity = "its disk is full" })
+		case errors.Is(err, kv.ErrSync): // a second sync could report success for pages that the system has dropped
+			return fmt.Errorf("the disk has failed: check it, then start this machine again: %w", err)
+		default:
+			l.cfg.Log.Warn("this machine does not take part yet", "error", err)
+		}
+		if env.Sleep(ctx, l.cfg.Env.Clock, backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.Second}.Delay(failures)) != nil {
+			return nil
+		}
+	}
+}
+
+// replaceDamaged sets a damaged store aside as soon as the other machines work without this one. If they cannot, it returns the damage.
+func (l *lifecycle) replaceDamaged(ctx context.Context, damage error) error {
+	l.cfg.Log.Error("this machine's copy is damaged: check its disk", "error", damage.Error())
+	l.state.update(func(v *view) { v.activity = "its copy is damaged" })
+	others := l.knownAddresses(ctx)
+	if len(others) == 0 {
+		return damage
+	}
+	for ctx.Err() == nil {
+		if err := l.findHealthyCopy(ctx, others, errors.Is(damage, replicated.ErrLog)); err != nil {
+			l.cfg.Log.Warn("the damaged copy stays until another machine can replace it", "error", err)
+			_ = env.Sleep(ctx, l.cfg.Env.Clock, pollInterval)
+			continue
+		}
+		l.cfg.Log.Warn("the damaged files are set aside and replaced; delete them when the machine is ready", "folder", l.cfg.FS.PathJoin(l.cfg.Data, DamagedFolder))
+		if errors.Is(damage, replicated.ErrLog) {
+			return setAside(l.cfg, LogFolder)
+		}
+		return setDataAside(l.cfg)
+	}
+	return nil
+}
+
+// findHealthyCopy needs a leader to replace the log, because the machine then joins as a new member. Any member can replace the data.
+func (l *lifecycle) findHealthyCopy(ctx context.Context, addresses []string, ofLog bool) error {
+	for _, p := range l.peers.all() {
+		if !ofLog && p.poll(ctx).follows() {
+			return nil
+		}
+	}
+	_, err := l.findLeader(ctx, addresses)
+	return err
+}
+
+// runStores opens the stores and uses them until they or the replica fail.
+func (l *lifecycle) runStores(ctx context.Context) error {
+	s := new(stores)
+	s.ctx, s.fail = context.WithCancelCause(ctx)
+	defer func() {
+		l.state.update(func(v *view) { v.stores = nil })
+		if err := s.close(); err != nil {
+			l.cfg.Log.Warn("closing the stores", "error", err)
+		}
+	}()
+	err := s.open(l.cfg)
+	l.publishIdentity(s.identity)
+	if err != nil && !errors.Is(err, kv.ErrFull) {
+		return fatalError{err}
+	}
+	if err == nil && s.identity.ID == "" {
+		l.state.update(func(v *view) { v.self.ID, v.activity = "", "it is joining the other machines" })
+		err = l.enrol(s)
+		l.publishIdentity(s.identity)
+	}
+	if err == nil && s.identity.Founder {
+		err = s.log.Bootstrap(s.data, s.identity.Group, l.state.load().self)
+	}
+	if err == nil {
+		err = l.copyIfBehind(s)
+	}
+	if err == nil {
+		err = l.runReplica(s)
+	}
+	return cmp.Or(context.Cause(s.ctx), err)
+}
+
+func (l *lifecycle) publishIdentity(id identity) {
+	if id.ID != "" {
+		l.state.update(func(v *view) { v.self.ID, v.group = id.ID, id.Group })
+		l.peers.set(id.Members)
+	}
+}
+
+// runReplica follows the log, and owns the location whenever this machine leads.
+func (l *lifecycle) runReplica(s *stores) error {
+	link := l.peers.link
+	replica, err := replicated.Start(replicated.Config{Self: l.state.load().self, Store: s.data, Log: s.log, Clock: l.cfg.Env.Clock,
+		Timeout: l.cfg.Timeout, OnChange: l.state.wake, Listener: link.listen(raftStream),
+		Dial: func(ctx context.Context, to replicated.Member) (net.Conn, error) {
+			return link.dial(ctx, to, hello{Kind: raftStream})
+		}})
+	if err != nil {
+		return err
+	}
+	l.state.update(func(v *view) { v.stores, v.replica = s, replica })
+	ctx, cancel := context.WithCancel(s.ctx)
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer cancel()
+	defer l.state.update(func(v *view) { v.replica, v.activity = nil, "it is opening its stores again" })
+	work.Go(func() {
+		<-ctx.Done()
+		replica.Close()
+	})
+	work.Go(func() { l.cfg.Host.Maintain(ctx, s.data) })
+	work.Go(func() {
+		(&upkeep{cfg: l.cfg, state: l.state, peers: l.peers, members: l.machine.members, stores: s, replica: replica}).run(ctx)
+	})
+	for v := l.state.load(); replica.Err() == nil; v = l.state.load() {
+		if !replica.IsLeader() || v.stopping {
+			l.state.pause(ctx, v, pollInterval)
+		} else if err := l.own(ctx, replica); err != nil {
+			return fatalError{err}
+		}
+	}
+	return replica.Err()
+}
+
+// own runs the location until this machine is deposed or hands it over. It returns only errors that end the machine.
+func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error {
+	l.state.update(func(v *view) { v.owning = true })
+	defer l.state.update(func(v *view) { v.owning = false })
+	if l.handOver(ctx, replica) {
+		return nil
+	}
+	owner, err := replica.Claim()
+	if err == nil {
+		err = l.runLocation(owner, replica)
+	}
+	if err != nil && !errors.Is(err, replicated.ErrDeposed) && !l.cfg.Host.Restartable(err) {
+		return err
+	}
+	if err != nil {
+		l.cfg.Log.Warn("the location has stopped on this machine", "reason", err)
+		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
+	}
+	l.handOver(ctx, replica)
+	return nil
+}
+
+// runLocation returns nil if it has stopped the location for a handover.
+func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Replica) error {
+	ctx, yield := context.WithCancel(owner.Context())
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer owner.Close() // the location closes it too, unless its start fails early
+	defer yield()
+	watcher.Go(func() {
+		defer yield()
+		for v := l.state.load(); ctx.Err() == nil && !v.stopping; v = l.state.load() {
+			if v.unfit() != "" && l.machine.members.successor(ctx, replica) != nil {
+				return
+			}
+			l.state.pause(ctx, v, pollInterval)
+		}
+	})
+	location, err := l.cfg.Host.StartLocation(ctx, Ownership{Machine: l.machine, Store: owner, Mesh: meshNet{l.cfg, l.state, owner}, ClockChecked: l.peers.clockChecked()})
+	if err == nil {
+		err = l.serve(ctx, owner, location)
+	}
+	if errors.Is(owner.Err(), replicated.ErrDeposed) {
+		return owner.Err()
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+func (l *lifecycle) serve(ctx context.Context, owner *replicated.Owner, location Location) (err error) {
+	l.state.update(func(v *view) { v.owner, v.location = owner, location })
+	l.cfg.Log.Info("this machine owns the location")
+	select {
+	case <-ctx.Done():
+	case err = <-location.Failed():
+	}
+	l.state.update(func(v *view) { v.owner, v.location, v.mesh = nil, nil, nil })
+	if err := location.Close(context.WithoutCancel(ctx)); err != nil && !errors.Is(err, replicated.ErrDeposed) {
+		l.cfg.Log.Warn("stopping the location", "error", err)
+	}
+	return err
+}
+
+// handOver passes the leadership on if this machine is unfit to own and another is not. It reports whether it did.
+func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) bool {
+	reason := l.state.load().unfit()
+	if reason == "" || !replica.IsLeader() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	next := l.machine.members.successor(ctx, replica)
+	if next == nil {
+		return false
+	}
+	if err := replica.Transfer(ctx, next.member); err != nil {
+		l.cfg.Log.Warn("the handover has failed", "to", nameOf(next.member.ID), "error", err)
+		return false
+	}
+	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
+	// Until the successor serves, other machines may still send their clients here.
+	for r := next.poll(ctx); r != nil && !r.Serving; r = next.poll(ctx) {
+		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
+	}
+	return true
+}

@@ -1,0 +1,200 @@
+package machine
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// Machines talk over TLS with the location's identity in the mesh. A connection begins with a hello, which names what it
+// carries, and an answer, which is empty or a refusal.
+
+type streamKind string
+
+const (
+	raftStream    streamKind = "raft"
+	controlStream streamKind = "control"
+	httpStream    streamKind = "http"
+	mqttStream    streamKind = "mqtt"
+	meshStream    streamKind = "mesh"
+)
+
+const (
+	helloTimeout  = 3 * time.Second
+	maxHelloBytes = 1 << 20
+)
+
+type hello struct {
+	Kind streamKind `json:"kind"`
+	To   string     `json:"to,omitempty"` // the ID of the member that is meant; empty for whoever is at the address
+	From string     `json:"from"`         // the address of the caller
+	// Client and Certificates describe the connection that the stream passes on.
+	Client       string   `json:"client,omitempty"`
+	Certificates [][]byte `json:"certificates,omitempty"`
+}
+
+type certifiedConn interface{ PeerCertificates() []*x509.Certificate }
+
+// helloFor begins a stream that passes a connection on.
+func helloFor(kind streamKind, client net.Conn) hello {
+	h := hello{Kind: kind, Client: client.RemoteAddr().String()}
+	if c, ok := client.(certifiedConn); ok {
+		for _, certificate := range c.PeerCertificates() {
+			h.Certificates = append(h.Certificates, certificate.Raw)
+		}
+	}
+	return h
+}
+
+// passedConn is a stream that looks like the connection that it passes on.
+type passedConn struct {
+	net.Conn
+	client net.Addr
+	chain  []*x509.Certificate
+}
+
+// RemoteAddr implements net.Conn.
+func (c passedConn) RemoteAddr() net.Addr { return c.client }
+
+// PeerCertificates returns the chain that the client has presented to the other machine.
+func (c passedConn) PeerCertificates() []*x509.Certificate { return c.chain }
+
+func (h *hello) wrap(conn net.Conn) (net.Conn, error) {
+	if h.Client == "" {
+		return conn, nil
+	}
+	client, err := netip.ParseAddrPort(h.Client)
+	passed := passedConn{Conn: conn, client: net.TCPAddrFromAddrPort(client), chain: make([]*x509.Certificate, len(h.Certificates))}
+	for i := 0; err == nil && i < len(passed.chain); i++ {
+		passed.chain[i], err = x509.ParseCertificate(h.Certificates[i])
+	}
+	return passed, err
+}
+
+// link makes and accepts the connections between machines.
+type link struct {
+	cfg    *Config
+	state  *state
+	queues sync.Map // streamKind to *connQueue
+	// callers gets the addresses of machines that look for an earlier member with this machine's name.
+	callers chan string
+}
+
+func newLink(cfg *Config, s *state) *link {
+	return &link{cfg: cfg, state: s, callers: make(chan string, 1)}
+}
+
+// listen returns the listener for a kind of stream, in place of the previous one.
+func (l *link) listen(kind streamKind) net.Listener {
+	q := newConnQueue(l.cfg.Listeners.Machines.Addr())
+	l.queues.Store(kind, q)
+	return q
+}
+
+func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	raw, err := l.cfg.Env.Net.Dial(ctx, "tcp", to.Address)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := l.cfg.Identity.SecureSibling(ctx, raw, true)
+	if err != nil {
+		return nil, err
+	}
+	inTime := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	var refusal string
+	h.To, h.From = to.ID, l.cfg.Address
+	if err = writeMessage(conn, h); err == nil {
+		err = readMessage(conn, &refusal)
+	}
+	switch {
+	case !inTime():
+		err = ctx.Err()
+	case err == nil && refusal == "":
+		return conn, nil
+	case err == nil:
+		err = errors.New(refusal)
+	}
+	_ = raw.Close()
+	return nil, fmt.Errorf("machine at %s: %w", to.Address, err)
+}
+
+func (l *link) accept(ctx context.Context, raw net.Conn) {
+	greeting, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	inTime := context.AfterFunc(greeting, func() { _ = raw.Close() })
+	conn, queue, err := l.greet(greeting, raw)
+	if err != nil {
+		l.cfg.Log.Debug("a connection to the port for machines was refused", "from", raw.RemoteAddr().String(), "error", err)
+	}
+	if !inTime() || err != nil || !queue.offer(ctx, conn) {
+		_ = raw.Close()
+	}
+}
+
+func (l *link) greet(ctx context.Context, raw net.Conn) (net.Conn, *connQueue, error) {
+	secured, err := l.cfg.Identity.SecureSibling(ctx, raw, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	var h hello
+	if err := readMessage(secured, &h); err != nil {
+		return nil, nil, err
+	}
+	conn, err := h.wrap(secured)
+	queue, served := l.queues.Load(h.Kind)
+	switch {
+	case h.To != "" && h.To != l.state.load().self.ID:
+		l.noteCaller(&h)
+		err = fmt.Errorf("it is not member %s, or has lost that member's data", h.To)
+	case !served:
+		err = fmt.Errorf("it takes no %s stream now", h.Kind)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, writeMessage(secured, err.Error()))
+	}
+	return conn, queue.(*connQueue), writeMessage(secured, "")
+}
+
+func (l *link) noteCaller(h *hello) {
+	if nameOf(h.To) != l.cfg.Name {
+		return
+	}
+	select {
+	case l.callers <- h.From:
+	default:
+	}
+}
+
+// writeMessage sends JSON after its length, so that the reader takes nothing of what follows.
+func writeMessage(to io.Writer, message any) error {
+	data, err := json.Marshal(message)
+	if err == nil {
+		_, err = to.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...))
+	}
+	return err
+}
+
+func readMessage(from io.Reader, message any) error {
+	var length uint32
+	if err := binary.Read(from, binary.BigEndian, &length); err != nil {
+		return err
+	}
+	data, err := io.ReadAll(io.LimitReader(from, int64(min(length, maxHelloBytes))))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, message)
+}

@@ -1,0 +1,201 @@
+// Package machine runs one machine of a location that has several.
+//
+// Every machine has the whole store of the location (package replicated). The leader of the shared log is the owner: it
+// runs the Location, exactly as a single machine does, and to other locations a takeover looks like a restart. The other
+// machines pass their clients on to it, and hold requests while there is no owner.
+//
+//	state.go       what the parts of a machine share
+//	link.go        connections between machines
+//	control.go     what machines ask each other
+//	peers.go       what this machine knows of the others
+//	stores.go      the two stores, and damage to them
+//	join.go        founding, joining and copying
+//	lifecycle.go   following, owning and handing over
+//	upkeep.go      the regular work beside the log
+//	membership.go  adding, promoting, draining and removing
+//	clients.go     the way of a client's request to the owner
+//	meshnet.go     the way of other locations to the owner
+package machine
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// Config describes a machine.
+type Config struct {
+	Name    string
+	Address string        // at which the other machines reach this one
+	Join    []string      // addresses of other machines; without any, a new machine founds the group
+	Timeout time.Duration // how long the owner may be silent before another machine takes over
+	About   About
+
+	Data        string
+	DiskReserve int64 // with less free space the machine avoids owning
+	FS          disk.FS
+	Env         env.Env
+	Log         *slog.Logger
+	Identity    *mesh.Identity
+	Front       gateway.Config
+	Listeners   Listeners
+	Host        Host
+}
+
+// About is what a machine tells the others about itself.
+type About struct {
+	Version string   `json:"version"`
+	Level   uint32   `json:"level"` // of features
+	Mesh    []string `json:"mesh"`  // addresses at which other locations may reach it
+}
+
+// Listeners are the ports of a machine, which it closes.
+type Listeners struct {
+	Machines, Mesh net.Listener
+	Clients        []net.Listener
+}
+
+// Host is what a machine needs of the code that knows locations.
+type Host interface {
+	// OpenStore and OpenLog open the location's store and that of the shared log. They report failures and damage later on to failed.
+	OpenStore(failed func(error)) (*pebble.DB, error)
+	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
+	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
+	IsStoreFile(name string) bool
+	// Maintain does the upkeep that every copy of the store needs, until the context ends.
+	Maintain(ctx context.Context, store *pebble.DB)
+	// StartLocation returns when the location serves.
+	StartLocation(context.Context, Ownership) (Location, error)
+	// Restartable reports whether a location that ended with this error should be started again.
+	Restartable(error) bool
+}
+
+// Ownership is what a location runs on.
+type Ownership struct {
+	Machine *Machine
+	Store   *replicated.Owner
+	Mesh    env.Net // to and from other locations
+	// ClockChecked says that this machine's clock has lately agreed with the trusted one of the previous owner.
+	ClockChecked bool
+}
+
+// Location is the running location.
+type Location interface {
+	Gateway() *gateway.Server
+	ClockTrusted() bool
+	Failed() <-chan error
+	Close(context.Context) error
+}
+
+// ErrConfiguration marks failures that need another configuration or data folder.
+var ErrConfiguration = errors.New("machine")
+
+// Machine is one running machine.
+type Machine struct {
+	cfg     *Config
+	state   *state
+	link    *link
+	peers   *peers
+	members *Membership
+	clients *clients
+	control *http.Server
+
+	stop    context.CancelFunc
+	work    sync.WaitGroup
+	failed  chan error
+	closing sync.Once
+}
+
+// Start returns when the machine has the data and the location serves through it.
+func Start(ctx context.Context, cfg Config) (*Machine, error) {
+	m := &Machine{cfg: &cfg, state: newState(&cfg), failed: make(chan error, 1)}
+	var running context.Context
+	running, m.stop = context.WithCancel(context.Background())
+	m.link = newLink(m.cfg, m.state)
+	m.peers = newPeers(running, m.cfg, m.state, m.link)
+	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
+	m.clients = newClients(m.cfg, m.state, m.peers)
+	m.serve(running)
+	life := &lifecycle{machine: m, cfg: m.cfg, state: m.state, peers: m.peers}
+	m.work.Go(func() { m.fail(life.run(running)) })
+	for m.clients.notReady() != "" {
+		select {
+		case err := <-m.failed:
+			return nil, errors.Join(err, m.Close(ctx))
+		case <-ctx.Done():
+			return nil, errors.Join(ctx.Err(), m.Close(ctx))
+		default:
+			m.state.pause(ctx, m.state.load(), recheckInterval)
+		}
+	}
+	return m, nil
+}
+
+// serve answers on all ports.
+func (m *Machine) serve(ctx context.Context) {
+	ports := m.cfg.Listeners
+	calls, forwarded := m.link.listen(controlStream), m.link.listen(httpStream)
+	m.control = &http.Server{Handler: controlHandler(m.cfg, m.state, m.members), ErrorLog: slog.NewLogLogger(m.cfg.Log.Handler(), slog.LevelDebug)}
+	m.work.Go(func() { _ = m.control.Serve(calls) }) // it fails only when it is closed
+	m.work.Go(func() { m.fail(m.clients.forwarded.Serve(forwarded)) })
+	for _, port := range ports.Clients {
+		m.work.Go(func() { m.fail(m.clients.direct.Serve(port)) })
+	}
+	locations := meshRouter{m.state, m.peers}
+	for port, handle := range map[net.Listener]func(context.Context, net.Conn){
+		ports.Machines: m.link.accept, ports.Mesh: locations.route, m.link.listen(meshStream): locations.deliver,
+	} {
+		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
+	}
+	devices := m.link.listen(mqttStream)
+	m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, devices, m.clients.serveForwardedMQTT) })
+}
+
+func (m *Machine) fail(err error) {
+	if err == nil {
+		return
+	}
+	select {
+	case m.failed <- err:
+	default:
+	}
+}
+
+// Failed gives the error after which the machine cannot go on.
+func (m *Machine) Failed() <-chan error { return m.failed }
+
+// Members manages the machines of the location.
+func (m *Machine) Members() *Membership { return m.members }
+
+// drainTimeout is how long a machine that stops waits for the requests that it has passed on.
+const drainTimeout = time.Second
+
+// Close hands the location over if this machine owns it, lets the requests under way end, and stops.
+func (m *Machine) Close(ctx context.Context) error {
+	m.closing.Do(func() {
+		m.state.update(func(v *view) { v.stopping = true })
+		for v := m.state.load(); v.owning && ctx.Err() == nil; v = m.state.load() {
+			m.state.pause(ctx, v, recheckInterval)
+		}
+		drain, cancel := context.WithTimeout(ctx, drainTimeout)
+		defer cancel()
+		m.clients.direct.Shutdown(drain)
+		m.clients.forwarded.Shutdown(drain)
+		_ = m.control.Close() // its listener cannot fail to close
+		m.stop()
+		m.work.Wait()
+		m.peers.close()
+	})
+	return nil
+}

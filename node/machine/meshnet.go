@@ -1,0 +1,83 @@
+package machine
+
+import (
+	"context"
+	"net"
+
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// meshRouter brings the connections of other locations to the owner. Their TLS ends there.
+type meshRouter struct {
+	state *state
+	peers *peers
+}
+
+// route takes a connection of this machine's port.
+func (r meshRouter) route(ctx context.Context, conn net.Conn) {
+	if !r.state.hold(ctx, func(v *view) bool { return v.mesh.offer(ctx, conn) || r.peers.owner(v).pass(ctx, meshStream, conn) }) {
+		_ = conn.Close()
+	}
+}
+
+// deliver takes a connection that another machine has passed on. If the owner has changed again, the location dials anew.
+func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
+	taken := false
+	r.state.hold(ctx, func(v *view) bool {
+		taken = v.mesh.offer(ctx, conn)
+		return taken || r.peers.owner(v) != nil
+	})
+	if !taken {
+		_ = conn.Close()
+	}
+}
+
+// meshNet is the network of one owner. An owner that has a successor, as after a pause, sends nothing on it: other
+// locations would take its answers for current, and the successor for a clone.
+type meshNet struct {
+	cfg   *Config
+	state *state
+	owner *replicated.Owner
+}
+
+// Listen implements env.Net. The machine holds the port itself.
+func (n meshNet) Listen(context.Context, string, string) (net.Listener, error) {
+	q := newConnQueue(n.cfg.Listeners.Mesh.Addr())
+	n.state.update(func(v *view) { v.mesh = q })
+	return fencedListener{q, n.owner}, nil
+}
+
+// Dial implements env.Net.
+func (n meshNet) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := n.cfg.Env.Net.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return fencedConn{conn, n.owner}, nil
+}
+
+type fencedListener struct {
+	net.Listener
+	owner *replicated.Owner
+}
+
+// Accept implements net.Listener.
+func (l fencedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return fencedConn{conn, l.owner}, nil
+}
+
+type fencedConn struct {
+	net.Conn
+	owner *replicated.Owner
+}
+
+func (c fencedConn) Write(data []byte) (int, error) {
+	if err := c.owner.Confirm(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(data)
+}

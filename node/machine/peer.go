@@ -1,0 +1,159 @@
+package machine
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// peer is another machine, and the connections to it besides those of raft.
+type peer struct {
+	member  replicated.Member // without an ID for whoever is at the address
+	link    *link
+	ctx     context.Context
+	close   context.CancelFunc
+	control *http.Transport
+	proxy   *gateway.Proxy
+	latest  atomic.Pointer[report] // nil while it does not answer
+	last    atomic.Pointer[report] // nil if it has never answered
+
+	mu         sync.Mutex
+	streams    context.Context // of the present connections
+	endStreams context.CancelFunc
+}
+
+func newPeer(ctx context.Context, l *link, member replicated.Member) *peer {
+	p := &peer{member: member, link: l}
+	p.ctx, p.close = context.WithCancel(ctx)
+	p.streams, p.endStreams = context.WithCancel(p.ctx)
+	p.control = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dialConn(ctx, controlStream) }}
+	p.proxy = gateway.NewProxy(func(ctx context.Context) (net.Conn, error) { return p.dialConn(ctx, httpStream) })
+	return p
+}
+
+// disconnect ends all connections, so that nobody waits for a machine that hangs.
+func (p *peer) disconnect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.endStreams()
+	p.streams, p.endStreams = context.WithCancel(p.ctx)
+}
+
+// stream is a connection to a peer.
+type stream struct {
+	*tls.Conn
+	lifetime context.Context
+	release  func() bool
+}
+
+// Close implements net.Conn.
+func (s *stream) Close() error {
+	s.release()
+	return s.Conn.Close()
+}
+
+func (p *peer) dial(ctx context.Context, h hello) (*stream, error) {
+	p.mu.Lock()
+	lifetime := p.streams
+	p.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(lifetime, cancel)()
+	conn, err := p.link.dial(ctx, p.member, h)
+	if err != nil {
+		return nil, err
+	}
+	return &stream{conn, lifetime, context.AfterFunc(lifetime, func() { _ = conn.NetConn().Close() })}, nil
+}
+
+func (p *peer) dialConn(ctx context.Context, kind streamKind) (net.Conn, error) {
+	s, err := p.dial(ctx, hello{Kind: kind})
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// pass serves a client through this peer. It returns false, with the connection untouched, if the peer is nil or unreachable.
+func (p *peer) pass(ctx context.Context, kind streamKind, client net.Conn) bool {
+	if p == nil {
+		return false
+	}
+	s, err := p.dial(ctx, helloFor(kind, client))
+	if err == nil {
+		splice(client, s)
+	}
+	return err == nil
+}
+
+// open sends a request of control.go and returns the body of the reply.
+func (p *peer) open(ctx context.Context, path string, request any) (io.ReadCloser, error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	hr, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://machine"+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	reply, err := p.control.RoundTrip(hr)
+	if err != nil {
+		return nil, err
+	}
+	if reply.StatusCode == http.StatusOK {
+		return reply.Body, nil
+	}
+	text, err := io.ReadAll(reply.Body)
+	refusal := errors.New(strings.TrimSpace(string(text)))
+	if reply.StatusCode == http.StatusConflict {
+		refusal = Refusal(refusal.Error())
+	}
+	return nil, errors.Join(refusal, err, reply.Body.Close())
+}
+
+const (
+	callTimeout = 10 * time.Second
+	pollTimeout = 2 * time.Second
+)
+
+// call sends a request of control.go, and returns the report that follows it.
+func (p *peer) call(ctx context.Context, path string, request any) (*report, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	body, err := p.open(ctx, path, request)
+	if err != nil {
+		return nil, err
+	}
+	r := new(report)
+	data, err := io.ReadAll(body)
+	if err := errors.Join(err, body.Close(), json.Unmarshal(data, r)); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// poll asks for a report. It returns nil if there is no answer.
+func (p *peer) poll(ctx context.Context) *report {
+	limited, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	r, _ := p.call(limited, reportPath, nil)
+	if r != nil {
+		p.last.Store(r)
+	}
+	if r != nil || ctx.Err() == nil {
+		p.latest.Store(r)
+	}
+	return r
+}

@@ -1,0 +1,148 @@
+package machine
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+const pollInterval = 250 * time.Millisecond
+
+// peers polls the other members.
+type peers struct {
+	ctx        context.Context
+	cfg        *Config
+	state      *state
+	link       *link
+	pollers    sync.WaitGroup
+	clockCheck atomic.Pointer[clockCheck]
+
+	mu   sync.Mutex
+	byID map[string]*peer
+}
+
+func newPeers(ctx context.Context, cfg *Config, s *state, l *link) *peers {
+	return &peers{ctx: ctx, cfg: cfg, state: s, link: l, byID: map[string]*peer{}}
+}
+
+// set replaces the members that are polled.
+func (ps *peers) set(members []replicated.Member) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for id, p := range ps.byID {
+		if m, listed := memberByID(members, id); !listed || m.Address != p.member.Address {
+			p.close()
+			delete(ps.byID, id)
+		}
+	}
+	for _, m := range members {
+		if ps.byID[m.ID] == nil && m.ID != ps.state.load().self.ID && ps.ctx.Err() == nil {
+			p := newPeer(ps.ctx, ps.link, m)
+			ps.byID[m.ID] = p
+			ps.pollers.Go(func() { ps.watch(p) })
+		}
+	}
+}
+
+// close waits for the pollers, whose context has ended.
+func (ps *peers) close() {
+	ps.set(nil)
+	ps.pollers.Wait()
+}
+
+func (ps *peers) watch(p *peer) {
+	for wasUp := false; p.ctx.Err() == nil; _ = env.Sleep(p.ctx, ps.cfg.Env.Clock, pollInterval) {
+		r := p.poll(p.ctx)
+		switch {
+		case r == nil && ps.owner(ps.state.load()) != p:
+			p.disconnect()
+		case r != nil && r.ClockTrusted:
+			ps.compareClock(r.WallMs)
+		}
+		if wasUp && r == nil && p.ctx.Err() == nil {
+			ps.cfg.Log.Warn("another machine of the location does not answer", "other", nameOf(p.member.ID), "address", p.member.Address)
+		}
+		wasUp = r != nil
+	}
+}
+
+func (ps *peers) get(id string) *peer {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.byID[id]
+}
+
+func (ps *peers) all() []*peer {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return slices.Collect(maps.Values(ps.byID))
+}
+
+// owner returns the other machine to which clients go, or nil.
+func (ps *peers) owner(v *view) *peer {
+	if v.replica != nil && !v.removed {
+		return ps.get(v.replica.Leader().ID)
+	}
+	p, _ := ps.leader()
+	return p
+}
+
+// leader returns the peer that says that it leads, or nil. A deposed one may say so for a moment.
+func (ps *peers) leader() (leader *peer, said *report) {
+	for _, p := range ps.all() {
+		if r := p.latest.Load(); r != nil && r.Leader && (said == nil || r.Index > said.Index) {
+			leader, said = p, r
+		}
+	}
+	return leader, said
+}
+
+// reportOf returns the latest report of a member, or nil if it does not answer.
+func (ps *peers) reportOf(id string) *report {
+	if id == ps.state.load().self.ID {
+		return ps.state.report()
+	}
+	if p := ps.get(id); p != nil {
+		return p.latest.Load()
+	}
+	return nil
+}
+
+// callAt sends one request to a machine that need not be polled.
+func (ps *peers) callAt(ctx context.Context, to replicated.Member, path string, request any) (*report, error) {
+	p := newPeer(ctx, ps.link, to)
+	defer p.close()
+	return p.call(ctx, path, request)
+}
+
+// clockCheck relates the owner's trusted wall clock to the monotonic clock here.
+type clockCheck struct {
+	at     time.Duration
+	wallMs int64
+}
+
+const (
+	clockCheckLifetime = 10 * time.Second
+	maxClockOffsetMs   = 100
+)
+
+func (ps *peers) compareClock(wallMs int64) {
+	ps.clockCheck.Store(&clockCheck{ps.cfg.Env.Clock.Monotonic(), wallMs})
+}
+
+// clockChecked reports whether the wall clock shows what that of the last owner would.
+func (ps *peers) clockChecked() bool {
+	check, clock := ps.clockCheck.Load(), ps.cfg.Env.Clock
+	if check == nil {
+		return false
+	}
+	age := clock.Monotonic() - check.at
+	offset := clock.WallMs() - check.wallMs - age.Milliseconds()
+	return age < clockCheckLifetime && max(offset, -offset) <= maxClockOffsetMs
+}

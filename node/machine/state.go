@@ -1,0 +1,144 @@
+package machine
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// view is the state of this machine at one moment. It never changes.
+type view struct {
+	self     replicated.Member
+	group    uint64              // 0 until the machine has founded or joined one
+	stores   *stores             // nil while they are closed
+	replica  *replicated.Replica // nil unless the machine takes part in the log
+	activity string              // what a machine without a replica does or lacks
+	copying  bool
+
+	owning   bool // from before the claim until after the handover
+	owner    *replicated.Owner
+	location Location   // nil unless it serves here
+	mesh     *connQueue // the location's listener for other locations
+
+	drained  bool
+	stopping bool
+	lowDisk  bool
+	removed  bool // the leader does not list this machine
+
+	outdated chan struct{} // closed when there is a later view
+}
+
+// unfit returns why another machine should be the owner, or nothing.
+func (v *view) unfit() string {
+	switch {
+	case v.stopping:
+		return "it is stopping"
+	case v.removed:
+		return "it was removed from the location; `selvedge machine add` takes it back"
+	case v.drained:
+		return "it is drained"
+	case v.replica == nil:
+		return v.activity
+	case v.lowDisk:
+		return "its disk is nearly full"
+	}
+	return ""
+}
+
+// state publishes views.
+type state struct {
+	cfg     *Config
+	mu      sync.Mutex
+	current atomic.Pointer[view]
+}
+
+func newState(cfg *Config) *state {
+	s := &state{cfg: cfg}
+	s.current.Store(&view{self: replicated.Member{Address: cfg.Address}, activity: "it is starting", outdated: make(chan struct{})})
+	return s
+}
+
+func (s *state) load() *view { return s.current.Load() }
+
+func (s *state) update(change func(*view)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.load()
+	next := *old
+	change(&next)
+	next.outdated = make(chan struct{})
+	s.current.Store(&next)
+	close(old.outdated)
+}
+
+// wake ends all pauses.
+func (s *state) wake() { s.update(func(*view) {}) }
+
+// recheckInterval is how often a waiter looks at what changes without a new view.
+const recheckInterval = 20 * time.Millisecond
+
+// pause waits until a view is outdated, for a limited time.
+func (s *state) pause(ctx context.Context, v *view, limit time.Duration) {
+	timer := s.cfg.Env.Clock.Timer(limit)
+	defer timer.Stop()
+	select {
+	case <-v.outdated:
+	case <-timer.C():
+	case <-ctx.Done():
+	}
+}
+
+// holdTimeout is how long a client waits for an owner before it is refused.
+const holdTimeout = 10 * time.Second
+
+// hold repeats an attempt to reach the owner until it reports success.
+func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
+	clock := s.cfg.Env.Clock
+	for deadline := clock.Monotonic() + holdTimeout; ctx.Err() == nil && clock.Monotonic() < deadline; {
+		v := s.load()
+		if attempt(v) {
+			return true
+		}
+		if v.stopping && !v.owning {
+			return false
+		}
+		s.pause(ctx, v, recheckInterval)
+	}
+	return false
+}
+
+// report is what a machine answers when it is polled.
+type report struct {
+	About
+	Self         replicated.Member   `json:"self"`
+	Group        uint64              `json:"group"`
+	Members      []replicated.Member `json:"members"` // empty without a replica
+	Index        uint64              `json:"index"`
+	Leader       bool                `json:"leader"`
+	Serving      bool                `json:"serving"`
+	Copying      bool                `json:"copying"`
+	Drained      bool                `json:"drained"`
+	Unfit        string              `json:"unfit"`
+	FreeBytes    int64               `json:"freeBytes"`
+	WallMs       int64               `json:"wallMs"`
+	ClockTrusted bool                `json:"clockTrusted"`
+}
+
+func (r *report) follows() bool { return r != nil && len(r.Members) > 0 }
+
+func (s *state) report() *report {
+	v := s.load()
+	r := &report{About: s.cfg.About, Self: v.self, Group: v.group, Serving: v.location != nil, Copying: v.copying, Drained: v.drained, Unfit: v.unfit()}
+	if v.replica != nil {
+		r.Members, r.Index, r.Leader = v.replica.Members(), v.replica.Index(), v.replica.IsLeader()
+	}
+	if usage, err := s.cfg.FS.GetDiskUsage(s.cfg.Data); err == nil {
+		r.FreeBytes = int64(usage.AvailBytes)
+	}
+	r.ClockTrusted = r.Serving && v.location.ClockTrusted()
+	r.WallMs = s.cfg.Env.Clock.WallMs()
+	return r
+}

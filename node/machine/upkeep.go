@@ -1,0 +1,96 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// The log keeps a share of the disk, up to a limit, for a machine that is down.
+const (
+	retainedShare    = 32
+	maxRetainedBytes = 4 << 30
+)
+
+// upkeep is the regular work beside a replica.
+type upkeep struct {
+	cfg     *Config
+	state   *state
+	peers   *peers
+	members *Membership
+	stores  *stores
+	replica *replicated.Replica
+}
+
+func (u *upkeep) run(ctx context.Context) {
+	for ; ctx.Err() == nil; _ = env.Sleep(ctx, u.cfg.Env.Clock, pollInterval) {
+		err := errors.Join(u.followMembers(ctx), u.members.promote(ctx, u.replica), u.replica.Trim(u.retention(u.checkDisk())))
+		if err != nil && u.replica.Err() == nil {
+			u.cfg.Log.Debug("upkeep of the machine is incomplete", "error", err)
+		}
+	}
+}
+
+// followMembers prefers the leader's list to that of the log here, which ends early on a machine that was removed or has moved.
+func (u *upkeep) followMembers(ctx context.Context) error {
+	v := u.state.load()
+	_, leader := u.peers.leader()
+	if u.replica.IsLeader() {
+		leader = u.state.report()
+	}
+	if leader == nil {
+		u.pollNewLeader()
+		return nil
+	}
+	u.peers.set(leader.Members)
+	listed, isMember := memberByID(leader.Members, v.self.ID)
+	if v.removed == isMember {
+		u.state.update(func(v *view) { v.removed = !isMember })
+		if !isMember {
+			u.cfg.Log.Warn("this machine was removed from the location: stop it, or take it back with `selvedge machine add`")
+		}
+	}
+	if isMember && listed.Address != v.self.Address {
+		_, err := u.peers.callAt(ctx, leader.Self, joinPath, joinRequest{v.self, v.group})
+		return err
+	}
+	return u.stores.saveMembers(leader.Members)
+}
+
+// pollNewLeader learns of a leader that has joined or moved while this machine was away.
+func (u *upkeep) pollNewLeader() {
+	leader := u.replica.Leader()
+	if p := u.peers.get(leader.ID); leader.ID != "" && (p == nil || p.member.Address != leader.Address) {
+		u.peers.set([]replicated.Member{leader})
+	}
+}
+
+// checkDisk returns the capacity of the disk.
+func (u *upkeep) checkDisk() int64 {
+	usage, err := u.cfg.FS.GetDiskUsage(u.cfg.Data)
+	if err != nil {
+		return math.MaxInt64
+	}
+	if low := int64(usage.AvailBytes) < u.cfg.DiskReserve; low != u.state.load().lowDisk {
+		u.state.update(func(v *view) { v.lowDisk = low })
+	}
+	return int64(usage.TotalBytes)
+}
+
+func (u *upkeep) retention(diskBytes int64) replicated.Retention {
+	keep := replicated.Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
+	for _, p := range u.peers.all() {
+		var index uint64
+		if r := p.last.Load(); r != nil {
+			index = r.Index
+		}
+		keep.Needed = min(keep.Needed, index)
+		if r := p.latest.Load(); r.follows() || r != nil && r.Copying {
+			keep.NeededByUp = min(keep.NeededByUp, index)
+		}
+	}
+	return keep
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// machineHost gives a machine its stores and its location.
+type machineHost struct {
+	cfg     Config
+	shared  shared
+	log     *slog.Logger
+	url     string
+	started atomic.Bool // the machine has been ready
+	// forgetting is held while a location runs here. That destroys data keys itself, at moments when it takes no backup.
+	forgetting sync.Mutex
+}
+
+// ownership is what a Node runs on in a location of several machines.
+type ownership struct {
+	machine.Ownership
+	url      string
+	takeover bool // the location does not start because this machine did
+}
+
+func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
+	return pebble.Options{FS: h.shared.fs, Shared: h.shared.cache, MemtableBytes: h.cfg.Limits.Memtable, Memtables: h.shared.memtables, OnFatal: failed,
+		OnDamage:  func(d pebble.Damage) { failed(fmt.Errorf("%w: file %s: %v", kv.ErrCorrupt, d.File, d.Err)) },
+		OnWarning: func(err error) { h.log.Warn("store", "error", err) }}
+}
+
+// OpenStore implements machine.Host.
+func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
+	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
+	if err != nil {
+		return nil, err
+	}
+	id, found, err := newRegistry(db).identity()
+	if found && id.Location != h.cfg.Location.Name {
+		err = fmt.Errorf("data folder %s belongs to location %q, not %q", h.cfg.Data, id.Location, h.cfg.Location.Name)
+	}
+	if upgrading, _ := db.Upgrading(); upgrading { // a file marks this, which other machines would not get
+		err = fmt.Errorf("%w: data folder %s is of an earlier version: start it once without machine.name", ErrConfiguration, h.cfg.Data)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	if err := disk.MakePrivate(h.cfg.Data); err != nil {
+		h.log.Warn("other users of this machine can look into the data folder", "folder", h.cfg.Data, "error", err)
+	}
+	return db, nil
+}
+
+// OpenLog implements machine.Host.
+func (h *machineHost) OpenLog(folder string, failed func(error)) (db *pebble.DB, err error) {
+	o := h.storeOptions(failed)
+	o.MemtableBytes = max(o.MemtableBytes/4, minMemtableBytes)
+	if o.Keys, err = h.cfg.Encryption.keys(); err != nil {
+		return nil, err
+	}
+	if db, err = pebble.Open(folder, o); err != nil {
+		return nil, adviseOnKey(err)
+	}
+	return db, nil
+}
+
+// IsStoreFile implements machine.Host.
+func (h *machineHost) IsStoreFile(name string) bool {
+	return pebble.IsFile(name) || isSalvage(name) || strings.HasPrefix(name, "SELVEDGE-") || strings.HasPrefix(name, "marker.")
+}
+
+// dropCheckInterval is how soon a follower destroys the data key of a dropped fabric.
+const dropCheckInterval = 5 * time.Second
+
+// Maintain implements machine.Host.
+func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
+	clock := h.shared.env.Clock
+	var scrubbing sync.WaitGroup
+	defer scrubbing.Wait()
+	scrubbing.Go(func() { scrub(ctx, db, clock, h.log) })
+	var checked []uint32
+	for encrypted, _ := db.Encryption(); encrypted && env.Sleep(ctx, clock, dropCheckInterval) == nil; {
+		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.forgetting.TryLock() {
+			checked = numbers
+			forgetDropped(db, h.log)
+			h.forgetting.Unlock()
+		}
+	}
+}
+
+// StartLocation implements machine.Host.
+func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (machine.Location, error) {
+	s, cfg := h.shared, h.cfg
+	s.owned = &ownership{o, h.url, h.started.Load()}
+	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other owners have written since the last one was filled
+	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, s.env.Clock, cfg.Logger)
+	h.forgetting.Lock()
+	n, err := startServing(ctx, cfg, s, func() {
+		closeFunctions(s.functions)
+		h.forgetting.Unlock()
+	})
+	if err != nil {
+		return nil, err
+	}
+	return ownedLocation{n, n.web.server, n.guard}, nil
+}
+
+// Restartable implements machine.Host.
+func (h *machineHost) Restartable(err error) bool { return errors.Is(err, ErrReopen) }
+
+// running is a location that runs.
+type running interface {
+	Failed() <-chan error
+	Close(context.Context) error
+}
+
+type ownedLocation struct {
+	running
+	gateway *web_.Server
+	guard   *guard
+}
+
+// Gateway implements machine.Location.
+func (l ownedLocation) Gateway() *web_.Server { return l.gateway }
+
+// ClockTrusted implements machine.Location.
+func (l ownedLocation) ClockTrusted() bool { return l.guard.trust() == "" }

@@ -1,0 +1,140 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/renewal"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/replication/plan"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// Machine is one running machine of a location that has several. It runs a Node while it is the owner.
+type Machine struct {
+	*machine.Machine
+	url     string
+	release func()
+}
+
+// StartMachine is Start for a configuration with a machine name.
+func StartMachine(ctx context.Context, cfg Config) (*Machine, error) {
+	return startMachineOn(ctx, cfg, env.Real(), testDisk())
+}
+
+// startMachineOn is StartMachine with a given clock, network and disk.
+func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Machine, error) {
+	if wrong := cfg.Validate(); len(wrong) > 0 {
+		return nil, fmt.Errorf("%w: %s", ErrConfiguration, wrong[0])
+	}
+	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: sync.OnceValues(pages)}
+	var err error
+	if cfg.Mesh.Key != "" { // deriving it takes longer than the rest of a handover
+		if s.authority, err = cfg.Fixture.authority(cfg.Mesh.Key); err != nil {
+			return nil, err
+		}
+	}
+	s.cache = pebble.NewShared(cfg.Limits.Cache, openFiles)
+	return startMachine(ctx, cfg, s, s.cache.Close)
+}
+
+// startMachine calls last when the machine has stopped, or has failed to start.
+func startMachine(ctx context.Context, cfg Config, s shared, last func()) (_ *Machine, err error) {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
+	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
+	certificates := renewal.New(renewal.Config{Clock: s.env.Clock, Log: host.log, Read: readPEM, Note: func(string) {}})
+	renewing, stop := context.WithCancel(context.Background())
+	var work sync.WaitGroup
+	m := &Machine{release: sync.OnceFunc(func() {
+		stop()
+		work.Wait()
+		last()
+	})}
+	config, err := host.machineConfig(ctx, certificates)
+	if err == nil {
+		work.Go(func() { certificates.Run(renewing) })
+		m.url = host.url
+		m.Machine, err = machine.Start(ctx, config)
+	}
+	if errors.Is(err, machine.ErrConfiguration) {
+		err = fmt.Errorf("%w: %w", ErrConfiguration, err)
+	}
+	if err != nil {
+		m.release()
+		return nil, adviseOnDamage(err, cfg.Data)
+	}
+	host.started.Store(true)
+	return m, nil
+}
+
+// URL is the address for clients.
+func (m *Machine) URL() string { return m.url }
+
+// Close hands the location over if the machine owns it, and stops.
+func (m *Machine) Close(ctx context.Context) error {
+	defer m.release()
+	return m.Machine.Close(ctx)
+}
+
+// machineConfig also takes the ports.
+func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
+	cfg, own := &h.cfg, h.cfg.Machine
+	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
+		FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
+		Front: web_.Config{Log: h.log, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
+	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
+		return c, err
+	}
+	if c.Front.TLS, err = h.shared.webTLS(cfg, certificates); err != nil {
+		return c, err
+	}
+	if c.Listeners, err = h.listen(ctx); err != nil {
+		return c, err
+	}
+	h.url = cfg.HTTP.urlOf(c.Listeners.Clients[0])
+	c.About = machine.About{Version: Version, Level: feature.Current, Mesh: meshAddresses(cfg, c.Listeners.Mesh.Addr().String())}
+	cfg.Mesh.Advertise = c.About.Mesh[0]
+	return c, nil
+}
+
+func (h *machineHost) listen(ctx context.Context) (machine.Listeners, error) {
+	var open []net.Listener
+	for _, port := range []struct{ callers, address string }{
+		{"other machines", h.cfg.Machine.Listen}, {"other locations", h.cfg.Mesh.Listen}, {"clients", h.cfg.HTTP.Listen}, {"devices", h.cfg.MQTT.Listen},
+	} {
+		if port.callers == "devices" && port.address == "" {
+			continue
+		}
+		l, err := h.shared.env.Net.Listen(ctx, "tcp", port.address)
+		if err != nil {
+			for _, l := range open {
+				err = errors.Join(err, l.Close())
+			}
+			return machine.Listeners{}, fmt.Errorf("listening for %s: %w", port.callers, err)
+		}
+		open = append(open, l)
+	}
+	return machine.Listeners{Machines: open[0], Mesh: open[1], Clients: open[2:]}, nil
+}
+
+// meshAddresses lists where other locations may reach this machine. All machines may share one mesh.advertise, which
+// then leads to the first of them or to a load balancer, so the machine's own host follows it.
+func meshAddresses(cfg *Config, listening string) []string {
+	if !dialable(listening) {
+		host, _, _ := net.SplitHostPort(cfg.Machine.address())
+		_, port, _ := net.SplitHostPort(listening)
+		listening = net.JoinHostPort(host, port)
+	}
+	return slices.Compact([]string{cmp.Or(cfg.Mesh.Advertise, listening), listening})
+}

@@ -1,0 +1,98 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// fallbackNet dials the other machines of a location when the address in its directory entry does not answer. That address is
+// the last known owner's, so two locations that both lose their owners would otherwise never meet again.
+type fallbackNet struct {
+	env.Net
+	clock  env.Clock
+	others sync.Map // an address to the []string of its location's other addresses
+}
+
+// fallbackDelay is how long an address may be silent before the next one is tried beside it.
+const fallbackDelay = 500 * time.Millisecond
+
+func (f *fallbackNet) learn(p place) {
+	if p.Machines == "" {
+		f.others.Delete(p.Address)
+		return
+	}
+	f.others.Store(p.Address, slices.DeleteFunc(strings.Fields(p.Machines), func(address string) bool { return address == p.Address }))
+}
+
+// Dial implements env.Net.
+func (f *fallbackNet) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	others, _ := f.others.Load(address)
+	rest, _ := others.([]string)
+	return f.dialFirst(ctx, network, address, rest)
+}
+
+func (f *fallbackNet) dialFirst(ctx context.Context, network, address string, rest []string) (net.Conn, error) {
+	if len(rest) == 0 {
+		return f.Net.Dial(ctx, network, address)
+	}
+	ctx, connected := context.WithCancel(ctx)
+	defer connected()
+	headStart, failed := context.WithCancel(ctx)
+	var fallback net.Conn
+	var fallbackErr error
+	var dialling sync.WaitGroup
+	dialling.Go(func() {
+		_ = env.Sleep(headStart, f.clock, fallbackDelay)
+		if fallback, fallbackErr = f.dialFirst(ctx, network, rest[0], rest[1:]); fallbackErr == nil {
+			connected()
+		}
+	})
+	conn, err := f.Net.Dial(ctx, network, address)
+	if err == nil {
+		connected()
+	}
+	failed()
+	dialling.Wait()
+	switch {
+	case err != nil && fallbackErr != nil:
+		return nil, errors.Join(err, fallbackErr)
+	case err != nil:
+		return fallback, nil
+	case fallbackErr == nil:
+		_ = fallback.Close()
+	}
+	return conn, nil
+}
+
+// meshAddresses lists the addresses of all machines for the directory, with spaces between. The earlier list stays
+// while a member has not answered this owner.
+func (o *ownership) meshAddresses(earlier string) string {
+	if o == nil {
+		return ""
+	}
+	var all []string
+	for _, m := range o.Machine.Members().List() {
+		if all = append(all, m.Mesh...); len(m.Mesh) == 0 {
+			all = append(all, strings.Fields(earlier)...)
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), " ")
+}
+
+// announceMachines has the directory compared with the machines' addresses whenever those change.
+func (o *ownership) announceMachines(ctx context.Context, clock env.Clock, changed func()) {
+	for announced := ""; env.Sleep(ctx, clock, 250*time.Millisecond) == nil; {
+		if now := o.meshAddresses(""); now != announced {
+			announced = now
+			changed()
+		}
+	}
+}
