@@ -1,0 +1,198 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/machine"
+)
+
+// machineGroup is one location of up to four machines, named a to d.
+type machineGroup struct {
+	t        testing.TB
+	configs  [4]node.Config
+	machines [4]*node.Machine
+	isolated atomic.Pointer[string] // the address of a machine that is cut off from the others
+}
+
+func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
+	g, dir, port := &machineGroup{t: t}, t.TempDir(), testport.Take(t, 12)
+	for i := range g.configs {
+		c, name := node.DefaultConfig(), string(rune('a'+i))
+		c.Location.Name, c.Data, c.RootKey, c.Fixture = "fra", filepath.Join(dir, name), key, fixture
+		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("test", t.Name())
+		c.HTTP.Listen, c.Mesh = address(port+4+i), node.MeshConfig{Listen: address(port + 8 + i), Key: "a-key-for-all-of-them", Create: true}
+		c.Limits.Memtable = 4 << 20
+		c.Machine = node.MachineConfig{Name: name, Listen: address(port + i), Timeout: 2 * time.Second} // a busy test machine must cause no election
+		if i > 0 {
+			c.Machine.Join = []string{address(port), address(port + 1), address(port + 2)}
+		}
+		if change != nil {
+			change(&c)
+		}
+		g.configs[i] = c
+	}
+	t.Cleanup(func() { g.stop(0, 1, 2, 3) })
+	return g
+}
+
+// fullSign is the file whose existence fills the disk of a machine.
+func (g *machineGroup) fullSign(i int) string { return g.configs[i].Data + ".full" }
+
+func (g *machineGroup) tryStart(i int) (err error) {
+	e := env.Real()
+	e.Net = isolatingNet{e.Net, g, g.configs[i].Machine.Listen}
+	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(disk.Real(), g.fullSign(i)))
+	return err
+}
+
+func (g *machineGroup) each(machines []int, do func(int) error) {
+	g.t.Helper()
+	var work sync.WaitGroup
+	var errs [4]error
+	for _, i := range machines {
+		work.Go(func() { errs[i] = do(i) })
+	}
+	work.Wait()
+	g.must(errors.Join(errs[:]...))
+}
+
+func (g *machineGroup) start(machines ...int) {
+	g.t.Helper()
+	g.each(machines, g.tryStart)
+}
+
+func (g *machineGroup) stop(machines ...int) {
+	g.t.Helper()
+	g.each(machines, func(i int) error {
+		m := g.machines[i]
+		if g.machines[i] = nil; m == nil {
+			return nil
+		}
+		return m.Close(context.Background())
+	})
+}
+
+func (g *machineGroup) must(err error) {
+	g.t.Helper()
+	if err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+// state is what a machine says of itself.
+func (g *machineGroup) state(i int) string {
+	if g.machines[i] == nil {
+		return ""
+	}
+	list := g.machines[i].Members().List()
+	if own := slices.IndexFunc(list, func(s machine.Status) bool { return s.Name == g.configs[i].Machine.Name }); own >= 0 {
+		return list[own].State
+	}
+	return ""
+}
+
+// owner waits until one of some machines serves the location.
+func (g *machineGroup) owner(among ...int) int {
+	g.t.Helper()
+	at := -1
+	eventually(g.t, "a machine owns the location", func() bool {
+		at = slices.IndexFunc(among, func(i int) bool { return g.state(i) == machine.StateOwner && g.ready(i) })
+		return at >= 0
+	})
+	return among[at]
+}
+
+// moveTo makes one of the first three machines the owner, so that its copy answers.
+func (g *machineGroup) moveTo(i int) {
+	g.t.Helper()
+	eventually(g.t, "the next owner is ready", func() bool { return g.ready(i) })
+	others := []int{(i + 1) % 3, (i + 2) % 3}
+	for _, other := range others {
+		eventually(g.t, "a machine is drained", func() bool {
+			return g.machines[g.owner(0, 1, 2)].Members().Drain(within(g.t), g.configs[other].Machine.Name) == nil
+		})
+	}
+	members := g.machines[g.owner(i)].Members()
+	for _, other := range others {
+		g.must(members.Add(within(g.t), g.configs[other].Machine.Name))
+	}
+}
+
+// client repeats no request.
+func (g *machineGroup) client(i int) *client.Client {
+	c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, APIKey: key, Retries: -1})
+	g.must(err)
+	g.t.Cleanup(c.CloseIdle)
+	return c
+}
+
+func (g *machineGroup) ready(i int) bool {
+	c := g.client(i)
+	defer c.CloseIdle()
+	return c.Ready(within(g.t)) == nil
+}
+
+// createCollection makes the collection c. It is local, so no other location could repair it.
+func (g *machineGroup) createCollection(i int) {
+	g.t.Helper()
+	_, err := g.client(i).CreateCollection(within(g.t), client.CollectionSpec{Name: "c", Local: true})
+	g.must(err)
+}
+
+func (g *machineGroup) insert(i int, text string) {
+	g.t.Helper()
+	_, err := g.client(i).Insert(within(g.t), "c", map[string]string{"text": text}, client.WriteOptions{})
+	g.must(err)
+}
+
+func (g *machineGroup) wantCount(i int, want int64) {
+	g.t.Helper()
+	var lengths []int
+	err := g.client(i).QueryAll(within(g.t), client.Query{Text: "FOR d IN c RETURN LENGTH(d.text)"}, &lengths)
+	if err != nil || int64(len(lengths)) != want {
+		g.t.Fatalf("%d documents, want %d: %v", len(lengths), want, err)
+	}
+}
+
+// isolatingNet drops what is sent to or from the isolated machine, without telling the sender.
+type isolatingNet struct {
+	env.Net
+	group *machineGroup
+	from  string
+}
+
+func (n isolatingNet) Dial(ctx context.Context, network, to string) (net.Conn, error) {
+	conn, err := n.Net.Dial(ctx, network, to)
+	if err != nil {
+		return nil, err
+	}
+	return isolatingConn{conn, n, to}, nil
+}
+
+type isolatingConn struct {
+	net.Conn
+	net isolatingNet
+	to  string
+}
+
+func (c isolatingConn) Write(data []byte) (int, error) {
+	if cut := c.net.group.isolated.Load(); cut != nil && (*cut == c.to || *cut == c.net.from) {
+		return len(data), nil
+	}
+	return c.Conn.Write(data)
+}

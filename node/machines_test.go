@@ -1,0 +1,222 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/machine"
+)
+
+func wantMisconfigured(t *testing.T, err error, text string) {
+	t.Helper()
+	if !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), text) {
+		t.Fatalf("want an error of the configuration about %q: %v", text, err)
+	}
+}
+
+func TestMachinesGrowAndShrinkALocation(t *testing.T) {
+	t.Parallel()
+	const secret = "a text that no file may show"
+	encryption := node.EncryptionConfig{Key: node.NewEncryptionKey()}
+	g := newMachineGroup(t, func(c *node.Config) { c.Encryption, c.RootPassword = encryption, "configured" })
+	alone := g.configs[0]
+	alone.Machine = node.MachineConfig{}
+	single, err := node.Start(within(t), alone)
+	g.must(err)
+	g.createCollection(0)
+	g.insert(0, secret)
+	g.must(single.Close(within(t)))
+
+	g.configs[3].Data = alone.Data
+	wantMisconfigured(t, g.tryStart(3), "has data of its own")
+	g.start(0, 1, 2)
+	g.insert(1, secret+strings.Repeat(".", 1<<20))
+	g.must(g.client(1).SetPassword(within(t), "root", "changed"))
+	g.moveTo(2)
+	g.wantCount(0, 2)
+	_, err = g.client(0).Login(within(t), "demo", "root", "changed")
+	g.must(err)
+
+	g.configs[3].Data, g.configs[3].Machine.Name = t.TempDir(), "b"
+	wantMisconfigured(t, g.tryStart(3), "machine b is running at")
+	members := g.machines[2].Members()
+	g.must(members.Remove(within(t), "b"))
+	eventually(t, "the removed machine is not ready", func() bool { return !g.ready(1) })
+	g.insert(1, "passed on")
+	g.must(members.Add(within(t), g.configs[1].Machine.Listen))
+	eventually(t, "it is back", func() bool { return g.ready(1) && members.List()[1].Voter })
+	g.stop(0)
+	for name, want := range map[string]string{"b": "no majority", "c": "drain it first", "x": "no such machine"} {
+		if err := members.Remove(within(t), name); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("removing %s: %v", name, err)
+		}
+	}
+	g.must(errors.Join(members.Remove(within(t), "a"), members.Remove(within(t), "b")))
+	g.stop(1)
+	g.insert(2, "alone")
+	g.stop(2)
+	g.must(filepath.WalkDir(filepath.Dir(alone.Data), func(file string, _ fs.DirEntry, err error) error {
+		if data, _ := os.ReadFile(file); bytes.Contains(data, []byte(secret)) {
+			t.Errorf("%s is not encrypted", file)
+		}
+		return err
+	}))
+
+	_, err = node.Start(within(t), alone)
+	wantMisconfigured(t, err, "belongs to a location of several machines")
+	alone.Data = t.TempDir()
+	g.must(node.Restore(within(t), g.configs[2].Data, alone.Data, true, encryption))
+	single, err = node.Start(within(t), alone)
+	g.must(err)
+	defer single.Close(within(t))
+	g.wantCount(0, 4)
+}
+
+func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1, 2)
+	g.createCollection(1)
+	var written atomic.Int64
+	// during writes through some machines for as long as a change takes.
+	during := func(change func(), through ...int) {
+		changing, changed := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		defer changed()
+		for _, i := range through {
+			c := g.client(i)
+			writers.Go(func() {
+				for ; changing.Err() == nil; <-time.After(10 * time.Millisecond) {
+					if _, err := c.Insert(t.Context(), "c", struct{}{}, client.WriteOptions{}); err != nil {
+						t.Errorf("through machine %d: %v", i, err)
+						return
+					}
+					written.Add(1)
+				}
+			})
+		}
+		change()
+	}
+	for i := range 3 {
+		during(func() { g.moveTo(i) }, 0, 1, 2)
+		during(func() { g.stop(i); g.start(i) }, (i+1)%3, (i+2)%3)
+	}
+	g.wantCount(0, max(written.Load(), 1))
+}
+
+func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1, 2)
+	g.createCollection(0)
+	old := g.owner(0, 1, 2)
+	others := []int{(old + 1) % 3, (old + 2) % 3}
+	g.isolated.Store(&g.configs[old].Machine.Listen)
+	if _, err := g.client(old).Insert(within(t), "c", struct{}{}, client.WriteOptions{}); err == nil {
+		t.Fatal("a minority has acknowledged a write")
+	}
+	g.insert(g.owner(others...), "by the majority")
+	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if n, err := g.client(old).Count(short, "c"); err == nil || g.ready(old) {
+		t.Errorf("the machine that is cut off serves %d documents", n)
+	}
+	g.isolated.Store(nil)
+	g.moveTo(old)
+	g.wantCount(old, 1)
+}
+
+func flipBits(t *testing.T, pattern string) {
+	t.Helper()
+	files, _ := filepath.Glob(pattern)
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s", pattern)
+	}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err == nil {
+			data[20] ^= 0x10
+			err = os.WriteFile(file, data, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestMachineRecoversFromItsDisk(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1, 2)
+	g.createCollection(0)
+	data := g.configs[0].Data
+	setAside := func(want int) {
+		eventually(t, "the damaged files are set aside", func() bool {
+			folders, _ := os.ReadDir(filepath.Join(data, machine.DamagedFolder))
+			return len(folders) == want
+		})
+	}
+	for i, fault := range []func(){
+		func() { // the first machine, which lists no others, loses its disk
+			g.must(os.RemoveAll(data))
+			g.start(0)
+		},
+		func() {
+			g.start(0)
+			g.moveTo(0)
+			g.must(os.WriteFile(g.fullSign(0), nil, 0o600))
+			g.wantCount(g.owner(1, 2), 2)
+			g.must(os.Remove(g.fullSign(0)))
+		},
+		func() {
+			flipBits(t, filepath.Join(data, "*.sst"))
+			g.start(0)
+			setAside(1)
+		},
+		func() {
+			flipBits(t, filepath.Join(data, machine.LogFolder, "MANIFEST-*"))
+			g.start(0)
+			setAside(2)
+		},
+		func() {
+			g.configs[0].Machine.Listen = g.configs[3].Machine.Listen
+			g.start(0)
+		},
+	} {
+		t.Log("fault", i)
+		g.stop(0)
+		g.insert(g.owner(1, 2), "while it is away")
+		fault()
+		g.moveTo(0)
+		g.wantCount(0, int64(i+1))
+	}
+}
+
+func TestMachineConfigIsChecked(t *testing.T) {
+	t.Parallel()
+	const base = "location: {name: fra}\ndata: d\nmesh: {create: true, key: 0123456789abcdef}\nmachine: "
+	for section, want := range map[string]string{
+		`{listen: "10.0.0.1:8600"}`:                        "machine.name: missing",
+		`{name: a}`:                                        "machine.listen",
+		`{name: a/b, listen: "10.0.0.1:8600"}`:             "machine.name",
+		`{name: a, listen: "0.0.0.0:8600"}`:                "machine.advertise",
+		`{name: a, listen: "10.0.0.1:8600", join: [b]}`:    "machine.join",
+		`{name: a, listen: "10.0.0.1:8600", timeout: 1ms}`: "machine.timeout",
+	} {
+		if _, err := node.LoadConfig([]byte(base+section), nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", section, err)
+		}
+	}
+}
