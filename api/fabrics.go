@@ -78,7 +78,7 @@ func (s *Service) CreateFabric(ctx context.Context, c *Call, spec FabricSpec, us
 	if err := checkName("fabric", spec.Name, false); err != nil {
 		return err
 	}
-	if err := s.knownLocations(spec.Locations); err != nil {
+	if err := checkPlacement(s.planet, spec.Locations); err != nil {
 		return err
 	}
 	taken := func(f FabricInfo) bool { return f.Name == spec.Name }
@@ -102,8 +102,22 @@ func (s *Service) CreateFabric(ctx context.Context, c *Call, spec FabricSpec, us
 	return orNil(s.planet.CreateFabric(ctx, c.Tenant, spec))
 }
 
-func (s *Service) knownLocations(names []string) error {
-	all := s.planet.AllLocations()
+// IsEverywhere reports whether a fabric's list of locations is "*", which stands for all locations, future ones included.
+func IsEverywhere(locations []string) bool { return len(locations) == 1 && locations[0] == "*" }
+
+// checkPlacement checks a fabric's list of locations.
+func checkPlacement(planet Locations, names []string) error {
+	if IsEverywhere(names) {
+		return nil
+	}
+	if slices.Contains(names, "*") {
+		return Fail(BadParameter, `"*" stands for all locations: give it alone, or give only names`)
+	}
+	return knownLocations(planet, names)
+}
+
+func knownLocations(planet Locations, names []string) error {
+	all := planet.AllLocations()
 	for i, name := range names {
 		if !slices.ContainsFunc(all, func(l Location) bool { return l.Name == name }) {
 			return Fail(LocationNotFound, "%s", quote(name))
@@ -147,7 +161,7 @@ func (s *Service) SetFabricLocations(ctx context.Context, c *Call, name string, 
 	if len(locations) == 0 {
 		return Fail(BadParameter, "locations is empty: a fabric lives in one at least")
 	}
-	if err := s.knownLocations(locations); err != nil {
+	if err := checkPlacement(s.planet, locations); err != nil {
 		return err
 	}
 	return orNil(s.planet.SetFabricLocations(ctx, c.Tenant, name, locations, force))

@@ -44,7 +44,7 @@ func (p Pipelines) Move(ctx context.Context, c *Call, name string, locations []s
 
 // locationList checks that locations hold the fabric, and returns them in the form of Definition.Locations.
 func (p Pipelines) locationList(c *Call, names []string) (string, error) {
-	if err := p.service.knownLocations(names); err != nil {
+	if err := knownLocations(p.service.planet, names); err != nil {
 		return "", err
 	}
 	_, members := c.Fabric.Membership()

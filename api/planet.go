@@ -39,7 +39,7 @@ type Fabrics interface {
 	SetFabricMetadata(ctx context.Context, tenant, name string, metadata value.Value) error
 }
 
-// FabricSpec is what a fabric is made of. No locations means all.
+// FabricSpec is what a fabric is made of. No locations means all current ones; see also IsEverywhere.
 type FabricSpec struct {
 	Name      string
 	Locations []string
@@ -50,6 +50,7 @@ type FabricSpec struct {
 type FabricInfo struct {
 	Tenant, Name string
 	Locations    []string
+	Everywhere   bool // future locations get it too
 	Metadata     value.Value
 }
 
@@ -107,6 +108,8 @@ type Mesh interface {
 	// empty); Leave does it for this one.
 	Evict(ctx context.Context, tenant, name, location string) error
 	Leave(ctx context.Context, tenant, name string, force bool) error
+	// EvictFromPlanet evicts locations from all fabrics, and lists the effect on each.
+	EvictFromPlanet(ctx context.Context, e Eviction) ([]EvictedFabric, error)
 	// SetAnchor makes a member of the fabric its anchor. The present anchor
 	// commits it; with force, when that one cannot be reached, this location
 	// does, which must then be the one named.

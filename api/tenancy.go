@@ -56,7 +56,7 @@ func (s *Service) CreateTenant(ctx context.Context, c *Call, t Tenant, password 
 	if err := requirePlanetAdmin(c); err != nil {
 		return t, err
 	}
-	if err := s.knownLocations(locations); err != nil {
+	if err := knownLocations(s.planet, locations); err != nil {
 		return t, err
 	}
 	return makeTenant(ctx, s, t, password)

@@ -8,12 +8,17 @@ import (
 	"strings"
 )
 
+// AllLocations, as the only location in CreateFabric or SetFabricLocations, makes a fabric live at all locations, future ones included.
+const AllLocations = "*"
+
 // FabricInfo describes a fabric. Locations is empty when it lives in all of them.
 type FabricInfo struct {
 	Name      string          `json:"name"`
 	System    bool            `json:"isSystem"`
 	Locations []string        `json:"locations"`
 	Metadata  json.RawMessage `json:"metadata,omitempty"`
+	// Everywhere is true if future locations get the fabric too.
+	Everywhere bool `json:"everywhere,omitempty"`
 }
 
 // UnmarshalJSON reads the server's form, in which most is below options.
@@ -22,14 +27,15 @@ func (f *FabricInfo) UnmarshalJSON(text []byte) error {
 		Name    string `json:"name"`
 		System  bool   `json:"isSystem"`
 		Options struct {
-			Places   string          `json:"dcList"`
-			Metadata json.RawMessage `json:"metadata"`
+			Places     string          `json:"dcList"`
+			Everywhere bool            `json:"everywhere"`
+			Metadata   json.RawMessage `json:"metadata"`
 		} `json:"options"`
 	}
 	if err := json.Unmarshal(text, &raw); err != nil {
 		return err
 	}
-	*f = FabricInfo{Name: raw.Name, System: raw.System, Locations: []string{}, Metadata: raw.Options.Metadata}
+	*f = FabricInfo{Name: raw.Name, System: raw.System, Locations: []string{}, Metadata: raw.Options.Metadata, Everywhere: raw.Options.Everywhere}
 	for name := range strings.SplitSeq(raw.Options.Places, ",") {
 		if name = strings.TrimSpace(name); name != "" {
 			f.Locations = append(f.Locations, name)
@@ -51,16 +57,15 @@ func (c *Client) DescribeFabrics(ctx context.Context) ([]FabricInfo, error) {
 // SetFabricLocations says in which locations a database lives from now on. New ones copy it; those that are left out
 // send what they have first. One that cannot stays, and the error says what would be lost.
 func (c *Client) SetFabricLocations(ctx context.Context, name string, locations []string) error {
-	return c.setFabricLocations(ctx, name, map[string]any{"locations": locations})
+	return c.InFabric(SystemFabric).do(ctx, fabricLocationsCall(name, map[string]any{"locations": locations}), nil)
 }
 
 // ForceFabricLocations is SetFabricLocations for when a location that is left out cannot send what it has: the others
 // go on without that.
 func (c *Client) ForceFabricLocations(ctx context.Context, name string, locations []string) error {
-	return c.setFabricLocations(ctx, name, map[string]any{"locations": locations, "force": true})
+	return c.InFabric(SystemFabric).do(ctx, fabricLocationsCall(name, map[string]any{"locations": locations, "force": true}), nil)
 }
 
-func (c *Client) setFabricLocations(ctx context.Context, name string, body map[string]any) error {
-	system := c.InFabric(SystemFabric)
-	return system.do(ctx, &call{method: http.MethodPut, path: "/database/locations/" + url.PathEscape(name), body: body, repeat: repeatSafe}, nil)
+func fabricLocationsCall(name string, body map[string]any) *call {
+	return &call{method: http.MethodPut, path: "/database/locations/" + url.PathEscape(name), body: body, repeat: repeatSafe}
 }

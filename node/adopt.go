@@ -91,6 +91,14 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 					return err
 				}
 			}
+			// A fabric of the same id may be created here meanwhile. Its creation waits for this withdrawal, which therefore must not block.
+			if !n.making.TryLock() {
+				return nil // the next round tries again
+			}
+			defer n.making.Unlock()
+			if n.fabricByID(reg.ID) != nil {
+				return nil
+			}
 			return n.registry.drop(reg.ID, n.identityIn(reg))
 		})
 	}

@@ -77,6 +77,8 @@ type MeshConfig struct {
 	TLS       TLSFiles
 	Create    bool
 	Join      []string
+	// CreateUntil (a date) and Marker (a file) keep Create from making a second planet after the data folder was lost.
+	CreateUntil, Marker string
 }
 
 // TLSFiles are PEM files. CA belongs to the mesh only.
@@ -228,6 +230,8 @@ func (c Config) validateAddresses(say sayer) {
 	}
 	say(m.Create == (len(m.Join) > 0),
 		"mesh: give either create: true (exactly one location of a planet) or join: [ADDRESS, ...]")
+	_, err := time.Parse(time.DateOnly, m.CreateUntil)
+	say(m.CreateUntil != "" && err != nil, "mesh.create-until: %q: want a date such as 2026-01-31", m.CreateUntil)
 	say((m.Key == "") == m.TLS.Empty(), "mesh: give either key or tls")
 	say(m.Key != "" && len(m.Key) < mesh.MinKeyLength, "mesh.key: %d bytes: want at least %d, at random", len(m.Key), mesh.MinKeyLength)
 	say(!m.TLS.Empty() && (m.TLS.CA == "" || m.TLS.Cert == "" || m.TLS.Key == ""), "mesh.tls: ca, cert and key belong together")

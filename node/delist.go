@@ -138,13 +138,21 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	if !ok || name == systemID {
 		return api.Fail(api.BadParameter, "fabric %q lives at every location", name)
 	}
-	before := l.Locations
-	if err := n.setLocations(&l, locations); err != nil {
+	old, before := l, l.Locations
+	if err := n.placement().choose(ctx, &l, locations); err != nil {
 		return err
+	}
+	if l.Everywhere {
+		return n.writeListing(ctx, l, l.Placement(), true)
 	}
 	members := h.fabric.Status().Members
 	if anchor := anchorOf(members); !l.Locations[anchor] {
 		return api.Fail(api.BadParameter, "location %q is the anchor of fabric %q: it decides on its members and cannot be dropped; first let another one take over: selvedge location anchor NAME --fabric %s", anchor, name, name)
+	}
+	if old.Everywhere {
+		if err := n.placement().pin(ctx, old); err != nil {
+			return err
+		}
 	}
 	var added []value.Member
 	for name := range l.Locations {
@@ -210,7 +218,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		}
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
-	if !force {
+	if !force && (joined || everywhere(n)[location]) { // a location that awaits its replacement has nothing to hand over
 		err := h.askToLeave(ctx, location, methodLeave)
 		var answer *mesh.CallError
 		if errors.As(err, &answer) && answer.Code == codeLocal {
@@ -222,7 +230,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		}
 	}
 	if l := n.listings()[h.reg.ID]; l.Locations[location] {
-		return n.delist(ctx, l, location)
+		return n.placement().delist(ctx, l, location)
 	}
 	return nil
 }

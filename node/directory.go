@@ -137,10 +137,15 @@ func (n *Node) listings() map[string]listing.Listing {
 // latest gives of each name the fabric that exists, or the last one that was dropped.
 func (n *Node) latest() map[fabricName]listing.Listing {
 	out := map[fabricName]listing.Listing{}
-	everywhere := everywhere(n)
+	system := n.fabricByID(systemID)
+	if system == nil {
+		return out
+	}
+	everywhere, planet := everywhere(n), system.fabric.Status().Members.Remaining()
 	n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev, l.Stamp = d.Rev(), d.Stamp
+		l.Resolve(planet)
 		name := fabricName{l.Tenant, l.Name}
 		if l.Name == systemID {
 			if l.Generation() == 0 {
@@ -233,7 +238,7 @@ func relist(l, old listing.Listing, known bool) []fabric.Write {
 		}
 	}
 	gone := value.Object(value.Member{Name: "locations", Value: value.Object(locations...)}, value.Member{Name: "founders", Value: value.Object(founders...)})
-	add := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, value.MergePatch(l.Document(), gone, true, true))
+	add := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, old.ResetEverywhere(value.MergePatch(l.Document(), gone, true, true), l.Everywhere))
 	add.KeepNull, add.IfRev = false, old.Rev
 	metadata := fabric.NewWrite(fabric.Update, fabricsCollection, l.Key, value.Object(value.Member{Name: "metadata", Value: l.Metadata}))
 	metadata.MergeObjects = false

@@ -3,16 +3,16 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
-	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
 // Evict ends the membership of a location. A refusal has changed nothing; a failure after the first change is in doubt.
@@ -21,135 +21,210 @@ func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	if err != nil {
 		return err
 	}
-	if _, member := h.fabric.Status().Members.ByName(location); !member {
-		return api.Fail(api.LocationNotFound, "location %q is not a member of fabric %q", location, h.reg.Name)
-	}
-	e := eviction{node: n, tenant: tenant, location: location}
+	request := api.Eviction{Locations: []string{location}}
 	if h.reg.ID == systemID {
-		e.addPlanet()
+		_, err := n.EvictFromPlanet(ctx, request)
+		return err
 	}
-	e.fabrics = append(e.fabrics, h)
-	if err := e.check(ctx); err != nil {
+	if _, member := h.fabric.Status().Members.ByName(location); !member {
+		return notMember(location, h.reg.Name)
+	}
+	e := evictor{node: n, request: request, tenant: tenant, only: h.reg.ID}
+	if err := e.plan(ctx); err != nil {
 		return err
 	}
 	return e.run(ctx)
 }
 
-// eviction removes a location from one fabric or from the planet.
-type eviction struct {
-	node      *Node
-	tenant    string // of the caller
-	location  string
-	fabrics   []*hosted         // in the order of eviction: the system fabric is last
-	elsewhere []listing.Listing // fabrics of the location that are not here, and so keep it as a member
+// EvictFromPlanet evicts locations from all fabrics, wherever those live. Repeating it continues an interrupted eviction.
+func (n *Node) EvictFromPlanet(ctx context.Context, request api.Eviction) ([]api.EvictedFabric, error) {
+	defer deadline.Suspend(ctx)() // the work grows with the planet, and each call has its own timeout
+	system := n.fabricByID(systemID)
+	members := system.fabric.Status().Members
+	for _, location := range request.Locations {
+		if !everJoined(members, location) {
+			return nil, notMember(location, systemID)
+		}
+		if location == n.cfg.Location.Name && (request.Replace || len(request.Locations) > 1) {
+			return nil, api.Fail(api.Refused, "location %q is running, and has received this request: stop it, and ask another location", location)
+		}
+	}
+	e := evictor{node: n, request: request, tenant: system.reg.Tenant}
+	if err := e.plan(ctx); err != nil {
+		return nil, err
+	}
+	if request.DryRun {
+		return e.result(), nil
+	}
+	return e.result(), e.run(ctx)
 }
 
-// addPlanet adds all fabrics of the location except the system fabric.
-func (e *eviction) addPlanet() {
+func notMember(location, fabric string) error {
+	return api.Fail(api.LocationNotFound, "location %q is not a member of fabric %q", location, fabric)
+}
+
+func everJoined(members member.Table, location string) bool {
+	return slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == location })
+}
+
+// evictor removes locations from one fabric or from the planet.
+type evictor struct {
+	node    *Node
+	request api.Eviction
+	tenant  string         // of the caller
+	only    string         // the id of the fabric; empty for the planet
+	steps   []evictionStep // the system fabric is last
+}
+
+type evictionStep struct {
+	eviction.Step
+	fabric listing.Listing
+}
+
+// scope returns the fabrics to examine, with the system fabric last.
+func (e *evictor) scope() (fabrics []listing.Listing) {
 	listings := e.node.listings()
-	for _, h := range e.node.all() {
-		if _, member := h.fabric.Status().Members.ByName(e.location); member && h.reg.ID != systemID {
-			e.fabrics = append(e.fabrics, h)
-		}
-		delete(listings, h.reg.ID)
-	}
-	slices.SortFunc(e.fabrics, func(a, b *hosted) int { return cmp.Compare(a.reg.ID, b.reg.ID) })
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
-		if l := listings[id]; l.Locations[e.location] {
-			e.elsewhere = append(e.elsewhere, l)
+		if e.only == "" || e.only == id {
+			fabrics = append(fabrics, listings[id])
 		}
 	}
-}
-
-// check changes nothing. Its refusal names every obstacle, and every fabric that the eviction would lose or miss.
-func (e *eviction) check(ctx context.Context) error {
-	titles := map[string][]string{} // of fabrics, by anchor
-	failures := map[string]error{}  // by anchor
-	for _, h := range e.fabrics {
-		anchor := anchorOf(h.fabric.Status().Members)
-		if titles[anchor] == nil && anchor != e.location {
-			failures[anchor] = e.pingAnchor(ctx, h)
-		}
-		titles[anchor] = append(titles[anchor], e.title(h.reg.Tenant, h.reg.Name))
+	if e.only == "" {
+		fabrics = append(fabrics, listing.Listing{ID: systemID, Tenant: e.tenant, Name: systemID, Locations: everywhere(e.node)})
 	}
-	var reasons []string
-	for _, anchor := range slices.Sorted(maps.Keys(titles)) {
-		fabrics := strings.Join(titles[anchor], ", ")
-		if anchor == e.location {
-			reasons = append(reasons, fmt.Sprintf("location %q is the anchor of %s: let another member take over first "+
-				"(location anchor NAME; with --force, asked at NAME, when %s is gone for good)", anchor, fabrics, anchor))
-		} else if err := failures[anchor]; err != nil {
-			reasons = append(reasons, fmt.Sprintf("evicting %s from %s: %v", e.location, fabrics, err))
+	for _, l := range fabrics {
+		if e.request.Replace && (l.Everywhere || l.Name == systemID) {
+			for _, location := range e.request.Locations {
+				l.Locations[location] = true // the replacement gets these fabrics even if an earlier attempt has evicted the location
+			}
 		}
 	}
-	if len(reasons) == 0 {
-		return nil
-	}
-	for _, l := range e.elsewhere {
-		reasons = append(reasons, e.describeElsewhere(l))
-	}
-	return api.Fail(api.Refused, "%s", strings.Join(reasons, "; "))
+	return fabrics
 }
 
-// pingAnchor asks a fabric's anchor to evict the empty name, which every version answers without a change.
-func (e *eviction) pingAnchor(ctx context.Context, h *hosted) error {
-	err := e.node.evict(ctx, h, "", 0)
-	if isNoMember(err) {
-		return nil
+// plan changes nothing. Its refusal names every obstacle, and every fabric that would be lost.
+func (e *evictor) plan(ctx context.Context) error {
+	fabrics := e.scope()
+	survey := e.survey(ctx, fabrics)
+	reasons := survey.Objections()
+	refused := len(reasons) > 0
+	outcomes := map[string]int{}
+	for _, l := range fabrics {
+		step := survey.Plan(l.ID, l.Locations)
+		if step.Outcome == "" {
+			continue
+		}
+		e.steps = append(e.steps, evictionStep{step, l})
+		outcomes[step.Outcome]++
+		// An eviction from the planet has never depended on fabrics that live elsewhere. A replacement could not join them.
+		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || e.node.fabricByID(l.ID) != nil)
 	}
-	return cmp.Or(errors.Unwrap(err), err) // the outer text has the empty name
+	idle := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
+	switch {
+	case refused, idle && outcomes[eviction.Blocked] > 0, e.only != "" && outcomes[eviction.Lost] > 0:
+		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
+	case idle && e.only == "":
+		return notMember(e.request.Locations[0], systemID)
+	}
+	return nil
 }
 
-func isNoMember(err error) bool {
-	var call *mesh.CallError
-	return errors.As(err, &call) && call.Code == cluster.CodeNoMember
+// warnings describes the steps that are blocked or lose a fabric.
+func (e *evictor) warnings(steps []evictionStep) (texts []string) {
+	var losses []string
+	titles := map[eviction.Obstacle][]string{}
+	for _, s := range steps {
+		switch s.Outcome {
+		case eviction.Blocked:
+			titles[s.Obstacle] = append(titles[s.Obstacle], e.title(s.fabric))
+		case eviction.Lost:
+			at := slices.DeleteFunc(slices.Clone(e.request.Locations), func(name string) bool { return !s.fabric.Locations[name] })
+			losses = append(losses, fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.title(s.fabric), strings.Join(at, " and ")))
+		}
+	}
+	for obstacle, fabrics := range titles {
+		texts = append(texts, obstacle.Describe(fabrics...))
+	}
+	slices.Sort(texts)
+	return append(texts, losses...)
 }
 
-func (e *eviction) run(ctx context.Context) error {
-	n := e.node
+func (e *evictor) result() []api.EvictedFabric {
+	out := make([]api.EvictedFabric, len(e.steps))
+	for i, s := range e.steps {
+		out[i] = api.EvictedFabric{Tenant: s.fabric.Tenant, Fabric: s.fabric.Name, Outcome: s.Outcome, Warning: strings.Join(e.warnings(e.steps[i:i+1]), "")}
+		if s.TakeOver {
+			out[i].NewAnchor = s.Executor
+		}
+	}
+	return out
+}
+
+// run carries out the steps. The system fabric is last, so that a replacement cannot join before its fabrics can admit it.
+func (e *evictor) run(ctx context.Context) error {
+	if err := e.delist(ctx); err != nil {
+		return err
+	}
+	byExecutor := map[string][]evictionStep{}
+	var batches, last [][]evictionStep
+	for _, s := range e.steps {
+		switch {
+		case s.Executor == "":
+		case s.fabric.ID == systemID:
+			last = append(last, []evictionStep{s})
+		default:
+			byExecutor[s.Executor] = append(byExecutor[s.Executor], s)
+		}
+	}
+	for _, steps := range byExecutor {
+		batches = slices.AppendSeq(batches, slices.Chunk(steps, fabricsPerOrder))
+	}
+	batches = append(batches, last...)
+	for i, batch := range batches {
+		e.node.log.Info("evicting", "locations", e.request.Locations, "at", batch[0].Executor, "fabrics", len(batch), "batch", i+1, "batches", len(batches))
+		if err := e.order(ctx, batch); err != nil {
+			return e.inDoubt(batch[0].fabric, err)
+		}
+	}
+	for _, f := range e.result() {
+		if f.Warning != "" {
+			e.node.log.Warn(f.Warning)
+			e.node.note(api.EventWarn, "evict", f.Tenant, "%s", f.Warning)
+		}
+	}
+	return nil
+}
+
+// delist changes the lists before the membership, because a running location that is still listed would join again.
+func (e *evictor) delist(ctx context.Context) error {
 	changed := false
-	for _, h := range e.fabrics {
-		// The list changes first, because a running location that is still listed would join again.
-		if l := n.listings()[h.reg.ID]; l.Locations[e.location] {
-			if err := n.delist(ctx, l, e.location); err != nil && changed {
-				return e.inDoubt(h, err)
+	for _, s := range e.steps {
+		for _, location := range e.request.Locations {
+			if s.Outcome != eviction.Evicted || !s.fabric.Locations[location] {
+				continue
+			}
+			if err := e.node.placement().delist(ctx, s.fabric, location); err != nil && changed {
+				return e.inDoubt(s.fabric, err)
 			} else if err != nil {
 				return err
 			}
+			changed = changed || s.fabric.Name != systemID
 		}
-		changed = true
-		// Once off the list, the location may have left by itself, and the fabric may be gone from here.
-		if err := n.evict(ctx, h, e.location, 0); err != nil && !isNoMember(err) && (h.lasts.Err() == nil || n.ctx.Err() != nil) {
-			return e.inDoubt(h, err)
-		}
-	}
-	for _, l := range e.elsewhere {
-		text := e.describeElsewhere(l)
-		n.log.Warn(text)
-		n.note(api.EventWarn, "evict", l.Tenant, "%s", text)
 	}
 	return nil
 }
 
 // inDoubt reports a failure after which the eviction can still take effect: a list has changed, or the anchor's reply was lost.
-func (e *eviction) inDoubt(h *hosted, cause error) error {
-	err := api.Fail(api.DeadlineExceeded, "the eviction of %q has begun and may take effect, but is not confirmed for %s: %v",
-		e.location, e.title(h.reg.Tenant, h.reg.Name), cause)
+func (e *evictor) inDoubt(l listing.Listing, cause error) error {
+	err := api.Fail(api.DeadlineExceeded, "the eviction of %s has begun and may take effect, but is not confirmed for %s: %v",
+		strings.Join(e.request.Locations, " and "), e.title(l), cause)
 	err.InDoubt = true
-	return err.WithHelp("Repeat the eviction until it succeeds, or answers that the location is not a member.")
+	return err.WithHelp("Repeat the request until it succeeds, or answers that the location is not a member.")
 }
 
-func (e *eviction) describeElsewhere(l listing.Listing) string {
-	others := slices.DeleteFunc(slices.Sorted(maps.Keys(l.Locations)), func(name string) bool { return name == e.location })
-	if len(others) == 0 {
-		return fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.title(l.Tenant, l.Name), e.location)
+func (e *evictor) title(l listing.Listing) string {
+	if l.Tenant == e.tenant {
+		return fmt.Sprintf("fabric %q", l.Name)
 	}
-	return fmt.Sprintf("%s is not at this location: evict %s from it at %s", e.title(l.Tenant, l.Name), e.location, strings.Join(others, " or "))
-}
-
-func (e *eviction) title(tenant, name string) string {
-	if tenant == e.tenant {
-		return fmt.Sprintf("fabric %q", name)
-	}
-	return fmt.Sprintf("fabric %q of tenant %q", name, tenant)
+	return fmt.Sprintf("fabric %q of tenant %q", l.Name, l.Tenant)
 }

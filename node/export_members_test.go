@@ -1,9 +1,21 @@
 package node
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
+)
 
 // CreationDelay is how long a first start listens for an existing planet.
-const CreationDelay = creationDelay
+const CreationDelay = localCreationDelay
+
+// ProbeInterval returns how often the location probes the founder now.
+func (n *Node) ProbeInterval() time.Duration {
+	_, interval := n.founder.probeTarget()
+	return interval
+}
 
 // Listed reports whether the list of a fabric names a location.
 func (n *Node) Listed(tenant, name, location string) bool {
@@ -16,5 +28,16 @@ func (n *Node) EvictUnchecked(ctx context.Context, tenant, name, location string
 	if err != nil {
 		return err
 	}
-	return (&eviction{node: n, tenant: tenant, location: location, fabrics: []*hosted{h}}).run(ctx)
+	step := evictionStep{eviction.Step{Outcome: eviction.Evicted, Executor: anchorOf(h.fabric.Status().Members)}, n.listings()[h.reg.ID]}
+	return (&evictor{node: n, tenant: tenant, request: api.Eviction{Locations: []string{location}}, steps: []evictionStep{step}}).run(ctx)
+}
+
+// ReplacePartly stops a replacement after its first fabric, as a crash would.
+func (n *Node) ReplacePartly(ctx context.Context, locations ...string) error {
+	e := evictor{node: n, request: api.Eviction{Locations: locations, Replace: true}}
+	if err := e.plan(ctx); err != nil {
+		return err
+	}
+	e.steps = e.steps[:1]
+	return e.run(ctx)
 }

@@ -279,7 +279,7 @@ func (n *Node) Delist(ctx context.Context, tenant, name, location string) error 
 	if err != nil {
 		return err
 	}
-	return n.delist(ctx, n.listings()[h.reg.ID], location)
+	return n.placement().delist(ctx, n.listings()[h.reg.ID], location)
 }
 
 // Answer answers a call as if another location had made it.

@@ -3,25 +3,33 @@ package node
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 )
 
 const (
-	methodProbe   = "probe" // the body is the name of the location that the caller expects
-	probeInterval = 40 * time.Millisecond
-	// creationDelay is how long a first start listens for an existing planet. It spans two probes.
-	creationDelay = 90 * time.Millisecond
+	methodProbe = "probe" // the body is the name of the location that the caller expects
+	// creationDelay is how long a first start listens for an existing planet. It spans a probe that times out, a pause and a distant handshake.
+	creationDelay = 5 * time.Second
+	probeInterval = time.Second
+	// A founder that only its own machine can reach starts sooner, so one member probes it more often.
+	localCreationDelay = 90 * time.Millisecond
+	localProbeInterval = 40 * time.Millisecond
+	// probeAfterEviction is how long an evicted founder is probed, because its replacement may start with the old configuration.
+	probeAfterEviction = 24 * time.Hour
 )
 
 // founderCheck keeps the founder, the location with mesh.create, from running a second planet after it has lost its disk.
-// An empty folder looks like a first start, so the evidence comes from the other members: they probe a founder that is down.
+// An empty folder looks like a first start, so the evidence comes from the configuration, or from the other members, which probe a founder that is down.
 // A founder that is contacted before it has admitted anyone belongs to an existing planet.
 type founderCheck struct {
 	node     *Node
@@ -45,8 +53,47 @@ func (c *founderCheck) expectsPeers() bool {
 	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.registered.Load().Joining {
 		return false
 	}
-	c.hasPeers.Store(true)
+	if !c.hasPeers.Swap(true) {
+		c.writeMarker()
+	}
 	return true
+}
+
+// writeMarker records outside the data folder that the planet has other members.
+func (c *founderCheck) writeMarker() {
+	n, file := c.node, c.node.cfg.Mesh.Marker
+	if file == "" {
+		return
+	}
+	if err := disk.WritePrivate(file, []byte("This location belongs to a planet with other members. While this file exists, it creates no new planet.\n")); err != nil {
+		n.log.Error("mesh.marker was not written, and does not protect against a second planet", "error", err)
+	}
+}
+
+// checkCreation returns an error if the settings rule out a new planet.
+func (m MeshConfig) checkCreation(now time.Time) error {
+	const advice = "Start with the right data folder, or run `selvedge location replace` at another location and replace mesh.create by mesh.join"
+	if m.CreateUntil != "" && now.UTC().Format(time.DateOnly) > m.CreateUntil {
+		return fmt.Errorf("%w: mesh.create-until: the data folder has no planet, and %s has passed. %s. For a new planet, set today's date", ErrConfiguration, m.CreateUntil, advice)
+	}
+	if m.Marker == "" {
+		return nil
+	}
+	marked, err := disk.Exists(disk.Real(), m.Marker)
+	if err != nil {
+		return fmt.Errorf("%w: mesh.marker: %w", ErrConfiguration, err)
+	}
+	if marked {
+		return fmt.Errorf("%w: mesh.create: the planet exists already, but the data folder has none of its data. %s. For a new planet, delete %s", ErrConfiguration, advice, m.Marker)
+	}
+	return nil
+}
+
+// isLocalAddress reports whether dialling an address reaches the caller's own machine.
+func isLocalAddress(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip := net.ParseIP(host)
+	return host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
 // contact notes that a peer treats this location as a member of its planet, and reports whether that can be the planet here.
@@ -64,6 +111,9 @@ func (c *founderCheck) contact(peer string) (expected bool) {
 // beforeCreate returns an error if this location belongs to an existing planet.
 func (c *founderCheck) beforeCreate(ctx context.Context) error {
 	n := c.node
+	if err := n.cfg.Mesh.checkCreation(time.UnixMilli(n.env.Clock.WallMs())); err != nil {
+		return err
+	}
 	id, _, err := n.registry.identity()
 	if err != nil {
 		return err
@@ -72,7 +122,12 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 		if strings.HasSuffix(n.cfg.Mesh.Listen, ":0") {
 			return nil // no member can know a port that was just chosen
 		}
-		timer := n.env.Clock.Timer(creationDelay)
+		delay := localCreationDelay
+		if !isLocalAddress(n.cfg.Mesh.Advertise) && n.shared.node == nil {
+			delay = creationDelay
+			n.log.Info("the data folder is empty: listening for an existing planet before creating one", "for", delay)
+		}
+		timer := n.env.Clock.Timer(delay)
 		defer timer.Stop()
 		select {
 		case <-timer.C():
@@ -87,7 +142,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("%w: mesh.create: the planet exists already: %s knows %s as a member, but data folder %s has none of its data. "+
-		"Start with the right folder, or evict this location and replace mesh.create by mesh.join. "+
+		"Start with the right folder, or run `selvedge location replace` at another location and replace mesh.create by mesh.join. "+
 		"For a new planet, stop the old locations and delete the folder", ErrConfiguration, id.KnownTo, id.Location, n.cfg.Data)
 }
 
@@ -125,7 +180,7 @@ func (c *founderCheck) start() error {
 func (c *founderCheck) fence(peer string) {
 	n := c.node
 	const text = "this location runs a second planet, apart from the one that it is a member of: export what was written here, " +
-		"evict it at another location, and start it with an empty data folder and mesh.join"
+		"stop it, run `selvedge location replace` at another location, and start it with an empty data folder and mesh.join"
 	n.log.Error(text, "peer", peer)
 	c.fenced.Store(true)
 	n.guard.refuse("join", text)
@@ -143,16 +198,17 @@ func (c *founderCheck) wake() {
 // probe calls the founder while it is down. The transport redials too rarely to reach it within creationDelay.
 func (c *founderCheck) probe(ctx context.Context) {
 	n := c.node
-	for env.Sleep(ctx, n.env.Clock, probeInterval) == nil {
-		if name, down := c.founderDown(); down {
+	for env.Sleep(ctx, n.env.Clock, localProbeInterval) == nil {
+		pause := standingEvery
+		if founder, interval := c.probeTarget(); interval > 0 {
 			call, cancel := context.WithTimeout(ctx, standingTimeout)
-			_, err := n.transport.Call(call, name, methodProbe, []byte(name))
+			_, err := n.transport.Call(call, founder.Address, methodProbe, []byte(founder.Name))
 			cancel()
-			if err != nil {
-				continue
+			if err != nil && !hasCode(err, codeUnknownMethod) {
+				pause = interval - localProbeInterval
 			}
 		}
-		timer := n.env.Clock.Timer(standingEvery)
+		timer := n.env.Clock.Timer(pause)
 		select {
 		case <-c.linkDown:
 		case <-timer.C():
@@ -162,16 +218,40 @@ func (c *founderCheck) probe(ctx context.Context) {
 	}
 }
 
-// founderDown reports whether the founder is a member to which this location wants a link and has none.
-func (c *founderCheck) founderDown() (name string, down bool) {
-	system := c.node.fabricByID(systemID)
+// probeTarget returns the founder and how often this location probes it now, zero for never. Only the founder's neighbours
+// and the first member that is up probe, so the cost does not grow with the planet.
+func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) {
+	n := c.node
+	system := n.fabricByID(systemID)
 	if system == nil {
-		return "", false
+		return target, 0
 	}
 	members := system.fabric.Status().Members
-	founder, _ := members.ByOrigin(members.Created().Origin)
-	_, joined := members.ByName(founder.Name)
-	return founder.Name, joined && slices.ContainsFunc(c.node.transport.Peers(), func(p mesh.PeerStatus) bool {
-		return p.Name == founder.Name && p.State == "down"
+	founder, known := members.ByOrigin(members.Created().Origin)
+	for _, m := range members.Members() {
+		if m.Name == founder.Name && m.Incarnation > founder.Incarnation {
+			founder = m
+		}
+	}
+	evicted := founder.State != member.Joined
+	wanted := slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
+	if evicted {
+		wanted = n.env.Clock.WallMs()-founder.Evict.Time.Millis() < probeAfterEviction.Milliseconds()
+	}
+	if !known || !wanted || founder.Name == n.cfg.Location.Name {
+		return target, 0
+	}
+	up, remaining := system.heard(), members.Remaining()
+	i := slices.IndexFunc(remaining, func(m member.Member) bool {
+		return m.Name == n.cfg.Location.Name || m.Name != founder.Name && up[m.Name]
 	})
+	first := i >= 0 && remaining[i].Name == n.cfg.Location.Name
+	target = mesh.Peer{Name: founder.Name, Address: n.addressOf(founder)}
+	switch {
+	case first && isLocalAddress(target.Address):
+		return target, localProbeInterval
+	case first || !evicted:
+		return target, probeInterval
+	}
+	return target, 0
 }

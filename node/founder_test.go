@@ -92,3 +92,34 @@ func TestSecondPlanetIsFenced(t *testing.T) {
 	s.start("fra")
 	put(t, s.at("fra", "shop"), "c", "restored", 2)
 }
+
+func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 0, "fra", "syd")
+	cfg := s.config("fra")
+	cfg.Mesh.Marker, cfg.Mesh.CreateUntil = s.dir+"/marker", "9999-12-31"
+	start := func() (err error) {
+		s.nodes["fra"], err = node.StartOn(within(t), cfg, env.Real())
+		return err
+	}
+	marked := func() bool { _, err := os.Stat(cfg.Mesh.Marker); return err == nil }
+	if err := start(); err != nil || marked() {
+		t.Fatalf("a single location: %v, marked: %t", err, marked())
+	}
+	s.stop("fra")
+	cfg.Mesh.CreateUntil = "2000-01-01"
+	if err := start(); err != nil {
+		t.Fatalf("a restart with data: %v", err)
+	}
+	s.start("syd")
+	eventually(t, "the marker", marked)
+	s.stop("syd")
+	s.stop("fra")
+	cfg.Data = t.TempDir()
+	for until, want := range map[string]string{"2000-01-01": "has passed", "tomorrow": "want a date", "": "delete " + cfg.Mesh.Marker} {
+		cfg.Mesh.CreateUntil = until
+		if err := start(); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), want) {
+			t.Fatalf("until %q: %v", until, err)
+		}
+	}
+}

@@ -258,6 +258,9 @@ func (n *Node) joinAs(reg registration) *cluster.Join {
 func (n *Node) joinTargets(reg registration) []string {
 	var targets []string
 	if reg.ID != systemID {
+		if n.fabricByID(systemID).departure.sent.Load() {
+			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
+		}
 		for _, l := range n.directoryOf(reg.ID) {
 			targets = append(targets, l.Address)
 		}
@@ -301,6 +304,9 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	}
 	if n.founder.fenced.Load() {
 		return nil, noFabric(request.Fabric) // the caller tries its other addresses
+	}
+	if err := n.placement().checkJoin(request); err != nil {
+		return nil, err
 	}
 	return h.letIn(ctx, request)
 }

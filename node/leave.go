@@ -5,9 +5,7 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/cluster"
-	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 var (
@@ -52,7 +50,7 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	if !listed {
 		return nil // it was dropped by then
 	}
-	if err := n.delist(ctx, l, n.cfg.Location.Name); err != nil {
+	if err := n.placement().delist(ctx, l, n.cfg.Location.Name); err != nil {
 		return err
 	}
 	// From here there is no way back, so the other gate stays closed. When the anchor cannot be asked now, reconciling asks.
@@ -126,10 +124,11 @@ func (n *Node) delistAll(ctx context.Context, system *hosted) error {
 	system.fabric.AllowWrites(leavingGate)
 	here := n.cfg.Location.Name
 	for _, l := range n.listings() {
-		if !l.Locations[here] {
+		lost := len(l.Locations) == 1 && n.fabricByID(l.ID) == nil // it stays listed, so that a backup can bring it back
+		if !l.Locations[here] || lost {
 			continue
 		}
-		if err := n.delist(ctx, l, here); err != nil {
+		if err := n.placement().delist(ctx, l, here); err != nil {
 			return err
 		}
 		if h := n.fabricByID(l.ID); h != nil {
@@ -138,11 +137,6 @@ func (n *Node) delistAll(ctx context.Context, system *hosted) error {
 	}
 	system.fabric.RefuseWrites(leavingGate, "this location is leaving the planet")
 	return system.drained(ctx)
-}
-
-// delist takes a location off the list of a fabric.
-func (n *Node) delist(ctx context.Context, l listing.Listing, location string) error {
-	return n.patchListing(ctx, l, value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
 }
 
 // isOut tells that this location is out of the planet, when who asked for that has been answered.

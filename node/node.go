@@ -242,6 +242,7 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 		return nil, err
 	}
 	n.startUpkeep()
+	n.placement().awaitFabrics(ctx)
 	n.serveWeb()
 	close(n.serving)
 	return n, nil

@@ -79,7 +79,7 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 }
 
 func (h *hosted) info(l listing.Listing) api.FabricInfo {
-	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata}
+	info := api.FabricInfo{Tenant: h.reg.Tenant, Name: h.reg.Name, Metadata: l.Metadata, Everywhere: l.Everywhere || h.reg.Name == systemID}
 	for _, m := range h.fabric.Status().Members.Remaining() {
 		info.Locations = append(info.Locations, m.Name)
 	}
@@ -94,8 +94,8 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 		return err
 	}
 	here := n.cfg.Location.Name
-	l := listing.Listing{Tenant: tenant, Name: spec.Name, Anchor: here, Metadata: spec.Metadata, Locations: map[string]bool{here: true}}
-	if err := n.setLocations(&l, spec.Locations); err != nil {
+	l := listing.Listing{Tenant: tenant, Name: spec.Name, Anchor: here, Metadata: spec.Metadata}
+	if err := n.placement().choose(ctx, &l, spec.Locations); err != nil {
 		return err
 	}
 	if !l.Locations[here] {
@@ -163,25 +163,6 @@ func checkFabricName(name string) error {
 	return nil
 }
 
-// setLocations fills a listing's locations: those named, or all that the planet has.
-func (n *Node) setLocations(l *listing.Listing, names []string) error {
-	members := n.fabricByID(systemID).fabric.Status().Members
-	if len(names) == 0 {
-		for _, m := range members.Remaining() {
-			l.Locations[m.Name] = true
-		}
-		return nil
-	}
-	l.Locations = map[string]bool{}
-	for _, name := range names {
-		if _, ok := members.ByName(name); !ok {
-			return api.Fail(api.LocationNotFound, "location %q is not part of this planet", name)
-		}
-		l.Locations[name] = true
-	}
-	return nil
-}
-
 // DropFabric takes a fabric out of the directory; every location then deletes it. Without a name it does so with all of a tenant.
 func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	if name == "" {
@@ -189,6 +170,9 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	}
 	h, err := n.find(tenant, name)
 	if err != nil {
+		if lost, err := n.placement().dropLost(ctx, tenant, name); lost {
+			return err
+		}
 		return err
 	}
 	if h.reg.ID == systemID {

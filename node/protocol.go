@@ -92,12 +92,16 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 			n.founder.contact(from)
 		}
 		return nil, nil
+	case methodSurvey:
+		return new(surveyRequest).serve(n, from, body)
+	case methodOrder:
+		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding:
 		return n.answerStanding(from, body)
 	case methodLeave, methodLeaveForced:
 		return n.answerLeave(ctx, string(body), method == methodLeaveForced)
 	}
-	return nil, &mesh.CallError{Code: "unknown-method", Message: fmt.Sprintf("method %q is not known", method)}
+	return nil, &mesh.CallError{Code: codeUnknownMethod, Message: fmt.Sprintf("method %q is not known", method)}
 }
 
 // answerWith decodes a request, finds its fabric and runs the protocol that answers it.

@@ -25,6 +25,7 @@ data:
       listen: 0.0.0.0:8500
       advertise: fra.example.org:8500 # CHANGE: the address of the service selvedge-mesh, as other clusters reach it
       create: true # CHANGE: at all locations but the first, join: ["fra.example.org:8500"] instead
+      create-until: "2000-01-01" # CHANGE to the day of the first start (UTC). After it, an empty volume is an error and not a new planet
 ---
 # For clients in this cluster.
 apiVersion: v1

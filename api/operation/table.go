@@ -337,6 +337,7 @@ var groups = []group{
 		{ID: "healLinks", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "setAnchor", Right: Root, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "evictLocation", Right: Root, Scope: OfFabric, Audit: AuditAlways},
+		{ID: "evictFromPlanet", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "leaveFabric", Right: Root, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "getNearest", Right: Authenticated, Scope: OfPlanet},
 		{ID: "listDatacenters", Right: Authenticated, Scope: OfPlanet},

@@ -12,6 +12,9 @@
 // merged document names them all. A drop adds the founders that it has seen to dropped, so a
 // concurrent creation survives it.
 //
+// A fabric that lives at all locations, future ones included, also has {everywhere: true, excluded: {ORIGIN: true, ...}}. Its locations
+// are computed by [Listing.Resolve], so a join needs no write that could race with a change of the list.
+//
 // Earlier versions wrote _fabrics/TENANT:NAME with a random id and no founders. Those
 // fabrics keep that form.
 //
@@ -47,6 +50,10 @@ type Listing struct {
 	Founders         map[clock.Origin]string // location names by origin; empty in old documents
 	Dropped          map[clock.Origin]bool   // founders whose creation was dropped
 	Metadata         value.Value
+	Everywhere       bool // it lives at all locations, future ones included
+
+	stored   map[string]bool       // the locations in the document
+	excluded map[clock.Origin]bool // exceptions to Everywhere, by origin in the system fabric
 }
 
 // Key returns the document key, which is also the id, of one generation of a fabric.
@@ -76,7 +83,7 @@ func (l Listing) Document() value.Value {
 	for o, name := range l.Founders {
 		founders = append(founders, value.Member{Name: o.String(), Value: value.String(name)})
 	}
-	return value.Object(
+	doc := value.Object(
 		value.Member{Name: "tenant", Value: value.String(l.Tenant)},
 		value.Member{Name: "name", Value: value.String(l.Name)},
 		value.Member{Name: "id", Value: value.String(l.ID)},
@@ -85,6 +92,10 @@ func (l Listing) Document() value.Value {
 		value.Member{Name: "founders", Value: value.Object(founders...)},
 		value.Member{Name: "metadata", Value: l.Metadata},
 	)
+	if l.Everywhere {
+		return doc.With("everywhere", value.Bool(true))
+	}
+	return doc
 }
 
 // Of decodes a listing.
@@ -116,6 +127,14 @@ func Of(key string, doc value.Value) Listing {
 			l.Dropped[o] = true
 		}
 	})
+	l.stored, l.excluded = l.Locations, map[clock.Origin]bool{}
+	each("excluded", func(name string, v value.Value) {
+		if o, ok := origin(name); ok && v.Bool() {
+			l.excluded[o] = true
+		}
+	})
+	everywhere, _ := doc.Get("everywhere")
+	l.Everywhere = everywhere.Bool()
 	l.Metadata, _ = doc.Get("metadata")
 	return l
 }
@@ -153,7 +172,11 @@ func (l Listing) Drop() value.Value {
 	for o := range founders {
 		dropped = append(dropped, value.Member{Name: o.String(), Value: value.Bool(true)})
 	}
-	return value.Object(value.Member{Name: "id", Value: value.Null()}, value.Member{Name: "dropped", Value: value.Object(dropped...)})
+	patch := value.Object(value.Member{Name: "id", Value: value.Null()}, value.Member{Name: "dropped", Value: value.Object(dropped...)})
+	if l.Everywhere { // an earlier version that reuses the name would keep the flag
+		return l.ResetEverywhere(patch, false)
+	}
+	return patch
 }
 
 // Newer compares two listings of one name, like cmp.Compare. A live listing is greater than

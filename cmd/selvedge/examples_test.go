@@ -55,7 +55,10 @@ func atTerminal() []string { return []string{"selvedge query", "selvedge top"} }
 
 // failing are lines that end with 1, with what they then say.
 func failing() map[string]string {
-	return map[string]string{"selvedge delete places/p2 --rev AZL2w6S1AAcAAQACMZQ-UQ": "revision-conflict"} // nobody knows a _rev beforehand
+	return map[string]string{
+		"selvedge delete places/p2 --rev AZL2w6S1AAcAAQACMZQ-UQ": "revision-conflict", // nobody knows a _rev beforehand
+		"selvedge location replace tok":                          "is running",        // later examples need tok
+	}
 }
 
 // endless is what is ended by an interrupt, once it has begun.

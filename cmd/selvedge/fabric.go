@@ -47,18 +47,26 @@ func whereText(f client.FabricInfo) string {
 	if len(f.Locations) == 0 {
 		return "all"
 	}
+	if f.Everywhere && !f.System {
+		return strings.Join(f.Locations, ", ") + " and future locations"
+	}
 	return strings.Join(f.Locations, ", ")
 }
 
 func (a *app) fabricCreateCommand() *cobra.Command {
 	var places []string
+	var everywhere bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "create FABRIC",
 		Short:   "Create a fabric",
-		Long:    "Make a fabric, a database of its own. It lives in the locations that are named and nowhere else; without --locations\nin all of them.",
+		Long:    "Make a fabric, a database of its own. It lives in the locations that are named and nowhere else; without --locations\nin all current ones, and with --everywhere also in those that join later.",
 		Example: "  selvedge fabric create shop\n  selvedge fabric create europe --locations fra,syd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			places, err := chosenLocations(places, everywhere)
+			if err != nil {
+				return err
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
@@ -68,14 +76,27 @@ func (a *app) fabricCreateCommand() *cobra.Command {
 			}
 			return a.print(map[string]any{"name": args[0], "locations": notNil(places)}, func(w io.Writer) {
 				fmt.Fprintf(w, "fabric %s is created; --fabric %s makes commands use it\n", args[0], args[0])
-				if len(places) != 1 {
+				if len(places) != 1 || everywhere {
 					fmt.Fprintf(w, "other locations join it in a moment: selvedge fabric locations %s shows who has\n", args[0])
 				}
 			})
 		},
 	})
 	c.Flags().StringSliceVar(&places, "locations", nil, "names of the locations in which it lives; without it all")
+	c.Flags().BoolVar(&everywhere, "everywhere", false, everywhereHelp)
 	return c
+}
+
+const everywhereHelp = "let it live in all locations, future ones included"
+
+func chosenLocations(names []string, everywhere bool) ([]string, error) {
+	if !everywhere {
+		return names, nil
+	}
+	if len(names) > 0 {
+		return nil, usagef("give either --everywhere or names of locations")
+	}
+	return []string{client.AllLocations}, nil
 }
 
 func notNil(list []string) []string {
@@ -110,21 +131,25 @@ func (a *app) fabricDropCommand() *cobra.Command {
 }
 
 func (a *app) fabricLocationsCommand() *cobra.Command {
-	var force bool
+	var force, everywhere bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "locations FABRIC [LOCATION...]",
 		Short: "Show or choose in which locations a fabric lives",
 		Long: "Show in which locations a fabric lives; with names, let it live in these from now on. Those that come in copy it,\n" +
 			"those that go send what they have first and then drop it. One that cannot send it stays, and the error says what would be\n" +
 			"lost; with --force it is taken off all the same.",
-		Example: "  selvedge fabric locations shop\n  selvedge fabric locations shop fra syd tok",
+		Example: "  selvedge fabric locations shop\n  selvedge fabric locations shop --everywhere\n  selvedge fabric locations shop fra syd tok",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			names, err := chosenLocations(args[1:], everywhere)
+			if err != nil {
+				return err
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
 			}
-			if names := args[1:]; len(names) > 0 {
+			if len(names) > 0 {
 				set := c.SetFabricLocations
 				if force {
 					set = c.ForceFabricLocations
@@ -133,7 +158,11 @@ func (a *app) fabricLocationsCommand() *cobra.Command {
 					return fmt.Errorf("fabric %s: %w", args[0], err)
 				}
 				return a.print(map[string]any{"name": args[0], "locations": names}, func(w io.Writer) {
-					fmt.Fprintf(w, "fabric %s lives in %s; selvedge status --fabric %s shows how far they are\n", args[0], strings.Join(names, ", "), args[0])
+					where := strings.Join(names, ", ")
+					if where == client.AllLocations {
+						where = "all locations, future ones included"
+					}
+					fmt.Fprintf(w, "fabric %s lives in %s; selvedge status --fabric %s shows how far they are\n", args[0], where, args[0])
 				})
 			}
 			list, err := c.DescribeFabrics(cmd.Context())
@@ -149,5 +178,6 @@ func (a *app) fabricLocationsCommand() *cobra.Command {
 		},
 	})
 	c.Flags().BoolVar(&force, "force", false, "take locations off that cannot send what they have: it is lost to the others")
+	c.Flags().BoolVar(&everywhere, "everywhere", false, everywhereHelp)
 	return c
 }

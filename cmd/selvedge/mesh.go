@@ -266,12 +266,14 @@ func (a *app) printLinks(links []client.Link, state, all string) error {
 func (a *app) locationCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "location",
-		Short:   "List and show locations, take one out of a fabric, move its anchor",
+		Short:   "List and show locations, replace one, take one out of a fabric, move its anchor",
 		Example: "  selvedge location list\n  selvedge location show syd\n  selvedge location evict syd --fabric shop\n  selvedge location leave --url http://127.0.0.1:8402 --fabric shop",
 		Args:    cobra.NoArgs,
 		RunE:    help,
 	}
-	c.AddCommand(a.locationListCommand(), a.locationShowCommand(), a.locationLimitsCommand(), a.locationEvictCommand(), a.locationLeaveCommand(), a.locationAnchorCommand())
+	evictions := &evictionCommands{app: a}
+	c.AddCommand(a.locationListCommand(), a.locationShowCommand(), a.locationLimitsCommand(), evictions.evictCommand(), evictions.replaceCommand(),
+		a.locationLeaveCommand(), a.locationAnchorCommand())
 	return c
 }
 
@@ -456,28 +458,6 @@ func (a *app) locationLimitsCommand() *cobra.Command {
 				}
 				t.print(w)
 			})
-		},
-	})
-}
-
-func (a *app) locationEvictCommand() *cobra.Command {
-	return a.withClientFlags(&cobra.Command{
-		Use:   "evict LOCATION",
-		Short: "Close a location out of a fabric",
-		Long: "Close a location out of a fabric, because it is gone for good. All other members must be reachable. Writes that only\n" +
-			"it has are missing until it comes back with its data folder and is put on the fabric's list of locations again. It then\n" +
-			"commits those again that do not conflict, and keeps all in a salvage file. An eviction from _system is one from the planet.",
-		Example: "  selvedge location evict syd --fabric shop",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.connect(true)
-			if err != nil {
-				return err
-			}
-			if err := c.Evict(cmd.Context(), args[0]); err != nil {
-				return fmt.Errorf("evict %s: %w", args[0], err)
-			}
-			return a.done(map[string]any{"evicted": args[0], "fabric": c.FabricName()}, "%s is closed out of %s", args[0], c.FabricName())
 		},
 	})
 }

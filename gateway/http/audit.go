@@ -59,6 +59,9 @@ func (q *request) auditTarget() (collection, name string) {
 		for member := range strings.SplitSeq(path, ".") {
 			field, _ = field.Get(member)
 		}
+		if list, err := texts(path, field); field.Kind() == value.KindArray && err == nil {
+			field = value.String(strings.Join(list, ","))
+		}
 		if field.Str() != "" {
 			names = append(names, field.Str())
 			break

@@ -58,7 +58,8 @@ func fabricValue(f *api.FabricInfo) value.Value {
 		str("sharding", "single"), member("replicationFactor", copies), member("writeConcern", value.Int(1)),
 		member("options", value.Object(str("dcList", strings.Join(f.Locations, ",")), member("associated_regions", value.Array(list...)),
 			member("clusters", value.Array(list...)), member("dynamo_local_tables", value.Bool(false)), member("metadata", meta),
-			member("realTime", value.Bool(true)), str("spotDc", ""), member("status", value.Int(0)), str("tenant", f.Tenant), str("name", name))))
+			member("realTime", value.Bool(true)), str("spotDc", ""), member("status", value.Int(0)), str("tenant", f.Tenant), str("name", name),
+			member("everywhere", value.Bool(f.Everywhere)))))
 }
 
 // decodeFabric reads the body of POST /database; dcList is a list with commas
@@ -138,10 +139,8 @@ func (q *request) setFabricLocations() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-func (q *request) replaceFabricMetadata() error { return q.setFabricMetadata(false) }
-func (q *request) updateFabricMetadata() error  { return q.setFabricMetadata(true) }
-
-func (q *request) setFabricMetadata(merge bool) error {
+// setFabricMetadata replaces the metadata for PUT, and merges into it for PATCH.
+func (q *request) setFabricMetadata() error {
 	body, err := q.json()
 	if err != nil {
 		return err
@@ -151,7 +150,7 @@ func (q *request) setFabricMetadata(merge bool) error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.server.service.SetMetadata(q.ctx, &q.call, meta, merge); err != nil {
+	if err := q.server.service.SetMetadata(q.ctx, &q.call, meta, q.hr.Method == http.MethodPatch); err != nil {
 		return err
 	}
 	return q.result(http.StatusCreated, value.Bool(true))

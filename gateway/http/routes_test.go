@@ -428,6 +428,7 @@ func TestWhatIsSeldomAsked(t *testing.T) {
 	}
 	w.good(202, "DELETE", "/_api/mesh/locations/syd", "")
 	w.good(202, "POST", "/_api/mesh/leave", "")
+	w.good(200, "POST", "/_api/mesh/evictions", `{"locations":["syd"],"replace":true}`)
 	if got := field(t, w.good(200, "GET", "/_admin/time", ""), "time").Float64(); got <= 0 {
 		t.Errorf("time: %v", got)
 	}

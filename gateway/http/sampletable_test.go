@@ -208,6 +208,7 @@ var samples = map[string]sample{
 	"healLinks":                {},
 	"setAnchor":                {body: `{"location":"fra"}`},
 	"evictLocation":            {},
+	"evictFromPlanet":          {body: `{"locations":["syd"],"dryRun":true}`},
 	"leaveFabric":              {body: `{}`},
 	"getNearest":               {query: "latitude=-33.9&longitude=151.2"},
 	"listDatacenters":          {},

@@ -405,6 +405,10 @@ func (w *world) HealAll(context.Context) error {
 	return nil
 }
 
+func (w *world) EvictFromPlanet(context.Context, api.Eviction) ([]api.EvictedFabric, error) {
+	return []api.EvictedFabric{{Tenant: "demo", Fabric: api.SystemFabric, Outcome: "evicted"}}, nil
+}
+
 func (w *world) Evict(context.Context, string, string, string) error { return nil }
 func (w *world) Leave(context.Context, string, string, bool) error   { return nil }
 func (w *world) SetAnchor(_ context.Context, _, _, location string, force bool) error {

@@ -32,7 +32,7 @@ var groups = []group{
 	{"permissions", "Access levels, attributes and access tokens of users and API keys.", permissions()},
 	{"fabrics", "Databases and where they live.", []Operation{
 		{Method: "GET", Path: "/database", ID: "listFabrics", Summary: "Lists the fabrics at this location.", Replies: `200 {...Ok, result: [string]}`},
-		{Method: "POST", Path: "/database", ID: "createFabric", Names: "name", Summary: "Makes a fabric at the locations of dcList, at all when that is empty.", Body: `{name: string, options?: {dcList?: string | [string], metadata?: {...}, ...}, users?: [any]}`, Replies: `201 Done`},
+		{Method: "POST", Path: "/database", ID: "createFabric", Names: "name", Summary: "Makes a fabric at the locations of dcList, at all when that is empty; with * also at future ones.", Body: `{name: string, options?: {dcList?: string | [string], metadata?: {...}, ...}, users?: [any]}`, Replies: `201 Done`},
 		{Method: "GET", Path: "/database/user", ID: "listFabricsInFull", Summary: "Lists the fabrics with their options.", Replies: `200 {...Ok, result: [Fabric]}`},
 		{Method: "GET", Path: "/database/current", ID: "getFabric", Summary: "Shows the fabric of the path.", Replies: `200 {...Ok, result: Fabric}`},
 		{Method: "PUT", Path: "/database/locations/{name}", Also: "PUT /database/locations", ID: "setFabricLocations", Summary: "Changes where a fabric lives.", Body: `{locations: [string], force?: boolean}`, Replies: `200 Done`},
@@ -222,6 +222,7 @@ var placeOperations = []Operation{
 	{Method: "DELETE", Path: "/mesh/links", Also: "POST /mesh/links/heal", ID: "healLinks", Summary: "Heals all cuts; in selvedge dev alone.", Replies: `200 Done`},
 	{Method: "POST", Path: "/mesh/anchor", ID: "setAnchor", Names: "location", Summary: "Makes a member the one that decides on members.", Body: `{location: string, force?: boolean}`, Replies: `200 Done`},
 	{Method: "DELETE", Path: "/mesh/locations/{location}", ID: "evictLocation", Summary: "Closes a location out of the fabric.", Replies: `202 Done`},
+	{Method: "POST", Path: "/mesh/evictions", ID: "evictFromPlanet", Names: "locations", Summary: "Evicts locations from all fabrics, or prepares their replacement, and lists the effect on each fabric.", Body: `{locations: [string], replace?: boolean, dryRun?: boolean}`, Replies: `200 {...Ok, result: [{tenant: string, fabric: string, outcome: string, newAnchor: string, warning: string}]}`},
 	{Method: "POST", Path: "/mesh/leave", ID: "leaveFabric", Summary: "Lets this location leave the fabric.", Body: `{force?: boolean}`, Replies: `202 Done`},
 	{Method: "GET", Path: "/nearest", ID: "getNearest", Summary: "Lists the locations that hold the fabric and answer, those nearest to a point first; without one, those nearest to this location. Those that are still copying the fabric come last.", Query: `latitude?: number, longitude?: number`, Replies: `200 {...Ok, result: [{name: string, url: string, local: boolean, copying: boolean, city: string, country: string, latitude: number, longitude: number, milliseconds: number}]}`},
 	{Method: "GET", Path: "/datacenter/all", ID: "listDatacenters", Summary: "Lists the locations of the planet.", Replies: `200 [Datacenter]`},

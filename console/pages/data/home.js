@@ -83,7 +83,7 @@ function fabricRow(host, text, again) {
   const here = name === host.context.fabric
   return h('tr', { data: { fabric: visible(name) } },
     h('td', null, here ? h('strong', null, visible(name)) : h('a', { href: href('data', [], {}, name), data: { testid: `data-fabric-open-${name}` } }, visible(name)), here ? h('span', { class: 'badge' }, 'open') : null),
-    h('td', null, (options.dcList ?? '').split(',').filter(Boolean).join(', ') || 'everywhere'),
+    h('td', null, (options.dcList ?? '').split(',').filter(Boolean).join(', ') || 'everywhere', options.everywhere && !isSystem ? ' and future locations' : null),
     h('td', { class: 'mono' }, metadata === '{}' ? '' : visible(short(metadata, 80))),
     h('td', null, h('div', { class: 'row' }, button(`data-fabric-metadata-${name}`, 'Metadata', () => editMetadata(host, name, metadata, again), { kind: 'quiet' }),
       isSystem ? null : button(`data-fabric-drop-${name}`, 'Drop', () => dropFabric(host, name, again), { kind: 'quiet danger' }))))
@@ -108,17 +108,20 @@ async function createFabric({ context, api, signal: life }, again) {
   const name = nameInput('data-fabric-name')
   const places = h('div', { class: 'data-choices' }, h('span', { class: 'muted' }, 'Loading the locations'))
   const place = h('div', { class: 'data-editor-small' })
+  const future = checkbox('data-fabric-everywhere', 'Also locations that join later')
   let boxes = []
   let edit
   formDialog({
     title: 'New fabric', testid: 'data-fabric-dialog', action: 'Create',
     body: h('div', { class: 'col' }, field('Name', name, 'Letters, digits, _ and -, starting with a letter. It cannot be changed later.'),
-      h('fieldset', null, h('legend', null, 'Locations'), places), h('div', { class: 'field' }, h('span', { class: 'data-label' }, 'Metadata'), place)),
+      h('fieldset', null, h('legend', null, 'Locations'), places, future.node), h('div', { class: 'field' }, h('span', { class: 'data-label' }, 'Metadata'), place)),
     async run(signal) {
       const chosen = boxes.filter(b => b.box.checked).map(b => b.name)
       if (boxes.length > 0 && chosen.length === 0) throw Object.assign(new Error('No location is chosen.'), { next: 'Choose at least one.' })
+      if (future.box.checked && chosen.length < boxes.length) throw Object.assign(new Error('A fabric for future locations lives at all current ones too.'), { next: 'Choose all locations.' })
+      const all = future.box.checked ? '*' : ''
       requireJSON(edit.value)
-      await api.system.call('POST', '/database', { body: `{"name":${JSON.stringify(name.value.trim())},"options":{"dcList":${JSON.stringify(chosen.length === boxes.length ? '' : chosen.join(','))},"metadata":${edit.value}}}`, signal })
+      await api.system.call('POST', '/database', { body: `{"name":${JSON.stringify(name.value.trim())},"options":{"dcList":${JSON.stringify(chosen.length === boxes.length ? all : chosen.join(','))},"metadata":${edit.value}}}`, signal })
       context.toast('good', `The fabric ${name.value.trim()} was created`)
       context.fabricsChanged()
       again({ name: name.value.trim(), locations: chosen, looks: 60 })

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"net/http"
+)
+
+// Eviction asks to evict locations from the planet.
+type Eviction struct {
+	Locations []string `json:"locations"`
+	// Replace declares that the locations have stopped for good. Other members take over their anchors, and new locations
+	// of the same names get their fabrics.
+	Replace bool `json:"replace,omitempty"`
+	// DryRun gives the same answer and changes nothing.
+	DryRun bool `json:"dryRun,omitempty"`
+}
+
+// EvictedFabric is the effect of an eviction on one fabric.
+type EvictedFabric struct {
+	Tenant string `json:"tenant"`
+	Fabric string `json:"fabric"`
+	// Outcome is "evicted", "kept" (for the replacement), "lost" (no other location has the fabric) or "blocked" (repeat the eviction later).
+	Outcome   string `json:"outcome"`
+	NewAnchor string `json:"newAnchor,omitempty"`
+	Warning   string `json:"warning,omitempty"` // explains "lost" and "blocked"
+}
+
+// EvictFromPlanet evicts locations from the fabrics of all tenants. Repeating it continues an interrupted eviction.
+func (c *Client) EvictFromPlanet(ctx context.Context, e Eviction) ([]EvictedFabric, error) {
+	var answer struct {
+		Result []EvictedFabric `json:"result"`
+	}
+	err := c.InFabric(SystemFabric).do(ctx, &call{method: http.MethodPost, path: "/mesh/evictions", body: e}, &answer)
+	return answer.Result, err
+}

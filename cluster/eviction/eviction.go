@@ -1,0 +1,188 @@
+// Package eviction plans the eviction of locations from many fabrics. Its input is the directory and a survey of the locations that hold the fabrics.
+//
+// A plan depends only on the current membership, so an interrupted eviction is continued by planning again. The choice of a new anchor
+// does not depend on the location that plans.
+//
+// The package is pure. The caller makes the survey and carries out the steps.
+package eviction
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Report is the answer of one location to the survey.
+type Report struct {
+	Up       []string           `json:"up,omitempty"` // the targets that it hears
+	Replicas map[string]Replica `json:"replicas"`     // its complete copies, by the id of the fabric
+	Outdated bool               `json:"-"`            // its version does not know the survey
+	Err      error              `json:"-"`            // why it did not answer
+}
+
+// Replica is the membership of a fabric as one location knows it.
+type Replica struct {
+	Anchor   string   `json:"anchor"`
+	Epoch    uint16   `json:"epoch,omitempty"`
+	Targets  []string `json:"targets,omitempty"` // those that are members
+	ReadOnly bool     `json:"readOnly,omitempty"`
+}
+
+// Survey is the state of the planet before an eviction.
+type Survey struct {
+	Targets []string          // the locations to evict
+	Replace bool              // the targets have stopped for good, and stay on the lists for their replacements
+	Planet  map[string]bool   // the members of the system fabric
+	Reports map[string]Report // of the locations that were asked
+}
+
+// The outcomes for a fabric.
+const (
+	Evicted = "evicted" // the targets are neither members nor listed afterwards
+	Kept    = "kept"    // they stay listed, so their replacements copy the fabric
+	Lost    = "lost"    // no other location has a complete copy
+	Blocked = "blocked" // an obstacle keeps the fabric as it is
+)
+
+// Step is the plan for one fabric. The zero Step means that the fabric is not affected.
+type Step struct {
+	Outcome  string
+	Executor string // the member that evicts; empty if no target is a member
+	TakeOver bool   // the executor becomes the anchor first
+	Obstacle Obstacle
+}
+
+// Obstacle is a sentence with a gap for the names of fabrics, so that one message covers all fabrics with the same obstacle.
+type Obstacle struct{ before, after string }
+
+// Describe completes the sentence.
+func (o Obstacle) Describe(fabrics ...string) string {
+	return o.before + strings.Join(fabrics, ", ") + o.after
+}
+
+func blocked(before, after string) Step {
+	return Step{Outcome: Blocked, Obstacle: Obstacle{before, after}}
+}
+
+// Objections returns the reasons against a replacement that concern no single fabric. All other locations must have answered,
+// because a silent one may still hear a target, or may have taken over as an anchor.
+func (s Survey) Objections() (reasons []string) {
+	if !s.Replace {
+		return nil
+	}
+	running := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(s.Reports)) {
+		r := s.Reports[name]
+		if r.Err != nil {
+			reasons = append(reasons, fmt.Sprintf("location %q cannot be reached: try again when it can, or name it too if it is gone for good (%v)", name, r.Err))
+		}
+		for _, target := range r.Up {
+			if !running[target] {
+				running[target] = true
+				reasons = append(reasons, fmt.Sprintf("location %q is running, as %s reports: stop it first, unless it is the replacement already", target, name))
+			}
+		}
+	}
+	return reasons
+}
+
+// Plan returns the step for the fabric with the given id and list of locations.
+func (s Survey) Plan(id string, listed map[string]bool) Step {
+	isListed := slices.ContainsFunc(s.Targets, func(name string) bool { return listed[name] })
+	holders := s.holders(id)
+	if len(holders) == 0 {
+		if !isListed {
+			return Step{}
+		}
+		return s.withoutHolder(listed)
+	}
+	step := Step{Outcome: Evicted, Executor: holders[0]}
+	if s.Replace && isListed {
+		step.Outcome = Kept
+	}
+	anchor := s.Reports[holders[0]].Replicas[id].Anchor
+	if slices.Contains(holders, anchor) {
+		step.Executor, holders = anchor, []string{anchor} // the others may lag
+	}
+	if !slices.ContainsFunc(holders, func(name string) bool { return len(s.Reports[name].Replicas[id].Targets) > 0 }) {
+		if !isListed {
+			return Step{}
+		}
+		return Step{Outcome: step.Outcome}
+	}
+	if !slices.Contains(s.Targets, anchor) {
+		if cause := s.unavailable(anchor, id); cause != "" {
+			return blocked("in ", fmt.Sprintf(" the anchor %s, which decides on its members, cannot be reached: try again when it can, or, when it is gone for good, "+
+				"let another member take over first (location anchor NAME --force): %s", anchor, cause))
+		}
+		return step
+	}
+	if !s.Replace {
+		return blocked(fmt.Sprintf("location %q is the anchor of ", anchor), fmt.Sprintf(": let another member take over first "+
+			"(location anchor NAME; with --force, asked at NAME, when %s is gone for good), or use location replace", anchor))
+	}
+	if step.Executor, step.TakeOver = s.successor(id, holders, listed), true; step.Executor == "" {
+		return blocked("no member of ", " takes writes, so none can become the anchor: selvedge location show says why")
+	}
+	return step
+}
+
+// holders returns the locations that have a complete copy and know the newest anchor, sorted.
+func (s Survey) holders(id string) (names []string) {
+	var newest uint16
+	for name, report := range s.Reports {
+		switch r, holds := report.Replicas[id]; {
+		case holds && r.Epoch > newest:
+			newest, names = r.Epoch, []string{name}
+		case holds && r.Epoch == newest:
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// withoutHolder plans for a fabric that nobody has reported. It is lost unless a silent location may have it.
+func (s Survey) withoutHolder(listed map[string]bool) Step {
+	var silent []string
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		if r, asked := s.Reports[name]; s.Planet[name] && !slices.Contains(s.Targets, name) && (!asked || r.Err != nil || r.Outdated) {
+			silent = append(silent, name)
+		}
+	}
+	if len(silent) == 0 {
+		return Step{Outcome: Lost}
+	}
+	return blocked("the other locations of ", fmt.Sprintf(" (%s) are unreachable or run an older version: start or upgrade one, then repeat", strings.Join(silent, ", ")))
+}
+
+// unavailable says why an anchor cannot commit an eviction, or returns "".
+func (s Survey) unavailable(anchor, id string) string {
+	r, asked := s.Reports[anchor]
+	_, holds := r.Replicas[id]
+	switch {
+	case r.Err != nil:
+		return r.Err.Error()
+	case !asked && !s.Planet[anchor]:
+		return "it is not a member of the planet"
+	case asked && !r.Outdated && !holds:
+		return "it has no usable copy"
+	}
+	return ""
+}
+
+// successor picks the next anchor. A holder that is not listed is about to leave, and so is the last choice.
+func (s Survey) successor(id string, holders []string, listed map[string]bool) (fallback string) {
+	for _, name := range holders {
+		if s.Reports[name].Replicas[id].ReadOnly {
+			continue
+		}
+		if listed[name] {
+			return name
+		}
+		fallback = cmp.Or(fallback, name)
+	}
+	return fallback
+}

@@ -1,0 +1,59 @@
+package listing
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Resolve sets the locations of a fabric that lives everywhere to the members of the planet that are not excluded.
+func (l *Listing) Resolve(planet []member.Member) {
+	if !l.Everywhere || !l.Lives() {
+		return
+	}
+	l.Locations = make(map[string]bool, len(planet))
+	for _, m := range planet {
+		if !l.excluded[m.Origin] {
+			l.Locations[m.Name] = true
+		}
+	}
+}
+
+// Placement returns the patch that stores Everywhere and Locations, and ends all exclusions.
+func (l Listing) Placement() value.Value {
+	var locations []value.Member
+	for name := range l.stored {
+		if !l.Locations[name] {
+			locations = append(locations, value.Member{Name: name, Value: value.Null()})
+		}
+	}
+	for name := range l.Locations {
+		locations = append(locations, value.Member{Name: name, Value: value.Bool(true)})
+	}
+	return l.ResetEverywhere(value.Object(value.Member{Name: "locations", Value: value.Object(locations...)}), l.Everywhere)
+}
+
+// ResetEverywhere extends a patch of this listing, so that it sets whether the fabric lives everywhere and ends all exclusions.
+func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value {
+	var excluded []value.Member
+	for o := range l.excluded {
+		excluded = append(excluded, value.Member{Name: o.String(), Value: value.Null()})
+	}
+	if len(excluded) > 0 {
+		patch = patch.With("excluded", value.Object(excluded...))
+	}
+	if everywhere {
+		return patch.With("everywhere", value.Bool(true))
+	}
+	return patch.With("everywhere", value.Null())
+}
+
+// Without returns the patch that takes a location off the list. A fabric that lives everywhere excludes only the given origin
+// in the system fabric, so a later location of that name holds it again.
+func (l Listing) Without(location string, origin clock.Origin) value.Value {
+	patch := value.Object(value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
+	if l.Everywhere && origin != 0 {
+		return patch.With("excluded", value.Object(value.Member{Name: origin.String(), Value: value.Bool(true)}))
+	}
+	return patch
+}

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// evictionCommands are location evict and location replace, with their flags.
+type evictionCommands struct {
+	app    *app
+	dryRun bool
+	sure   confirmation
+}
+
+func (e *evictionCommands) withFlags(c *cobra.Command) *cobra.Command {
+	c.Flags().BoolVar(&e.dryRun, "dry-run", false, "show what would happen to each fabric of the planet, and change nothing")
+	return e.app.withClientFlags(c)
+}
+
+func (e *evictionCommands) evictCommand() *cobra.Command {
+	return e.withFlags(&cobra.Command{
+		Use:   "evict LOCATION",
+		Short: "Close a location out of a fabric",
+		Long: "Close a location out of a fabric, because it is gone for good. All other members must be reachable. Writes that only\n" +
+			"it has are missing until it comes back with its data folder and is put on the fabric's list of locations again. It then\n" +
+			"commits those again that do not conflict, and keeps all in a salvage file.\n\n" +
+			"An eviction from _system is one from the planet. It covers all fabrics, and names those that no other location has.\n" +
+			"If a new location is to take its place, use location replace instead.",
+		Example: "  selvedge location evict tok --dry-run\n  selvedge location evict syd --fabric shop",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := e.app.connect(true)
+			if err != nil {
+				return err
+			}
+			if e.dryRun && c.FabricName() != client.SystemFabric {
+				return usagef("--dry-run is for an eviction from the planet: give --fabric _system")
+			}
+			fabrics, err := e.evict(cmd.Context(), c, args[0])
+			if err != nil {
+				return fmt.Errorf("evict %s: %w", args[0], err)
+			}
+			if e.dryRun {
+				return e.printDryRun(fabrics)
+			}
+			result := map[string]any{"evicted": args[0], "fabric": c.FabricName()}
+			if fabrics != nil {
+				result["fabrics"] = fabrics
+				writeLosses(e.app.err, fabrics)
+			}
+			return e.app.done(result, "%s is closed out of %s", args[0], c.FabricName())
+		},
+	})
+}
+
+// evict returns no fabrics for an eviction from one fabric, and for a server that cannot list them.
+func (e *evictionCommands) evict(ctx context.Context, c *client.Client, location string) ([]client.EvictedFabric, error) {
+	if c.FabricName() == client.SystemFabric {
+		fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: []string{location}, DryRun: e.dryRun})
+		var failure *client.Error
+		noRoute := errors.As(err, &failure) && slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, failure.Status)
+		if e.dryRun || !noRoute {
+			return fabrics, err
+		}
+	}
+	return nil, c.Evict(ctx, location)
+}
+
+func (e *evictionCommands) replaceCommand() *cobra.Command {
+	return e.sure.flag(e.withFlags(&cobra.Command{
+		Use:   "replace LOCATION...",
+		Short: "Evict a lost location, and keep its fabrics for a new one of the same name",
+		Long: "Evict a lost location from all fabrics of the planet. Other members take over where it was the anchor, and it stays on\n" +
+			"the list of each fabric. Then start a location of the same name with an empty data folder and mesh.join: it copies\n" +
+			"those fabrics. If the command is interrupted, repeat it.\n\n" +
+			"The location must have stopped, and all others must be reachable; if several are lost, name them all. At a terminal\n" +
+			"the command shows what would be lost and asks first.",
+		Example: "  selvedge location replace tok",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := e.app.connect(true)
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("fabric") && c.FabricName() != client.SystemFabric {
+				return usagef("a location is replaced in all fabrics: leave out --fabric")
+			}
+			if err := e.replace(cmd.Context(), c, args); err != nil {
+				return fmt.Errorf("replace %s: %w", strings.Join(args, " "), err)
+			}
+			return nil
+		},
+	}))
+}
+
+func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locations []string) error {
+	a, names := e.app, strings.Join(locations, " and ")
+	fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Replace: true, DryRun: true})
+	if err != nil {
+		return err
+	}
+	if e.dryRun {
+		return e.printDryRun(fabrics)
+	}
+	writeLosses(a.err, fabrics)
+	if err := e.sure.ask(ctx, a, "A location that is only cut off must not be replaced. Replace "+names+"?"); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.err, "evicting %s; fabrics: %d\n", names, len(fabrics))
+	if fabrics, err = c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Replace: true}); err != nil {
+		return err
+	}
+	return a.print(map[string]any{"replaced": locations, "fabrics": fabrics}, func(w io.Writer) {
+		evictionTable(fabrics).print(w)
+		fmt.Fprintf(w, "now start %s with an empty data folder and mesh.join, not mesh.create\n", names)
+	})
+}
+
+func (e *evictionCommands) printDryRun(fabrics []client.EvictedFabric) error {
+	return e.app.print(map[string]any{"dryRun": true, "fabrics": fabrics}, func(w io.Writer) {
+		evictionTable(fabrics).print(w)
+		writeLosses(w, fabrics)
+		fmt.Fprintln(w, "dry run: nothing has changed")
+	})
+}
+
+func evictionTable(fabrics []client.EvictedFabric) *table {
+	t := &table{head: []string{"TENANT", "FABRIC", "OUTCOME", "NEW ANCHOR"}}
+	for _, f := range fabrics {
+		t.add(f.Tenant, f.Fabric, f.Outcome, f.NewAnchor)
+	}
+	return t
+}
+
+func writeLosses(w io.Writer, fabrics []client.EvictedFabric) {
+	for _, f := range fabrics {
+		if f.Warning != "" {
+			fmt.Fprintln(w, plain([]string{f.Warning})[0])
+		}
+	}
+	fmt.Fprintln(w, "the local collections, local streams and unreplicated writes of an evicted location exist only in its data folder")
+}

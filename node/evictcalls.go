@@ -1,0 +1,207 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+// An eviction makes two kinds of calls: a survey, which changes nothing, and orders to the members that evict.
+const (
+	methodSurvey      = "eviction-survey"
+	methodOrder       = "eviction-order"
+	codeUnknownMethod = "unknown-method"
+
+	surveyTimeout   = 5 * time.Second
+	orderTimeout    = time.Minute
+	parallelSurveys = 32
+	fabricsPerOrder = 32
+)
+
+// survey asks the locations that know the membership of the fabrics.
+func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
+	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.only}
+	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}}
+	own := request.answer(n)
+	s.Reports[n.cfg.Location.Name] = own
+	wanted := map[string]bool{}
+	for _, l := range fabrics {
+		if r, local := own.Replicas[l.ID]; local && !s.Replace {
+			wanted[r.Anchor] = true
+		} else {
+			maps.Copy(wanted, l.Locations)
+		}
+	}
+	var calls sync.WaitGroup
+	var mu sync.Mutex
+	slots := make(chan struct{}, parallelSurveys)
+	for name := range wanted {
+		if !s.Planet[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
+			continue
+		}
+		slots <- struct{}{}
+		calls.Go(func() {
+			report := e.ask(ctx, name, request)
+			<-slots
+			mu.Lock()
+			defer mu.Unlock()
+			s.Reports[name] = report
+		})
+	}
+	calls.Wait()
+	return s
+}
+
+func (e *evictor) ask(ctx context.Context, location string, request surveyRequest) (report eviction.Report) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	reply, err := e.call(ctx, location, methodSurvey, request)
+	if hasCode(err, codeUnknownMethod) {
+		return eviction.Report{Outdated: true}
+	}
+	if err == nil {
+		err = json.Unmarshal(reply, &report)
+	}
+	report.Err = err
+	return report
+}
+
+// order carries out steps that have the same executor.
+func (e *evictor) order(ctx context.Context, steps []evictionStep) error {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	order := evictionOrder{Targets: e.request.Locations, Replace: e.request.Replace, Fabrics: map[string]bool{}}
+	for _, s := range steps {
+		order.Fabrics[s.fabric.ID] = s.TakeOver
+	}
+	if steps[0].Executor == e.node.cfg.Location.Name {
+		return order.execute(ctx, e.node)
+	}
+	_, err := e.call(ctx, steps[0].Executor, methodOrder, order)
+	return err
+}
+
+func (e *evictor) call(ctx context.Context, location, method string, request any) ([]byte, error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	m, joined := e.node.fabricByID(systemID).fabric.Status().Members.ByName(location)
+	if !joined {
+		return nil, notMember(location, systemID)
+	}
+	return e.node.transport.Call(ctx, e.node.addressOf(m), method, body)
+}
+
+func hasCode(err error, code string) bool {
+	var call *mesh.CallError
+	return errors.As(err, &call) && call.Code == code
+}
+
+// surveyRequest asks a location for an eviction.Report.
+type surveyRequest struct {
+	Targets []string `json:"targets"`
+	Fabric  string   `json:"fabric,omitempty"` // an id; empty for all fabrics
+}
+
+// serve answers the survey of another location.
+func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error) {
+	if err := json.Unmarshal(body, r); err != nil {
+		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
+	}
+	// Fabrics that are not open yet would be reported as lost.
+	if !n.started.Load() || !everJoined(n.fabricByID(systemID).fabric.Status().Members, from) {
+		return nil, &mesh.CallError{Code: cluster.CodeNotYet, Message: "it is starting, or does not know " + from}
+	}
+	return json.Marshal(r.answer(n))
+}
+
+func (r *surveyRequest) answer(n *Node) eviction.Report {
+	report := eviction.Report{Up: onlyHeard(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
+	for _, h := range n.all() {
+		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() {
+			continue
+		}
+		members := h.fabric.Status().Members
+		replica := eviction.Replica{Anchor: anchorOf(members), Epoch: members.Epoch(), ReadOnly: h.fabric.WritesRefused() != nil}
+		for _, name := range r.Targets {
+			if _, joined := members.ByName(name); joined {
+				replica.Targets = append(replica.Targets, name)
+			}
+		}
+		report.Replicas[h.reg.ID] = replica
+	}
+	return report
+}
+
+func onlyHeard(locations []string, heard map[string]bool) []string {
+	return slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return !heard[name] })
+}
+
+// evictionOrder tells a member to evict locations from some of its fabrics.
+type evictionOrder struct {
+	Targets []string        `json:"targets"`
+	Replace bool            `json:"replace,omitempty"`
+	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver takes over as the anchor
+}
+
+// serve executes the order of another location.
+func (o *evictionOrder) serve(ctx context.Context, n *Node, body []byte) error {
+	if err := json.Unmarshal(body, o); err != nil {
+		return &mesh.CallError{Code: "malformed", Message: err.Error()}
+	}
+	return o.execute(ctx, n)
+}
+
+func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
+	system, err := n.requestedFabric(systemID)
+	if err != nil {
+		return err
+	}
+	// A target may have returned since the survey, and a delayed order must not evict the replacement.
+	if up := onlyHeard(o.Targets, system.heard()); o.Replace && len(up) > 0 {
+		return fmt.Errorf("location %q is running", up[0])
+	}
+	for id := range o.Fabrics {
+		h, err := n.requestedFabric(id)
+		if err == nil {
+			err = h.orGone(o.evictFrom(ctx, h))
+		}
+		// A target that is off the list may have left by itself, and then no longer has the fabric.
+		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
+		if err != nil && !left {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *evictionOrder) evictFrom(ctx context.Context, h *hosted) error {
+	n := h.node
+	if o.Fabrics[h.reg.ID] && slices.Contains(o.Targets, anchorOf(h.fabric.Status().Members)) {
+		move := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Fabric: h.reg.ID, Location: n.cfg.Location.Name}, Gone: true}
+		if _, err := h.run(ctx, move.Next); err != nil {
+			return fmt.Errorf("taking over as the anchor of %s: %w", h.reg.ID, err)
+		}
+	}
+	for _, location := range o.Targets {
+		err := n.evict(ctx, h, location, 0)
+		if hasCode(err, cluster.CodeRefused) {
+			err = n.evict(ctx, h, location, 0) // the first attempt may have lost to the target's own request to leave
+		}
+		if err != nil && !hasCode(err, cluster.CodeNoMember) {
+			return err
+		}
+	}
+	return nil
+}

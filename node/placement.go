@@ -1,0 +1,126 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/replication"
+)
+
+const (
+	// everywhereLevel is the first feature level that reads listing.Listing.Everywhere.
+	everywhereLevel = feature.Cells
+	// adoptionWait bounds how long a new location delays its start for the anchors of its fabrics.
+	adoptionWait = 10 * time.Second
+)
+
+// placement relates the lists of fabrics to the members of the planet.
+type placement struct {
+	node   *Node
+	system *hosted
+}
+
+func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
+
+// choose sets the locations of a listing: those named, or without names all current ones.
+func (p placement) choose(ctx context.Context, l *listing.Listing, names []string) error {
+	planet := everywhere(p.node)
+	l.Everywhere = api.IsEverywhere(names)
+	if l.Everywhere && feature.Require(ctx, p.node.env.Clock, systemID, p.system.feature, everywhereLevel) != nil {
+		return api.Fail(api.Refused, "fabric %q cannot be declared to live everywhere: a location runs an older version, or has not been heard since this one started; "+
+			"upgrade and start all locations, or name the locations", l.Name)
+	}
+	if l.Everywhere || len(names) == 0 {
+		l.Locations = planet
+		return nil
+	}
+	l.Locations = map[string]bool{}
+	for _, name := range names {
+		if !planet[name] {
+			return api.Fail(api.LocationNotFound, "location %q is not part of this planet", name)
+		}
+		l.Locations[name] = true
+	}
+	return nil
+}
+
+// delist takes a location off the list of a fabric. The fabrics _system have no list.
+func (p placement) delist(ctx context.Context, l listing.Listing, location string) error {
+	if l.Name == systemID {
+		return nil
+	}
+	m, _ := p.system.fabric.Status().Members.ByName(location)
+	return p.node.writeListing(ctx, l, l.Without(location, m.Origin), true)
+}
+
+// pin turns a fabric that lives everywhere into one that lists its current locations.
+func (p placement) pin(ctx context.Context, l listing.Listing) error {
+	l.Everywhere = false
+	if err := p.node.writeListing(ctx, l, l.Placement(), true); err != nil {
+		return err
+	}
+	// A location can take itself off the list only once it has the list. The caller's next step deals with unreachable ones.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = p.system.runner().Await(ctx, replication.Want{Held: p.system.fabric.Seen(), Copies: replication.Everywhere})
+	return nil
+}
+
+// checkJoin refuses the joins that the list of a fabric does not rule out.
+func (p placement) checkJoin(r cluster.JoinRequest) error {
+	members := p.system.fabric.Status().Members
+	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
+	if _, joined := members.ByName(r.Name); r.Fabric != systemID && !joined && everJoined(members, r.Name) {
+		return &mesh.CallError{Code: cluster.CodeNotYet, Message: fmt.Sprintf("location %s was evicted from the planet, and must join that first", r.Name)}
+	}
+	if r.Fabric != systemID || r.Feature >= everywhereLevel {
+		return nil
+	}
+	for _, l := range p.node.listings() {
+		if l.Everywhere {
+			return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s lives at all locations, which the version at location %s does not know: "+
+				"upgrade that location first, then it can join", l.ID, r.Name)}
+		}
+	}
+	return nil
+}
+
+// awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics, which would answer 404 until then.
+func (p placement) awaitFabrics(ctx context.Context) {
+	n := p.node
+	if len(p.system.sources) == 0 {
+		return // it was a member before this start
+	}
+	ctx, cancel := context.WithTimeout(ctx, adoptionWait)
+	defer cancel()
+	for id, l := range n.listings() {
+		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil {
+			if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
+				break
+			}
+		}
+	}
+}
+
+// dropLost drops a fabric that is listed here and that no location holds, and reports whether it was one.
+func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
+	n := p.node
+	l := n.latest()[fabricName{tenant, name}]
+	if !l.Lives() || !l.Locations[n.cfg.Location.Name] {
+		return false, nil
+	}
+	e := evictor{node: n, request: api.Eviction{Locations: []string{n.cfg.Location.Name}}, only: l.ID}
+	if e.survey(ctx, []listing.Listing{l}).Plan(l.ID, l.Locations).Outcome != eviction.Lost {
+		return false, nil
+	}
+	return true, n.writeListing(ctx, l, l.Drop(), true)
+}
