@@ -15,7 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/replication"
 )
 
 // fillableDisk reports a size of 100 GiB, so that no alert depends on the disk of the machine.
@@ -112,11 +114,15 @@ func TestAlertRules(t *testing.T) {
 	rules := newRuleTest(t)
 	m := newMonitored(newServed(t, 0, "fra", "syd", "tok"), rules)
 	m.startHealthy()
+	m.cutLink()
 	m.removeLocation()
 	m.failWorkers()
 	m.failMachine()
+	m.damageBatch()
 	m.losePeer()
 	m.stop("fra")
+	newMonitored(newServed(t, 0, "fra"), rules).breakDisk()
+	newMonitored(newServed(t, 0, "fra", "syd"), rules).loseAnchor()
 	newMonitored(newShop(t, "fra"), rules).damageFiles()
 	rules.run(t)
 }
@@ -139,6 +145,48 @@ func (m *monitored) startHealthy() {
 	m.expect("a healthy planet", func(s scrape) bool {
 		return settled(s) && positive("selvedge_function_calls_total", "selvedge_pipeline_events_total")(s)
 	})
+}
+
+func (m *monitored) cutLink() {
+	for _, end := range []string{"fra", "tok"} {
+		if err := m.nodes[end].Links().Cut("fra", "tok", false); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	m.expect("a cut link", func(s scrape) bool { return s[`selvedge_peer_up{instance="fra",to="tok"}`] == 0 }, "SelvedgePeerDown")
+	m.nodes["fra"].Links().HealAll()
+	m.nodes["tok"].Links().HealAll()
+	m.await("a healed link", settled)
+}
+
+func (m *monitored) damageBatch() {
+	const alarms = `selvedge_replication_events_total{instance="syd",event="alarms",fabric="shop"`
+	before := m.last.highest(alarms)
+	frame := mesh.Frame{Fabric: "demo:shop:g1", Payload: replication.Entries{Pulled: true, Batch: []byte{0xff}}.Append(nil)}
+	m.expect("a batch that cannot be read", func(s scrape) bool {
+		m.nodes["syd"].OnFrame("fra", frame)
+		return s.highest(alarms) > before
+	}, "SelvedgeReplicationAlarm")
+}
+
+// loseAnchor checks that the alerts for a dead anchor end with a forced takeover and its eviction.
+func (m *monitored) loseAnchor() {
+	for _, name := range m.names {
+		m.startWith(m.config(name))
+	}
+	m.createFabrics(map[string][]string{"shop": m.names})
+	m.backUp("syd")
+	m.stop("fra")
+	m.targets = []string{"syd"}
+	put(m.t, m.at("syd", "shop"), "c", "alone", 1)
+	m.expect("a dead anchor", func(s scrape) bool {
+		return s.highest("selvedge_peer_up") == 0 && s.highest("up") == 1
+	}, "SelvedgePeerAway")
+	m.wantOutcomes("syd", api.Eviction{Locations: []string{"fra"}, Replace: true}, "shop=kept/syd _system=kept/syd")
+	m.await("the end of the eviction", settled)
+	put(m.t, m.at("syd", "shop"), "c", "evicted", 1)
+	m.expect("no alert after a forced eviction", settled)
+	m.stop("syd")
 }
 
 func (m *monitored) removeLocation() {

@@ -1,0 +1,102 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// slowDisk holds up flushes while tables is locked.
+type slowDisk struct {
+	disk.FS
+	tables sync.RWMutex
+}
+
+func (d *slowDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasSuffix(name, ".sst") {
+		d.tables.RLock()
+		defer d.tables.RUnlock()
+	}
+	return d.FS.Create(name, category)
+}
+
+// breakDisk gives a single location a disk that is slow, then full, and then fails.
+func (m *monitored) breakDisk() {
+	t, cfg, fullSign := m.t, m.config("fra"), m.dir+"/full"
+	faulty := disk.NewFault(disk.NewFull(disk.Real(), fullSign))
+	slow := &slowDisk{FS: faulty}
+	m.disk.FS, cfg.Limits.Memtable = slow, 256<<10
+	m.startWith(cfg)
+	makeCollection(t, m.at("fra", "_system"), "c")
+	m.await("a healthy disk", settled)
+	m.stallWrites(slow)
+	m.expect("a disk that is too slow", settled, "SelvedgeWriteStalls")
+
+	m.stop("fra")
+	if err := os.WriteFile(fullSign, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.disk.usedGiB.Store(100)
+	m.startWith(cfg)
+	m.expect("a full disk", positive("selvedge_read_only"), "SelvedgeReadOnly", "SelvedgeDiskLow")
+	m.stop("fra")
+	if err := os.Remove(fullSign); err != nil {
+		t.Fatal(err)
+	}
+	m.disk.usedGiB.Store(0)
+	m.startWith(cfg)
+	m.await("a disk with room", settled)
+
+	fra := m.nodes["fra"]
+	defer func() {
+		delete(m.nodes, "fra")
+		_ = fra.Close(within(t)) // it reports the failed disk
+	}()
+	faulty.FailFrom(0, syscall.EIO)
+	caller{t, fra}.wants(503, "", "POST", "/_api/document/c", `{}`)
+	m.expect("a failed disk", func(s scrape) bool { return s.highest("selvedge_read_only") == 1 && s.highest("selvedge_ready") == 0 }, "SelvedgeReadOnly", "SelvedgeNotReady")
+	m.overflowAudit(fra.Service())
+}
+
+// stallWrites causes one write stall and ends it, because a scrape waits for a stalled commit.
+func (m *monitored) stallWrites(slow *slowDisk) {
+	f, before := m.at("fra", "_system"), m.nodes["fra"].WriteStalls()
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	slow.tables.Lock()
+	defer slow.tables.Unlock()
+	ctx, stop := context.WithCancel(m.t.Context())
+	defer stop()
+	writer.Go(func() {
+		doc := value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("x", 32<<10))})
+		for i := 0; ; i++ {
+			if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, "c", fmt.Sprint(i), doc)}}); err != nil {
+				return
+			}
+		}
+	})
+	eventually(m.t, "a write stall", func() bool { return m.nodes["fra"].WriteStalls() > before })
+}
+
+// overflowAudit makes more audited requests than the log can queue. They skip HTTP to save time.
+func (m *monitored) overflowAudit(service *api.Service) {
+	ctx := within(m.t)
+	for service.AuditFigures().Lost == 0 {
+		r := api.Request{Operation: operation.Find("backUp"), Envelope: &api.Envelope{Authorization: "apikey " + key}, Call: &api.Call{}}
+		if err := service.Do(ctx, &r, func(ctx context.Context, _ *api.Request) error { return ctx.Err() }); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	m.expect("an audit log that cannot be written", positive(`selvedge_audit_entries_total{instance="fra",event="lost"`), "SelvedgeAuditLost")
+}
