@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,8 +42,9 @@ func BenchmarkShipping(b *testing.B) {
 			var plain, shipping, inserts float64
 			for b.Loop() {
 				plain += insertCost(b, nil, perRequest)
-				shipping += insertCost(b, sink, perRequest)
-				inserts += insertWriters * insertsPerWriter
+				shipping += insertCost(b, sink, perRequest) + insertCost(b, sink, perRequest)
+				plain += insertCost(b, nil, perRequest)
+				inserts += float64(2 * insertWriters * requestsPerWriter * perRequest)
 			}
 			b.ReportMetric(plain/inserts, "plain-cpu-ns/insert")
 			b.ReportMetric(shipping/inserts, "shipping-cpu-ns/insert")
@@ -52,7 +54,7 @@ func BenchmarkShipping(b *testing.B) {
 	}
 }
 
-const insertWriters, insertsPerWriter = 32, 1000
+const insertWriters, requestsPerWriter = 32, 200
 
 // insertCost returns the processor time, in nanoseconds, of filling a new location and stopping it.
 func insertCost(b *testing.B, objectStore http.Handler, perRequest int) float64 {
@@ -79,12 +81,13 @@ func insertCost(b *testing.B, objectStore http.Handler, perRequest int) float64 
 		_ = response.Body.Close()
 	}
 	post("collection", `{"name":"c"}`)
+	runtime.GC() // so that no run pays for the garbage of the one before
 	began := env.ProcessorTime()
 	var writers sync.WaitGroup
 	for seed := range uint64(insertWriters) {
 		writers.Go(func() {
 			random, documents := env.Seeded(seed), make([]string, perRequest)
-			for range insertsPerWriter / perRequest {
+			for range requestsPerWriter {
 				for i := range documents {
 					documents[i] = fmt.Sprintf(`{"customer":"%x","email":"%x@example.org","sum":%d,"state":"open","address":{"city":"Frankfurt","country":"DE"}}`,
 						random.Uint64(), random.Uint64(), env.Below(random, 100_000))
