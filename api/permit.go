@@ -375,10 +375,15 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 		out, err = j.all(t.Writes)
 		return err
 	})
+	if t.Idempotency != "" && (err != nil || tx.Receipt().Stamp.IsZero() || tx.Receipt().Replayed) && ctx.Err() == nil {
+		if _, committed, _ := c.Fabric.Repeated(t.Idempotency); committed {
+			return s.commitRestricted(ctx, c, t) // another attempt has committed since the lookup above, so its answer counts
+		}
+	}
 	if err != nil {
 		return fabric.Receipt{}, err
 	}
-	out.Stamp = tx.Stamp()
+	out.Stamp = tx.Receipt().Stamp
 	for i := range out.Results {
 		r := &out.Results[i]
 		r.Rev, r.New = string(revise([]byte(r.Rev))), revise(r.New)

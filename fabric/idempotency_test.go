@@ -1,9 +1,11 @@
 package fabric_test
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
 // What a request asked travels with the memory of it: another location answers its repeat and refuses another one.
@@ -105,4 +107,28 @@ func TestOneAnswerAfterACut(t *testing.T) {
 	}
 	exchange(all)
 	agree("late-at-b", later)
+}
+
+// One attempt commits after the other has looked for its record, and before it reads the document.
+func TestRepeatThatOvertakesATransactionCausesNoRefusal(t *testing.T) {
+	t.Parallel()
+	var once atomic.Pointer[func()]
+	var next atomic.Uint64
+	random := func() uint64 { // runs for the generated key of the first write
+		if do := once.Swap(nil); do != nil {
+			(*do)()
+		}
+		return next.Add(1)
+	}
+	f := openBulk(t, memory.New(memory.Options{}), fabric.Config{Options: fabric.Options{Random: random}})
+	request := fabric.Transaction{Idempotency: "k", Writes: []fabric.Write{bulkInsert(t, "", `{}`), bulkInsert(t, "a", `{}`)}}
+	overtake := func() {
+		if _, err := f.Commit(t.Context(), request); err != nil {
+			t.Error(err)
+		}
+	}
+	once.Store(&overtake)
+	if receipt, err := f.Commit(t.Context(), request); err != nil || !receipt.Replayed {
+		t.Errorf("%+v, %v; want the answer of the other attempt", receipt, err)
+	}
 }

@@ -61,7 +61,7 @@ type Tx struct {
 	listed  bool  // the list of collections was read
 	over    bool
 	ending  *txEnding // once it is being committed
-	stamp   clock.Stamp
+	receipt Receipt
 	depth   int // Write.Depth of the next writes
 	checks  txChecks
 

@@ -49,7 +49,7 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		return t.ending.prepare(core, wall, inOrder, !again && !inOrder)
 	})
 	t.ending.request.spans.end(err)
-	if t.stamp = receipt.Stamp; CodeOf(err) != Conflict {
+	if t.receipt = receipt; CodeOf(err) != Conflict {
 		t.release()
 	}
 	return receipt, err
@@ -385,7 +385,7 @@ func overtaken(err error, s *schema.Schema) error {
 
 // Revise puts the commit's stamp into revisions in a JSON text that holds what Write gave. It changes the text itself.
 func (t *Tx) Revise(text []byte) []byte {
-	stamp := rows.FormatRev(t.stamp, 0)[:rows.StampLen]
+	stamp := rows.FormatRev(t.receipt.Stamp, 0)[:rows.StampLen]
 	for rest := text; ; {
 		at := bytes.Index(rest, []byte(t.marker))
 		if at < 0 {

@@ -3,7 +3,6 @@ package fabric
 import (
 	"bytes"
 
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -74,8 +73,8 @@ func (t *Tx) publication(coll *schema.Collection) *publication {
 // Position stores the position of a reader with the transaction.
 func (t *Tx) Position(w PositionWrite) { t.streams.positions = append(t.streams.positions, w) }
 
-// Stamp returns the stamp of the commit. It is zero before the commit, and if nothing was written.
-func (t *Tx) Stamp() clock.Stamp { return t.stamp }
+// Receipt returns the receipt of the commit. Its stamp is zero before the commit, and if nothing was written.
+func (t *Tx) Receipt() Receipt { return t.receipt }
 
 // into adds the messages, positions and cells to the transaction that will be committed.
 func (s *txStreams) into(request *Transaction) {

@@ -26,3 +26,36 @@ func TestRepeatBehindItsSharedCommitIsAnsweredFromIt(t *testing.T) {
 		}
 	})
 }
+
+// The writes of a caller with a row filter run as an interactive transaction, which a repeat begins before it can see the first commit.
+func TestRestrictedRepeatBehindItsCommitIsAnsweredFromIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+		w.good(200, "PUT", base+"/role/clerk", `{"collections":{"c":["read","write"]},"rows":{"c":"d.open == true"}}`)
+		ticket := field(t, w.good(201, "POST", base+"/ticket", `{"roles":["clerk"]}`), "ticket").Str()
+		for _, c := range []struct{ name, method, path, body string }{
+			{"generated", "POST", "/document/c", `{"open":true}`},
+			{"insert", "POST", "/document/c", `{"_key":"a","open":true}`},
+			{"update", "PATCH", "/document/c/a", `{"n":1}`},
+			{"remove", "DELETE", "/document/c/a", ""},
+		} {
+			resume := w.disks["demo/_system"].block()
+			var answers [2]answer
+			var wait sync.WaitGroup
+			for i := range answers {
+				wait.Go(func() {
+					answers[i] = w.call(c.method, base+c.path, c.body, "Idempotency-Key", c.name, "Authorization", "bearer "+ticket)
+				})
+				synctest.Wait()
+			}
+			resume()
+			wait.Wait()
+			if answers[0].status != 202 || answers[0].body != answers[1].body {
+				t.Errorf("%s: the first answer is %s, and the repeat's %s", c.name, answers[0].body, answers[1].body)
+			}
+		}
+		w.count("c", "1")
+	})
+}
