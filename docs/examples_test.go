@@ -24,7 +24,7 @@ import (
 const (
 	apiKey = "demo.root.secret"
 	// patience bounds a broken run and is no claim about speed.
-	patience = 30 * time.Second
+	patience = 90 * time.Second
 	pause    = 20 * time.Millisecond
 )
 

@@ -91,7 +91,7 @@ func TestDevRemembersItsLocations(t *testing.T) {
 		t.Errorf("started with sao: %s", log)
 	}
 	at(t, d, "sao", "_system")
-	if err := d.Node("sao").Leave(within(t), "demo", "", false); err != nil {
+	if err := leavePlanet(t, d.Node("sao")); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "sao is forgotten", func() bool { return d.Node("sao") == nil && names(t, "", dir) == "syd,tok,fra" })

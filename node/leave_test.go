@@ -44,7 +44,7 @@ func TestLeaving(t *testing.T) {
 	for _, name := range []string{"tok", "fra"} {
 		put(t, s.at(name, "shop"), "c", name, 1)
 		leaver := s.nodes[name]
-		if err := leaver.Leave(within(t), "demo", "", false); err != nil {
+		if err := leavePlanet(t, leaver); err != nil {
 			t.Fatalf("%s leaves: %v", name, err)
 		}
 		if err := ends(t, name, leaver.Failed()); !errors.Is(err, node.ErrLeft) {
@@ -117,7 +117,7 @@ func TestDevGoesOnWithoutALocation(t *testing.T) {
 	defer closeDev(t, d)
 	at(t, d, "tok", "_system")
 	at(t, d, "syd", "_system")
-	if err := d.Node("tok").Leave(within(t), "demo", "", false); err != nil {
+	if err := leavePlanet(t, d.Node("tok")); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Node("fra").Evict(within(t), "demo", "", "syd"); err != nil {

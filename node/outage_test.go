@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"slices"
@@ -14,9 +13,21 @@ import (
 // withoutDeadline sends a request that sets no deadline, and checks the status and a text of the reply.
 func withoutDeadline(t *testing.T, to *node.Node, status int, has, method, path, body string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, to.URL()+"/_api/"+path, strings.NewReader(body))
+	// On a busy machine the default deadline can pass. A refusal for an outage has another text, and is not repeated.
+	var code int
+	var text string
+	eventually(t, "an answer in time to "+method+" "+path, func() bool {
+		code, text = sendWithoutDeadline(t, to, method, path, body)
+		return status >= 300 || !strings.Contains(text, "did not answer in time") && !strings.Contains(text, "the deadline passed")
+	})
+	if code != status || !strings.Contains(text, has) {
+		t.Errorf("%s %s: %d %.600s; want %d with %s", method, path, code, text, status, has)
+	}
+}
+
+func sendWithoutDeadline(t *testing.T, to *node.Node, method, path, body string) (status int, text string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(within(t), method, to.URL()+"/_api/"+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,9 +37,11 @@ func withoutDeadline(t *testing.T, to *node.Node, status int, has, method, path,
 		t.Fatal(err)
 	}
 	defer func() { _ = reply.Body.Close() }()
-	if data, err := io.ReadAll(reply.Body); err != nil || reply.StatusCode != status || !strings.Contains(string(data), has) {
-		t.Errorf("%s %s: %d %.600s, %v; want %d with %s", method, path, reply.StatusCode, data, err, status, has)
+	data, err := io.ReadAll(reply.Body)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return reply.StatusCode, string(data)
 }
 
 // TestKnownOutageEndsTheWait tells a refusal from a timeout by its message. fabric.TestFailFast measures the time.

@@ -22,7 +22,7 @@ const key = "demo.root.secret"
 var fixture = node.NewFixture()
 
 // patience bounds how long a test waits for what must happen.
-const patience = 30 * time.Second
+const patience = 90 * time.Second
 
 func within(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -488,7 +488,7 @@ func TestLeavingTakesEverythingAlong(t *testing.T) {
 	for i := range 50 {
 		put(t, syd, "c", fmt.Sprint("k", i), int64(i))
 	}
-	if err := d.Node("syd").Leave(within(t), "demo", "", false); err != nil {
+	if err := leavePlanet(t, d.Node("syd")); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 50 {

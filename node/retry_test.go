@@ -29,6 +29,15 @@ func evictVia(t testing.TB, n *node.Node, fabric, location string) error {
 	return err
 }
 
+// leavePlanet takes a location out of its planet, for which it has to call the anchors.
+func leavePlanet(t testing.TB, n *node.Node) error {
+	repeated, err := askAnchor(t, func() error { return n.Leave(within(t), "demo", "", false) })
+	if repeated && err != nil && api.AsError(err).Code == api.LocationNotFound {
+		return nil // the call that timed out was carried out
+	}
+	return err
+}
+
 // moveAnchorVia moves a running anchor through a node that may have to call it.
 func moveAnchorVia(t testing.TB, n *node.Node, fabric, to string) error {
 	_, err := askAnchor(t, func() error { return n.SetAnchor(within(t), "demo", fabric, to, false) })

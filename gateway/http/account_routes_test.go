@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/api"
 )
@@ -54,24 +55,26 @@ func TestCredentials(t *testing.T) {
 // Wrong passwords slow down their caller, for that user alone.
 func TestGuessedPasswords(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"long enough"}`)
-	w.good(201, "POST", "/_api/user", `{"user":"bob","passwd":"long enough"}`)
-	signIn := func(user, password string) (string, string, string, string, string) {
-		return "POST", "/_open/auth", `{"tenant":"demo","username":"` + user + `","password":"` + password + `"}`, "Authorization", ""
-	}
-	for i := range 10 {
-		method, path, body, header, empty := signIn("ann", strings.Repeat("x", i))
-		w.bad(401, 11, method, path, body, header, empty)
-	}
-	for _, password := range []string{"wrong", "long enough"} {
-		method, path, body, header, empty := signIn("ann", password)
-		if a := w.call(method, path, body, header, empty); a.status != 429 || a.header.Get("Retry-After") != "1" {
-			t.Errorf("%s after ten wrong ones: %d, Retry-After %q", password, a.status, a.header.Get("Retry-After"))
+	synctest.Test(t, func(t *testing.T) { // the lockout lasts only a second
+		w := newWorld(t)
+		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"long enough"}`)
+		w.good(201, "POST", "/_api/user", `{"user":"bob","passwd":"long enough"}`)
+		signIn := func(user, password string) (string, string, string, string, string) {
+			return "POST", "/_open/auth", `{"tenant":"demo","username":"` + user + `","password":"` + password + `"}`, "Authorization", ""
 		}
-	}
-	method, path, body, header, empty := signIn("bob", "long enough")
-	w.good(200, method, path, body, header, empty)
+		for i := range 10 {
+			method, path, body, header, empty := signIn("ann", strings.Repeat("x", i))
+			w.bad(401, 11, method, path, body, header, empty)
+		}
+		for _, password := range []string{"wrong", "long enough"} {
+			method, path, body, header, empty := signIn("ann", password)
+			if a := w.call(method, path, body, header, empty); a.status != 429 || a.header.Get("Retry-After") != "1" {
+				t.Errorf("%s after ten wrong ones: %d, Retry-After %q", password, a.status, a.header.Get("Retry-After"))
+			}
+		}
+		method, path, body, header, empty := signIn("bob", "long enough")
+		w.good(200, method, path, body, header, empty)
+	})
 }
 
 // A token ends with the password and the user that it was given for.

@@ -39,24 +39,26 @@ func TestUsage(t *testing.T) {
 
 func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.good(200, "POST", base+"/collection", `{"name":"things"}`)
-	w.good(202, "POST", base+"/document/things", `{"_key":"first"}`)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/changes?since=start", nil)
-	hr.Header.Set("Authorization", "apikey "+rootKey)
-	var once sync.Once
-	feed := &firstText{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"first"`), end: func() {
-		once.Do(func() { // while the feed is open
-			w.good(202, "POST", base+"/document/things", `{"_key":"later"}`)
-			w.most.Store(&api.TenantLimits{EgressPerDay: 1})
-		})
-	}}
-	w.server.ServeHTTP(feed, hr)
-	if text := feed.Body.String(); ctx.Err() != nil || strings.Contains(text, "later") || !strings.Contains(text, "30046") {
-		t.Errorf("%v, %s", ctx.Err(), text)
-	}
+	synctest.Test(t, func(t *testing.T) { // egress is counted per day, so no day may end here
+		w := newWorld(t)
+		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
+		w.good(202, "POST", base+"/document/things", `{"_key":"first"}`)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/changes?since=start", nil)
+		hr.Header.Set("Authorization", "apikey "+rootKey)
+		var once sync.Once
+		feed := &firstText{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"first"`), end: func() {
+			once.Do(func() { // while the feed is open
+				w.good(202, "POST", base+"/document/things", `{"_key":"later"}`)
+				w.most.Store(&api.TenantLimits{EgressPerDay: 1})
+			})
+		}}
+		w.server.ServeHTTP(feed, hr)
+		if text := feed.Body.String(); ctx.Err() != nil || strings.Contains(text, "later") || !strings.Contains(text, "30046") {
+			t.Errorf("%v, %s", ctx.Err(), text)
+		}
+	})
 }
 
 func TestLimitsOfTenants(t *testing.T) {

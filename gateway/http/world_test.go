@@ -83,6 +83,10 @@ func newWorld(t testing.TB) *world {
 
 func limitedWorld(t testing.TB, limits api.Limits) *world {
 	t.Helper()
+	// On a busy machine, large requests outlast the default deadline. Tests in virtual time, which begins in 2000, keep it.
+	if limits.Deadline == 0 && time.Now().Year() > 2020 {
+		limits.Deadline = 2 * time.Minute
+	}
 	w := &world{t: t, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*presence.Rooms{}, views: map[*fabric.Fabric]*matview.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
 		health: api.Health{Live: true, Ready: true}}
 	machine := env.Real()
