@@ -144,7 +144,8 @@ export class Concert {
     const query = `FOR d IN \`${this.collection}\` FILTER d._key == @key UPDATE d WITH {${field}: d.${field} - 1} IN \`${this.collection}\` RETURN 1`
     for (let tries = 1; ; tries++) {
       try {
-        const { result } = await this.call(shop, 'POST', '/cursor', { body: { query, bindVars: { key } }, headers: { 'Selvedge-Deadline': '2s' } })
+        // Without a deadline of its own, a purchase is refused at once during a cut, and a slow commit does not leave it undecided.
+        const { result } = await this.call(shop, 'POST', '/cursor', { body: { query, bindVars: { key } }, timeout: timeoutMs })
         if (result.length === 1) return 'sold'
         throw Object.assign(new Error(`The seats are gone: somebody removed ${this.collection}/${key}`), { next: 'Start again.' })
       } catch (error) {
