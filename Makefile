@@ -127,11 +127,11 @@ UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory
 	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
+	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
-# By default the detector makes every process sleep for a second before it exits.
-RACETEST   = GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
+# By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation anew, which costs page faults.
+RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
 race: race-units race-node
 
 race-units:

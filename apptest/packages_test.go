@@ -42,10 +42,12 @@ func newInstallStory(t *testing.T, version string) *story {
 	return s
 }
 
-// withoutAptSources keeps apt from reading the lists of all Debian packages at every step. The package needs none of them.
-func (s *story) withoutAptSources() {
+// configureApt keeps apt from reading the lists of all Debian packages at every step. The package needs none of them.
+// Of the manual pages it unpacks only the main one, because man-db would index all of them again at every step.
+func (s *story) configureApt() {
 	s.t.Helper()
-	const settings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/dev/null"; Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";`
+	const settings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/dev/null"; Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";
+DPkg::Options:: "--path-exclude=/usr/share/man/man1/selvedge-*";`
 	config := filepath.Join(s.t.TempDir(), "apt.conf")
 	must(s.t, os.WriteFile(config, []byte(settings+"\n"), 0o644))
 	s.env = append(s.env, "APT_CONFIG="+config)
@@ -226,7 +228,7 @@ func TestPackageDebian(t *testing.T) {
 			"or remove it and its data with `apt purge selvedge`", strings.Join(found, ", "))
 	}
 	s := newInstallStory(t, "old")
-	s.withoutAptSources()
+	s.configureApt()
 	t.Cleanup(func() {
 		if len(traces()) > 0 {
 			purge(t)

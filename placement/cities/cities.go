@@ -55,10 +55,12 @@ func Load() *Cities {
 		at := len(c.all)
 		c.all = append(c.all, City{fields[0], fields[1], fields[2], latitude, longitude, people})
 		c.people[fields[2]] += people
-		c.byName[Fold(fields[0])] = append(c.byName[Fold(fields[0])], at)
+		key := Fold(fields[0])
+		c.byName[key] = append(c.byName[key], at)
 		for name := range strings.SplitSeq(fields[6], "|") {
 			if name != "" {
-				c.byOtherName[Fold(name)] = append(c.byOtherName[Fold(name)], at)
+				key = Fold(name)
+				c.byOtherName[key] = append(c.byOtherName[key], at)
 			}
 		}
 	}
