@@ -5,7 +5,6 @@
 const assert = require("node:assert");
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");
-const net = require("node:net");
 const os = require("node:os");
 const path = require("node:path");
 const readline = require("node:readline");
@@ -13,27 +12,6 @@ const readline = require("node:readline");
 const binary = process.env.SELVEDGE_BINARY || path.join(__dirname, "..", "bin", "selvedge");
 const apiKey = "demo.root.secret";
 const password = "known to the test";
-
-function listen(port) {
-  return new Promise((resolve, reject) => {
-    const server = net.createServer();
-    server.on("error", reject);
-    server.listen(port, "127.0.0.1", () => resolve(server));
-  });
-}
-
-// freePort gives a port that is free, as is the one after it, which a second location takes.
-async function freePort() {
-  for (;;) {
-    const first = await listen(0);
-    const { port } = first.address();
-    const second = await listen(port + 1).catch(() => null);
-    await new Promise((done) => first.close(done));
-    if (!second) continue;
-    await new Promise((done) => second.close(done));
-    return port;
-  }
-}
 
 // start resolves when the planet serves.
 function start(folder, port, places) {
@@ -51,7 +29,8 @@ function start(folder, port, places) {
 // run gives the test a planet, of one location unless places say otherwise, and ends it afterwards.
 async function run(name, test, places = ["--locations", "1", "--wan", "none"]) {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), `selvedge-${name}-`));
-  const port = await freePort();
+  const { freePorts } = await import("./console/ports.mjs");
+  const port = await freePorts(2);
   let planet;
   try {
     planet = await start(folder, port, places);
@@ -90,9 +69,9 @@ async function fails(promise, number, status) {
   throw missed;
 }
 
-// until asks again until the answer is not false, for at most ten seconds.
+// until asks again until the answer is not false, for about a minute.
 async function until(ask, what) {
-  for (let i = 0; i < 500; i++) {
+  for (let i = 0; i < 3000; i++) {
     const answer = await ask();
     if (answer) return answer;
     await new Promise((resolve) => setTimeout(resolve, 20));

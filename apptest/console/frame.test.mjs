@@ -415,7 +415,8 @@ test('a location that goes away and comes back', async ({ page, expect, axe }) =
     // The pages are files of the location: one that was not open before says what is wrong.
     await page.getByTestId('nav-query').click()
     await page.getByTestId('page-query').getByTestId('retry').waitFor()
-    await page.clock.pauseAt(await page.evaluate(() => Date.now() + 1000))
+    // Pausing fails if the time has passed when the call arrives.
+    await until(async () => page.clock.pauseAt(await page.evaluate(() => Date.now() + 1000)).then(() => true, () => false), 'the clock stands still')
     await planet.open()
     await page.getByTestId('reconnect').click()
     await banner.waitFor({ state: 'hidden' })

@@ -13,54 +13,26 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import readline from 'node:readline'
 import { after, test as nodeTest } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { axe } from './axe.mjs'
+import { freePorts } from './ports.mjs'
 import { launchBrowser, openTab } from './tabs.mjs'
+
+export { freePorts }
 
 const here = dirname(fileURLToPath(import.meta.url))
 export const binary = process.env.SELVEDGE_BINARY || join(here, '..', '..', 'bin', 'selvedge')
 const images = join(here, '..', '..', 'docs', 'images')
 
 // long is how a slow machine may take; nothing waits that long when all is well.
-export const long = 20_000
+export const long = 60_000
 
 let current = null
 let sharedBrowser = null
-
-// freePorts gives a port with n free ones from it on, of a block of 40 whose first port, which nobody is given, is
-// listened on as long as this process lives: files that run at the same time never get the same ones. For 40 ports or
-// more there are larger blocks behind the small ones. All lie below the ports that are given out to callers.
-export async function freePorts(n) {
-  const [base, size, blocks] = n < 40 ? [20_000, 40, 270] : [30_800, 320, 6]
-  for (let block = 0; block < blocks; block++) {
-    const first = base + ((process.pid + block) % blocks) * size
-    const guard = await listening(first)
-    if (!guard) continue
-    const free = await Promise.all(Array.from({ length: n }, async (_, i) => close(await listening(first + 1 + i))))
-    if (free.every(Boolean)) return first + 1
-    await close(guard)
-  }
-  throw new Error(`no ${n} free ports in a row`)
-}
-
-// listening gives a server on the port, or null when another has it.
-function listening(port) {
-  return new Promise((resolve) => {
-    const server = net.createServer().unref()
-    server.on('error', () => resolve(null))
-    server.listen(port, '127.0.0.1', () => resolve(server))
-  })
-}
-
-// close tells whether there was anything to close.
-function close(server) {
-  return new Promise((resolve) => (server ? server.close(() => resolve(true)) : resolve(false)))
-}
 
 // What runs when this process ends early goes with it.
 const running = new Set()
@@ -166,7 +138,7 @@ export async function start(options = {}) {
 // the browser context takes it as `context`, not from page.context(), so that no later test gets it.
 export function test(name, options, run) {
   if (typeof options === 'function') return test(name, {}, options)
-  return nodeTest(name, { timeout: options.timeout ?? 90_000 }, async () => {
+  return nodeTest(name, { timeout: options.timeout ?? 3 * long }, async () => {
     const { planet, browser } = current
     const tab = await openTab(browser, planet.url(), options)
     const { page } = tab
@@ -256,6 +228,6 @@ export async function until(ask, what, patience = long) {
     const answer = await ask()
     if (answer) return answer
     if (Date.now() > end) throw new Error(`still not: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, patience / 400))
+    await new Promise((resolve) => setTimeout(resolve, patience / 1200))
   }
 }

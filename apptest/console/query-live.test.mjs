@@ -50,9 +50,10 @@ test('a table follows writes of other locations, and says that it is live', asyn
 
 test('a window of time moves on without writes', async ({ page, open }) => {
   await api('POST', '/collection', { name: 'pings' })
-  await api('POST', '/document/pings', { _key: 'p', at: Date.now() })
-  await live(page, open, 'FOR p IN pings FILTER p.at > DATE_NOW() - 8000 RETURN {key: p._key, window: "open"}')
+  await api('POST', '/document/pings', { _key: 'p', at: Date.now() + 3_600_000 }) // stays in the window however slowly the page loads
+  await live(page, open, 'FOR p IN pings FILTER p.at > DATE_NOW() - 3000 RETURN {key: p._key, window: "open"}')
   await part(page, 'table').getByText('open', { exact: true }).waitFor()
+  await api('PATCH', '/document/pings/p', { at: Date.now() })
   await page.getByText('No rows now').waitFor()
 })
 

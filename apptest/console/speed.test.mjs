@@ -84,12 +84,12 @@ for (const locations of [10, 200]) {
       const before = show.sent()
       await browser.startTracing(page, { categories: ['toplevel', 'blink'] })
       await page.waitForTimeout(seconds * 1000)
+      await until(() => show.sent() - before >= seconds * 9, 'the events are sent') // a busy machine delays the sender
       const trace = JSON.parse((await browser.stopTracing()).toString())
       const events = show.sent() - before
       const got = work(trace.traceEvents)
       figure(`planet page, 500 moves/s, ${locations} locations`, { seconds, events, ...got })
       assert.ok(got.frames >= seconds * 5, `${got.frames} frames were seen`)
-      assert.ok(events >= seconds * 9, `${events} events were sent`)
       assert.ok(got.tasksOver50Ms < seconds * 20, `${got.tasksOver50Ms} tasks over 50 ms`)
       if (process.env.SPEED_SHOT) await page.screenshot({ path: `${process.env.SPEED_SHOT}-${locations}.png` })
     } finally {

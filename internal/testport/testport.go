@@ -25,8 +25,8 @@ import (
 const (
 	lowest  = 10_000
 	block   = 25
-	blocks  = (32_000 - lowest) / block
-	perCall = block - 1 // what one call can be given
+	blocks  = (20_000 - lowest) / block // the ports above belong to apptest/console/ports.mjs
+	perCall = block - 1                 // what one call can be given
 )
 
 // Take gives the first of count free ports in a row, which are the test's until it ends.
