@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 
@@ -219,6 +220,10 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the anchor at syd", func() bool { return anchorAt(t, syd, "shop") == "tok" })
+	eventually(t, "the anchor in the directory at fra", func() bool {
+		entry, _, _ := at(t, d, "fra", "_system").Get(within(t), "_fabrics", "demo:shop:g1")
+		return strings.Contains(string(entry.Text), `"anchor":"tok"`)
+	})
 	syd.Deafen("demo", "shop", true)
 	if err := ends(t, "joining again", syd.Replace("demo", "shop")); err != nil || here.Here() {
 		t.Fatalf("syd does not wait for a copy: %v", err)
