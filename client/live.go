@@ -161,6 +161,7 @@ type Self struct {
 	Storage       map[string]int64 `json:"storage"`
 	Waits         []Wait           `json:"waits"`
 	Peers         []Peer           `json:"peers"`
+	Machines      []Machine        `json:"machines,omitempty"` // none in a location of one machine
 	Vector        map[string]Text  `json:"vector"`
 	Stable        map[string]Text  `json:"stable"`
 	Watermark     Text             `json:"watermark"`

@@ -70,6 +70,7 @@ const (
 	TenantNotFound     Code = "tenant-not-found"
 	TenantExists       Code = "tenant-exists"
 	LocationNotFound   Code = "location-not-found"
+	MachineNotFound    Code = "machine-not-found"
 	Refused            Code = "refused"
 	IdempotencyReused  Code = "idempotency-key-reused"
 	SchemaViolated     Code = "schema-violated"
@@ -348,12 +349,13 @@ func sessionRows() []Row {
 	}
 }
 
-// tenantRows are the errors of limits and plans.
+// tenantRows are the errors of limits, plans and machines.
 func tenantRows() []Row {
 	return []Row{
 		{TenantLimit, 429, 30046, "the tenant is at a limit", "The message names the limit and what was used. Try again after the time in `Retry-After`, use less (for `stored-bytes` remove documents), or ask the operator of the planet for a higher limit.", 10},
 		{PlanNotFound, 404, 30047, "plan not found", "Check the name; GET /plans lists the plans.", 0},
 		{PlanInUse, 409, 30048, "the plan is in use", "Give the tenants that have it another plan with PATCH /tenant/NAME first.", 0},
+		{MachineNotFound, 404, 30090, "machine not found", "GET /machines lists the machines of the location.", 0},
 	}
 }
 

@@ -119,7 +119,7 @@ func (n *Node) openWeb() error {
 	pages["mqtt"], n.web.mqtt = devices, devices
 	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve})
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin()})
 	if err != nil {
 		return err
 	}
@@ -234,6 +234,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 		to <- d
 	}
 	describeHealth(to)
+	describeMachines(to)
 }
 
 // Collect reads the figures.
@@ -261,5 +262,6 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	n := c.node
 	n.backups.collect(to)
+	n.shared.owned.collectMachines(to, n.cfg.Location.Name)
 	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

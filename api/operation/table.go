@@ -359,6 +359,10 @@ var groups = []group{
 		{ID: "getLive", Right: Public, Scope: OfPlanet},
 		{ID: "getReady", Right: Public, Scope: OfPlanet},
 		{ID: "getMetrics", Right: Authenticated, Scope: OfPlanet, Metrics: true},
+		{ID: "listMachines", Right: Planet, Scope: OfPlanet},
+		{ID: "addMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "drainMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "removeMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "backUp", Right: Planet, Scope: OfPlanet, Transaction: TxIgnored, Audit: AuditAlways},
 	}},
 	// Audit

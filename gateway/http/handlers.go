@@ -1,6 +1,10 @@
 package http
 
-import "github.com/selvedge-db/selvedge/api"
+import (
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/api"
+)
 
 // handlers maps the id of each operation to its handler.
 var handlers = map[string]func(*request) error{
@@ -305,5 +309,9 @@ var handlers = map[string]func(*request) error{
 	"getLive":                  (*request).getLive,
 	"getReady":                 (*request).getReady,
 	"getMetrics":               (*request).getMetrics,
+	"listMachines":             machineRoute{status: http.StatusOK}.list,
+	"addMachine":               machineRoute{Machines.Add, http.StatusOK}.apply,
+	"drainMachine":             machineRoute{Machines.Drain, http.StatusAccepted}.apply,
+	"removeMachine":            machineRoute{Machines.Remove, http.StatusOK}.apply,
 	"backUp":                   (*request).backUp,
 }

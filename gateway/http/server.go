@@ -31,6 +31,8 @@ type Config struct {
 	Registry *prometheus.Registry
 	// FabricMetrics, unless nil, gives the metrics of the fabrics of the caller's tenant, or of all.
 	FabricMetrics func(c *api.Call, allTenants bool) prometheus.Collector
+	// Machines is nil in a location of one machine.
+	Machines Machines
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
 	// AskCertificates asks clients of MQTT over TLS for a certificate.
@@ -64,6 +66,7 @@ type Server struct {
 	routes   *routes
 	metrics  *metrics
 	scraper  scraper
+	machines Machines
 	pages    pages
 	mqtt     func(ctx context.Context, conn net.Conn)
 	spools   *spool.Folder
@@ -95,7 +98,7 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT}
+	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT, machines: cfg.Machines}
 	s.starting.Store(cfg.Starting)
 	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {

@@ -244,5 +244,9 @@ var placeOperations = []Operation{
 	{Method: "GET", Path: "/health/live", Also: "HEAD /health/live", ID: "getLive", Summary: "Is 200 while the process works.", Replies: `200 Health; 503 Health`},
 	{Method: "GET", Path: "/health/ready", Also: "HEAD /health/ready", ID: "getReady", Summary: "Is 200 while it should be given requests.", Replies: `200 Health; 503 Health`},
 	{Method: "GET", Path: "/metrics", Also: "HEAD /metrics", ID: "getMetrics", Summary: "Gives figures for Prometheus.", Media: "text/plain", Replies: `200`},
+	{Method: "GET", Path: "/machines", ID: "listMachines", Summary: "Lists the machines of this location; none if it has no machine.name.", Replies: `200 {...Ok, result: [{...Machine, address: string}]}`},
+	{Method: "PUT", Path: "/machines/{name}", ID: "addMachine", Summary: "Takes a machine back into service: a drained one by its name, a removed one by its HOST:PORT.", Replies: `200 Done`},
+	{Method: "POST", Path: "/machines/{name}/drain", ID: "drainMachine", Summary: "Makes a machine hand the location over and report that it is not ready.", Replies: `202 Done`},
+	{Method: "DELETE", Path: "/machines/{name}", ID: "removeMachine", Summary: "Takes a machine other than the owner out of this location.", Replies: `200 Done`},
 	{Method: "POST", Path: "/backup", ID: "backUp", Names: "path", Summary: "Writes a copy of everything into a new folder on the location's machine, or to s3://BUCKET/PATH.", Body: `{path: string}`, Replies: `200 {...Ok, path: string}`},
 }

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// The states of a Machine.
+const (
+	MachineOwner    = "owner"    // it runs the location
+	MachineFollower = "follower" // it keeps a copy, and passes its clients on to the owner
+	MachineJoining  = "joining"  // it copies the data or catches up
+	MachineDrained  = "drained"  // it keeps a copy, but avoids owning and reports that it is not ready
+	MachineDown     = "down"     // it does not answer, or cannot use its disk
+)
+
+// Machine is one machine of a location that has several. For one that is down, Version and FreeBytes are the last known values, if any.
+type Machine struct {
+	Name      string `json:"name"`
+	Address   string `json:"address,omitempty"` // for the other machines; Self leaves it out
+	State     string `json:"state"`
+	Detail    string `json:"detail"` // why it should not be the owner, if so
+	Version   string `json:"version"`
+	Voter     bool   `json:"voter"`  // it counts towards a majority
+	Behind    int64  `json:"behind"` // entries of the location's raft log
+	FreeBytes int64  `json:"freeBytes"`
+}
+
+// Machines manages the machines of a location. Its client needs a single URL, and the credentials of the planet's root.
+type Machines struct {
+	Client *Client
+	// HandoverTimeout is how long Drain and Remove wait for another owner. Zero means 30 seconds.
+	HandoverTimeout time.Duration
+}
+
+const (
+	defaultHandoverTimeout = 30 * time.Second
+	handoverPollInterval   = 50 * time.Millisecond
+)
+
+func (m Machines) do(ctx context.Context, method, path string, again repeat, out any) error {
+	if err := m.Client.single("managing machines"); err != nil {
+		return err
+	}
+	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, repeat: again}, out)
+}
+
+// List returns the machines by name. A location without machine.name has none.
+func (m Machines) List(ctx context.Context) ([]Machine, error) {
+	var reply struct {
+		Result []Machine `json:"result"`
+	}
+	err := m.do(ctx, http.MethodGet, "", repeatSafe, &reply)
+	return reply.Result, err
+}
+
+// Add takes a running machine back into service: a drained one by its name, a removed one by its HOST:PORT.
+// A new machine needs no call, because it joins when it starts.
+func (m Machines) Add(ctx context.Context, nameOrAddress string) error {
+	return m.do(ctx, http.MethodPut, "/"+url.PathEscape(nameOrAddress), repeatSafe, nil)
+}
+
+// Drain takes a machine out of service until its restart or Add. It waits until another machine owns the location, and returns that machine's name.
+func (m Machines) Drain(ctx context.Context, name string) (owner string, err error) {
+	if err := m.do(ctx, http.MethodPost, "/"+url.PathEscape(name)+"/drain", repeatSafe, nil); err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.HandoverTimeout, defaultHandoverTimeout))
+	defer cancel()
+	for err == nil {
+		owner, err = m.owner(ctx)
+		if owner != "" && owner != name {
+			return owner, nil
+		}
+		if err == nil || StatusOf(err) == http.StatusServiceUnavailable {
+			err = env.Sleep(ctx, m.Client.machine.Clock, handoverPollInterval)
+		}
+	}
+	return "", fmt.Errorf("machine %s is drained, but no other machine is known to own the location yet: %w", name, err)
+}
+
+// Remove takes a machine out of the location, and drains it first if it is the owner. The machine keeps its data folder.
+func (m Machines) Remove(ctx context.Context, name string) error {
+	owner, err := m.owner(ctx)
+	if err != nil {
+		return err
+	}
+	if owner == name {
+		if _, err := m.Drain(ctx, name); err != nil {
+			return err
+		}
+	}
+	err = m.do(ctx, http.MethodDelete, "/"+url.PathEscape(name), repeatUnsent, nil)
+	if err != nil && owner == name {
+		return fmt.Errorf("machine %s stays drained until it is added or restarted: %w", name, err)
+	}
+	return err
+}
+
+// owner returns no name during a handover.
+func (m Machines) owner(ctx context.Context) (string, error) {
+	list, err := m.List(ctx)
+	for _, machine := range list {
+		if machine.State == MachineOwner {
+			return machine.Name, err
+		}
+	}
+	return "", err
+}
