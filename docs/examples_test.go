@@ -99,14 +99,19 @@ var fixture = node.NewFixture()
 // startReader starts three locations without delays between them.
 func startReader(t *testing.T) *reader {
 	t.Helper()
-	places, err := node.ParsePlaces("fra,syd,tok")
+	return startReaderOn(t, "fra,syd,tok", 1)
+}
+
+func startReaderOn(t *testing.T, locations string, machines int) *reader {
+	t.Helper()
+	places, err := node.ParsePlaces(locations)
 	if err != nil {
 		t.Fatal(err)
 	}
 	password := "docs"
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	planet, err := node.StartDev(ctx, node.DevConfig{Places: places, Port: testport.Take(t, len(places)), APIKey: apiKey,
+	planet, err := node.StartDev(ctx, node.DevConfig{Places: places, Machines: machines, Port: testport.Take(t, machines*len(places)), APIKey: apiKey,
 		RootPassword: &password, Data: t.TempDir(), Limits: node.DefaultConfig().Limits, Fixture: fixture})
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,9 @@ type DevConfig struct {
 	Places []mesh.Place
 	// Port is that of the first location; location i has Port+i.
 	Port int
+	// Machines is how many each location has; zero means as many as in the data folder, or one. The ports of further
+	// machines follow those of the first ones.
+	Machines int
 	// APIKey is that of the user root; empty means: that of the data folder,
 	// or a new one.
 	APIKey string

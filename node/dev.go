@@ -9,7 +9,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -30,7 +29,7 @@ type Dev struct {
 	key    string
 	temp   string // data folder to be removed at the end
 	failed chan error
-	// taken are the addresses for clients, taken before anything is made.
+	// taken are the addresses for clients, taken before anything is made: by location, or with several machines by address.
 	taken   map[string]net.Listener
 	watches sync.WaitGroup
 	mu      struct {
@@ -38,6 +37,7 @@ type Dev struct {
 		nodes     map[string]*Node
 		addresses map[string]string
 		order     []string
+		groups    []running // the machines of each location, if it has several
 	}
 }
 
@@ -51,6 +51,9 @@ const (
 
 // StartDev starts the planet and returns when every location serves, writes included.
 func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
+	if err := cfg.resolveMachines(); err != nil {
+		return nil, err
+	}
 	d := &Dev{cfg: cfg, failed: make(chan error, 1)}
 	d.mu.nodes, d.mu.addresses = map[string]*Node{}, map[string]string{}
 	if d.cfg.Logger == nil {
@@ -84,8 +87,11 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 func (d *Dev) takePorts(ctx context.Context) error {
 	d.taken = map[string]net.Listener{}
 	network := env.Real().Net
+	if d.cfg.Machines > 1 {
+		return d.takeMachinePorts(ctx, network)
+	}
 	for i, p := range d.cfg.Places {
-		l, err := network.Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(d.cfg.Port+i)))
+		l, err := network.Listen(ctx, "tcp", d.cfg.clientAddress(i, 0))
 		if err != nil {
 			return fmt.Errorf("location %s: listening for clients: %w", p.ID, err)
 		}
@@ -121,6 +127,9 @@ func (d *Dev) share() error {
 	// A store takes the room of its memtables out of the cache: those that it fills and flushes, and one to be used again.
 	memtables := int64(cmp.Or(d.shared.memtables, pebble.DefaultMemtables) + 1)
 	stores := len(d.cfg.Places)
+	if d.cfg.Machines > 1 {
+		stores *= 2 * d.cfg.Machines // the raft log is a store too
+	}
 	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.stateCache = state.NewCache(state.DefaultCacheBytes)
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
@@ -165,7 +174,7 @@ func (d *Dev) config(i int) Config {
 	c.Limits.Memtable = d.memtableBytes()
 	c.Location = LocationConfig{Name: p.ID, Latitude: p.Latitude, Longitude: p.Longitude, City: p.City, Country: p.Country}
 	c.Data = filepath.Join(d.cfg.Data, p.ID)
-	c.HTTP.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(d.cfg.Port+i))
+	c.HTTP.Listen = d.cfg.clientAddress(i, 0)
 	c.Mesh = MeshConfig{Listen: "127.0.0.1:0", Create: i == 0}
 	c.Logger, c.Encryption, c.Fixture = d.cfg.Logger, d.cfg.Encryption, d.cfg.Fixture
 	c.Functions.Networks = []string{"127.0.0.0/8", "::1/128"} // where the programs run that one tries things with
@@ -203,26 +212,28 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 			other.nudge() // to dial the new address
 		}
 	}
+	if d.cfg.Machines > 1 {
+		return d.startMachines(ctx, i, cfg, s)
+	}
 	n, err := start(ctx, cfg, s)
 	if err != nil {
 		return fmt.Errorf("location %s: %w", cfg.Location.Name, err)
 	}
-	d.watches.Go(func() { d.watch(n) })
+	d.watches.Go(func() { d.watch(n.ctx, cfg.Location.Name, n) })
 	return nil
 }
 
 // watch stops a location that is out of the planet; the others go on, if there are any. Another failure ends all.
-func (d *Dev) watch(n *Node) {
+func (d *Dev) watch(ctx context.Context, name string, n running) {
 	var err error
 	select {
 	case err = <-n.Failed():
-	case <-n.ctx.Done():
+	case <-ctx.Done():
 		return
 	}
-	name := n.cfg.Location.Name
 	if errors.Is(err, ErrLeft) || errors.Is(err, ErrEvicted) {
 		d.cfg.Logger.Warn("a location stops, the others go on", "location", name, "because", err)
-		end, cancel := context.WithTimeout(context.WithoutCancel(n.ctx), endWithin)
+		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), endWithin)
 		defer cancel()
 		if err := n.Close(end); err != nil {
 			d.cfg.Logger.Warn("while stopping", "location", name, "error", err)
@@ -251,7 +262,9 @@ func (d *Dev) startAll(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	first, rejoining := make(chan error, 1), make(chan struct{})
-	go func() { first <- d.start(ctx, 0, func(s *shared) { s.rejoining = func() { close(rejoining) } }) }()
+	go func() {
+		first <- d.start(ctx, 0, func(s *shared) { s.rejoining = sync.OnceFunc(func() { close(rejoining) }) })
+	}()
 	var err error
 	select {
 	case err = <-first:
@@ -391,7 +404,7 @@ func (d *Dev) Failed() <-chan error { return d.failed }
 
 // Close stops all locations at once.
 func (d *Dev) Close(ctx context.Context) error {
-	nodes := d.Nodes()
+	nodes := d.running()
 	failed := make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {

@@ -222,7 +222,7 @@ func nextSteps() map[string]string {
 // nounOf is the command whose list tells what there is instead of what was not found.
 func nounOf(code string) string {
 	switch code {
-	case "collection-not-found", "fabric-not-found", "graph-not-found", "location-not-found", "user-not-found", "pipeline-not-found":
+	case "collection-not-found", "fabric-not-found", "graph-not-found", "location-not-found", "machine-not-found", "user-not-found", "pipeline-not-found":
 		return strings.TrimSuffix(code, "-not-found")
 	case "collection-exists", "fabric-exists", "graph-exists", "user-exists":
 		return strings.TrimSuffix(code, "-exists")
@@ -239,7 +239,7 @@ func nounOf(code string) string {
 // inFabric is the flag of the fabric, where the noun is of one and it is not the default.
 func (a *app) inFabric(noun string) string {
 	switch noun {
-	case "fabric", "user", "key", "location":
+	case "fabric", "user", "key", "location", "machine":
 		return ""
 	}
 	if f := a.flags.fabric; f != "" && f != client.SystemFabric {

@@ -97,7 +97,11 @@ func TestExamplesRun(t *testing.T) {
 	for name, commands := range groups {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newExampleWorld(t).runAll(commands)
+			shape := "--locations fra,syd,tok"
+			if name == "machine" {
+				shape = "--locations fra --machines 3"
+			}
+			newExampleWorld(t, shape).runAll(commands)
 		})
 	}
 }
@@ -116,6 +120,8 @@ func exampleGroup(c *cobra.Command) string {
 	switch {
 	case slices.Contains([]string{"fn", "pipeline", "stream"}, c.Name()):
 		return "compute"
+	case c.Name() == "machine":
+		return "machine"
 	case c.GroupID == "data" || !c.HasParent():
 		return "data"
 	case c.GroupID == "planet":
@@ -244,7 +250,7 @@ type exampleWorld struct {
 	environment []string
 }
 
-func newExampleWorld(t *testing.T) *exampleWorld {
+func newExampleWorld(t *testing.T, shape string) *exampleWorld {
 	t.Helper()
 	program, err := os.Executable()
 	if err != nil {
@@ -278,7 +284,7 @@ func newExampleWorld(t *testing.T) *exampleWorld {
 	for _, name := range []string{"GOGC", "SELVEDGE_TEST_ENGINE"} { // the Makefile sets them to save processor time
 		w.environment = append(w.environment, name+"="+os.Getenv(name))
 	}
-	line := fmt.Sprintf("selvedge dev --locations fra,syd,tok --wan none --port %d --api-key demo.root.secret --root-password docs", w.port)
+	line := fmt.Sprintf("selvedge dev %s --wan none --port %d --api-key demo.root.secret --root-password docs", shape, w.port)
 	began := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

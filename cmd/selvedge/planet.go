@@ -62,6 +62,14 @@ func (a *app) tellOf(d *node.Dev) {
 		t.add(l.Name, l.City, l.URL)
 	}
 	t.print(a.out)
+	if machines := d.Machines(); len(machines) > 0 {
+		t = &table{head: []string{"LOCATION", "MACHINE", "URL"}}
+		for _, m := range machines {
+			t.add(m.Location, m.Name, m.URL)
+		}
+		fmt.Fprintln(a.out)
+		t.print(a.out)
+	}
 	fmt.Fprintf(a.out, "\nAPI key    %s\n", d.APIKey())
 	if password := d.NewRootPassword(); password != "" {
 		fmt.Fprintf(a.out, "user root  %s (shown this once)\n", password)

@@ -49,7 +49,7 @@ type devFlags struct {
 	locations, apiKey, rootPassword, data, wan string
 	demo                                       string
 	log                                        node.LogConfig
-	port                                       int
+	port, machines                             int
 	encryption                                 node.EncryptionConfig
 }
 
@@ -60,11 +60,16 @@ func (a *app) devCommand() *cobra.Command {
 		Short: "Run several locations on this machine",
 		Long: "Run a planet of several locations in one process, with the delays of the real world between them. Location i\n" +
 			"listens on 127.0.0.1, port PORT+i, for HTTP and HTTPS alike. Without --data everything goes when the process ends;\n" +
-			"with it the next start goes on where this one stopped, locations and keys included; DIR/pid has the number of the process.",
+			"with it the next start goes on where this one stopped, locations and keys included; DIR/pid has the number of the process.\n\n" +
+			"With --machines each location runs on the machines a, b, c and so on, at most 48 in all. The ports of the machines b\n" +
+			"follow those of the machines a. A later start may have more machines but not fewer, and takes removed ones back.",
 		Example: "  selvedge dev\n  selvedge dev --locations fra,syd,tok --port 8400 --api-key demo.root.secret\n" +
-			"  selvedge dev --locations 3 --data ./planet --wan none\n  selvedge dev --locations 5 --demo flights",
+			"  selvedge dev --locations 3 --data ./planet --wan none\n  selvedge dev --locations 5 --demo flights\n  selvedge dev --locations 1 --machines 3",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("machines") && o.machines == 0 {
+				return usagef("machines 0: want at least 1")
+			}
 			cfg, err := o.config(cmd.Flags().Changed("root-password"))
 			if err != nil {
 				return usageError{err}
@@ -84,6 +89,7 @@ func (a *app) devCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.locations, "locations", "", "how many locations, or their names: fra,syd,tok; an unknown name gets the place of a known one; without it those of the data folder, or 10")
 	f.IntVar(&o.port, "port", 8400, "port of the first location; the next ones follow")
+	f.IntVar(&o.machines, "machines", 0, "machines of each location, up to 7; without it those of the data folder, or 1")
 	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET; without it one is made up")
 	f.StringVar(&o.rootPassword, "root-password", "", "password of the user root; the empty one lets everybody on this machine in; without it one is made up")
 	f.StringVar(&o.data, "data", "", "folder that keeps the data; without it a temporary one")
@@ -96,7 +102,7 @@ func (a *app) devCommand() *cobra.Command {
 }
 
 func (o *devFlags) config(withPassword bool) (node.DevConfig, error) {
-	cfg := node.DevConfig{OwnsProcess: true}
+	cfg := node.DevConfig{OwnsProcess: true, Machines: o.machines}
 	var err error
 	if cfg.Places, err = node.DevPlaces(o.locations, o.data); err != nil {
 		return cfg, err

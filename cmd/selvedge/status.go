@@ -33,7 +33,7 @@ func (a *app) statusCommand() *cobra.Command {
 			"--output json it also shows the state then. The word that something has arrived takes its time to come back, so lags\n" +
 			"need not be zero.\n\n" +
 			"The exit code is 0 whenever the location answers. With --check it is 1 if a location or link is not up, a lag is over a\n" +
-			"minute, or the location that is asked reports a problem of its own.",
+			"minute, or the location that is asked reports a problem of its own, such as a machine that is down.",
 		Example: "  selvedge status\n  selvedge status --check\n  selvedge status --watch --all-links\n  selvedge status --wait --timeout 1m\n  selvedge status --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -72,7 +72,7 @@ func (a *app) statusCommand() *cobra.Command {
 		},
 	})
 	c.Flags().BoolVar(&watch, "watch", false, "show again and again until interrupted")
-	c.Flags().BoolVar(&check, "check", false, "end with exit code 1 if a location or link is unhealthy")
+	c.Flags().BoolVar(&check, "check", false, "end with exit code 1 if a location, machine or link is unhealthy")
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until every location has what any had committed when the command began")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long --wait may take")
 	c.Flags().DurationVar(&every, "every", time.Second, "pause between two looks of --watch")
@@ -82,6 +82,9 @@ func (a *app) statusCommand() *cobra.Command {
 
 // writeTroubles says what is wrong at the location that was asked.
 func writeTroubles(w io.Writer, self *client.Self) {
+	for _, problem := range plain(machinesDown(self)) {
+		fmt.Fprintf(w, "\n%s\n", problem)
+	}
 	if self.ReadOnly != "" {
 		fmt.Fprintf(w, "\n%s takes no writes: %s\n", self.Location, plain([]string{self.ReadOnly})[0])
 	}

@@ -42,6 +42,7 @@ func healthProblems(mesh client.Mesh, self *client.Self) (problems []string) {
 	if !self.Ready && len(problems) == 0 {
 		problems = append(problems, mesh.Location+" is not ready")
 	}
+	problems = append(problems, machinesDown(self)...)
 	reported := map[string]bool{}
 	for _, l := range mesh.Locations {
 		if state := stateText(mesh, l); state != "up" {

@@ -21,6 +21,8 @@ func TestStatusCheck(t *testing.T) {
 		{"up", "up", 61_000, `{"ready":true}`, "syd is 61.0 s behind fra"},
 		{"up", "up", 0, `{"ready":true,"reasons":["the disk is full"]}`, "fra: the disk is full"},
 		{"up", "up", 0, `{"ready":false}`, "fra is not ready"},
+		{"up", "up", 0, `{"ready":true,"machines":[{"name":"a","state":"owner"},{"name":"b","state":"drained"}]}`, ""},
+		{"up", "up", 0, `{"ready":true,"location":"fra","machines":[{"name":"b","state":"down"}]}`, "machine b of fra is down"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// machineCommands builds the command machine.
+type machineCommands struct {
+	app     *app
+	timeout time.Duration
+}
+
+func (m *machineCommands) command() *cobra.Command {
+	list := m.withAction(m.list, &cobra.Command{
+		Use:   "list",
+		Short: "List the machines of the location at --url",
+		Long: "List the machines of the location at --url. The owner runs the location; the others keep a copy and pass their clients\n" +
+			"on. BEHIND counts entries of the location's raft log.",
+		Example: "  selvedge machine list",
+		Args:    cobra.NoArgs,
+	})
+	add := m.withAction(m.add, &cobra.Command{
+		Use:   "add MACHINE",
+		Short: "Take a drained or removed machine back into service",
+		Long: "Take a running machine back into service: a drained one by its name, a removed one by the HOST:PORT at which the other\n" +
+			"machines reach it. A new machine needs no command: it joins when it starts with machine.join.",
+		Example: "  selvedge machine add b",
+		Args:    cobra.ExactArgs(1),
+	})
+	drain := m.withAction(m.drain, &cobra.Command{
+		Use:   "drain MACHINE",
+		Short: "Move the location and its clients off a machine",
+		Long: "Prepare a machine for maintenance, and wait until another one owns the location. A drained machine still keeps its copy,\n" +
+			"votes and passes clients on, but tells load balancers that it is not ready. A restart or selvedge machine add ends that.",
+		Example: "  selvedge machine drain b",
+		Args:    cobra.ExactArgs(1),
+	})
+	remove := m.withAction(m.remove, &cobra.Command{
+		Use:   "remove MACHINE",
+		Short: "Take a machine out of the location",
+		Long: "Take a machine out of the location; the owner is drained first. A majority of the remaining machines must be up.\n" +
+			"The machine keeps its data folder, and passes clients on until you stop it.",
+		Example: "  selvedge machine remove c",
+		Args:    cobra.ExactArgs(1),
+	})
+	for _, c := range []*cobra.Command{drain, remove} {
+		c.Flags().DurationVar(&m.timeout, "timeout", 30*time.Second, "how long to wait for another machine to own the location")
+	}
+	return holding("machine", "List, drain, remove and add the machines of a location", list.Example+"\n"+drain.Example, list, add, drain, remove)
+}
+
+func (m *machineCommands) withAction(action func(context.Context, client.Machines, []string) error, c *cobra.Command) *cobra.Command {
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if m.timeout <= 0 {
+			return usagef("--timeout %s: want more than zero", m.timeout)
+		}
+		if slices.Contains(args, "") {
+			return usagef("the name of the machine is empty")
+		}
+		location, err := m.app.connect(true)
+		if err != nil {
+			return err
+		}
+		if err := action(cmd.Context(), client.Machines{Client: location, HandoverTimeout: m.timeout}, args); err != nil {
+			return fmt.Errorf("machine %s: %w", cmd.Name(), err)
+		}
+		return nil
+	}
+	return m.app.withClientFlags(c)
+}
+
+func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ []string) error {
+	list, err := machines.List(ctx)
+	if err != nil {
+		return err
+	}
+	return m.app.print(list, func(w io.Writer) {
+		if len(list) == 0 {
+			fmt.Fprintln(w, "the location runs on a single machine: its configuration has no machine.name")
+			return
+		}
+		t := &table{head: []string{"MACHINE", "STATE", "ADDRESS", "VERSION", "BEHIND", "FREE DISK", "NOTE"}}
+		for _, one := range list {
+			free := binarySize(one.FreeBytes)
+			if one.State == client.MachineDown {
+				free = "-"
+			}
+			t.add(one.Name, one.State, one.Address, one.Version, fmt.Sprint(one.Behind), free, one.Detail)
+		}
+		t.print(w)
+	})
+}
+
+func (m *machineCommands) add(ctx context.Context, machines client.Machines, args []string) error {
+	if err := machines.Add(ctx, args[0]); err != nil {
+		return err
+	}
+	return m.app.done(map[string]any{"added": args[0]}, "machine %s is added; selvedge machine list shows when it has caught up", args[0])
+}
+
+func (m *machineCommands) drain(ctx context.Context, machines client.Machines, args []string) error {
+	owner, err := machines.Drain(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	return m.app.done(map[string]any{"drained": args[0], "owner": owner}, "machine %s is drained; %s owns the location", args[0], owner)
+}
+
+func (m *machineCommands) remove(ctx context.Context, machines client.Machines, args []string) error {
+	if err := machines.Remove(ctx, args[0]); err != nil {
+		return err
+	}
+	return m.app.done(map[string]any{"removed": args[0]}, "machine %s is removed: stop it, and take it out of machine.join at the others", args[0])
+}
+
+func machineNames(ctx context.Context, c *client.Client, _ []string) ([]string, error) {
+	list, err := client.Machines{Client: c}.List(ctx)
+	return each(list, func(m client.Machine) string { return m.Name + "\t" + m.State }), err
+}
+
+// machinesDown has a sentence for each machine of the location that is down.
+func machinesDown(self *client.Self) (problems []string) {
+	for _, m := range self.Machines {
+		if m.State == client.MachineDown {
+			problems = append(problems, fmt.Sprintf("machine %s of %s is down: %s", m.Name, self.Location, m.Detail))
+		}
+	}
+	return problems
+}

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// withDevMachines runs the location fra on a data folder, each time on other ports.
+func withDevMachines(t *testing.T, data string, machines int, use func(exportLocation)) {
+	t.Helper()
+	places, err := node.ParsePlaces("fra")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), examplePatience)
+	defer cancel()
+	d, err := node.StartDev(ctx, node.DevConfig{Places: places, Machines: machines, Port: testport.Take(t, 3), APIKey: testKey, Data: data,
+		Limits: node.DefaultConfig().Limits})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := d.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	}()
+	use(exportLocation{d.Locations()[0].URL, testKey})
+}
+
+// awaitFollowers waits until the location has exactly so many followers and an owner, and returns the owner.
+func awaitFollowers(t *testing.T, l exportLocation, followers int) client.Machine {
+	t.Helper()
+	for deadline := time.Now().Add(examplePatience); ; time.Sleep(20 * time.Millisecond) {
+		r := l.command(t, "machine", "list", "--output", "json")
+		var list []client.Machine
+		if json.Unmarshal([]byte(r.out), &list) == nil && len(list) == followers+1 && strings.Count(r.out, client.MachineFollower) == followers {
+			for _, m := range list {
+				if m.State == client.MachineOwner {
+					return m
+				}
+			}
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("want %d followers: %+v", followers, r)
+		}
+	}
+}
+
+func TestMachineCommands(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	withDevMachines(t, data, 1, func(l exportLocation) {
+		l.command(t, "machine", "list").want(t, exitDone, "single machine")
+		l.command(t, "machine", "remove", "a").want(t, exitFailed, "single machine", "machine.name")
+		l.command(t, "collection", "create", "kept").want(t, exitDone)
+	})
+	withDevMachines(t, data, 3, func(l exportLocation) {
+		first := awaitFollowers(t, l, 2)
+		l.command(t, "machine", "drain", "x").want(t, exitFailed, "machine not found", "selvedge machine list")
+		l.command(t, "machine", "drain", first.Name).want(t, exitDone, "owns the location")
+		l.command(t, "machine", "list").want(t, exitDone, "drained")
+		l.command(t, "audit", "--operation", "drainMachine").want(t, exitDone, "drainMachine "+first.Name) // the old owner has written it
+		l.command(t, "machine", "add", first.Name).want(t, exitDone)
+
+		second := awaitFollowers(t, l, 2)
+		l.command(t, "machine", "remove", second.Name).want(t, exitDone)
+		awaitFollowers(t, l, 1)
+		l.command(t, "machine", "add", second.Address).want(t, exitDone)
+		awaitFollowers(t, l, 2)
+		l.command(t, "machine", "remove", "c").want(t, exitDone)
+	})
+	withDevMachines(t, data, 0, func(l exportLocation) {
+		awaitFollowers(t, l, 2)
+		l.command(t, "collection", "list").want(t, exitDone, "kept")
+	})
+}
+
+func TestDevRefusesMachines(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	if err := os.Mkdir(filepath.Join(data, "fra.c"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for flags, message := range map[string]string{
+		"--machines 0":                "at least 1",
+		"--machines -1":               "want 1 to 7",
+		"--machines 8":                "want 1 to 7",
+		"--machines 2":                "have 3",
+		"--machines 3 --locations 17": "at most 16 locations",
+		"--machines 3 --port 65534":   "lower port",
+	} {
+		runWith(t, "", nil, append([]string{"dev", "--locations", "fra", "--data", data}, strings.Fields(flags)...)...).want(t, exitUsage, message)
+	}
+}

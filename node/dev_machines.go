@@ -1,0 +1,283 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/machine"
+)
+
+const (
+	// maxDevMachines bounds the machines of all locations together, because each has two stores and sends heartbeats.
+	maxDevMachines = 48
+	// devMachineTimeout is longer than the default, because the machines compete for the same processors.
+	devMachineTimeout = 2 * time.Second
+	readmitInterval   = 250 * time.Millisecond
+)
+
+func devMachineName(k int) string { return string(rune('a' + k)) }
+
+// devMachineFolder gives the first machine the location's own folder, so that a location can grow with its data.
+func devMachineFolder(data, location string, k int) string {
+	if k == 0 {
+		return filepath.Join(data, location)
+	}
+	return filepath.Join(data, location+"."+devMachineName(k))
+}
+
+// devMachineAddress is a name that only devPorts resolves. Machines store each other's addresses, so these must not depend on ports.
+func devMachineAddress(location string, k int) string {
+	return devMachineName(k) + "." + location + ".localhost:8600"
+}
+
+// clientAddress is where machine k of location i serves clients.
+func (c *DevConfig) clientAddress(i, k int) string {
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+k*len(c.Places)+i))
+}
+
+// storedMachines returns how many machines a location has had in the data folder, and at least 1.
+func (c *DevConfig) storedMachines(location string) int {
+	for k := machine.MaxMachines - 1; k > 0 && c.Data != ""; k-- {
+		// The start reports a folder that cannot be read.
+		if found, _ := disk.Exists(disk.Real(), devMachineFolder(c.Data, location, k)); found {
+			return k + 1
+		}
+	}
+	return 1
+}
+
+// resolveMachines sets the default number of machines, and refuses a number that cannot work.
+func (c *DevConfig) resolveMachines() error {
+	stored := 1
+	for _, p := range c.Places {
+		stored = max(stored, c.storedMachines(p.ID))
+	}
+	if c.Machines == 0 {
+		c.Machines = stored
+	}
+	var problem string
+	switch {
+	case c.Machines < 1 || c.Machines > machine.MaxMachines:
+		problem = fmt.Sprintf("want 1 to %d", machine.MaxMachines)
+	case c.Machines < stored:
+		problem = fmt.Sprintf("the locations in data folder %s have %d: start at least as many, or use another folder", c.Data, stored)
+	case c.Machines == 1:
+		return nil
+	case c.Machines*len(c.Places) > maxDevMachines:
+		problem = fmt.Sprintf("one process runs at most %d machines: start at most %d locations", maxDevMachines, maxDevMachines/c.Machines)
+	case len(c.Places) > c.shape().Mesh:
+		problem = "the locations must form a full mesh"
+	case c.Port+c.Machines*len(c.Places)-1 > 65535:
+		problem = fmt.Sprintf("they need %d ports from %d on: choose a lower port", c.Machines*len(c.Places), c.Port)
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: machines %d: %s", ErrConfiguration, c.Machines, problem)
+}
+
+// takeMachinePorts takes two ports for each machine: a numbered one for clients, and any free one for the other machines.
+func (d *Dev) takeMachinePorts(ctx context.Context, network env.Net) error {
+	for i, p := range d.cfg.Places {
+		for k := range d.cfg.Machines {
+			clients := d.cfg.clientAddress(i, k)
+			for name, address := range map[string]string{clients: clients, devMachineAddress(p.ID, k): "127.0.0.1:0"} {
+				l, err := network.Listen(ctx, "tcp", address)
+				if err != nil {
+					return fmt.Errorf("location %s, machine %s: %w", p.ID, devMachineName(k), err)
+				}
+				d.taken[name] = l
+			}
+		}
+	}
+	return nil
+}
+
+// devPorts is a network in which some addresses stand for listeners that are already open.
+type devPorts struct {
+	env.Net
+	taken map[string]net.Listener
+}
+
+// Listen implements env.Net.
+func (p devPorts) Listen(ctx context.Context, network, address string) (net.Listener, error) {
+	if l := p.taken[address]; l != nil {
+		return l, nil
+	}
+	return p.Net.Listen(ctx, network, address)
+}
+
+// Dial implements env.Net.
+func (p devPorts) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if l := p.taken[address]; l != nil {
+		address = l.Addr().String()
+	}
+	return p.Net.Dial(ctx, network, address)
+}
+
+// machineConfig derives the configuration of machine k from that of location i.
+func (d *Dev) machineConfig(c Config, i, k int) Config {
+	location := c.Location.Name
+	c.Data = devMachineFolder(d.cfg.Data, location, k)
+	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, k), "http://"+d.cfg.clientAddress(i, 0) // the location keeps its URL under every owner
+	c.Machine = MachineConfig{Name: devMachineName(k), Listen: devMachineAddress(location, k), Timeout: devMachineTimeout}
+	for other := range d.cfg.Machines {
+		if other != k {
+			c.Machine.Join = append(c.Machine.Join, devMachineAddress(location, other))
+		}
+	}
+	return c
+}
+
+// startMachines returns when all machines of location i are ready.
+func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) error {
+	location, group := cfg.Location.Name, newDevGroup(d.cfg.Machines)
+	d.mu.Lock()
+	d.mu.groups = append(d.mu.groups, group)
+	d.mu.Unlock()
+	s.env.Net = devPorts{s.env.Net, d.taken}
+	ctx, fail := context.WithCancelCause(ctx)
+	var starts, readmission sync.WaitGroup
+	defer readmission.Wait()
+	defer fail(nil)
+	readmission.Go(func() { d.readmit(ctx, location) })
+	for k := 0; k < d.cfg.Machines && ctx.Err() == nil; k++ {
+		own := d.machineConfig(cfg, i, k)
+		founds := k == 0 && d.cfg.storedMachines(location) == 1
+		if founds {
+			own.Machine.Join = nil
+		}
+		starts.Go(func() {
+			if err := group.start(ctx, k, own, s); err != nil {
+				fail(fmt.Errorf("location %s, machine %s: %w", location, own.Machine.Name, err))
+			}
+		})
+		if founds { // an existing group needs a majority instead, so its machines start together
+			starts.Wait()
+		}
+	}
+	starts.Wait()
+	d.watches.Go(func() { d.watch(group.ctx, location, group) })
+	return context.Cause(ctx)
+}
+
+// readmit adds the machines that were removed in an earlier run, which would otherwise never become ready.
+func (d *Dev) readmit(ctx context.Context, location string) {
+	for env.Sleep(ctx, d.shared.env.Clock, readmitInterval) == nil {
+		n := d.Node(location)
+		if n == nil || !n.started.Load() {
+			continue
+		}
+		members := n.shared.owned.Machine.Members()
+		for k := range d.cfg.Machines {
+			if !slices.ContainsFunc(members.List(), func(s machine.Status) bool { return s.Name == devMachineName(k) }) {
+				_ = members.Add(ctx, devMachineAddress(location, k)) // a new machine is refused, and joins by itself
+			}
+		}
+	}
+}
+
+// DevMachine is one machine of a dev planet.
+type DevMachine struct{ Location, Name, URL string }
+
+// Machines lists the machines of all locations, or nothing if each has only one.
+func (d *Dev) Machines() (list []DevMachine) {
+	if d.cfg.Machines == 1 {
+		return nil
+	}
+	for i, p := range d.cfg.Places {
+		for k := range d.cfg.Machines {
+			list = append(list, DevMachine{p.ID, devMachineName(k), "http://" + d.cfg.clientAddress(i, k)})
+		}
+	}
+	return list
+}
+
+// devGroup is the machines of one location. They stop together.
+type devGroup struct {
+	ctx      context.Context // ends with Close
+	stop     context.CancelFunc
+	machines []*Machine // nil for those that have not started
+	failed   chan error
+}
+
+func newDevGroup(size int) *devGroup {
+	g := &devGroup{machines: make([]*Machine, size), failed: make(chan error, size)}
+	g.ctx, g.stop = context.WithCancel(context.Background())
+	return g
+}
+
+func (g *devGroup) start(ctx context.Context, k int, cfg Config, s shared) error {
+	m, err := startMachine(ctx, cfg, s, func() {})
+	if err != nil {
+		return err
+	}
+	g.machines[k] = m
+	go func() {
+		select {
+		case err := <-m.Failed():
+			g.failed <- err
+		case <-g.ctx.Done():
+		}
+	}()
+	return nil
+}
+
+// Failed gives the first failure of any machine.
+func (g *devGroup) Failed() <-chan error { return g.failed }
+
+// Close stops the owner first, because its last writes need a majority.
+func (g *devGroup) Close(ctx context.Context) error {
+	g.stop()
+	failed := make([]error, len(g.machines))
+	owner := g.drainFollowers(ctx)
+	if owner >= 0 {
+		failed[owner] = g.machines[owner].Close(ctx)
+	}
+	var closing sync.WaitGroup
+	for k, m := range g.machines {
+		if m != nil && k != owner {
+			closing.Go(func() { failed[k] = m.Close(ctx) })
+		}
+	}
+	closing.Wait()
+	return errors.Join(failed...)
+}
+
+// drainFollowers keeps the location from being handed over to a machine that is about to stop. It returns the owner's index, or -1.
+func (g *devGroup) drainFollowers(ctx context.Context) int {
+	for k, m := range g.machines {
+		isOwner := func(s machine.Status) bool { return s.Name == devMachineName(k) && s.State == machine.StateOwner }
+		if m == nil || !slices.ContainsFunc(m.Members().List(), isOwner) {
+			continue
+		}
+		for _, s := range m.Members().List() {
+			if s.Name != devMachineName(k) && s.State != machine.StateDown {
+				_ = m.Members().Drain(ctx, s.Name) // at worst that machine takes over for a moment
+			}
+		}
+		return k
+	}
+	return -1
+}
+
+// running lists what Close must stop. A Node on several machines belongs to its owner.
+func (d *Dev) running() (list []running) {
+	if d.cfg.Machines > 1 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return slices.Clone(d.mu.groups)
+	}
+	for _, n := range d.Nodes() {
+		list = append(list, n)
+	}
+	return list
+}
