@@ -3,6 +3,7 @@
 
 import { h } from '../../app/dom.js'
 import { aborted } from '../../app/api.js'
+import { machineBadge } from '../../app/machines.js'
 import { ago, bytes, count, ms, visible } from '../../app/text.js'
 import { around } from './bend.js'
 import { badgeOfLink } from './linkpanel.js'
@@ -57,9 +58,11 @@ export class LocationPanel {
     this.console = h('a', { target: '_blank', rel: 'noopener', data: { testid: 'planet-console-link' } }, 'Open the console at this location')
     this.tree = new TreeSection(location.name, tools, this.stopped.signal)
     this.isolation = h('div', { class: 'toolbar' })
+    this.machines = h('dl', { class: 'kv' })
+    this.machineSection = h('div', { class: 'col', hidden: true, data: { testid: 'planet-machines' } }, h('h3', null, 'Machines'), this.machines)
     this.node = h('section', { class: 'planet-panel col', 'aria-label': placeName(location), data: { testid: 'planet-location-panel' } },
       h('header', null, h('button', { class: 'button quiet small planet-back', type: 'button', onclick: tools.close, data: { testid: 'planet-back' } }, '‹ All locations'), h('div', { class: 'row' }, this.heading, this.badge)),
-      this.reasons, this.problem, this.main.node, this.console, this.isolation, this.tree.node,
+      this.reasons, this.problem, this.main.node, this.console, this.isolation, this.machineSection, this.tree.node,
       h('h3', null, 'Links'), this.linkTable(),
       h('h3', null, 'Received from each location'), this.vectorTable(),
       h('h3', null, 'What it waits for'), this.waitList(),
@@ -259,6 +262,9 @@ export class LocationPanel {
     this.main.put('Version', visible(self.version ?? '–'))
     this.main.put('Running for', ms(self.uptimeMs))
     this.main.put('Memory', bytes(self.memoryBytes))
+    const machines = self.machines ?? []
+    show(this.machineSection, machines.length > 0)
+    this.machines.replaceChildren(...machines.flatMap((one) => [h('dt', null, visible(one.name)), h('dd', null, machineBadge(one))]))
     const s = self.storage ?? {}
     this.storage.put('Tables on disk', bytes(s.diskBytes))
     this.storage.put('Free', bytes(s.freeBytes))

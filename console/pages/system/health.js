@@ -2,6 +2,7 @@
 
 import { aborted } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
+import { machineBadge, machineSummary } from '../../app/machines.js'
 import { busy, failure } from '../../app/states.js'
 import { ago, bytes, count, ms, short, time, visible } from '../../app/text.js'
 
@@ -52,7 +53,7 @@ function inUse(panel) {
 function overview(self, version, source, fabric) {
   return [
     h('div', { class: 'system-cards', data: { testid: 'system-health' } }, readiness(self), identity(self, version, source), clock(self), storage(self)),
-    peers(self, fabric), waits(self, fabric),
+    machines(self), peers(self, fabric), waits(self, fabric),
   ].filter(Boolean)
 }
 
@@ -78,7 +79,7 @@ function readiness(self) {
     h('div', { class: 'row' },
       h('span', { class: ['badge', self.ready ? 'good' : 'bad'], data: { testid: 'system-ready' } }, self.ready ? 'Ready for requests' : 'Not ready'),
       h('span', { class: ['badge', writes ? 'good' : 'warn'] }, writes ? 'Accepts writes' : 'Refuses writes')),
-    reasons.length === 0 ? h('p', { class: 'muted' }, 'No problems.')
+    reasons.length === 0 ? h('p', { class: 'muted' }, self.machines?.some((m) => m.state === 'down') ? machineSummary(self.machines) : 'No problems.')
       : h('ul', { data: { testid: 'system-reasons' } }, ...[...new Set(reasons)].map((reason) => h('li', {}, h('bdi', null, visible(reason)), h('p', { class: 'muted' }, advice(reason))))))
 }
 
@@ -119,6 +120,21 @@ function storage(self) {
     ['Tables on disk', bytes(s.diskBytes)], ['Free', bytes(s.freeBytes)], ['Memtable', bytes(s.memtableBytes)], ['Cache', bytes(s.cacheBytes)],
     ['Tables', count(s.tables)], ['To be compacted', bytes(s.debtBytes)],
   ))
+}
+
+function machines(self) {
+  if (!self.machines?.length) return null
+  const head = ['Machine', 'State', 'Version', 'Entries behind', 'Free disk'].map((t, i) => h('th', { scope: 'col', class: i > 2 ? 'right' : null }, t))
+  const rows = self.machines.map((m) => h('tr', {},
+    h('th', { scope: 'row' }, visible(m.name)),
+    h('td', {}, machineBadge(m), ' ', h('span', { class: 'muted' }, m.state === 'drained' ? '' : visible(m.detail))),
+    h('td', {}, visible(m.version || '–')),
+    h('td', { class: 'right' }, count(m.behind)),
+    h('td', { class: 'right' }, m.state === 'down' ? '–' : bytes(m.freeBytes))))
+  return card('Machines',
+    h('p', { class: 'muted' }, machineSummary(self.machines), ' The figures above are those of the owner; the others keep a copy and pass their clients on.'),
+    h('div', { class: 'system-scroll', role: 'region', tabindex: 0, aria: { label: 'Table of machines' } },
+      h('table', { class: 'system-table', data: { testid: 'system-machines' } }, h('thead', {}, h('tr', {}, ...head)), h('tbody', {}, ...rows))))
 }
 
 function peers(self, fabric) {
