@@ -50,7 +50,7 @@ kind: StatefulSet
 metadata: {name: selvedge}
 spec:
   serviceName: selvedge
-  replicas: 1 # a location is one process; more of them are StatefulSets with other names
+  replicas: 1 # do not raise it: kubernetes-machines.yaml describes a location of three machines
   selector:
     matchLabels: {app.kubernetes.io/name: selvedge}
   template:

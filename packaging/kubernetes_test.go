@@ -23,7 +23,7 @@ type manifest struct {
 				Containers []struct {
 					Ports        []struct{ Name string }
 					VolumeMounts []struct{ Name string }
-					EnvFrom      []struct{ SecretRef struct{ Name string } }
+					EnvFrom      []struct{ SecretRef, ConfigMapRef struct{ Name string } }
 
 					StartupProbe, LivenessProbe, ReadinessProbe struct {
 						HTTPGet struct{ Path, Port string }
@@ -39,10 +39,16 @@ type manifest struct {
 	}
 }
 
-// TestKubernetes follows the references between the objects of the manifest.
+// TestKubernetes follows the references between the objects of each manifest.
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("kubernetes.yaml")
+	for file, services := range map[string]int{"kubernetes.yaml": 2, "kubernetes-machines.yaml": 3} {
+		t.Run(file, func(t *testing.T) { checkReferences(t, file, services) })
+	}
+}
+
+func checkReferences(t *testing.T, file string, wantServices int) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,6 +92,9 @@ func TestKubernetes(t *testing.T) {
 			wanted = append(wanted, "ConfigMap "+v.ConfigMap.Name)
 		}
 	}
+	for _, source := range c.EnvFrom[1:] {
+		wanted = append(wanted, "ConfigMap "+source.ConfigMapRef.Name)
+	}
 	for _, m := range c.VolumeMounts {
 		wanted = append(wanted, "volume "+m.Name)
 	}
@@ -106,7 +115,7 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("the manifest refers to %q, which it does not have", name)
 		}
 	}
-	if len(services) != 2 || len(wanted) < 11 {
+	if len(services) != wantServices || len(wanted) < 11 {
 		t.Errorf("%d services and %d references: has the form of the file changed?", len(services), len(wanted))
 	}
 }

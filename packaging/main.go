@@ -81,8 +81,10 @@ func run(ctx context.Context, out, platforms, binary string, debOnly bool) error
 			return fmt.Errorf("%s/%s: %w", t.os, t.arch, err)
 		}
 	}
-	if err := copyFile("kubernetes.yaml", filepath.Join(out, "selvedge_"+r.version+"_kubernetes.yaml"), 0o644); err != nil {
-		return err
+	for _, name := range []string{"kubernetes.yaml", "kubernetes-machines.yaml"} {
+		if err := copyFile(name, filepath.Join(out, "selvedge_"+r.version+"_"+name), 0o644); err != nil {
+			return err
+		}
 	}
 	return writeChecksums(out)
 }

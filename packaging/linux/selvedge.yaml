@@ -13,3 +13,12 @@ http: {listen: "127.0.0.1:8400"}
 mesh:
   listen: 127.0.0.1:8500
   create: true
+
+# For a location of several machines: http://127.0.0.1:8400/docs/operate/machines
+# All of them have the same location and the same secrets. Each has its own name and address, and lists the others.
+# Leave `join` out only for the first start of the first machine, and add it as soon as the others have joined.
+# Without it, that machine could found a second group after it has lost its disk.
+# machine:
+#   name: a
+#   listen: 10.0.0.1:8600
+#   join: ["10.0.0.2:8600", "10.0.0.3:8600"]
