@@ -123,7 +123,7 @@ func (r *reader) metricsOf(t *testing.T, location string) string {
 // are there.
 func TestMetricsAreCurrent(t *testing.T) {
 	t.Parallel()
-	list := families(startReaderOn(t, "fra,syd", 2).metricsOf(t, "fra")) // some metrics need another location, some another machine
+	list := families(startReader(t).metricsOf(t, "fra") + startReaderOn(t, "fra", 2).metricsOf(t, "fra")) // some metrics need another location, some another machine
 	if len(list) < 8 {
 		t.Fatalf("a location gives %d metrics", len(list))
 	}
