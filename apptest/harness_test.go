@@ -63,7 +63,7 @@ func runTests(m *testing.M) int {
 
 // process is a running binary.
 type process struct {
-	t      *testing.T
+	t      testing.TB
 	cmd    *exec.Cmd
 	ready  chan struct{} // closed at the line `ready`
 	exited chan struct{} // closed when the process is gone
@@ -73,7 +73,7 @@ type process struct {
 }
 
 // start runs the binary until the test ends.
-func start(t *testing.T, folder string, environment []string, args ...string) *process {
+func start(t testing.TB, folder string, environment []string, args ...string) *process {
 	t.Helper()
 	c := exec.Command(built, args...)
 	c.Dir = folder
@@ -83,7 +83,7 @@ func start(t *testing.T, folder string, environment []string, args ...string) *p
 }
 
 // startCommand runs a command until the test ends.
-func startCommand(t *testing.T, c *exec.Cmd) *process {
+func startCommand(t testing.TB, c *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: c, ready: make(chan struct{}), exited: make(chan struct{})}
 	out, err := p.cmd.StdoutPipe()
@@ -222,7 +222,7 @@ func pauseAfter(began time.Time) {
 }
 
 // must ends the test on an error.
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,102 @@
+package apptest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/testport"
+)
+
+// crashable gives machines a disk that loses what was not synced, and enough patience for a busy test machine.
+var crashable = []string{"SELVEDGE_TEST_DISK=strict", "SELVEDGE_MACHINE_TIMEOUT=1s"}
+
+// machinePlanet has locations of three machines, each a process. Machine i belongs to location i/3.
+type machinePlanet struct {
+	t           testing.TB
+	folder      string
+	port        int // the first one for clients
+	inner       int // the first one for locations and machines
+	locations   []string
+	sections    []string // of the manual: for a, b and c, and for a once the group exists
+	environment []string
+	processes   []*process
+}
+
+func newMachinePlanet(t testing.TB, environment []string, locations ...string) *machinePlanet {
+	page, err := os.ReadFile("../docs/operate/machines.md")
+	must(t, err)
+	p := &machinePlanet{t: t, folder: t.TempDir(), port: testport.Take(t, 3*len(locations)), inner: testport.Take(t, 6*len(locations)), locations: locations, environment: environment,
+		sections: regexp.MustCompile(`(?m)^machine: .*`).FindAllString(string(page), -1), processes: make([]*process, 3*len(locations))}
+	if len(p.sections) != 4 {
+		t.Fatalf("the manual has the sections %q", p.sections)
+	}
+	p.launch(p.all()...)
+	p.sections[0] = p.sections[3]
+	return p
+}
+
+func (p *machinePlanet) all() (machines []int) {
+	for i := range p.processes {
+		machines = append(machines, i)
+	}
+	return machines
+}
+
+// address is that of a machine for clients (0), locations (1) or machines (2).
+func (p *machinePlanet) address(i, kind int) string {
+	return fmt.Sprintf("127.0.0.1:%d", []int{p.port, p.inner, p.inner + len(p.processes)}[kind]+i)
+}
+
+func (p *machinePlanet) launch(machines ...int) {
+	p.t.Helper()
+	for _, i := range machines {
+		first, planet := i/3*3, "create: true}\nroot-key: "+apiKey
+		if first > 0 {
+			planet = fmt.Sprintf("join: [%q]}", p.address(0, 1))
+		}
+		hosts := strings.NewReplacer("HOST_A:8600", p.address(first, 2), "HOST_B:8600", p.address(first+1, 2), "HOST_C:8600", p.address(first+2, 2))
+		text := fmt.Sprintf("location: {name: %s}\ndata: data%d\nhttp: {listen: %q}\nmesh: {listen: %q, key: a-key-for-all-of-them, %s\n%s\n",
+			p.locations[i/3], i, p.address(i, 0), p.address(i, 1), planet, hosts.Replace(p.sections[i%3]))
+		file := filepath.Join(p.folder, fmt.Sprintf("%d.yaml", i))
+		must(p.t, os.WriteFile(file, []byte(text), 0o600))
+		p.processes[i] = start(p.t, p.folder, p.environment, "serve", "--config", file)
+	}
+	for _, i := range machines {
+		p.processes[i].waitReady()
+	}
+}
+
+func (p *machinePlanet) kill(machines ...int) {
+	for _, i := range machines {
+		p.processes[i].kill()
+	}
+}
+
+// client prefers a machine, and goes on to the others of its location.
+func (p *machinePlanet) client(i int) *client.Client {
+	first := p.port + i/3*3
+	c, err := client.New(client.Config{URL: url(first+i%3) + "," + url(first+(i+1)%3) + "," + url(first+(i+2)%3), APIKey: apiKey, Retries: 30})
+	must(p.t, err)
+	p.t.Cleanup(c.CloseIdle)
+	return c
+}
+
+var tookOver = regexp.MustCompile(`time=(\S+) level=INFO msg="this machine owns the location"`)
+
+// owner is the machine of a location that took it over last.
+func (p *machinePlanet) owner(location int) (owner int) {
+	latest := ""
+	for i := 3 * location; i < 3*location+3; i++ {
+		for _, line := range tookOver.FindAllStringSubmatch(p.processes[i].text(), -1) {
+			if line[1] > latest {
+				owner, latest = i, line[1]
+			}
+		}
+	}
+	return owner
+}

@@ -1,0 +1,204 @@
+package apptest
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// TestEveryMachineIsKilled sells at three locations of three machines. A function and a pipeline count the sales. The
+// first round kills all three owners at once, so the locations must find each other at other addresses.
+func TestEveryMachineIsKilled(t *testing.T) {
+	t.Parallel()
+	p := newMachinePlanet(t, crashable, "fra", "syd", "tok")
+	openShop(t, p)
+	feed := p.client(1).Changes(client.FeedConfig{Collection: "orders"})
+	must(t, feed.Open(t.Context()))
+	defer feed.Close()
+	var sales [3]atomic.Int64
+	selling, stop := context.WithCancel(t.Context())
+	var sellers sync.WaitGroup
+	t.Cleanup(sellers.Wait)
+	defer stop()
+	for location := range sales {
+		c := p.client(3*location + location)
+		sellers.Go(func() {
+			for ; selling.Err() == nil; wait(50 * time.Millisecond) {
+				number := fmt.Sprint(location, "-", sales[location].Load())
+				if _, err := c.Atomic(t.Context(), []client.Operation{
+					{Op: "insert", Collection: "orders", Key: number, Document: object{"invoice": number}},
+					{Op: "publish", Stream: "sales", Value: object{"shop": "a", "pieces": 1}},
+				}, client.WriteOptions{}); err != nil {
+					t.Errorf("sale %s: %v", number, err)
+					return
+				}
+				sales[location].Add(1)
+			}
+		})
+	}
+	sellMore := func() {
+		for location := range sales {
+			before := sales[location].Load()
+			until(t, "sales at "+p.locations[location], func() string { return differs(sales[location].Load() > before+5 || t.Failed(), true, nil) })
+		}
+	}
+	spared := p.all()
+	for range 3 {
+		sellMore()
+		var victims []int
+		for location := range sales {
+			at := slices.Index(spared, p.owner(location))
+			if at < 0 {
+				at = slices.IndexFunc(spared, func(i int) bool { return i/3 == location })
+			}
+			victims = append(victims, spared[at])
+			spared = slices.Delete(spared, at, at+1)
+		}
+		p.kill(victims...)
+		sellMore()
+		p.launch(victims...)
+	}
+	stop()
+	sellers.Wait()
+	want := int(sales[0].Load() + sales[1].Load() + sales[2].Load())
+	for _, i := range p.all() {
+		c := p.client(i)
+		until(t, fmt.Sprintf("orders, receipts and totals through machine %d", i), func() string {
+			var counts []int
+			err := c.QueryAll(t.Context(), client.Query{Text: "FOR n IN [LENGTH(orders), LENGTH(receipts), SUM(FOR w IN totals RETURN w.n)] RETURN n"}, &counts)
+			return differs(counts, []int{want, want, want}, err)
+		})
+	}
+	reading, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for seen := map[string]bool{}; len(seen) < want; {
+		m, err := feed.Next(reading)
+		must(t, err)
+		for _, change := range m.Changes {
+			if seen[change.Key] {
+				t.Fatalf("the feed repeats order %s", change.Key)
+			}
+			seen[change.Key] = true
+		}
+	}
+	if _, err := p.client(8).Insert(t.Context(), "orders", object{"invoice": "0-0"}, client.WriteOptions{}); !strings.Contains(fmt.Sprint(err), "unique-violated") {
+		t.Errorf("an invoice number that is taken: %v", err)
+	}
+}
+
+func differs(got, want any, err error) string {
+	if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+		return fmt.Sprintf("%v, want %v (%v)", got, want, err)
+	}
+	return ""
+}
+
+func openShop(t *testing.T, p *machinePlanet) {
+	c := p.client(1)
+	for _, spec := range []client.CollectionSpec{{Name: "orders", Invariants: &client.Invariants{Unique: [][]string{{"invoice"}}}}, {Name: "receipts"}, {Name: "totals"}} {
+		_, err := c.CreateCollection(t.Context(), spec)
+		must(t, err)
+	}
+	_, err := c.DeployPipeline(t.Context(), "totals", `CREATE STREAM sales (shop STRING, pieces LONG); CREATE TABLE totals (shop STRING, n LONG);
+INSERT INTO totals SELECT shop, sum(pieces) AS n FROM sales WINDOW TUMBLING_TIME(500 ms) GROUP BY shop;`)
+	must(t, err)
+	_, err = c.DeployFunction(t.Context(), client.Deployment{Name: "receipt", Stream: "sales", Code: `export default function (event, db) { db.insert('receipts', {}) }`})
+	must(t, err)
+	for location, name := range p.locations {
+		there := p.client(3 * location)
+		until(t, "the function is at "+name, func() string {
+			d, err := there.Deployment(t.Context(), "receipt")
+			return differs(d.Stream, "sales", err)
+		})
+	}
+}
+
+// registerModel is one strong document. An operation with an input writes that number, and one without reads.
+var registerModel = porcupine.Model{
+	Init: func() any { return 0 },
+	Step: func(state, input, output any) (bool, any) {
+		if input != nil {
+			return true, input
+		}
+		return output == state, state
+	},
+}
+
+// TestStrongOperationsAcrossTakeovers reads and writes through every machine while the owner is paused, killed, and killed
+// with all others. MQTT clients use followers first.
+func TestStrongOperationsAcrossTakeovers(t *testing.T) {
+	t.Parallel()
+	p := newMachinePlanet(t, crashable, "fra")
+	_, err := p.client(1).CreateCollection(t.Context(), client.CollectionSpec{Name: "c", Strong: client.HomeDocument})
+	must(t, err)
+	_, err = p.client(2).Insert(t.Context(), "c", object{"_key": "k", "n": 0}, client.WriteOptions{})
+	must(t, err)
+	must(t, p.client(0).Stream("news").Create(t.Context(), client.StreamInfo{}))
+	device := connectPaho(t, p.port+1, "reader").subscribe("news/#", 1)
+	connectPaho(t, p.port+2, "writer").publish("news/today", "1", 1)
+	device.expect("news/today", "1")
+
+	running, stop := context.WithCancel(t.Context())
+	var users sync.WaitGroup
+	defer users.Wait()
+	defer stop()
+	var histories [6][]porcupine.Operation
+	var answers [6]atomic.Int64
+	var clock atomic.Int64
+	for i := range histories {
+		c, err := client.New(client.Config{URL: url(p.port + i%3), APIKey: apiKey, Sessionless: true, Retries: 30})
+		must(t, err)
+		users.Go(func() {
+			defer c.CloseIdle()
+			for ; running.Err() == nil; wait(50 * time.Millisecond) {
+				var doc struct{ N int }
+				op := porcupine.Operation{ClientId: i, Call: clock.Add(1), Return: math.MaxInt64}
+				if i < 3 {
+					op.Input = int(op.Call)
+					_, err = c.Replace(running, "c", "k", object{"n": op.Input}, client.WriteOptions{})
+				} else if _, err = c.Get(running, "c", "k", &doc); err != nil {
+					continue
+				}
+				if err == nil {
+					op.Output, op.Return = doc.N, clock.Add(1)
+					answers[i].Add(1)
+				}
+				histories[i] = append(histories[i], op)
+			}
+		})
+	}
+	answeredExcept := func(machine int) {
+		for i := range answers {
+			before := answers[i].Load()
+			until(t, fmt.Sprint("answers for user ", i), func() string { return differs(i%3 == machine || answers[i].Load() > before+1, true, nil) })
+		}
+	}
+	answeredExcept(-1)
+	owner := p.owner(0)
+	must(t, p.processes[owner].cmd.Process.Signal(syscall.SIGSTOP))
+	answeredExcept(owner)
+	must(t, p.processes[owner].cmd.Process.Signal(syscall.SIGCONT))
+	answeredExcept(-1)
+	owner = p.owner(0)
+	p.kill(owner)
+	answeredExcept(owner)
+	p.kill(p.all()...)
+	p.launch(p.all()...)
+	answeredExcept(-1)
+	stop()
+	users.Wait()
+	if history := slices.Concat(histories[:]...); !porcupine.CheckOperations(registerModel, history) {
+		t.Errorf("not linearizable: %v", history)
+	}
+}

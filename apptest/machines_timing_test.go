@@ -1,0 +1,117 @@
+package apptest
+
+import (
+	"bufio"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testport"
+)
+
+var machinesRound = flag.Duration("machines.round", 30*time.Second, "how long each round of BenchmarkMachines inserts")
+
+// BenchmarkMachines compares a location of three machines with one of a single machine, and times changes of the owner.
+func BenchmarkMachines(b *testing.B) {
+	p, port, folder := newMachinePlanet(b, nil, "fra"), testport.Take(b, 2), b.TempDir()
+	config := fmt.Sprintf("location: {name: syd}\ndata: data\nroot-key: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-one-alone, create: true}", apiKey, port, port+1)
+	must(b, os.WriteFile(filepath.Join(folder, "alone.yaml"), []byte(config), 0o600))
+	start(b, folder, nil, "serve", "--config", "alone.yaml").waitReady()
+	alone, err := p.client(0).At(url(port))
+	must(b, err)
+	for _, c := range []*client.Client{alone, p.client(0)} {
+		_, err = c.CreateCollection(b.Context(), client.CollectionSpec{Name: "c"})
+		must(b, err)
+		_, err = c.Insert(b.Context(), "c", object{"_key": "k", "text": strings.Repeat("x", 589)}, client.WriteOptions{})
+		must(b, err)
+	}
+	head := " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey " + apiKey + "\r\n"
+	insert, read := "POST /_api/document/c"+head+"Content-Length: 600\r\n\r\n"+`{"text":"`+strings.Repeat("x", 589)+`"}`, "GET /_api/document/c/k"+head+"\r\n"
+	figures, acknowledged := map[string][]float64{}, int64(1)
+	note := func(unit string, figure float64) { figures[unit] = append(figures[unit], figure) }
+	for range 3 {
+		note("alone-inserts/s", float64(flood(b, port, insert, *machinesRound))/machinesRound.Seconds())
+		for next, role := range []string{"owner", "follower"} {
+			i := (p.owner(0) + next) % 3
+			before, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
+			reads := flood(b, p.port+i, read, *machinesRound/5)
+			after, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
+			note(role+"-µs/read", float64((after-before).Microseconds())/float64(reads))
+			inserts := flood(b, p.port+i, insert, *machinesRound)
+			note(role+"-inserts/s", float64(inserts)/machinesRound.Seconds())
+			acknowledged += inserts
+		}
+	}
+	for range 5 {
+		for unit, end := range map[string]func(*process){"takeover-ms": (*process).kill, "handover-ms": (*process).stop} {
+			owner := p.owner(0)
+			note(unit, float64(slowestWrite(b, p.client((owner+1)%3), func() { end(p.processes[owner]) }).Milliseconds()))
+			p.launch(owner)
+		}
+	}
+	if stored, err := p.client(0).Count(b.Context(), "c"); stored != acknowledged {
+		b.Fatalf("%d documents, but %d were acknowledged: %v", stored, acknowledged, err)
+	}
+	for unit, values := range figures {
+		slices.Sort(values)
+		b.ReportMetric(values[len(values)/2], unit)
+		b.Logf("%s: %.1f", unit, values)
+	}
+}
+
+// flood repeats a request on 64 connections, and counts the replies.
+func flood(b *testing.B, port int, request string, duration time.Duration) int64 {
+	var replies atomic.Int64
+	var callers sync.WaitGroup
+	end := time.Now().Add(duration)
+	for range 64 {
+		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		must(b, err)
+		callers.Go(func() {
+			defer conn.Close()
+			for in := bufio.NewReader(conn); time.Now().Before(end); replies.Add(1) {
+				_, _ = io.WriteString(conn, request) // the read fails too
+				reply, err := http.ReadResponse(in, nil)
+				if err != nil || reply.StatusCode >= 300 || reply.Body.Close() != nil {
+					b.Error(reply, err)
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
+	return replies.Load()
+}
+
+// slowestWrite writes without a pause around an event. A write includes the client's repetitions.
+func slowestWrite(b *testing.B, c *client.Client, event func()) (slowest time.Duration) {
+	var over atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for n := 0; !over.Load(); n++ {
+			began := time.Now()
+			if _, err := c.Update(b.Context(), "c", "k", object{"n": n}, client.WriteOptions{}); err != nil {
+				b.Error(err)
+			}
+			slowest = max(slowest, time.Since(began))
+		}
+	})
+	wait(500 * time.Millisecond)
+	event()
+	wait(100 * time.Millisecond)
+	over.Store(true)
+	writer.Wait()
+	return slowest
+}
