@@ -1,12 +1,16 @@
 package apptest
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
@@ -77,10 +81,16 @@ func (p *machinePlanet) kill(machines ...int) {
 	}
 }
 
-// client prefers a machine, and goes on to the others of its location.
+// client reaches a location as through a name that resolves to all its machines, machine i first.
 func (p *machinePlanet) client(i int) *client.Client {
-	first := p.port + i/3*3
-	c, err := client.New(client.Config{URL: url(first+i%3) + "," + url(first+(i+1)%3) + "," + url(first+(i+2)%3), APIKey: apiKey, Retries: 30})
+	dial := func(context.Context, string, string) (conn net.Conn, err error) {
+		for next := 0; conn == nil && next < 3; next++ {
+			conn, err = net.Dial("tcp", p.address(i/3*3+(i+next)%3, 0))
+		}
+		return conn, err
+	}
+	c, err := client.New(client.Config{URL: url(p.port + i), APIKey: apiKey, Retries: 30, Deadline: time.Minute,
+		HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}}})
 	must(p.t, err)
 	p.t.Cleanup(c.CloseIdle)
 	return c

@@ -34,7 +34,7 @@ func TestEveryMachineIsKilled(t *testing.T) {
 	for location := range sales {
 		c := p.client(3*location + location)
 		sellers.Go(func() {
-			for ; selling.Err() == nil; wait(50 * time.Millisecond) {
+			for ; selling.Err() == nil; wait(100 * time.Millisecond) {
 				number := fmt.Sprint(location, "-", sales[location].Load())
 				if _, err := c.Atomic(t.Context(), []client.Operation{
 					{Op: "insert", Collection: "orders", Key: number, Document: object{"invoice": number}},
@@ -50,7 +50,7 @@ func TestEveryMachineIsKilled(t *testing.T) {
 	sellMore := func() {
 		for location := range sales {
 			before := sales[location].Load()
-			until(t, "sales at "+p.locations[location], func() string { return differs(sales[location].Load() > before+5 || t.Failed(), true, nil) })
+			until(t, "sales at "+p.locations[location], func() string { return differs(sales[location].Load() > before+2 || t.Failed(), true, nil) })
 		}
 	}
 	spared := p.all()

@@ -29,7 +29,7 @@ func BenchmarkMachines(b *testing.B) {
 	config := fmt.Sprintf("location: {name: syd}\ndata: data\nroot-key: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-one-alone, create: true}", apiKey, port, port+1)
 	must(b, os.WriteFile(filepath.Join(folder, "alone.yaml"), []byte(config), 0o600))
 	start(b, folder, nil, "serve", "--config", "alone.yaml").waitReady()
-	alone, err := p.client(0).At(url(port))
+	alone, err := client.New(client.Config{URL: url(port), APIKey: apiKey})
 	must(b, err)
 	for _, c := range []*client.Client{alone, p.client(0)} {
 		_, err = c.CreateCollection(b.Context(), client.CollectionSpec{Name: "c"})

@@ -54,6 +54,10 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	// The system fabric first: the others look at it.
 	first := slices.IndexFunc(fabrics, func(r registration) bool { return r.ID == systemID })
 	fabrics[0], fabrics[first] = fabrics[first], fabrics[0]
+	if fabrics[0].Out && n.shared.owned != nil && n.shared.owned.Takeover {
+		return ErrEvicted
+	}
+	fabrics[0].Out = false
 	if fabrics[0].Self == 0 && n.shared.rejoining != nil {
 		n.shared.rejoining()
 	}

@@ -143,6 +143,12 @@ func (n *Node) delistAll(ctx context.Context, system *hosted) error {
 func (n *Node) isOut(system *hosted) {
 	n.parting.Lock()
 	defer n.parting.Unlock()
+	if reg := *system.registered.Load(); n.shared.owned != nil {
+		reg.Out = true
+		if err := n.registry.set(reg); err != nil {
+			n.log.Warn("stop the other machines, or the location may join the planet again", "error", err)
+		}
+	}
 	if system.departure.sent.Load() {
 		n.fail(ErrLeft)
 		return

@@ -26,6 +26,7 @@ type machineGroup struct {
 	t        testing.TB
 	configs  [4]node.Config
 	machines [4]*node.Machine
+	ahead    [4]atomic.Int64        // of each wall clock, in milliseconds
 	isolated atomic.Pointer[string] // the address of a machine that is cut off from the others
 }
 
@@ -55,6 +56,7 @@ func (g *machineGroup) fullSign(i int) string { return g.configs[i].Data + ".ful
 
 func (g *machineGroup) tryStart(i int) (err error) {
 	e := env.Real()
+	e.Clock = steppedClock{e.Clock, &g.ahead[i]}
 	e.Net = isolatingNet{e.Net, g, g.configs[i].Machine.Listen}
 	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(disk.Real(), g.fullSign(i)))
 	return err
@@ -168,6 +170,13 @@ func (g *machineGroup) wantCount(i int, want int64) {
 		g.t.Fatalf("%d documents, want %d: %v", len(lengths), want, err)
 	}
 }
+
+type steppedClock struct {
+	env.Clock
+	ahead *atomic.Int64
+}
+
+func (c steppedClock) WallMs() int64 { return c.Clock.WallMs() + c.ahead.Load() }
 
 // isolatingNet drops what is sent to or from the isolated machine, without telling the sender.
 type isolatingNet struct {

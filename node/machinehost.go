@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/state"
@@ -22,11 +21,10 @@ import (
 
 // machineHost gives a machine its stores and its location.
 type machineHost struct {
-	cfg     Config
-	shared  shared
-	log     *slog.Logger
-	url     string
-	started atomic.Bool // the machine has been ready
+	cfg    Config
+	shared shared
+	log    *slog.Logger
+	url    string
 	// forgetting is held while a location runs here. That destroys data keys itself, at moments when it takes no backup.
 	forgetting sync.Mutex
 }
@@ -34,8 +32,7 @@ type machineHost struct {
 // ownership is what a Node runs on in a location of several machines.
 type ownership struct {
 	machine.Ownership
-	url      string
-	takeover bool // the location does not start because this machine did
+	url string
 }
 
 func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
@@ -106,7 +103,7 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 // StartLocation implements machine.Host.
 func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (machine.Location, error) {
 	s, cfg := h.shared, h.cfg
-	s.owned = &ownership{o, h.url, h.started.Load()}
+	s.owned = &ownership{o, h.url}
 	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other owners have written since the last one was filled
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, s.env.Clock, cfg.Logger)
 	h.forgetting.Lock()

@@ -74,7 +74,6 @@ func startMachine(ctx context.Context, cfg Config, s shared, last func()) (_ *Ma
 		m.release()
 		return nil, adviseOnDamage(err, cfg.Data)
 	}
-	host.started.Store(true)
 	return m, nil
 }
 
@@ -91,7 +90,7 @@ func (m *Machine) Close(ctx context.Context) error {
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
-		FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
+		ClockOffset: cfg.Limits.ClockOffset, Final: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
 		Front: web_.Config{Log: h.log, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
 	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
 		return c, err

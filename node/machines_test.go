@@ -76,6 +76,7 @@ func TestMachinesGrowAndShrinkALocation(t *testing.T) {
 	_, err = node.Start(within(t), alone)
 	wantMisconfigured(t, err, "belongs to a location of several machines")
 	alone.Data = t.TempDir()
+	g.must(os.MkdirAll(filepath.Join(g.configs[2].Data, "spool"), 0o700))
 	g.must(node.Restore(within(t), g.configs[2].Data, alone.Data, true, encryption))
 	single, err = node.Start(within(t), alone)
 	g.must(err)
@@ -136,6 +137,27 @@ func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
 	g.isolated.Store(nil)
 	g.moveTo(old)
 	g.wantCount(old, 1)
+}
+
+func TestMachinesAvoidWrongClocksAndLeaveTogether(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 1, "syd")
+	g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
+	g.start(0, 1, 2)
+	old := g.owner(0, 1, 2)
+	wrong, right := (old+1)%3, (old+2)%3
+	g.ahead[wrong].Store(time.Hour.Milliseconds())
+	eventually(t, "the follower notices its clock", func() bool { return g.machines[old].Members().List()[wrong].Detail == "its clock is wrong" })
+	g.ahead[old].Store(time.Hour.Milliseconds())
+	g.createCollection(g.owner(right))
+
+	eventually(t, "the location leaves", func() bool { return g.client(wrong).Leave(within(t)) == nil || len(g.machines[right].Failed()) > 0 })
+	for i, m := range g.machines[:3] {
+		eventually(t, "a machine ends", func() bool { return len(m.Failed()) > 0 })
+		if err := <-m.Failed(); !errors.Is(err, node.ErrLeft) {
+			t.Errorf("machine %d: %v", i, err)
+		}
+	}
 }
 
 func flipBits(t *testing.T, pattern string) {

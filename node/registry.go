@@ -38,6 +38,8 @@ type registration struct {
 	Directory []cluster.Stamp `json:"directory,omitempty"`
 	// Alone says that a restored location goes on without the others, which are gone for good.
 	Alone bool `json:"alone"`
+	// Out says that the location has left the planet or was evicted. A start lets it join again, but a takeover by another machine does not.
+	Out bool `json:"out,omitempty"`
 	// KeepLocal says that the local collections and subscriptions of a backup outlive the join that is asked for.
 	KeepLocal bool `json:"keepLocal,omitempty"`
 }

@@ -61,7 +61,7 @@ func (n *Node) openRoot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if owned := n.shared.owned; owned != nil && owned.takeover {
+	if owned := n.shared.owned; owned != nil && owned.Takeover {
 		return nil // nobody has asked to reset credentials that were changed since
 	}
 	// A key that was only remembered may have been removed since; without any, the first start was cut short.

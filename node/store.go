@@ -9,11 +9,25 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// store is the store of a location. Reads go to the disk of this machine.
+// store is the store of a location. Reads also go through the writer, which ends them when another machine has taken over.
 type store struct {
 	*pebble.DB
 	writer kv.DB // takes the batches: DB itself, or what passes them on to it
 }
+
+// Get implements kv.DB.
+func (s *store) Get(key []byte) ([]byte, bool, error) { return s.writer.Get(key) }
+
+// View implements kv.DB.
+func (s *store) View(key []byte, read func([]byte) error) (bool, error) {
+	return s.writer.View(key, read)
+}
+
+// Scan implements kv.DB.
+func (s *store) Scan(lower, upper []byte) (kv.Iterator, error) { return s.writer.Scan(lower, upper) }
+
+// Snapshot implements kv.DB.
+func (s *store) Snapshot() kv.Snapshot { return s.writer.Snapshot() }
 
 // NewBatch implements kv.DB.
 func (s *store) NewBatch() kv.Batch { return s.writer.NewBatch() }

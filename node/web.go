@@ -153,9 +153,11 @@ func (n *Node) engine() *query.Engine {
 		Running: int(l.Running), Waiting: int(l.Waiting), CachedPlans: int(l.Plans), SlowAfter: l.Slow}})
 }
 
+const spoolName = "spool"
+
 // spoolFolder holds the temporary files of imports and exports. They leave twice the reserve free, so that they never make the location read-only.
 func spoolFolder(cfg *Config) *spool.Folder {
-	return &spool.Folder{Path: filepath.Join(cfg.Data, "spool"), Reserve: 2 * cfg.Limits.DiskReserve}
+	return &spool.Folder{Path: filepath.Join(cfg.Data, spoolName), Reserve: 2 * cfg.Limits.DiskReserve}
 }
 
 func apiLimits(l *LimitsConfig) api.Limits {

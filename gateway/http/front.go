@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -27,6 +27,12 @@ func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 		return true
 	})
 	return &Front{port, newHTTPServer(handler, port.MarkUsed, cfg.Log)}
+}
+
+// NewInnerFront makes a front for the requests of the other machines' proxies, which detect stalled clients themselves.
+func NewInnerFront(connections int, handler http.Handler, log *slog.Logger) *Front {
+	port := listen.New(listen.Config{Connections: connections, NoStallTimeout: true})
+	return &Front{port, newHTTPServer(handler, port.MarkUsed, log)}
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
@@ -58,8 +64,8 @@ func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
 	defer cancel()
 	cut := make(chan struct{})
 	abort := func() { // Shutdown cannot close a connection of the front
-		control, past := http.NewResponseController(w), time.Unix(1, 0)
-		_, _ = control.SetReadDeadline(past), control.SetWriteDeadline(past)
+		control := http.NewResponseController(w)
+		_, _ = control.SetReadDeadline(brokenOff), control.SetWriteDeadline(brokenOff)
 	}
 	keep := context.AfterFunc(s.relays.open, func() {
 		defer close(cut)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -18,8 +19,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// ErrNotSent marks an error of Proxy.Forward after which the request is untouched.
-var ErrNotSent = errors.New("the request was not sent")
+// Marks of the errors of Proxy.Forward. Without one, the outcome of the request is unknown.
+var (
+	ErrRepeatable = errors.New("the request can be forwarded again")
+	ErrBadBody    = errors.New("the body of the request could not be read")
+)
 
 // Proxy forwards the requests of a Front to another machine of the location, WebSockets and endless replies included.
 type Proxy struct {
@@ -66,15 +70,48 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 			return nil
 		}}
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	if hr.ProtoMajor > 1 {
+		w = streamWriter{w, p.clock}
+	}
 	proxy.ServeHTTP(w, hr.WithContext(httptrace.WithClientTrace(hr.Context(), trace)))
 	if unframed != nil && control.Flush() == nil {
 		listen.SetResetOnClose(unframed, false)
 	}
-	if err != nil && !connected.Load() {
-		return errors.Join(ErrNotSent, err)
+	switch bodyErr := body.end(); {
+	case err == nil:
+	case !connected.Load() || onlyReads(hr):
+		return errors.Join(ErrRepeatable, err)
+	case bodyErr != nil && !errors.Is(bodyErr, io.EOF):
+		return fmt.Errorf("%w: %w", ErrBadBody, bodyErr)
 	}
 	return err
 }
+
+// onlyReads reports whether a request has no effect and no body. A public function may write on GET.
+func onlyReads(hr *http.Request) bool {
+	var p path
+	return (hr.Method == http.MethodGet || hr.Method == http.MethodHead) && hr.ContentLength == 0 && hr.Header.Get("Upgrade") == "" &&
+		p.cut(hr.URL) == nil && p.at(0) != publicPrefix
+}
+
+// streamWriter cuts off an HTTP/2 client that stops reading. For HTTP/1.1, package listen does that.
+type streamWriter struct {
+	http.ResponseWriter
+	clock env.Clock
+}
+
+func (w streamWriter) Write(data []byte) (int, error) {
+	control := http.NewResponseController(w.ResponseWriter)
+	_ = control.SetWriteDeadline(deadlineIn(w.clock, stallTimeout)) // the write reports a closed stream
+	n, err := w.ResponseWriter.Write(data)
+	if err == nil {
+		err = errors.Join(control.Flush(), control.SetWriteDeadline(time.Time{}))
+	}
+	return n, err
+}
+
+// Unwrap lets http.ResponseController flush the headers.
+func (w streamWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // proxiedBody gives each read of a body a deadline. The transport may still read when the handler has returned.
 type proxiedBody struct {
@@ -99,10 +136,12 @@ func (b *proxiedBody) Read(into []byte) (int, error) {
 	return n, err
 }
 
-func (b *proxiedBody) end() {
+// end stops further reads, and returns the error of the last one.
+func (b *proxiedBody) end() (last error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.err = cmp.Or(b.err, http.ErrBodyReadAfterClose)
+	last, b.err = b.err, cmp.Or(b.err, http.ErrBodyReadAfterClose)
+	return last
 }
 
 type copyBuffer = [16 << 10]byte

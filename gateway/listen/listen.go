@@ -21,8 +21,10 @@ type Config struct {
 	TLS             *tls.Config // nil serves plain connections only
 	AskCertificates bool        // TLS clients that do not announce HTTP are asked for a certificate
 	TLSOnly         bool        // plain connections are closed
-	Clock           env.Clock   // the real one, because it sets deadlines of sockets
-	Protocols       []Protocol  // the caller of Accept serves every connection that none of these takes
+	// NoStallTimeout is for listeners of TLS connections, which do not survive the write deadlines that detect a stall.
+	NoStallTimeout bool
+	Clock          env.Clock  // the real one, because it sets deadlines of sockets
+	Protocols      []Protocol // the caller of Accept serves every connection that none of these takes
 }
 
 // Protocol is a protocol that is identified by the first byte of a connection,
@@ -52,7 +54,10 @@ func New(cfg Config) *Port {
 }
 
 // Listener wraps a listener. Its connections read and write decrypted bytes.
-func (p *Port) Listener(l net.Listener) net.Listener { return &listener{Listener: l, port: p} }
+func (p *Port) Listener(l net.Listener) net.Listener {
+	closed := make(chan struct{})
+	return &listener{Listener: l, port: p, closed: closed, markClosed: sync.OnceFunc(func() { close(closed) })}
+}
 
 // SlotsInUse counts the open connections and the calls of Accept that wait for one.
 func (p *Port) SlotsInUse() int { return len(p.slots) }
@@ -92,18 +97,33 @@ func (p *Port) register(c *conn) {
 
 type listener struct {
 	net.Listener
-	port *Port
+	port       *Port
+	closed     <-chan struct{}
+	markClosed func()
+}
+
+// Close also ends an Accept that waits for a slot.
+func (l *listener) Close() error {
+	l.markClosed()
+	return l.Listener.Close()
 }
 
 // Accept waits for a free slot and then for the next connection.
 func (l *listener) Accept() (net.Conn, error) {
-	l.port.slots <- struct{}{}
+	select {
+	case l.port.slots <- struct{}{}:
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		<-l.port.slots
 		return nil, err
 	}
-	c := &conn{Conn: &stallConn{Conn: raw, clock: l.port.cfg.Clock}, port: l.port}
+	if !l.port.cfg.NoStallTimeout {
+		raw = &stallConn{Conn: raw, clock: l.port.cfg.Clock}
+	}
+	c := &conn{Conn: raw, port: l.port}
 	l.port.register(c)
 	return c, nil
 }

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
@@ -34,7 +33,7 @@ type clients struct {
 func newClients(cfg *Config, s *state, ps *peers) *clients {
 	c := &clients{cfg: cfg, state: s, peers: ps}
 	c.direct = gateway.NewFront(cfg.Front, http.HandlerFunc(c.serveDirect), c.serveMQTT)
-	c.forwarded = gateway.NewFront(gateway.Config{Log: cfg.Log, Connections: MaxMachines * cfg.Front.Connections}, http.HandlerFunc(c.serveForwarded), func(net.Conn) {})
+	c.forwarded = gateway.NewInnerFront(MaxMachines*cfg.Front.Connections, http.HandlerFunc(c.serveForwarded), cfg.Log)
 	return c
 }
 
@@ -89,51 +88,30 @@ func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 }
 
 func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
-	lost := false
+	var failure error
 	reached := c.state.hold(hr.Context(), func(v *view) bool {
 		if local := v.localGateway(); local != nil {
-			return local.TryHTTP(w, hr)
+			return local.TryHTTP(&fencedReply{ResponseWriter: w, owner: v.owner}, hr)
 		}
 		owner := c.peers.owner(v)
 		if owner == nil || hops >= maxHops {
 			return false
 		}
 		err := owner.proxy.Forward(w, hr, http.Header{clientHeader: {hr.RemoteAddr}, hopsHeader: {strconv.Itoa(hops + 1)}})
-		if errors.Is(err, gateway.ErrNotSent) {
+		if errors.Is(err, gateway.ErrRepeatable) {
 			return false
 		}
-		lost = err != nil
+		failure = err
 		return true
 	})
 	switch {
 	case !reached:
 		writeError(w, errcode.Fail(errcode.ShuttingDown, noOwner).WithHelp("Nothing was written. Repeat the request, or use another location."))
-	case lost:
-		e := errcode.Fail(errcode.ShuttingDown, "the machine that owned the location has gone, and the outcome of the request is unknown")
-		e.InDoubt = true
-		writeError(w, e.WithHelp("Repeat the request; a write with the same `Idempotency-Key`."))
+	case errors.Is(failure, gateway.ErrBadBody):
+		writeError(w, errcode.Fail(errcode.BadParameter, "%v", failure))
+	case failure != nil:
+		writeInDoubt(w)
 	}
-}
-
-func writeError(w http.ResponseWriter, e *errcode.Error) {
-	w.Header().Set("Retry-After", strconv.Itoa(e.RetryAfter))
-	writeJSON(w, e.Status, e.AppendJSON(nil))
-}
-
-func writeHealth(w http.ResponseWriter, healthy bool, reason string) {
-	status := http.StatusServiceUnavailable
-	if healthy {
-		status = http.StatusOK
-	}
-	body, _ := json.Marshal(map[string]any{"live": true, "ready": false, "reasons": []string{reason}, "readOnly": ""}) // these types cannot fail
-	writeJSON(w, status, body)
-}
-
-func writeJSON(w http.ResponseWriter, status int, body []byte) {
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
-	w.Header().Set("Access-Control-Allow-Origin", "*")
-	w.WriteHeader(status)
-	_, _ = w.Write(body) // the client has gone
 }
 
 // serveMQTT returns when the connection has ended. A client that finds no owner is disconnected, and connects again.

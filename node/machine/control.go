@@ -16,6 +16,7 @@ const (
 	reportPath = "/report"
 	joinPath   = "/join"  // a joinRequest, to the leader
 	drainPath  = "/drain" // true drains the machine, and false ends that
+	endPath    = "/end"   // the text of an error in Config.Final
 	copyPath   = "/copy"
 )
 
@@ -24,12 +25,22 @@ type joinRequest struct {
 	Group  uint64            `json:"group"` // of the data that the machine has; 0 for none
 }
 
-func controlHandler(cfg *Config, s *state, members *Membership) http.Handler {
+func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(reportPath, controlCall(s, func(context.Context, any) error { return nil }))
 	mux.Handle(joinPath, controlCall(s, members.admit))
 	mux.Handle(drainPath, controlCall(s, func(_ context.Context, drained bool) error {
 		s.update(func(v *view) { v.drained = drained })
+		return nil
+	}))
+	mux.Handle(endPath, controlCall(s, func(_ context.Context, text string) error {
+		s.update(func(v *view) { v.stopping = true })
+		for _, final := range cfg.Final {
+			if final.Error() == text {
+				fail(final)
+			}
+		}
+		fail(errors.New(text)) // only the first error counts; another version may word it differently
 		return nil
 	}))
 	mux.HandleFunc(copyPath, func(w http.ResponseWriter, _ *http.Request) {

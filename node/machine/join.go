@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// foundingDelay is how long a first machine listens for a group that it once belonged to. The members poll it several times meanwhile.
+// foundingDelay is the least time that a first machine listens for a group that it once belonged to. The members poll it several times meanwhile.
 const foundingDelay = 4 * pollInterval
 
 // enrol gives a machine without an identity one, by founding or joining a group.
@@ -57,7 +57,7 @@ func (l *lifecycle) knownAddresses(ctx context.Context) []string {
 	if len(addresses) > 0 {
 		return addresses
 	}
-	timer := l.cfg.Env.Clock.Timer(foundingDelay)
+	timer := l.cfg.Env.Clock.Timer(max(foundingDelay, l.cfg.Timeout))
 	defer timer.Stop()
 	select {
 	case caller := <-l.peers.link.callers:

@@ -10,7 +10,8 @@
 //	peers.go       what this machine knows of the others
 //	stores.go      the two stores, and damage to them
 //	join.go        founding, joining and copying
-//	lifecycle.go   following, owning and handing over
+//	lifecycle.go   following the log, and recovery from failures
+//	owning.go      running the location, and handing it over
 //	upkeep.go      the regular work beside the log
 //	membership.go  adding, promoting, draining and removing
 //	clients.go     the way of a client's request to the owner
@@ -41,6 +42,10 @@ type Config struct {
 	Join    []string      // addresses of other machines; without any, a new machine founds the group
 	Timeout time.Duration // how long the owner may be silent before another machine takes over
 	About   About
+	// ClockOffset is how far this machine's clock may be from the owner's.
+	ClockOffset time.Duration
+	// Final lists the errors of a location that end all its machines.
+	Final []error
 
 	Data        string
 	DiskReserve int64 // with less free space the machine avoids owning
@@ -88,6 +93,8 @@ type Ownership struct {
 	Mesh    env.Net // to and from other locations
 	// ClockChecked says that this machine's clock has lately agreed with the trusted one of the previous owner.
 	ClockChecked bool
+	// Takeover is false only if all machines that answer are starting.
+	Takeover bool
 }
 
 // Location is the running location.
@@ -139,6 +146,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 			m.state.pause(ctx, m.state.load(), recheckInterval)
 		}
 	}
+	m.state.update(func(v *view) { v.started = true })
 	return m, nil
 }
 
@@ -146,7 +154,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 func (m *Machine) serve(ctx context.Context) {
 	ports := m.cfg.Listeners
 	calls, forwarded := m.link.listen(controlStream), m.link.listen(httpStream)
-	m.control = &http.Server{Handler: controlHandler(m.cfg, m.state, m.members), ErrorLog: slog.NewLogLogger(m.cfg.Log.Handler(), slog.LevelDebug)}
+	m.control = &http.Server{Handler: controlHandler(m.cfg, m.state, m.members, m.fail), ErrorLog: slog.NewLogLogger(m.cfg.Log.Handler(), slog.LevelDebug)}
 	m.work.Go(func() { _ = m.control.Serve(calls) }) // it fails only when it is closed
 	m.work.Go(func() { m.fail(m.clients.forwarded.Serve(forwarded)) })
 	for _, port := range ports.Clients {
@@ -179,7 +187,7 @@ func (m *Machine) Failed() <-chan error { return m.failed }
 func (m *Machine) Members() *Membership { return m.members }
 
 // drainTimeout is how long a machine that stops waits for the requests that it has passed on.
-const drainTimeout = time.Second
+const drainTimeout = 2 * time.Second
 
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
 func (m *Machine) Close(ctx context.Context) error {

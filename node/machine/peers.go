@@ -58,11 +58,12 @@ func (ps *peers) close() {
 
 func (ps *peers) watch(p *peer) {
 	for wasUp := false; p.ctx.Err() == nil; _ = env.Sleep(p.ctx, ps.cfg.Env.Clock, pollInterval) {
+		asked := ps.cfg.Env.Clock.Monotonic()
 		r := p.poll(p.ctx)
 		switch {
 		case r == nil && ps.owner(ps.state.load()) != p:
 			p.disconnect()
-		case r != nil && r.ClockTrusted:
+		case r != nil && r.ClockTrusted && (ps.cfg.Env.Clock.Monotonic()-asked).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
 			ps.compareClock(r.WallMs)
 		}
 		if wasUp && r == nil && p.ctx.Err() == nil {
@@ -134,6 +135,10 @@ const (
 
 func (ps *peers) compareClock(wallMs int64) {
 	ps.clockCheck.Store(&clockCheck{ps.cfg.Env.Clock.Monotonic(), wallMs})
+	offset := time.Duration(ps.cfg.Env.Clock.WallMs()-wallMs) * time.Millisecond
+	if bad := offset.Abs() > ps.cfg.ClockOffset+maxClockOffsetMs*time.Millisecond; bad != ps.state.load().badClock {
+		ps.state.update(func(v *view) { v.badClock = bad })
+	}
 }
 
 // clockChecked reports whether the wall clock shows what that of the last owner would.

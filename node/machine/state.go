@@ -23,6 +23,8 @@ type view struct {
 	location Location   // nil unless it serves here
 	mesh     *connQueue // the location's listener for other locations
 
+	started  bool // Start has returned
+	badClock bool // it has disagreed with the last trusted clock of an owner
 	drained  bool
 	stopping bool
 	lowDisk  bool
@@ -42,6 +44,8 @@ func (v *view) unfit() string {
 		return "it is drained"
 	case v.replica == nil:
 		return v.activity
+	case v.badClock, v.location != nil && !v.location.ClockTrusted():
+		return "its clock is wrong"
 	case v.lowDisk:
 		return "its disk is nearly full"
 	}
@@ -117,6 +121,7 @@ type report struct {
 	Group        uint64              `json:"group"`
 	Members      []replicated.Member `json:"members"` // empty without a replica
 	Index        uint64              `json:"index"`
+	Started      bool                `json:"started"`
 	Leader       bool                `json:"leader"`
 	Serving      bool                `json:"serving"`
 	Copying      bool                `json:"copying"`
@@ -131,7 +136,7 @@ func (r *report) follows() bool { return r != nil && len(r.Members) > 0 }
 
 func (s *state) report() *report {
 	v := s.load()
-	r := &report{About: s.cfg.About, Self: v.self, Group: v.group, Serving: v.location != nil, Copying: v.copying, Drained: v.drained, Unfit: v.unfit()}
+	r := &report{About: s.cfg.About, Self: v.self, Group: v.group, Started: v.started, Serving: v.location != nil, Copying: v.copying, Drained: v.drained, Unfit: v.unfit()}
 	if v.replica != nil {
 		r.Members, r.Index, r.Leader = v.replica.Members(), v.replica.Index(), v.replica.IsLeader()
 	}

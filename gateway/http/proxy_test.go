@@ -1,0 +1,83 @@
+package http
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// proxyTo returns a server, not yet started, that forwards each request first to a machine that is down and then to a handler.
+func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
+	behind := httptest.NewServer(owner)
+	t.Cleanup(behind.Close)
+	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
+	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", behind.Listener.Addr().String()) })
+	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
+		if err := down.Forward(w, hr, nil); !errors.Is(err, ErrRepeatable) {
+			t.Errorf("without a connection: %v", err)
+		}
+		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}); err != nil {
+			fmt.Fprintf(w, "repeatable %v, bad body %v", errors.Is(err, ErrRepeatable), errors.Is(err, ErrBadBody))
+		}
+	}))
+	t.Cleanup(front.Close)
+	return front
+}
+
+func TestProxyKeepsTheRequest(t *testing.T) {
+	t.Parallel()
+	for _, http2 := range []bool{false, true} {
+		front := proxyTo(t, func(w http.ResponseWriter, hr *http.Request) {
+			body, _ := io.ReadAll(hr.Body)
+			fmt.Fprintln(w, hr.Host, hr.RequestURI, hr.Header["Added"], hr.Header["X-Forwarded-For"], string(body))
+		})
+		front.EnableHTTP2 = http2
+		front.StartTLS()
+		hr, _ := http.NewRequest("POST", front.URL+"/a%2Fb?q=1;2", strings.NewReader("body"))
+		hr.Host, hr.Header = "fra.example.org", http.Header{"Added": {"by the client"}, "X-Forwarded-For": {"192.0.2.1"}}
+		reply, err := front.Client().Do(hr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(reply.Body)
+		if reply.Body.Close(); err != nil || string(got) != "fra.example.org /a%2Fb?q=1;2 [by the proxy] [192.0.2.1] body\n" {
+			t.Errorf("%s: %q, %v", reply.Proto, got, err)
+		}
+	}
+}
+
+func TestProxyRepeatsOnlyReads(t *testing.T) {
+	t.Parallel()
+	front := proxyTo(t, func(_ http.ResponseWriter, hr *http.Request) {
+		_, _ = io.Copy(io.Discard, hr.Body)
+		panic(http.ErrAbortHandler)
+	})
+	front.Start()
+	for _, c := range []struct{ line, rest, want string }{
+		{"GET /_api/document/c/k", "\r\n", "repeatable true, bad body false"},
+		{"GET /" + publicPrefix + "/demo/shop/f", "\r\n", "repeatable false, bad body false"},
+		{"POST /_api/document/c", "Content-Length: 2\r\n\r\n{}", "repeatable false, bad body false"},
+		{"POST /_api/document/c", "Transfer-Encoding: chunked\r\n\r\nnonsense\r\n", "repeatable false, bad body true"},
+	} {
+		conn, err := net.Dial("tcp", front.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r\n%s", c.line, c.rest)
+		reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := io.ReadAll(reply.Body); string(got) != c.want {
+			t.Errorf("%s %q: %s", c.line, c.rest, got)
+		}
+	}
+}

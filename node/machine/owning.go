@@ -1,0 +1,138 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// own runs the location until this machine is deposed or hands it over. It returns only errors that end the machine.
+func (l *lifecycle) own(ctx context.Context, replica *replicated.Replica) error {
+	l.state.update(func(v *view) { v.owning = true })
+	defer l.state.update(func(v *view) { v.owning = false })
+	if l.handOver(ctx, replica) {
+		return nil
+	}
+	if v := l.state.load(); v.badClock { // its stamps would be wrong for good, and documents would expire early
+		l.cfg.Log.Error("this machine cannot own the location: set its clock, and restart it")
+		l.state.pause(ctx, v, pollInterval)
+		return nil
+	}
+	owner, err := replica.Claim()
+	if err == nil {
+		err = l.runLocation(owner, replica)
+	}
+	if final := l.finalOf(err); final != nil {
+		l.endOthers(ctx, final)
+		return err
+	}
+	if err != nil && !errors.Is(err, replicated.ErrDeposed) && !l.cfg.Host.Restartable(err) {
+		return err
+	}
+	if err != nil {
+		l.cfg.Log.Warn("the location has stopped on this machine", "reason", err)
+		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
+	}
+	l.handOver(ctx, replica)
+	return nil
+}
+
+// runLocation returns nil if it has stopped the location for a handover.
+func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Replica) error {
+	ctx, yield := context.WithCancel(owner.Context())
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer owner.Close() // the location closes it too, unless its start fails early
+	defer yield()
+	watcher.Go(func() {
+		defer yield()
+		for v := l.state.load(); ctx.Err() == nil && !v.stopping; v = l.state.load() {
+			if v.unfit() != "" && l.machine.members.successor(ctx, replica) != nil {
+				if v.location != nil && !v.location.ClockTrusted() {
+					l.state.update(func(v *view) { v.badClock = true })
+				}
+				return
+			}
+			l.state.pause(ctx, v, pollInterval)
+		}
+	})
+	location, err := l.cfg.Host.StartLocation(ctx, Ownership{Machine: l.machine, Store: owner, Mesh: meshNet{l.cfg, l.state, owner}, ClockChecked: l.peers.clockChecked(),
+		Takeover: l.isTakeover(ctx)})
+	if err == nil {
+		err = l.serve(ctx, owner, location)
+	}
+	if errors.Is(owner.Err(), replicated.ErrDeposed) && l.finalOf(err) == nil {
+		return owner.Err()
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+func (l *lifecycle) isTakeover(ctx context.Context) bool {
+	return l.state.load().started || slices.ContainsFunc(l.peers.all(), func(p *peer) bool {
+		r := p.poll(ctx)
+		return r != nil && r.Started
+	})
+}
+
+func (l *lifecycle) finalOf(err error) error {
+	for _, final := range l.cfg.Final {
+		if errors.Is(err, final) {
+			return final
+		}
+	}
+	return nil
+}
+
+// endOthers stops the other machines. One that misses this gets the same error if it takes over.
+func (l *lifecycle) endOthers(ctx context.Context, final error) {
+	var calls sync.WaitGroup
+	for _, p := range l.peers.all() {
+		calls.Go(func() { _, _ = p.call(ctx, endPath, final.Error()) })
+	}
+	calls.Wait()
+}
+
+func (l *lifecycle) serve(ctx context.Context, owner *replicated.Owner, location Location) (err error) {
+	l.state.update(func(v *view) { v.owner, v.location = owner, location })
+	l.cfg.Log.Info("this machine owns the location")
+	select {
+	case <-ctx.Done():
+	case err = <-location.Failed():
+	}
+	l.state.update(func(v *view) { v.owner, v.location, v.mesh = nil, nil, nil })
+	if err := location.Close(context.WithoutCancel(ctx)); err != nil && !errors.Is(err, replicated.ErrDeposed) {
+		l.cfg.Log.Warn("stopping the location", "error", err)
+	}
+	return err
+}
+
+// handOver passes the leadership on if this machine is unfit to own and another is not. It reports whether it did.
+func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) bool {
+	reason := l.state.load().unfit()
+	if reason == "" || !replica.IsLeader() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	next := l.machine.members.successor(ctx, replica)
+	if next == nil {
+		return false
+	}
+	if err := replica.Transfer(ctx, next.member); err != nil {
+		l.cfg.Log.Warn("the handover has failed", "to", nameOf(next.member.ID), "error", err)
+		return false
+	}
+	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
+	// Until the successor serves, other machines may still send their clients here.
+	for r := next.poll(ctx); r != nil && !r.Serving; r = next.poll(ctx) {
+		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
+	}
+	return true
+}
