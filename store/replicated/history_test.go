@@ -1,0 +1,177 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// What the checkers report.
+var (
+	errLost      = errors.New("an acknowledged batch is lost")
+	errTwoOwners = errors.New("the batches of two owners both count")
+	errUnequal   = errors.New("stores differ at the same position")
+	errStale     = errors.New("the history is not linearizable")
+)
+
+// writer numbers its batches from memory, like the sequencer of a fabric. If two owners count at once, a number is used twice.
+type writer struct {
+	*process
+	owner    *Owner
+	apply    func(kv.Batch) (kv.Pending, error)
+	turn     semaphore
+	sequence int
+}
+
+func newWriter(p *process, owner *Owner) *writer {
+	last, _, err := owner.Get([]byte("sequence"))
+	if err != nil {
+		owner.end(err)
+	}
+	sequence, _ := strconv.Atoi(string(last))
+	return &writer{p, owner, owner.Apply, newSemaphore(), sequence}
+}
+
+// unknown is the time at which a write returns whose outcome the client has not learned.
+const unknown = math.MaxInt64
+
+// write sets a register to a new value, and leaves a key of that name.
+func (w *writer) write(padding int) error {
+	w.turn.acquire()
+	defer w.turn.release()
+	h := &w.cluster.history
+	call := h.now.Add(1)
+	w.sequence++
+	name, sequence := fmt.Sprint("w", call), []byte(strconv.Itoa(w.sequence))
+	b := w.owner.NewBatch()
+	b.Set([]byte(name), sequence)
+	b.Set([]byte("padding"), make([]byte, padding))
+	b.Set([]byte("register"), []byte(name))
+	b.Set([]byte("sequence"), sequence)
+	_, err := w.apply(b)
+	op := porcupine.Operation{Input: name, Call: call, Return: h.now.Add(1)}
+	if err != nil {
+		op.Return = unknown
+	}
+	h.add(op)
+	return err
+}
+
+func (w *writer) read(confirm func() error) error {
+	h := &w.cluster.history
+	call := h.now.Add(1)
+	if err := confirm(); err != nil {
+		return err
+	}
+	value, _, err := w.owner.Get([]byte("register"))
+	if err == nil {
+		h.add(porcupine.Operation{Output: string(value), Call: call, Return: h.now.Add(1)})
+	}
+	return err
+}
+
+func (w *writer) handOver(to *machine) error {
+	_ = w.owner.Close()
+	return w.replica.Transfer(w.ctx, to.member)
+}
+
+// history is what clients and stores have shown.
+type history struct {
+	now        atomic.Int64 // logical, because many events share one instant of virtual time
+	mu         sync.Mutex
+	operations []porcupine.Operation
+	digests    sync.Map // by index
+	unequal    atomic.Bool
+}
+
+func (h *history) add(op porcupine.Operation) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.operations = append(h.operations, op)
+}
+
+// sample compares a store with all others that were seen at its position.
+func (h *history) sample(store *pebble.DB) error {
+	s := store.Snapshot()
+	defer s.Close()
+	position, err := PositionOf(s)
+	if err != nil {
+		return err
+	}
+	it, err := s.Scan(nil, nil)
+	if err != nil {
+		return err
+	}
+	var digest uint32
+	for it.Next() {
+		digest = crc32.Update(crc32.Update(digest, crc32.IEEETable, it.Key()), crc32.IEEETable, it.Value())
+	}
+	if err := it.Close(); err != nil {
+		return err
+	}
+	if first, _ := h.digests.LoadOrStore(position.Index, digest); first != digest {
+		h.unequal.Store(true)
+	}
+	return nil
+}
+
+// storedWrites returns the sequence number of each write.
+func storedWrites(store kv.Reader) (map[string]string, error) {
+	it, err := store.Scan([]byte("w"), []byte("x"))
+	if err != nil {
+		return nil, err
+	}
+	writes := map[string]string{}
+	for it.Next() {
+		writes[string(it.Key())] = string(it.Value())
+	}
+	return writes, it.Close()
+}
+
+var register = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, written, read any) (bool, any) {
+		if written != nil {
+			return true, written
+		}
+		return read == state, state
+	},
+}
+
+func (h *history) check(stored map[string]string) (found error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var effective []porcupine.Operation
+	for _, op := range h.operations {
+		if name, isWrite := op.Input.(string); isWrite && stored[name] == "" {
+			if op.Return == unknown {
+				continue
+			}
+			found = errors.Join(found, fmt.Errorf("%w: %s", errLost, name))
+		}
+		effective = append(effective, op)
+	}
+	used := map[string]bool{}
+	for _, sequence := range stored {
+		if used[sequence] {
+			found = errors.Join(found, fmt.Errorf("%w: number %s", errTwoOwners, sequence))
+		}
+		used[sequence] = true
+	}
+	if h.unequal.Load() {
+		found = errors.Join(found, errUnequal)
+	}
+	if !porcupine.CheckOperations(register, effective) {
+		found = errors.Join(found, errStale)
+	}
+	return found
+}

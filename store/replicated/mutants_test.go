@@ -1,0 +1,150 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/kvtest"
+)
+
+// quickElections end long before a lease does.
+var quickElections = layout{size: 3, timeout: 10 * time.Millisecond}
+
+// Each scenario passes as it is, and fails the named checker with its defect.
+func TestCheckersCatchMutants(t *testing.T) {
+	t.Parallel()
+	for name, m := range map[string]struct {
+		layout   layout
+		scenario func(c *cluster, mutated bool) error
+		want     error
+	}{
+		"lying disk":            {threeMachines, lyingDisk, errLost},
+		"reused ID":             {threeMachines, reusedID, errLost},
+		"early acknowledgement": {threeMachines, earlyAcknowledgement, errLost},
+		"no fence":              {threeMachines, noFence, errTwoOwners},
+		"write beside the log":  {threeMachines, writeBesideLog, errUnequal},
+		"incomplete copy":       {threeMachines, incompleteCopy, errUnequal},
+		"skipped Confirm":       {threeMachines, readAtFrozenOwner, errStale},
+		"standing clock":        {threeMachines, standingClock, errStale},
+		"skipped lease wait":    {quickElections, skippedLeaseWait, errStale},
+	} {
+		for _, want := range []error{nil, m.want} {
+			t.Run(fmt.Sprint(name, "/", want != nil), func(t *testing.T) {
+				t.Parallel()
+				simulate(t, m.layout, func(c *cluster) {
+					if err := m.scenario(c, want != nil); !errors.Is(err, want) {
+						c.t.Errorf("the checkers report %v, want %v", err, want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func lyingDisk(c *cluster, mutated bool) error {
+	for _, m := range c.machines {
+		m.lies.Store(mutated)
+	}
+	must(c.t, c.owner().write(0))
+	for _, m := range c.machines {
+		m.killAndWait()
+	}
+	c.heal()
+	return c.violations(c.machines...)
+}
+
+// reusedID replaces the disk of one of the two machines that have a batch, while the other is off.
+func reusedID(c *cluster, mutated bool) error {
+	first, replaced, behind := c.machines[0], c.machines[1], c.machines[2]
+	behind.killAndWait()
+	must(c.t, c.owner().write(0))
+	first.killAndWait()
+	replaced.killAndWait()
+	if replaced.disk = newDisk(); !mutated {
+		replaced.member.ID = "new"
+	}
+	replaced.off.Store(false)
+	behind.off.Store(false)
+	if mutated {
+		return c.violations(replaced, behind)
+	}
+	time.Sleep(10 * c.timeout)
+	c.heal()
+	return c.violations(first, behind)
+}
+
+func earlyAcknowledgement(c *cluster, mutated bool) error {
+	w := c.owner()
+	if w.isolate(); mutated {
+		w.apply = func(b kv.Batch) (kv.Pending, error) {
+			c.work.Go(func() { _, _ = w.owner.Apply(b) })
+			return committed{}, nil
+		}
+	}
+	_ = w.write(0)
+	return c.violations(c.machines[1:]...)
+}
+
+// noFence revives an owner after the next claim, so that only the epoch in its records keeps them from counting.
+func noFence(c *cluster, mutated bool) error {
+	old := c.owner()
+	old.owner.end(errSuperseded)
+	next := c.owner()
+	must(c.t, next.write(0))
+	revived := &Owner{DB: old.store, replica: old.replica, ctx: c.ctx, end: func(error) {}, appending: newSemaphore()}
+	if revived.epoch.Store(old.owner.epoch.Load()); mutated {
+		revived.epoch.Store(next.owner.epoch.Load())
+	}
+	old.apply = revived.Apply
+	_ = old.write(0)
+	return c.violations(c.machines...)
+}
+
+func writeBesideLog(c *cluster, mutated bool) error {
+	var db kv.DB = c.owner().owner
+	if mutated {
+		db = c.owner().store
+	}
+	kvtest.Put(c.t, db, "key", "value")
+	return c.violations(c.machines...)
+}
+
+func incompleteCopy(c *cluster, mutated bool) error {
+	leaveBehind(c)
+	c.machines[2].dropsFrames.Store(mutated)
+	c.heal()
+	return c.violations(c.machines...)
+}
+
+// readAtFrozenOwner reads at an owner with a fresh lease, as soon as its successor has written.
+func readAtFrozenOwner(c *cluster, skipConfirm bool) error {
+	old := c.owner()
+	must(c.t, old.write(0))
+	old.freeze()
+	c.work.Go(func() { _ = old.write(0) })
+	must(c.t, c.ownerAmong(c.machines[1:]...).write(0))
+	confirm := old.owner.Confirm
+	if skipConfirm {
+		confirm = old.owner.Err
+	}
+	c.work.Go(func() { _ = old.read(confirm) })
+	synctest.Wait()
+	c.heal()
+	return c.violations(c.machines[1:]...)
+}
+
+func standingClock(c *cluster, mutated bool) error {
+	c.machines[0].clockStands.Store(mutated)
+	return readAtFrozenOwner(c, false)
+}
+
+func skippedLeaseWait(c *cluster, mutated bool) error {
+	for _, m := range c.machines {
+		m.skipsWaits.Store(mutated)
+	}
+	return readAtFrozenOwner(c, false)
+}
