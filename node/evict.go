@@ -139,7 +139,11 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 			titles[s.Obstacle] = append(titles[s.Obstacle], e.title(s.fabric))
 		case eviction.Lost:
 			at := slices.DeleteFunc(slices.Clone(e.request.Locations), func(name string) bool { return !s.fabric.Locations[name] })
-			losses = append(losses, fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.title(s.fabric), strings.Join(at, " and ")))
+			loss := fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.title(s.fabric), strings.Join(at, " and "))
+			if e.request.Replace {
+				loss += " (if a continuous backup has it, give the replacement another backup.to, or its retention will delete that only copy)"
+			}
+			losses = append(losses, loss)
 		}
 	}
 	for obstacle, fabrics := range titles {

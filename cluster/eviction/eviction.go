@@ -67,7 +67,7 @@ func blocked(before, after string) Step {
 }
 
 // Objections returns the reasons against a replacement that concern no single fabric. All other locations must have answered,
-// because a silent one may still hear a target, or may have taken over as an anchor.
+// because a silent or outdated one may still hear a target, or may have taken over as an anchor.
 func (s Survey) Objections() (reasons []string) {
 	if !s.Replace {
 		return nil
@@ -77,6 +77,9 @@ func (s Survey) Objections() (reasons []string) {
 		r := s.Reports[name]
 		if r.Err != nil {
 			reasons = append(reasons, fmt.Sprintf("location %q cannot be reached: try again when it can, or name it too if it is gone for good (%v)", name, r.Err))
+		}
+		if r.Outdated {
+			reasons = append(reasons, fmt.Sprintf("location %q runs an older version, which cannot report its anchors: upgrade it first, or use location evict", name))
 		}
 		for _, target := range r.Up {
 			if !running[target] {

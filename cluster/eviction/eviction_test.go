@@ -44,3 +44,13 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedLocationPreventsOnlyAReplacement(t *testing.T) {
+	t.Parallel()
+	for replace, want := range map[bool]int{false: 0, true: 1} {
+		s := Survey{Targets: []string{"x"}, Replace: replace, Reports: map[string]Report{"a": {}, "b": {Outdated: true}}}
+		if got := s.Objections(); len(got) != want {
+			t.Errorf("replace %v: got %q", replace, got)
+		}
+	}
+}
