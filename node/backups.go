@@ -40,6 +40,12 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 	b.shipper = backup.NewShipper(backup.Config{DB: db.writer, Store: backup.StoreInfo{Format: pebble.FormatVersion, Encrypted: encrypted}, Env: e, Log: log,
 		Repository: b.repository, LogInterval: c.LogInterval, SnapshotInterval: c.SnapshotInterval, Retention: c.Retention, BufferBytes: c.Buffer,
 		CheckSnapshot: func(state kv.Reader) error { return checkNotForgotten(state, db) },
+		GapStartMs:    newRegistry(db).timeAt(backupGapKey),
+		SaveGapStart: func(timeMs int64) {
+			if err := newRegistry(db).put(backupGapKey, timeMs); err != nil {
+				log.Warn("the metric of the backup's lag may be wrong after the next start", "error", err)
+			}
+		},
 		OnSnapshot: func(timeMs int64) {
 			if err := newRegistry(db).setLastBackup(timeMs); err != nil {
 				log.Warn("the backup is complete, but the metrics will not show it", "error", err)
@@ -130,7 +136,7 @@ func (b *backups) close(ctx context.Context) {
 }
 
 var (
-	metricBackupLag    = prometheus.NewDesc("selvedge_backup_lag_seconds", "Age of the newest state that the continuous backup can restore, at most the time since the start; 0 without backup.to.", nil, nil)
+	metricBackupLag    = prometheus.NewDesc("selvedge_backup_lag_seconds", "Age of the newest state that the continuous backup can restore. After a restart it counts from the first start that no snapshot has followed; 0 without backup.to.", nil, nil)
 	metricBackupBuffer = prometheus.NewDesc("selvedge_backup_buffer_bytes", "Writes that wait in memory for the object store. At backup.buffer the backup gets a gap.", nil, nil)
 )
 

@@ -82,8 +82,10 @@ func memberNames(members member.Table) (names []string) {
 func (r registry) setLastBackup(unixMs int64) error { return r.put(backupKey, unixMs) }
 
 // lastBackup returns the time of the last backup. A missing or unreadable record gives 0, which raises the alert.
-func (r registry) lastBackup() (unixMs int64) {
-	data, found, err := r.db.Get(backupKey)
+func (r registry) lastBackup() (unixMs int64) { return r.timeAt(backupKey) }
+
+func (r registry) timeAt(key []byte) (unixMs int64) {
+	data, found, err := r.db.Get(key)
 	if err != nil || !found || json.Unmarshal(data, &unixMs) != nil {
 		return 0
 	}

@@ -120,17 +120,21 @@ func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func(
 	done := make(chan struct{})
 	h.node.go_(func(context.Context) {
 		defer close(done)
-		select {
-		case <-h.node.serving:
-			if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil {
-				run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
-			}
-		case <-ctx.Done():
-		}
+		runWhenReady(ctx, h, run)
 	})
 	return func() {
 		cancel()
 		<-done
+	}
+}
+
+func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, compute.Env)) {
+	select {
+	case <-h.node.serving:
+		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil {
+			run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
+		}
+	case <-ctx.Done():
 	}
 }
 

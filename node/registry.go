@@ -62,14 +62,15 @@ type registry struct {
 func newRegistry(db kv.DB) registry { return registry{db, &sync.Mutex{}} }
 
 var (
-	identityKey = []byte("nl")
-	backupKey   = []byte("nb") // see healthmetrics.go
-	numberKey   = []byte("nn")
-	droppedKeys = []byte("nd")
-	joinedSpace = []byte("nj")
-	unsentSpace = []byte("ns") // see recommit.go
-	fabricSpace = []byte("nf")
-	fabricEnd   = []byte("ng")
+	identityKey  = []byte("nl")
+	backupKey    = []byte("nb") // see healthmetrics.go
+	backupGapKey = []byte("nc") // see backups.go
+	numberKey    = []byte("nn")
+	droppedKeys  = []byte("nd")
+	joinedSpace  = []byte("nj")
+	unsentSpace  = []byte("ns") // see recommit.go
+	fabricSpace  = []byte("nf")
+	fabricEnd    = []byte("ng")
 )
 
 func (r registry) put(key []byte, v any) error {

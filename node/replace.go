@@ -145,7 +145,8 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	}
 	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, reg.Self, true, false
 	reg.Nonce, reg.KeepLocal = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true
-	n.log.Info("restored from a backup: joining the others again; when they are gone for good, restore with --alone", "fabric", reg.ID)
+	n.log.Info("restored from a backup: joining the others again; restore with --alone only if all other locations of the planet are gone for good; "+
+		"if just the members of this fabric are, start with an empty folder and use restore --collection", "fabric", reg.ID)
 	reply, err := n.askToJoin(ctx, reg)
 	if err != nil {
 		return err

@@ -32,6 +32,8 @@ type Restorer struct {
 	// Progress, if set, receives the bytes done so far. Each byte of a folder counts twice: it is copied,
 	// then verified.
 	Progress func(done, total int64)
+	// OnMissing, if set, receives each fabric that the location should have, and of which the backup has no complete copy.
+	OnMissing func(tenant, fabric string)
 
 	filter backup.Filter // of the keys of Plan
 }
@@ -80,7 +82,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 		discarded, err = r.verifyCopy(ctx, size)
 	}
 	if err == nil {
-		err = markRestored(r.Data, r.Alone, r.Encryption)
+		err = r.markRestored(r.Data)
 	}
 	if err != nil {
 		return nil, errors.Join(err, emptyFolder(fs, r.Data))
@@ -148,18 +150,12 @@ func emptyFolder(fs disk.FS, folder string) error {
 }
 
 // markRestored records that every fabric in a data folder needs a new incarnation.
-func markRestored(data string, alone bool, e EncryptionConfig) error {
-	db, err := e.openKeyed(data, pebble.Options{})
+func (r Restorer) markRestored(data string) error {
+	db, err := r.Encryption.openKeyed(data, pebble.Options{})
 	if err != nil {
 		return err
 	}
-	r := newRegistry(db)
-	regs, err := r.fabrics()
-	for i := 0; err == nil && i < len(regs); i++ {
-		regs[i].Restored, regs[i].Alone = true, alone
-		err = r.set(regs[i])
-	}
-	return errors.Join(err, replicated.Detach(db), db.Close())
+	return errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db), db.Close())
 }
 
 // copyFile copies one file and makes the copy durable.

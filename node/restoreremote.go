@@ -53,7 +53,7 @@ func (r Restorer) download(ctx context.Context) error {
 		err = errors.Join(r.Plan.Restore(ctx, db, r.filter, r.Progress), db.Close())
 	}
 	if err == nil {
-		err = markRestored(staging, r.Alone, r.Encryption)
+		err = r.markRestored(staging)
 	}
 	if err == nil {
 		err = moveStore(fs, staging, r.Data)

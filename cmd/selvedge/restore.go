@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,7 +59,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	keyFileFlag(c, &r.Encryption)
 	f.BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "accept the loss of all writes from the first damaged record of the write-ahead log on")
 	f.BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
-	f.StringVar(&o.at, "at", "", "restore the writes before this time, such as 2026-01-31T14:05:00Z (default: all that the backup has)")
+	f.StringVar(&o.at, "at", "", "restore the writes before this time, such as 2026-01-31T14:05:00Z (default: the newest state that can be restored)")
 	f.StringVar(&o.point.Generation, "generation", "", "history to restore, if the backup has several for that time")
 	o.bucket.add(c)
 	o.collection.add(c)
@@ -100,18 +101,30 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		}
 		result["location"], result["at"] = repository.Location, r.Plan.Time
 		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
+		if later := r.Plan.LaterLog; !later.IsZero() {
+			result["laterLog"] = later
+			fmt.Fprintf(a.err, "warning: later writes are not restored: the backup also has a log dated up to %s, which lacks a complete snapshot "+
+				"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(later))
+		}
 	}
 	if o.collection.name != "" {
 		return o.collection.run(ctx, a, r)
 	}
 	bar := progress.OfBytes(a.err, "restored")
 	r.Progress = bar.Set
+	var missing []string
+	r.OnMissing = func(tenant, fabric string) { missing = append(missing, tenant+"."+fabric) }
 	discarded, err := r.Run(ctx)
 	if bar.Close(); err != nil {
 		return err
 	}
 	for _, tail := range discarded {
 		fmt.Fprintln(a.err, "warning: discarded", tail)
+	}
+	if len(missing) > 0 {
+		result["missingFabrics"] = missing
+		fmt.Fprintf(a.err, "warning: the backup has no complete copy of these fabrics: %s; unless a running location has them, "+
+			"use a backup of another time or location\n", strings.Join(missing, ", "))
 	}
 	if o.point.Time != nil && !r.Alone {
 		fmt.Fprintln(a.err, "warning: without --alone, the location takes the present data of each fabric that has other members")

@@ -56,7 +56,10 @@ func TestRestoreReadsTheCallersTenant(t *testing.T) {
 		t.Errorf("not JSON: %s", restored.out)
 	}
 	kim("export", "d").wantOut(t, `{"_key":"of-kim"}`+"\n")
-	kim("restore", folder, "--collection", "c", "--as", "e", "--tenant", "nobody").want(t, exitFailed, "no fabric _system of the tenant nobody")
+	operator, _, _ := strings.Cut(testKey, ".")
+	kim("restore", folder, "--collection", "c", "--replace", "--tenant", operator).want(t, exitFailed, "not to "+operator)
+	kim("export", "c").wantOut(t, `{"_key":"of-kim"}`+"\n")
+	l.command(t, "restore", folder, "--collection", "c", "--replace", "--tenant", "acme").want(t, exitFailed, "not to acme")
 }
 
 func TestBackupCommandsRefuseFlagsWithoutEffect(t *testing.T) {

@@ -29,7 +29,7 @@ func (o *recoveryFlags) add(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.name, "collection", "", "restore only this collection of --fabric, into the running planet")
 	f.StringVar(&o.target, "as", "", "name of the restored collection (default: its own)")
-	f.StringVar(&o.tenant, "tenant", "", "tenant that has the collection in the backup (default: the caller's)")
+	f.StringVar(&o.tenant, "tenant", "", "refuse the restore unless the credentials belong to this tenant")
 	f.BoolVar(&o.replace, "replace", false, "drop the collection first if it exists")
 	f.BoolVar(&o.overwrite, "overwrite", false, "write the documents into the collection if it exists, and keep those with other keys")
 	f.BoolVar(&o.rowsOnly, "rows-only", false, "restore the documents without the definition")
@@ -56,12 +56,18 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 	if err != nil {
 		return err
 	}
+	tenant, err := callerTenant(ctx, a, planet)
+	if err != nil {
+		return fmt.Errorf("find the caller's tenant: %w", err)
+	}
+	if o.tenant = cmp.Or(o.tenant, tenant); o.tenant != tenant {
+		return advise(fmt.Errorf("the credentials belong to the tenant %s, not to %s", tenant, o.tenant),
+			"a collection is restored within its tenant: use a key or a user of that tenant")
+	}
 	exists, err := o.checkTarget(ctx, planet)
 	if err == nil && exists && o.replace {
-		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s at every location, and restore it from the backup?", o.target))
-	}
-	if err == nil && o.tenant == "" {
-		err = o.findTenant(ctx, a, planet)
+		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s in the fabric %s of the tenant %s at every location, and restore it from the backup?",
+			o.target, planet.FabricName(), tenant))
 	}
 	if err != nil {
 		return err
@@ -92,21 +98,22 @@ func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) 
 	return true, err
 }
 
-func (o *recoveryFlags) findTenant(ctx context.Context, a *app, planet *client.Client) error {
+func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, error) {
 	settings, _, err := a.settings()
 	if err != nil {
-		return err
+		return "", err
 	}
 	if parts := strings.Split(settings.APIKey, "."); len(parts) > 2 {
-		o.tenant = strings.Join(parts[:len(parts)-2], ".")
-		return nil
+		return strings.Join(parts[:len(parts)-2], "."), nil
 	}
-	users, err := planet.Users(ctx)
+	if tenants, err := planet.Tenants(ctx); err == nil && len(tenants) == 1 {
+		return tenants[0].Name, nil
+	}
+	users, err := planet.Users(ctx) // the operator sees all tenants, but only its own users
 	if err != nil || len(users) == 0 {
-		return advise(errors.Join(errors.New("the caller's tenant is unknown"), err), "name it with --tenant")
+		return "", advise(cmp.Or(err, errors.New("it has no users")), "use an API key, which names its tenant")
 	}
-	o.tenant = users[0].Tenant
-	return nil
+	return users[0].Tenant, nil
 }
 
 // extract writes the collection of the backup to a file, with its definition beside it.

@@ -164,7 +164,10 @@ func TestCrashAndStop(t *testing.T) {
 		w.bucket.down.Store(new(chunkFolder))
 		w.start()
 		w.write(1, 8, 10*time.Second)
-		w.wantRefused(nil, ErrNotCovered) // the newest log has no snapshot yet
+		w.wantState(Point{}, shipped.state) // the newest log has no snapshot yet
+		if p, err := w.cfg.Repository.Plan(w.Context(), Point{}); err != nil || !p.LaterLog.After(unshipped.at) || !p.Time.Before(unshipped.at) {
+			w.Errorf("plan %+v, error %v", p, err)
+		}
 		w.bucket.down.Store(nil)
 		w.pass(2 * time.Minute)
 		last := w.write(1, 8, 0)[0]
@@ -266,11 +269,9 @@ func TestClockThatIsSetBack(t *testing.T) {
 		m := w.write(1, 8, 5*time.Second)[0]
 		ranges, err := w.cfg.Repository.Ranges(w.Context())
 		w.must(err)
-		for _, at := range []*time.Time{&m.at, nil} {
-			if _, err := w.restore(Point{Time: at}); err == nil || !strings.Contains(err.Error(), "--generation") {
-				w.Errorf("at %v: %v", at, err)
-			}
-			w.wantState(Point{at, ranges[1].Generation}, m.state)
+		w.wantAmbiguous(Point{Time: &m.at})
+		for _, at := range []Point{{}, {nil, ranges[1].Generation}, {&m.at, ranges[1].Generation}} {
+			w.wantState(at, m.state)
 		}
 	})
 }

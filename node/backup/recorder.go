@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 
@@ -56,6 +57,11 @@ type recorder struct {
 	stripes  stripeLocks
 	mu       sync.Mutex
 	open     *openSegment // nil between generations
+
+	// latest has the last applied batch by its first stripe, under that stripe's lock. When these are durable, all are.
+	latest [len(stripeLocks{})]kv.Pending
+	// bypassed means that writers use the store directly, so latest is empty.
+	bypassed bool
 }
 
 type recordedBatch struct {
@@ -116,6 +122,9 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.
 	s, index := r.append(b)
 	pending, err := r.DB.Apply(b.Batch)
+	if err == nil {
+		r.latest[bits.TrailingZeros64(b.stripes)] = pending
+	}
 	if s != nil {
 		r.mu.Lock()
 		if applied := &s.batches[index]; err == nil {
@@ -195,6 +204,21 @@ func (r *recorder) barrier() error {
 	return pending.Wait()
 }
 
+// isOnlyFull reports whether a full disk has refused a batch, and lost none.
+func isOnlyFull(err error) bool { return errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync) }
+
+func waitForAll(batches []kv.Pending) error {
+	for _, pending := range batches {
+		if pending == nil {
+			continue
+		}
+		if err := pending.Wait(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // cut returns the durable part of the open segment, or nil between generations. The next segment reuses the memory of spare.
 // One goroutine at a time may call it.
 func (r *recorder) cut(spare []byte) *openSegment {
@@ -224,8 +248,8 @@ func (r *recorder) cut(spare []byte) *openSegment {
 		durable = b
 	}
 	if err == nil {
-		if err = r.barrier(); errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync) {
-			err = nil // a full disk refuses batches and loses none
+		if err = r.barrier(); isOnlyFull(err) {
+			err = nil
 		}
 	}
 	if err != nil {
@@ -264,9 +288,14 @@ func (r *recorder) position() (*position, error) {
 		p.generation, p.next.number, p.offset, p.timeMs = r.open.generation, r.open.number, len(r.open.data), r.open.untilMs
 	}
 	r.mu.Unlock()
+	latest := r.latest
 	r.applying.Unlock()
 	p.next.generation = p.generation.id
-	if err := r.barrier(); err != nil {
+	err := r.barrier()
+	if isOnlyFull(err) && !r.bypassed {
+		err = waitForAll(latest[:])
+	}
+	if err != nil {
 		return nil, errors.Join(err, p.state.Close())
 	}
 	return p, nil

@@ -14,7 +14,7 @@ const endOfTime = math.MaxInt64
 
 // Point selects a state.
 type Point struct {
-	// Time selects the state with all writes before it. Nil selects the newest state.
+	// Time selects the state with all writes before it. Nil selects the newest state that can be restored.
 	Time *time.Time
 	// Generation is needed only where the ranges of two generations overlap.
 	Generation string
@@ -24,6 +24,8 @@ type Point struct {
 type Plan struct {
 	Time  time.Time
 	Store StoreInfo
+	// LaterLog is the end of a log that seems newer than the state that the zero Point selects. It is zero if there is none.
+	LaterLog time.Time
 
 	repository *Repository
 	manifest   manifest
@@ -38,19 +40,24 @@ func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{repository: r, beforeMs: endOfTime}
+	if at == (Point{}) {
+		if at.Generation, p.LaterLog, err = c.currentGeneration(); err != nil {
+			return nil, err
+		}
+	}
 	timeMs, what := c.newest(at.Generation), "its newest writes, of "
 	if at.Time != nil {
 		timeMs, p.beforeMs, what = at.Time.UnixMilli(), at.Time.UnixMilli(), ""
 	}
 	p.Time = time.UnixMilli(timeMs).UTC()
 	bases := c.bases(timeMs, at.Generation)
-	switch last := c.snapshots[len(c.snapshots)-1]; {
-	case len(bases) == 0 && at.Generation != "":
+	switch {
+	case len(bases) == 0 && at.Generation != "" && (at.Time != nil || timeMs == 0):
 		return nil, fmt.Errorf("%w that state in generation %q: %s", ErrNotCovered, at.Generation, c.coverage())
 	case len(bases) == 0:
 		return nil, fmt.Errorf("%w %s%s: %s; choose one of these times with --at", ErrNotCovered, what, FormatTime(p.Time), c.coverage())
-	case len(bases) > 1, at == Point{} && bases[0].next.generation != last.next.generation:
-		return nil, fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
+	case len(bases) > 1:
+		return nil, c.ambiguityError()
 	}
 	p.segments, _ = c.follow(bases[0], p.beforeMs)
 	if p.manifest, err = r.manifest(ctx, bases[0]); err != nil {
@@ -58,6 +65,37 @@ func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 	}
 	p.Store = p.manifest.Store
 	return p, nil
+}
+
+func (c *catalog) ambiguityError() error {
+	return fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
+}
+
+// currentGeneration returns the generation of the last snapshot, and the end of any other log that seems newer. The times of the uploads
+// tell a second writer, which is an error, from a predecessor whose clock was ahead.
+func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
+	last := c.snapshots[len(c.snapshots)-1]
+	name = last.next.generationName()
+	endMs, firstUploadMs, lastUploadMs := c.newest(name), last.Modified.UnixMilli(), last.Modified.UnixMilli()
+	for id, s := range c.segments {
+		if id.generation == last.next.generation {
+			firstUploadMs, lastUploadMs = min(firstUploadMs, s.Modified.UnixMilli()), max(lastUploadMs, s.Modified.UnixMilli())
+		}
+	}
+	hasSnapshot := map[uint64]bool{}
+	for _, s := range c.snapshots {
+		hasSnapshot[s.next.generation] = true
+	}
+	for id, s := range c.segments {
+		switch until, uploadMs := time.UnixMilli(s.untilMs).UTC(), s.Modified.UnixMilli(); {
+		case id.generation == last.next.generation:
+		case hasSnapshot[id.generation] && s.untilMs >= endMs && uploadMs > firstUploadMs:
+			return "", time.Time{}, c.ambiguityError()
+		case (s.untilMs > endMs || uploadMs > lastUploadMs) && until.After(laterLog):
+			laterLog = until
+		}
+	}
+	return name, laterLog, nil
 }
 
 func (id segmentID) matches(generation string) bool {

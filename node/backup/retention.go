@@ -18,26 +18,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	}
 	// The object store's clock must agree, so that one wrong clock deletes nothing.
 	nowMs = min(nowMs, c.snapshots[len(c.snapshots)-1].Modified.UnixMilli())
-	cutoffMs, keepFromMs := nowMs-retention.Milliseconds(), int64(0)
-	for _, s := range c.snapshots {
-		if s.timeMs <= cutoffMs {
-			keepFromMs = max(keepFromMs, s.timeMs)
-		}
-	}
-	var kept []snapshotEntry
-	var manifests, segments []string
-	for _, s := range c.snapshots {
-		if s.timeMs < keepFromMs {
-			manifests = append(manifests, s.Name)
-		} else {
-			kept = append(kept, s)
-		}
-	}
-	for _, s := range c.segments {
-		if s.untilMs < keepFromMs {
-			segments = append(segments, s.Name)
-		}
-	}
+	kept, manifests, segments := c.expire(nowMs - retention.Milliseconds())
 	// Manifests go first, so that an interruption leaves no snapshot without its parts.
 	if err := r.deleteAll(ctx, manifests); err != nil {
 		return err
@@ -46,6 +27,36 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 		return err
 	}
 	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
+}
+
+// expire returns the snapshots that stay, and the names of the manifests and segments that no time after the cutoff needs.
+// Generations can overlap, so each one that reaches the cutoff keeps its own base.
+func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
+	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
+	needsBase := map[uint64]bool{}
+	for id, s := range c.segments {
+		if !isOld(s.Object, s.untilMs) {
+			needsBase[id.generation] = true
+		}
+	}
+	firstNeeded := map[uint64]int64{} // segment numbers, by generation
+	keptOld := false
+	for _, s := range slices.Backward(c.snapshots) {
+		if isOld(s.Object, s.timeMs) {
+			if keptOld && !needsBase[s.next.generation] {
+				manifests = append(manifests, s.Name)
+				continue
+			}
+			keptOld, needsBase[s.next.generation] = true, false
+		}
+		kept, firstNeeded[s.next.generation] = append(kept, s), s.next.number
+	}
+	for id, s := range c.segments {
+		if first, hasBase := firstNeeded[id.generation]; isOld(s.Object, s.untilMs) && (!hasBase || id.number < first) {
+			segments = append(segments, s.Name)
+		}
+	}
+	return kept, manifests, segments
 }
 
 func (r *Repository) pruneChunks(ctx context.Context, kept []snapshotEntry, before time.Time) error {

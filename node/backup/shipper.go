@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,10 @@ type Config struct {
 	CheckSnapshot func(state kv.Reader) error
 	// OnSnapshot receives the time of each complete snapshot.
 	OnSnapshot func(timeMs int64)
+	// SaveGapStart stores the time of the first start that no snapshot has followed, or 0. GapStartMs is what an earlier
+	// shipper has stored, so that the lag keeps growing across restarts.
+	SaveGapStart func(timeMs int64)
+	GapStartMs   int64
 
 	// Repository receives the log and the scheduled snapshots. If it is nil, there are only snapshots on request.
 	Repository       *Repository
@@ -40,7 +45,7 @@ type Shipper struct {
 	snapshotTurn chan struct{} // has an element while a snapshot or the retention runs
 	snapshotDue  chan struct{}
 	queued       chan struct{}
-	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start
+	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start of the gap
 	failing      atomic.Bool  // the last upload of a segment has failed
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
@@ -62,9 +67,10 @@ func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 6
 // NewShipper returns a shipper that records nothing until Run is called.
 func NewShipper(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, snapshotTurn: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
-	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1)}
+	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
 	s.recorder.buffers.New = func() any { return new([]byte) }
-	s.coveredMs.Store(cfg.Env.Clock.WallMs())
+	nowMs := cfg.Env.Clock.WallMs()
+	s.coveredMs.Store(min(cmp.Or(cfg.GapStartMs, nowMs), nowMs))
 	return s
 }
 
@@ -76,7 +82,7 @@ func (s *Shipper) DB() kv.DB {
 	return s.recorder
 }
 
-// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the shipper.
+// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the gap.
 func (s *Shipper) Lag() time.Duration {
 	return time.Duration(max(s.cfg.Env.Clock.WallMs()-s.coveredMs.Load(), 0)) * time.Millisecond
 }
@@ -89,6 +95,7 @@ func (s *Shipper) Run(ctx context.Context) {
 	if s.cfg.Repository == nil {
 		return
 	}
+	s.cfg.SaveGapStart(s.coveredMs.Load())
 	s.scratch = make([]byte, 2*segmentBytes)
 	var loops sync.WaitGroup
 	loops.Go(func() { s.uploadLoop(ctx) })
@@ -259,6 +266,7 @@ func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) 
 	if to == s.cfg.Repository {
 		p.generation.snapshotMs.Store(p.timeMs)
 		s.noteCoverage(p.generation)
+		s.cfg.SaveGapStart(0)
 	}
 	s.cfg.Log.Info("a snapshot for the backup is complete", "readBytes", scanned, "uploadedBytes", uploaded)
 	s.cfg.OnSnapshot(p.timeMs)

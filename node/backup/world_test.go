@@ -78,12 +78,13 @@ func (c *settableClock) WallMs() int64 { return c.Clock.WallMs() + c.aheadMs.Loa
 // world is a store with its shipper, in virtual time.
 type world struct {
 	*testing.T
-	cfg     Config
-	bucket  *fakeBucket
-	clock   *settableClock
-	random  env.Rand
-	shipper *Shipper
-	crash   func()
+	cfg        Config
+	bucket     *fakeBucket
+	clock      *settableClock
+	random     env.Rand
+	shipper    *Shipper
+	crash      func()
+	gapStartMs atomic.Int64
 }
 
 func inWorld(t *testing.T, test func(w *world)) {
@@ -92,6 +93,7 @@ func inWorld(t *testing.T, test func(w *world)) {
 		w.cfg = Config{DB: memory.New(memory.Options{}), Env: env.Env{Clock: w.clock, Rand: env.Seeded(2)}, Log: slog.New(slog.DiscardHandler), OnSnapshot: func(int64) {},
 			LogInterval: 5 * time.Second, SnapshotInterval: 24 * time.Hour, Retention: 48 * time.Hour, BufferBytes: 1 << 20}
 		w.cfg.CheckSnapshot = func(kv.Reader) error { return nil }
+		w.cfg.SaveGapStart = w.gapStartMs.Store
 		w.useKeys(testKey)
 		test(w)
 	})
@@ -112,6 +114,7 @@ func (w *world) useKeys(text string) {
 
 func (w *world) start() {
 	ctx, cancel := context.WithCancel(w.Context())
+	w.cfg.GapStartMs = w.gapStartMs.Load()
 	shipper := NewShipper(w.cfg)
 	var running sync.WaitGroup
 	running.Go(func() { shipper.Run(ctx) })

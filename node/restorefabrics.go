@@ -1,0 +1,68 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// markFabrics updates the registrations of a restored store, and reports the fabrics whose data it lacks.
+func (r Restorer) markFabrics(restored registry) error {
+	regs, err := restored.fabrics()
+	if err != nil {
+		return err
+	}
+	var system *fabric.Core
+	complete := map[fabricName]bool{}
+	for _, reg := range regs {
+		core, err := fabric.OpenCore(restored.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
+		hasData := err != nil || len(core.Members().Counted()) > 0 // the start repairs or reports a fabric that does not open
+		complete[fabricName{reg.Tenant, reg.Name}] = hasData && reg.Self != 0
+		reg.Restored, reg.Alone = true, r.Alone
+		switch {
+		case reg.ID == systemID && hasData && err == nil:
+			system = core
+		case hasData || !r.Alone:
+		case reg.ID == systemID:
+			return errors.New("the fabric _system was being copied at the time of the backup, so the location cannot go on alone: use another time or location")
+		default:
+			// Without an identity the fabric counts as lost, and the start does not wait for its members.
+			reg.Self, reg.Replaces, reg.Joining, reg.Restored, reg.Alone = 0, cmp.Or(reg.Self, reg.Replaces), true, false, false
+		}
+		if err := restored.set(reg); err != nil {
+			return err
+		}
+	}
+	id, _, err := restored.identity()
+	if err != nil || system == nil || r.OnMissing == nil {
+		return err
+	}
+	return r.reportMissing(system, id.Location, complete)
+}
+
+// reportMissing reads the directory, because a location that has just joined has not registered its fabrics yet.
+func (r Restorer) reportMissing(system *fabric.Core, location string, complete map[fabricName]bool) error {
+	view := system.NewView(env.RealClock().WallMs())
+	var decodeErr error
+	err := view.Each(fabricsCollection, "", false, func(d fabric.Document) bool {
+		doc, err := d.Value()
+		if decodeErr = err; err != nil {
+			return false
+		}
+		l := listing.Of(d.Key, doc.Clone())
+		onlyMetadata := l.Name == systemID && l.Generation() == 0
+		expected := r.Alone || l.Locations[location] || l.Everywhere || l.Name == systemID
+		if l.Lives() && expected && !onlyMetadata && !complete[fabricName{l.Tenant, l.Name}] {
+			r.OnMissing(l.Tenant, l.Name)
+		}
+		return true
+	})
+	if err = errors.Join(err, decodeErr, view.Close()); err != nil {
+		return fmt.Errorf("read the list of fabrics in the backup: %w", err)
+	}
+	return nil
+}
