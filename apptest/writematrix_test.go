@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -134,9 +135,12 @@ func matrixCells(t *testing.T) (cells []*matrixCell) {
 	return cells
 }
 
+var matrixMachines = flag.Int("matrix.machines", 1, "machines of each location in TestWriteMatrix, which uses the last: with 3, a follower")
+
 func newWriteMatrix(t *testing.T) *writeMatrix {
-	port := testport.Take(t, 2)
-	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none")
+	port := testport.Take(t, 2**matrixMachines)
+	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none", "--machines", fmt.Sprint(*matrixMachines))
+	port += 2 * (*matrixMachines - 1)
 	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: matrixCells(t)}
 	m.cells = m.all
 	m.admin(t, "POST", "/collection", object{"name": "results"})

@@ -184,7 +184,7 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 	write := fabric.NewWrite(fabric.Update, fabricsCollection, old.Key, value.Object(value.Member{Name: "locations", Value: value.Object(gone...)}))
 	write.KeepNull, write.IfRev = false, old.Rev
 	if _, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
-		return old, taken(old.Name, err)
+		return old, taken(old.Name, n.latest()[fabricName{old.Tenant, old.Name}].Lives(), err)
 	}
 	last := n.latest()[fabricName{old.Tenant, old.Name}]
 	if last.Lives() {

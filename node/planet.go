@@ -132,7 +132,7 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		return taken(spec.Name, err)
+		return taken(spec.Name, n.latest()[fabricName{tenant, spec.Name}].Lives(), err)
 	}
 	h.founding.creating.Store(false)
 	n.nudge()
@@ -140,11 +140,14 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 }
 
 // taken says what it means that a fabric could not be listed.
-func taken(name string, err error) error {
-	if code := fabric.CodeOf(err); code == fabric.KeyExists || code == fabric.RevConflict {
+func taken(name string, lives bool, err error) error {
+	switch code := fabric.CodeOf(err); {
+	case code != fabric.KeyExists && code != fabric.RevConflict:
+		return err
+	case lives:
 		return existing(name)
 	}
-	return err
+	return api.Fail(api.Overloaded, "fabric %q was not created, because other locations are still dropping the previous one", name)
 }
 
 func existing(name string) error { return api.Fail(api.FabricExists, "fabric %q exists already", name) }
