@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -119,7 +120,9 @@ func (l *lifecycle) copyIfBehind(s *stores) error {
 		if attempt > 0 && env.Sleep(s.ctx, l.cfg.Env.Clock, pollInterval) != nil {
 			return context.Cause(s.ctx)
 		}
-		if err := l.copyFromAny(s); err != nil {
+		if err := l.copyFromAny(s); errors.Is(err, kv.ErrFormat) || errors.Is(err, kv.ErrFull) {
+			return err
+		} else if err != nil {
 			l.cfg.Log.Warn("the data has not been copied yet", "error", err)
 		}
 	}
