@@ -43,11 +43,11 @@ func newInstallStory(t *testing.T, version string) *story {
 }
 
 // configureApt keeps apt from reading the lists of all Debian packages at every step. The package needs none of them.
-// Of the manual pages it unpacks only the main one, because man-db would index all of them again at every step.
+// Of the manual pages it unpacks only the main one and that of the service, because man-db would index all of them again at every step.
 func (s *story) configureApt() {
 	s.t.Helper()
 	const settings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/dev/null"; Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";
-DPkg::Options:: "--path-exclude=/usr/share/man/man1/selvedge-*";`
+DPkg::Options:: "--path-exclude=/usr/share/man/man1/selvedge-*"; DPkg::Options:: "--path-include=/usr/share/man/man1/selvedge-serve.*";`
 	config := filepath.Join(s.t.TempDir(), "apt.conf")
 	must(s.t, os.WriteFile(config, []byte(settings+"\n"), 0o644))
 	s.env = append(s.env, "APT_CONFIG="+config)
