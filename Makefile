@@ -127,7 +127,8 @@ UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory
 	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|MachinesGrowAndShrinkALocation|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
+	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|RandomFaults|CheckersCatchMutants \
+	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation anew, which costs page faults.
