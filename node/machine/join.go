@@ -95,7 +95,7 @@ func (l *lifecycle) findLeader(ctx context.Context, addresses []string) (*report
 func (l *lifecycle) join(ctx context.Context, addresses []string, request joinRequest) (*report, error) {
 	leader, err := l.findLeader(ctx, addresses)
 	if err != nil {
-		return nil, fmt.Errorf("joining the other machines: %w", err)
+		return nil, fmt.Errorf("joining the other machines (if all are new, start one without machine.join): %w", err)
 	}
 	return l.peers.callAt(ctx, leader.Self, joinPath, request)
 }
