@@ -81,7 +81,7 @@ func sendBeat(m *Machine, p *peer) {
 		b.promised = beatSteady
 	}
 	msg := Beat{
-		Wall: m.now.Wall, Mono: m.now.Mono, Echo: -1, Credit: p.in.credit(), Within: uint32(b.promised), Follows: p.out.version,
+		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.promised), Follows: p.out.version,
 		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
 	}
 	if p.heard.mono >= 0 {
@@ -124,6 +124,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		offered(m, p)
 		m.sleep = 0
 	}
+	b.Echo -= m.cfg.monoOffset()
 	p.heard.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
 	p.beats.within, p.follows.confirmed = max(int64(b.Within), beatSteady), b.Follows
 	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))

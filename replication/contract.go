@@ -109,6 +109,9 @@ type Config struct {
 	// late is so for want of processor time. So beats and claims are rarer, and repair is more patient.
 	OneProcess bool
 	Decoded    *DecodeCache // shared by the locations of such a process; nil elsewhere
+	// Generation is 0 until the fabric first moves to another machine of the location. From then on, every Machine with this Fabric
+	// and Start needs a larger one than the last, also after a rejoin, up to MaxGeneration.
+	Generation uint32
 }
 
 // Effect is something the machine wants done.

@@ -91,7 +91,7 @@ func replan(m *Machine) {
 		return
 	}
 	r.plan, r.stale, r.at, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
-	if !r.trees && !r.plan.Complete() {
+	if !r.trees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
 		r.trees, r.since, r.followsPending, m.restless = true, m.now.Mono, true, true
 		lookAgain(m)
 	}
@@ -239,7 +239,7 @@ func follow(m *Machine, o *origin, p *peer) {
 		o.feeders = slices.Delete(o.feeders, 0, 1)
 	}
 	changeFollows(m, p)
-	p.follows.version = max(p.follows.version, uint32(m.now.Mono/helloTick)) // exceeds the versions of an earlier machine
+	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now))
 	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})
 	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
 		p.follows.logs = slices.Insert(p.follows.logs, i, o)

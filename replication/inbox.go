@@ -18,6 +18,7 @@ type incoming struct {
 	seen       uint64
 	held       uint64
 	credited   uint64
+	rewindDue  bool // see requestRewind
 }
 
 func (in *incoming) credit() Credit { return Credit{in.generation, in.seen - in.held} }

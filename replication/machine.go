@@ -164,7 +164,7 @@ func (m *Machine) Receive(now Instant, name string, msg Message) {
 	if !p.up {
 		return
 	}
-	p.lastAt = now.Mono
+	p.lastAt, p.hellos.peerSpoke = now.Mono, true
 	switch msg.(type) {
 	case Beat, Entries, Pull, Credit:
 	default:
@@ -392,7 +392,7 @@ func (m *Machine) joining() bool { return !m.assess.stands }
 func (m *Machine) peer(name string) *peer {
 	p := m.named[name]
 	if p == nil {
-		p = &peer{name: name}
+		p = newPeer(name, &m.cfg, m.now)
 		i, _ := slices.BinarySearchFunc(m.peers, name, func(p *peer, n string) int { return cmp.Compare(p.name, n) })
 		m.peers, m.named[name] = slices.Insert(m.peers, i, p), p
 	}

@@ -108,6 +108,9 @@ func (o *outgoing) feed(log clock.Origin) *feed {
 func (o *outgoing) credit(c Credit) {
 	if c.Generation == o.generation {
 		o.consumed = max(o.consumed, min(c.Consumed, o.sent))
+	} else if c.Generation > o.generation && o.generation >= successorCounters {
+		o.generation = c.Generation // the predecessor has outgrown its range
+		o.restart()
 	}
 }
 

@@ -46,6 +46,10 @@ type hellos struct {
 	at      int64
 	given   uint32 // Count of the last one that was sent to it
 	taken   uint32 // Count of its newest, of its present start number
+
+	everGreeted bool // in any session
+	peerSpoke   bool // since the last hello was sent
+	ignored     int  // hellos of this session after which the peer spoke without greeting
 }
 
 // heard is what a peer's heartbeats say.
@@ -63,7 +67,7 @@ type heard struct {
 // open begins a session.
 func (p *peer) open(now int64) {
 	p.up, p.ready, p.hellos.greeted, p.refused = true, false, false, 0
-	p.deaf = unheardMembers{}
+	p.deaf, p.hellos.ignored = unheardMembers{}, 0
 	p.heard.mono, p.hellos.at, p.opened, p.deafAt = -1, now, now, now-beatIdle
 	p.in, p.passed, p.eager = incoming{session: p.in.session + 1}, nil, eagerState{asking: true}
 	p.lastAt, p.follows.confirmed, p.follows.at, p.beats = now, 0, 0, beats{within: beatIdle, promised: beatIdle}
@@ -106,8 +110,7 @@ func (m *Machine) hello(p *peer) {
 			h.KnownOf, h.Known, h.KnownChain = their, at, chain
 		}
 	}
-	p.hellos.given = max(p.hellos.given+1, uint32(m.now.Mono/helloTick))
-	h.Count = p.hellos.given
+	h.Count = p.hellos.nextCount(m.cfg.counterFloor(m.now))
 	p.hellos.at = m.now.Mono
 	m.send(p, h)
 }
@@ -132,6 +135,8 @@ func (m *Machine) onHello(p *peer, h Hello) {
 		return
 	}
 	p.hellos.greeted = p.hellos.greeted || h.Echo == m.cfg.Start
+	inherited := m.cfg.isSuccessor() && !p.hellos.everGreeted
+	p.hellos.everGreeted = p.hellos.everGreeted || p.hellos.greeted
 	p.feature = h.Feature
 	if another || !p.heard.timed { // heartbeats tell it better, and how late they are
 		p.heard.offset = h.Wall + p.rtt()/2 - m.now.Wall
@@ -154,6 +159,9 @@ func (m *Machine) onHello(p *peer, h Hello) {
 	if fresh {
 		p.beatAt, p.beatVer = m.now.Mono-beatIdle, 0
 		p.reportsDue = 0
+		if inherited && h.End > m.handed.At(h.Origin) {
+			p.requestRewind()
+		}
 	}
 }
 
@@ -193,6 +201,9 @@ func (m *Machine) identify(p *peer, h Hello) bool {
 		p.starts = nil
 	}
 	p.origin, p.start, p.hellos.taken = h.Origin, h.Start, h.Count
+	if p.refused == Evicted && h.Count >= successorCounters {
+		p.refused = 0 // the refusal may have gone to the sender's predecessor
+	}
 	if m.tellEvicted(p) {
 		return false
 	}

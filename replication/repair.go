@@ -200,6 +200,9 @@ func (m *Machine) pull(o *origin) {
 	o.pull.attempts++
 	m.count.PullsSent++
 	m.send(p, Pull{Origin: o.id, After: o.tail, UpTo: o.pull.wanted, Credit: pullCredit})
+	if m.cfg.isSuccessor() && p.origin == o.id && (p.in.generation == 0 || o.pull.attempts > 2) {
+		p.requestRewind()
+	}
 }
 
 // pullFrom chooses whom to ask: first the one who sent what waits, or the

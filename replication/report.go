@@ -91,6 +91,7 @@ func (m *Machine) onHeartbeat(p *peer, h Heartbeat) {
 	}
 	p.out.credit(h.Credit)
 	m.unsent = m.unsent || p.out.due
+	h.Echo -= m.cfg.monoOffset()
 	p.heard.measure(m.now, h.Mono, h.Wall, h.Echo, h.Held)
 	if o := m.known(p.origin); o != nil && !p.joining {
 		o.said.at = m.now.Mono
@@ -387,11 +388,15 @@ func (m *Machine) heartbeat(p *peer, deaf []clock.Origin) {
 	}
 	h := Heartbeat{
 		Vector: m.progress.Vector, Vouched: m.progress.Vouched, End: m.progress.OwnEnd,
-		Wall: m.now.Wall, Mono: m.now.Mono, Echo: -1, Credit: p.in.credit(),
+		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(),
 		Joining: m.joining() || m.sink.active, Deaf: deaf, Ask: m.asks(p),
 	}
 	if p.heard.mono >= 0 {
 		h.Echo, h.Held = p.heard.mono, m.now.Mono-p.heard.at
+	}
+	if p.in.rewindDue {
+		p.in.rewindDue = false
+		m.send(p, rewindPrelude(h))
 	}
 	m.send(p, h)
 }

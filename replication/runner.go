@@ -92,7 +92,7 @@ func Start(cfg RunnerConfig) *Runner {
 	return r
 }
 
-// Close stops the runner and waits for it.
+// Close stops the runner and waits for it. Calls of Await, pending or later, return an *Unmet.
 func (r *Runner) Close() {
 	r.stop()
 	r.done.Wait()

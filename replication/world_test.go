@@ -21,6 +21,7 @@ type site struct {
 	machine   *replication.Machine
 	config    replication.Config
 	skew      int64
+	monoShift int64
 	rejected  replication.Reason
 	gone      bool // its process was stopped for good
 	watermark clock.Time
@@ -135,7 +136,7 @@ func (w *world) site(name string) *site {
 }
 
 func (w *world) instant(s *site) replication.Instant {
-	return replication.Instant{Mono: w.now, Wall: s.fake.wall()}
+	return replication.Instant{Mono: w.now + s.monoShift, Wall: s.fake.wall()}
 }
 
 // start starts the process of a site: all links come up anew.

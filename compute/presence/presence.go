@@ -56,19 +56,27 @@ func New(location string, e env.Env, send func(to string, frame []byte) error) *
 	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{}, closed: make(chan struct{})}
 }
 
-// Close ends the mailboxes of all guests.
+// Close ends the mailboxes of all guests. Closed rooms send nothing, because their list would replace that of a successor.
 func (r *Rooms) Close() {
 	r.mu.Lock()
-	select {
-	case <-r.closed:
-	default:
+	if !r.isClosed() {
 		close(r.closed)
+		r.apply(r.machine.Close())
 	}
 	if r.cancelRepair != nil {
 		r.cancelRepair()
 	}
 	r.mu.Unlock()
 	r.work.Wait()
+}
+
+func (r *Rooms) isClosed() bool {
+	select {
+	case <-r.closed:
+		return true
+	default:
+		return false
+	}
 }
 
 // Guest is a client at this location, with its mailbox.
@@ -135,10 +143,8 @@ func (g *Guest) Change(data json.RawMessage) error {
 }
 
 func (r *Rooms) setData(g *Guest, data json.RawMessage) error {
-	select {
-	case <-r.closed:
+	if r.isClosed() {
 		return ErrClosed
-	default:
 	}
 	size := len(g.room) + len(g.ID) + len(data)
 	if r.data+size-g.size > maxDataBytes {
@@ -185,6 +191,9 @@ func (r *Rooms) Guests(name string) []room.Guest {
 func (r *Rooms) SetPeers(locations map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.isClosed() {
+		return
+	}
 	for peer := range r.peers {
 		if !locations[peer] {
 			r.apply(r.machine.Down(peer))

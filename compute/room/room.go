@@ -80,6 +80,7 @@ func New() *Machine {
 // frame is the message between locations.
 type frame struct {
 	All      bool          `json:"all,omitempty"` // Entered has all guests of the sender
+	Ask      bool          `json:"ask,omitempty"` // with All: the sender lacks the list of the receiver
 	Entered  []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
 	Exited   []roomGuest   `json:"out,omitempty"`
 	Messages []roomMessage `json:"says,omitempty"`
@@ -175,9 +176,9 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	}
 	if f.All {
 		r.Events = m.replace(location, f.Entered)
-		if p := m.peers[location]; !p.sentList {
+		if p := m.peers[location]; !p.sentList || f.Ask {
 			p.sentList = true
-			m.catchUp(&r, location) // the peer may have missed the first list because its fabric was not open yet
+			m.catchUp(&r, location) // the peer may have missed the first list because its fabric was not open yet, or has moved
 		}
 	} else {
 		for _, entered := range f.Entered {
@@ -273,15 +274,39 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 	}
 }
 
-func (m *Machine) catchUp(r *Result, location string) {
-	f := frame{All: true}
+// ListOf returns the frame in which another location would send its full list of guests.
+func (m *Machine) ListOf(location string) []byte {
+	return encode(&frame{All: true, Entered: m.sharedGuests(location)})
+}
+
+// Close tells the peers that the guests of this location have left, and forgets the peers.
+func (m *Machine) Close() (r Result) {
+	if guests := m.sharedGuests(""); len(guests) > 0 {
+		for i := range guests {
+			guests[i].Data = nil
+		}
+		text := encode(&frame{Exited: guests})
+		for location := range m.peers {
+			r.Send = append(r.Send, Envelope{location, text})
+		}
+	}
+	clear(m.peers)
+	return r
+}
+
+func (m *Machine) sharedGuests(location string) (out []roomGuest) {
 	for room, guests := range m.rooms {
 		for id, g := range guests {
-			if g.location == "" && !g.local {
-				f.Entered = append(f.Entered, roomGuest{room, Guest{id, g.data}})
+			if g.location == location && !g.local {
+				out = append(out, roomGuest{room, Guest{id, g.data}})
 			}
 		}
 	}
+	return out
+}
+
+func (m *Machine) catchUp(r *Result, location string) {
+	f := frame{All: true, Ask: !m.peers[location].sentList, Entered: m.sharedGuests("")}
 	m.peers[location].needsList = false
 	r.Send = append(r.Send, Envelope{location, encode(&f)})
 }

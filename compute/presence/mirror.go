@@ -1,0 +1,47 @@
+package presence
+
+import (
+	"sync"
+
+	"github.com/selvedge-db/selvedge/compute/room"
+)
+
+// Mirror tracks the guests of other locations for as long as the streams to them last. A location of an earlier version sends its
+// list once per stream, so the Rooms of a fabric that has moved to another machine get it from here.
+// The zero value is ready, and it is safe for concurrent use.
+type Mirror struct {
+	mu    sync.Mutex
+	peers map[string]*room.Machine
+}
+
+// Receive records a frame from another location.
+func (m *Mirror) Receive(location string, frame []byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.peers == nil {
+		m.peers = map[string]*room.Machine{}
+	}
+	if m.peers[location] == nil {
+		m.peers[location] = room.New()
+		m.peers[location].Up(location)
+	}
+	_, err := m.peers[location].Receive(location, frame)
+	return err
+}
+
+// Down forgets the guests of a location whose stream has ended.
+func (m *Mirror) Down(location string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.peers, location)
+}
+
+// Replay passes the list of each location to deliver, as a frame for Rooms.Receive. The Rooms must know their peers by then.
+// Receive waits meanwhile, so a frame that is recorded first and forwarded second cannot overtake a list that lacks it.
+func (m *Mirror) Replay(deliver func(location string, frame []byte)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for location, machine := range m.peers {
+		deliver(location, machine.ListOf(location))
+	}
+}
