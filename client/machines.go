@@ -32,6 +32,20 @@ type Machine struct {
 	FreeBytes int64  `json:"freeBytes"`
 }
 
+// MachinePlacement is a machine with the work that it does.
+type MachinePlacement struct {
+	Machine
+	Fabrics []string `json:"fabrics"` // those that it runs, as tenant/name; nil if the location is too old to report them
+	Busy    float64  `json:"busy"`    // the share of its processor that is in use, from 0 to 1
+}
+
+// FabricMove names the fabric that Machines.Move moves.
+type FabricMove struct {
+	Tenant string `json:"tenant,omitempty"` // the caller's if empty
+	Fabric string `json:"fabric"`
+	Force  bool   `json:"force,omitempty"` // ends open transactions and cursors, which otherwise prevent the move
+}
+
 // Machines manages the machines of a location. Its client needs a single URL, and the credentials of the planet's root.
 type Machines struct {
 	Client *Client
@@ -44,11 +58,11 @@ const (
 	handoverPollInterval   = 50 * time.Millisecond
 )
 
-func (m Machines) do(ctx context.Context, method, path string, again repeat, out any) error {
+func (m Machines) do(ctx context.Context, method, path string, again repeat, body, out any) error {
 	if err := m.Client.single("managing machines"); err != nil {
 		return err
 	}
-	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, repeat: again}, out)
+	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: again}, out)
 }
 
 // List returns the machines by name. A location without machine.name has none.
@@ -56,19 +70,33 @@ func (m Machines) List(ctx context.Context) ([]Machine, error) {
 	var reply struct {
 		Result []Machine `json:"result"`
 	}
-	err := m.do(ctx, http.MethodGet, "", repeatSafe, &reply)
+	err := m.do(ctx, http.MethodGet, "", repeatSafe, nil, &reply)
 	return reply.Result, err
+}
+
+// Placements is List with the fabrics and the load of each machine.
+func (m Machines) Placements(ctx context.Context) ([]MachinePlacement, error) {
+	var reply struct {
+		Result []MachinePlacement `json:"result"`
+	}
+	err := m.do(ctx, http.MethodGet, "", repeatSafe, nil, &reply)
+	return reply.Result, err
+}
+
+// Move moves a fabric to a machine, and returns when it runs there.
+func (m Machines) Move(ctx context.Context, move FabricMove, machine string) error {
+	return m.do(ctx, http.MethodPost, "/"+url.PathEscape(machine)+"/fabrics", repeatSafe, move, nil)
 }
 
 // Add takes a running machine back into service: a drained one by its name, a removed one by its HOST:PORT.
 // A new machine needs no call, because it joins when it starts.
 func (m Machines) Add(ctx context.Context, nameOrAddress string) error {
-	return m.do(ctx, http.MethodPut, "/"+url.PathEscape(nameOrAddress), repeatSafe, nil)
+	return m.do(ctx, http.MethodPut, "/"+url.PathEscape(nameOrAddress), repeatSafe, nil, nil)
 }
 
 // Drain takes a machine out of service until its restart or Add. It waits until another machine owns the location, and returns that machine's name.
 func (m Machines) Drain(ctx context.Context, name string) (owner string, err error) {
-	if err := m.do(ctx, http.MethodPost, "/"+url.PathEscape(name)+"/drain", repeatSafe, nil); err != nil {
+	if err := m.do(ctx, http.MethodPost, "/"+url.PathEscape(name)+"/drain", repeatSafe, nil, nil); err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.HandoverTimeout, defaultHandoverTimeout))
@@ -96,7 +124,7 @@ func (m Machines) Remove(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	err = m.do(ctx, http.MethodDelete, "/"+url.PathEscape(name), repeatUnsent, nil)
+	err = m.do(ctx, http.MethodDelete, "/"+url.PathEscape(name), repeatUnsent, nil, nil)
 	if err != nil && owner == name {
 		return fmt.Errorf("machine %s stays drained until it is added or restarted: %w", name, err)
 	}

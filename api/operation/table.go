@@ -363,6 +363,7 @@ var groups = []group{
 		{ID: "addMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "drainMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "removeMachine", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "moveFabric", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "backUp", Right: Planet, Scope: OfPlanet, Transaction: TxIgnored, Audit: AuditAlways},
 	}},
 	// Audit

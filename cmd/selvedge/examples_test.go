@@ -41,6 +41,8 @@ func notRun() map[string]string {
 	reasons := map[string]string{
 		"sim":   "runs for minutes; package sim runs it small",
 		"bench": "measures for minutes; package bench runs it small",
+
+		"machine move": "TestMachineMoveAndPlacement runs it",
 	}
 	for _, c := range all((&app{}).root()) {
 		if c.HasParent() && c.Parent().Name() == "bench" {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,14 +18,16 @@ import (
 type machineCommands struct {
 	app     *app
 	timeout time.Duration
+	force   bool
 }
 
 func (m *machineCommands) command() *cobra.Command {
 	list := m.withAction(m.list, &cobra.Command{
 		Use:   "list",
 		Short: "List the machines of the location at --url",
-		Long: "List the machines of the location at --url. The owner runs the location; the others keep a copy and pass their clients\n" +
-			"on. BEHIND counts entries of the location's raft log.",
+		Long: "List the machines of the location at --url. The owner runs the location; the others keep a copy and can run fabrics.\n" +
+			"BEHIND counts entries of the location's raft log, and BUSY is the share of the processor in use. FABRICS names up to\n" +
+			"three of the fabrics that a machine runs; --output json has all.",
 		Example: "  selvedge machine list",
 		Args:    cobra.NoArgs,
 	})
@@ -51,10 +55,19 @@ func (m *machineCommands) command() *cobra.Command {
 		Example: "  selvedge machine remove c",
 		Args:    cobra.ExactArgs(1),
 	})
+	move := m.withAction(m.move, &cobra.Command{
+		Use:   "move FABRIC MACHINE",
+		Short: "Move a fabric to another machine of the location",
+		Long: "Make a machine run a fabric; write TENANT/FABRIC for that of another tenant. No data is copied. Requests wait during the\n" +
+			"move, and feeds, sockets and MQTT clients must reconnect. A fabric with open transactions or cursors moves only with --force.",
+		Example: "  selvedge machine move shop c",
+		Args:    cobra.ExactArgs(2),
+	})
+	move.Flags().BoolVar(&m.force, "force", false, "end the fabric's open transactions and cursors")
 	for _, c := range []*cobra.Command{drain, remove} {
 		c.Flags().DurationVar(&m.timeout, "timeout", 30*time.Second, "how long to wait for another machine to own the location")
 	}
-	return holding("machine", "List, drain, remove and add the machines of a location", list.Example+"\n"+drain.Example, list, add, drain, remove)
+	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove)
 }
 
 func (m *machineCommands) withAction(action func(context.Context, client.Machines, []string) error, c *cobra.Command) *cobra.Command {
@@ -62,7 +75,7 @@ func (m *machineCommands) withAction(action func(context.Context, client.Machine
 		if m.timeout <= 0 {
 			return usagef("--timeout %s: want more than zero", m.timeout)
 		}
-		if slices.Contains(args, "") {
+		if len(args) > 0 && args[len(args)-1] == "" {
 			return usagef("the name of the machine is empty")
 		}
 		location, err := m.app.connect(true)
@@ -78,7 +91,7 @@ func (m *machineCommands) withAction(action func(context.Context, client.Machine
 }
 
 func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ []string) error {
-	list, err := machines.List(ctx)
+	list, err := machines.Placements(ctx)
 	if err != nil {
 		return err
 	}
@@ -87,16 +100,42 @@ func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ 
 			fmt.Fprintln(w, "the location runs on a single machine: its configuration has no machine.name")
 			return
 		}
-		t := &table{head: []string{"MACHINE", "STATE", "ADDRESS", "VERSION", "BEHIND", "FREE DISK", "NOTE"}}
+		t := &table{head: []string{"MACHINE", "STATE", "ADDRESS", "VERSION", "BEHIND", "FREE DISK", "NOTE", "BUSY", "FABRICS"}}
 		for _, one := range list {
-			free := binarySize(one.FreeBytes)
+			free, busy := binarySize(one.FreeBytes), "-"
 			if one.State == client.MachineDown {
 				free = "-"
+			} else if one.Fabrics != nil {
+				busy = fmt.Sprintf("%.0f%%", 100*one.Busy)
 			}
-			t.add(one.Name, one.State, one.Address, one.Version, fmt.Sprint(one.Behind), free, one.Detail)
+			t.add(one.Name, one.State, one.Address, one.Version, fmt.Sprint(one.Behind), free, one.Detail, busy, summarizeFabrics(one.Fabrics))
 		}
 		t.print(w)
 	})
+}
+
+// summarizeFabrics keeps the row of a machine short, however many fabrics it runs.
+func summarizeFabrics(names []string) string {
+	const shown = 3
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return cmp.Or(strings.Join(names, ", "), "-")
+}
+
+func (m *machineCommands) move(ctx context.Context, machines client.Machines, args []string) error {
+	parts := strings.Split(args[0], "/")
+	if len(parts) > 2 || slices.Contains(parts, "") {
+		return usagef("fabric %q: want FABRIC or TENANT/FABRIC", args[0])
+	}
+	move := client.FabricMove{Fabric: parts[len(parts)-1], Force: m.force}
+	if len(parts) == 2 {
+		move.Tenant = parts[0]
+	}
+	if err := machines.Move(ctx, move, args[1]); err != nil {
+		return err
+	}
+	return m.app.done(map[string]any{"moved": args[0], "machine": args[1]}, "fabric %s runs on machine %s", args[0], args[1])
 }
 
 func (m *machineCommands) add(ctx context.Context, machines client.Machines, args []string) error {

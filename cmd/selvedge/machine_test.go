@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,6 +64,7 @@ func TestMachineCommands(t *testing.T) {
 	withDevMachines(t, data, 1, func(l exportLocation) {
 		l.command(t, "machine", "list").want(t, exitDone, "single machine")
 		l.command(t, "machine", "remove", "a").want(t, exitFailed, "single machine", "machine.name")
+		l.command(t, "machine", "move", "shop", "a").want(t, exitFailed, "single machine")
 		l.command(t, "collection", "create", "kept").want(t, exitDone)
 	})
 	withDevMachines(t, data, 3, func(l exportLocation) {
@@ -99,5 +103,28 @@ func TestDevRefusesMachines(t *testing.T) {
 		"--machines 3 --port 65534":   "lower port",
 	} {
 		runWith(t, "", nil, append([]string{"dev", "--locations", "fra", "--data", data}, strings.Fields(flags)...)...).want(t, exitUsage, message)
+	}
+}
+
+func TestMachineMoveAndPlacement(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.Method == http.MethodGet {
+			_, _ = io.WriteString(w, `{"result":[{"name":"a","busy":0.417,"fabrics":["acme/shop"`+strings.Repeat(`,"acme/x"`, 999)+`]}]}`)
+			return
+		}
+		body, _ := io.ReadAll(r.Body)
+		if r.URL.Path != "/_api/machines/b/fabrics" || strings.TrimSpace(string(body)) != `{"tenant":"acme","fabric":"shop","force":true}` {
+			t.Errorf("%s got %s", r.URL.Path, body)
+		}
+		_, _ = io.WriteString(w, `{"result":true}`)
+	}))
+	defer server.Close()
+	l := exportLocation{server.URL, testKey}
+	l.command(t, "machine", "list").want(t, exitDone, "42%", "acme/shop, acme/x, acme/x and 997 more")
+	l.command(t, "machine", "move", "acme/shop", "b", "--force").want(t, exitDone, "runs on machine b")
+	for _, fabric := range []string{"", "/shop", "acme/", "a/b/c"} {
+		l.command(t, "machine", "move", fabric, "b").want(t, exitUsage, "TENANT/FABRIC")
 	}
 }

@@ -1,7 +1,7 @@
 // How pages show the machines of a location that has several.
 
 import { h } from './dom.js'
-import { visible } from './text.js'
+import { count, visible } from './text.js'
 
 const tones = { owner: 'good', joining: 'warn', drained: 'warn', down: 'bad' }
 
@@ -10,4 +10,12 @@ export const machineBadge = (machine) => h('span', { class: ['badge', tones[mach
 export function machineSummary(machines) {
   const down = machines.filter((m) => m.state === 'down').length
   return down === 0 ? 'All machines are up.' : `${down} of ${machines.length} machines ${down === 1 ? 'is' : 'are'} down.`
+}
+
+const shownFabrics = 3
+
+// fabricSummary keeps the row of a machine short, however many fabrics it runs.
+export function fabricSummary(fabrics) {
+  const names = fabrics.slice(0, shownFabrics).map((name) => visible(name)).join(', ')
+  return fabrics.length > shownFabrics ? `${names} and ${count(fabrics.length - shownFabrics)} more` : names || '–'
 }

@@ -313,5 +313,6 @@ var handlers = map[string]func(*request) error{
 	"addMachine":               machineRoute{Machines.Add, http.StatusOK}.apply,
 	"drainMachine":             machineRoute{Machines.Drain, http.StatusAccepted}.apply,
 	"removeMachine":            machineRoute{Machines.Remove, http.StatusOK}.apply,
+	"moveFabric":               machineRoute{status: http.StatusOK}.move,
 	"backUp":                   (*request).backUp,
 }

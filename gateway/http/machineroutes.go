@@ -1,7 +1,9 @@
 package http
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
@@ -17,6 +19,14 @@ type Machines interface {
 	Remove(ctx context.Context, name string) error
 }
 
+// Fabrics places the fabrics of a location on its machines. Its errors are those of package errcode.
+type Fabrics interface {
+	// Move returns when the machine runs the fabric. With force it ends open transactions and cursors.
+	Move(ctx context.Context, tenant, fabric, machine string, force bool) error
+	// Placement returns the fabrics that a machine runs, as tenant/name, and the share of its processor that is in use. It does not wait.
+	Placement(machine string) (fabrics []string, busy float64)
+}
+
 // Machine describes one machine of the location.
 type Machine struct {
 	Name, Address, State, Detail, Version string
@@ -30,18 +40,36 @@ func (m *Machine) healthMembers() []value.Member {
 		member("voter", value.Bool(m.Voter)), member("behind", value.Int(m.Behind)), member("freeBytes", value.Int(m.FreeBytes))}
 }
 
-// withMachines adds the machines, if there are several, to the reply of GET /mesh/self.
-func withMachines(machines Machines, self ...value.Member) value.Value {
-	if machines != nil {
-		self = append(self, member("machines", each(machines.List(), func(m *Machine) value.Value { return value.Object(m.healthMembers()...) })))
+// placementMembers names the fabrics of all tenants, so it is only for the planet's administrator.
+func (m *Machine) placementMembers(fabrics Fabrics) []value.Member {
+	if fabrics == nil {
+		return nil
 	}
-	return value.Object(self...)
+	names, busy := fabrics.Placement(m.Name)
+	sorted := append([]string{}, names...)
+	slices.Sort(sorted)
+	return []value.Member{member("fabrics", textArray(sorted)), float("busy", busy)}
 }
 
 // machineRoute has the handlers below /machines.
 type machineRoute struct {
 	change func(Machines, context.Context, string) error
 	status int
+}
+
+// extendSelf adds the machines, if there are several, to the reply of GET /mesh/self.
+func (machineRoute) extendSelf(q *request, self ...value.Member) value.Value {
+	if q.server.machines == nil {
+		return value.Object(self...)
+	}
+	machines := each(q.server.machines.List(), func(m *Machine) value.Value {
+		members := m.healthMembers()
+		if q.call.Identity.Admin() {
+			members = append(members, m.placementMembers(q.server.fabrics)...)
+		}
+		return value.Object(members...)
+	})
+	return value.Object(append(self, member("machines", machines))...)
 }
 
 func (r machineRoute) list(q *request) error {
@@ -51,17 +79,41 @@ func (r machineRoute) list(q *request) error {
 		list = machines.List()
 	}
 	return q.result(r.status, each(list, func(m *Machine) value.Value {
-		return value.Object(append(m.healthMembers(), str("address", m.Address))...)
+		members := append(m.healthMembers(), str("address", m.Address))
+		return value.Object(append(members, m.placementMembers(q.server.fabrics)...)...)
 	}))
 }
 
 func (r machineRoute) apply(q *request) error {
 	if q.server.machines == nil {
-		return api.Fail(api.Refused, "location %s runs on a single machine: restart it with machine.name and machine.listen, "+
-			"then start the others with machine.join", q.server.service.Local().Name)
+		return singleMachineError(q.server.service.Local().Name)
 	}
 	if err := r.change(q.server.machines, q.ctx, q.path.at(1)); err != nil {
 		return err
 	}
 	return q.result(r.status, value.Bool(true))
+}
+
+func (r machineRoute) move(q *request) error {
+	if q.server.fabrics == nil {
+		return singleMachineError(q.server.service.Local().Name)
+	}
+	body, err := q.json()
+	if err != nil {
+		return err
+	}
+	f := object(body)
+	tenant, fabric, force := cmp.Or(f.text("tenant"), q.call.Tenant), f.want("fabric"), f.flag("force", false)
+	if f.err != nil {
+		return f.err
+	}
+	if err := q.server.fabrics.Move(q.ctx, tenant, fabric, q.path.at(1), force); err != nil {
+		return err
+	}
+	return q.result(r.status, value.Bool(true))
+}
+
+func singleMachineError(location string) error {
+	return api.Fail(api.Refused, "location %s runs on a single machine: restart it with machine.name and machine.listen, "+
+		"then start the others with machine.join", location)
 }

@@ -2,6 +2,7 @@ package http
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -48,5 +49,36 @@ func TestMachineRoutes(t *testing.T) {
 		if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `"owner"`) || strings.Contains(reply, `"address"`) != withAddress {
 			t.Errorf("%s: %s", path, reply)
 		}
+	}
+}
+
+func (m *recordedMachines) Move(_ context.Context, tenant, fabric, machine string, force bool) error {
+	return m.record(fmt.Sprintf("%s/%s %s %t", tenant, fabric, machine, force))
+}
+
+func (*recordedMachines) Placement(string) ([]string, float64) {
+	return []string{"demo/shop", "acme/lab"}, 0.25
+}
+
+func TestMachineFabricRoutes(t *testing.T) {
+	t.Parallel()
+	w, machines := newWorld(t), &recordedMachines{}
+	w.server.machines, w.server.fabrics = machines, machines
+	const move = "/_api/machines/b/fabrics"
+	user := w.user("ana")
+	w.good(200, "POST", move, `{"fabric":"shop"}`)
+	w.good(200, "POST", move, `{"tenant":"acme","fabric":"lab","force":true}`)
+	w.expectStatus(400, [][3]string{{"POST", move, `{}`}, {"POST", move, `{"fabric":"shop","force":"yes"}`}})
+	w.expectStatus(403, [][3]string{{"POST", move, `{"fabric":"shop"}`}}, user...)
+	if !slices.Equal(machines.changes, []string{"demo/shop b false", "acme/lab b true"}) {
+		t.Errorf("the moves are %q", machines.changes)
+	}
+	for _, path := range []string{"/_api/machines", base + "/mesh/self"} {
+		if reply := w.good(200, "GET", path, "").String(); !strings.Contains(reply, `["acme/lab","demo/shop"]`) || !strings.Contains(reply, `"busy":0.25`) {
+			t.Errorf("%s: %s", path, reply)
+		}
+	}
+	if reply := w.good(200, "GET", base+"/mesh/self", "", user...).String(); strings.Contains(reply, "acme") {
+		t.Errorf("a user sees the fabric of another tenant: %s", reply)
 	}
 }

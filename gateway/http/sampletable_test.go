@@ -234,6 +234,7 @@ var samples = map[string]sample{
 	"addMachine":               {id: "b", fails: true},
 	"drainMachine":             {id: "b", fails: true},
 	"removeMachine":            {id: "b", fails: true},
+	"moveFabric":               {id: "b", body: `{"fabric":"shop"}`, fails: true},
 	"backUp":                   {body: `{"path":"/copies/one"}`},
 	"useLaterParts":            {fails: true},
 	"createStreamPassword":     {},

@@ -33,6 +33,8 @@ type Config struct {
 	FabricMetrics func(c *api.Call, allTenants bool) prometheus.Collector
 	// Machines is nil in a location of one machine.
 	Machines Machines
+	// Fabrics is nil in a location of one machine.
+	Fabrics Fabrics
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
 	// AskCertificates asks clients of MQTT over TLS for a certificate.
@@ -67,6 +69,7 @@ type Server struct {
 	metrics  *metrics
 	scraper  scraper
 	machines Machines
+	fabrics  Fabrics
 	pages    pages
 	mqtt     func(ctx context.Context, conn net.Conn)
 	spools   *spool.Folder
@@ -98,7 +101,7 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT, machines: cfg.Machines}
+	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT, machines: cfg.Machines, fabrics: cfg.Fabrics}
 	s.starting.Store(cfg.Starting)
 	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {

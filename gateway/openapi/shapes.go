@@ -140,7 +140,7 @@ var shapes = map[string]string{
 		debtBytes: integer}, vector: <string>, stable: <string>, watermark: string, waits: [{origin: string, entry: string, reason: string, forMs: integer,
 		entries: integer, pulling: string}], peers: [{name: string, connected: boolean, rttMs: number, offsetMs: number, silentMs: integer, waitingEntries: integer,
 		waitingBytes: integer}], machines?: [Machine]}`,
-	"Machine":     `{name: string, state: string, detail: string, version: string, voter: boolean, behind: integer, freeBytes: integer}`,
+	"Machine":     `{name: string, state: string, detail: string, version: string, voter: boolean, behind: integer, freeBytes: integer, fabrics?: [string], busy?: number}`,
 	"Event":       `{number: integer, at: string, level: string, kind: string, location: string, text: string}`,
 	"Health":      `{live: boolean, ready: boolean, reasons: [string], readOnly: string}`,
 	"Side":        `{value?: any, rev: string, location: string, partial?: boolean}`,

@@ -2,7 +2,7 @@
 
 import { aborted } from '../../app/api.js'
 import { h, replace } from '../../app/dom.js'
-import { machineBadge, machineSummary } from '../../app/machines.js'
+import { fabricSummary, machineBadge, machineSummary } from '../../app/machines.js'
 import { busy, failure } from '../../app/states.js'
 import { ago, bytes, count, ms, short, time, visible } from '../../app/text.js'
 
@@ -125,14 +125,18 @@ function storage(self) {
 function machines(self) {
   if (!self.machines?.length) return null
   const head = ['Machine', 'State', 'Version', 'Entries behind', 'Free disk'].map((t, i) => h('th', { scope: 'col', class: i > 2 ? 'right' : null }, t))
+  const placed = self.machines.every((m) => m.fabrics) // only the root of the planet gets them
+  if (placed) head.push(h('th', { scope: 'col', class: 'right' }, 'Processor'), h('th', { scope: 'col' }, 'Fabrics'))
   const rows = self.machines.map((m) => h('tr', {},
     h('th', { scope: 'row' }, visible(m.name)),
     h('td', {}, machineBadge(m), ' ', h('span', { class: 'muted' }, m.state === 'drained' ? '' : visible(m.detail))),
     h('td', {}, visible(m.version || '–')),
     h('td', { class: 'right' }, count(m.behind)),
-    h('td', { class: 'right' }, m.state === 'down' ? '–' : bytes(m.freeBytes))))
+    h('td', { class: 'right' }, m.state === 'down' ? '–' : bytes(m.freeBytes)),
+    placed ? h('td', { class: 'right' }, m.state === 'down' ? '–' : `${Math.round(100 * m.busy)} %`) : null,
+    placed ? h('td', {}, fabricSummary(m.fabrics)) : null))
   return card('Machines',
-    h('p', { class: 'muted' }, machineSummary(self.machines), ' The figures above are those of the owner; the others keep a copy and pass their clients on.'),
+    h('p', { class: 'muted' }, machineSummary(self.machines), ' The figures above are those of the owner; the others keep a copy, answer reads and can run fabrics.'),
     h('div', { class: 'system-scroll', role: 'region', tabindex: 0, aria: { label: 'Table of machines' } },
       h('table', { class: 'system-table', data: { testid: 'system-machines' } }, h('thead', {}, h('tr', {}, ...head)), h('tbody', {}, ...rows))))
 }
