@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
 	"github.com/selvedge-db/selvedge/api/throttle"
@@ -153,6 +154,8 @@ type Config struct {
 	Proxy *requests.Proxy
 	// TenantLimits gives the limits of a tenant without a plan, nil for none. It is called for each request. The field may be nil.
 	TenantLimits func(tenant string) *TenantLimits
+	// Routes is nil in a location of one machine.
+	Routes *routing.Table
 }
 
 // Service runs the verbs of one location. It is safe for concurrent use.
@@ -194,6 +197,7 @@ type Service struct {
 	// Sessions has the persistent MQTT sessions, which are listed with the subscriptions of streams.
 	Sessions SessionDirectory
 	Tracer   *tracing.Tracer // nil while tracing is off
+	Routes   *routing.Table  // nil in a location of one machine
 }
 
 // New makes a service. Close ends what it keeps between requests.
@@ -205,7 +209,7 @@ func New(cfg Config) *Service {
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
 	s.functions = newFunctionRuntime(&cfg)
-	s.rand, s.delivery, s.Tracer = cfg.Env.Rand, cfg.Delivery, cfg.Tracer
+	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
 	s.tenants = newMeter(s, &cfg)
 	s.audit = s.openAudit(&cfg)
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {

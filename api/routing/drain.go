@@ -1,0 +1,93 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// ErrBusy is the error of a Drain that would have to fail a request.
+var ErrBusy = errors.New("the fabric has open transactions or cursors, or a long request")
+
+// Leases is the transactions and cursors that a machine keeps between requests.
+type Leases interface {
+	Any(Fabric) bool
+	Drop(Fabric)
+}
+
+// SetLeases must be called before the first Drain, if at all.
+func (t *Table) SetLeases(l Leases) { t.leases = l }
+
+func (t *Table) leased(f Fabric) bool { return t.leases != nil && t.leases.Any(f) }
+
+const (
+	closeTimeout = time.Second     // for long-lived requests to end in order
+	abortTimeout = 2 * time.Second // for aborted ones to return
+)
+
+// Drain holds new requests for a fabric until Set, waits for those that run on this machine, and ends the long-lived ones.
+// If a request outlasts ctx, or transactions or cursors are open, a forced Drain ends them. Otherwise it fails with ErrBusy,
+// and has neither ended nor held anything. A fabric must have only one Drain at a time.
+func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
+	if !force && t.leased(f) {
+		return ErrBusy
+	}
+	t.mu.Lock()
+	r := t.route(f)
+	if r.moving == nil {
+		r.moving = make(chan struct{})
+	}
+	endLasting := r.end
+	t.mu.Unlock()
+	finished := await(t, r, ctx.Done(), func() bool { return r.short == 0 })
+	if !force && (!finished || t.leased(f)) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.release(r)
+		return ErrBusy
+	}
+	endLasting()
+	t.abort(r, false)
+	if !t.awaitEmpty(r, closeTimeout) {
+		t.abort(r, true)
+		t.awaitEmpty(r, abortTimeout) // what still runs meets a closed fabric, as at a shutdown
+	}
+	if t.leases != nil {
+		t.leases.Drop(f)
+	}
+	return nil
+}
+
+// abort cuts off either the long-lived visits or the others.
+func (t *Table) abort(r *route, lasting bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for v := range r.visits {
+		if v.Abort != nil && v.lasting == lasting {
+			v.Abort()
+		}
+	}
+}
+
+func (t *Table) awaitEmpty(r *route, timeout time.Duration) bool {
+	timer := t.cfg.Clock.Timer(timeout)
+	defer timer.Stop()
+	return await(t, r, timer.C(), func() bool { return len(r.visits) == 0 })
+}
+
+// await waits for a condition on the visits of a route. It returns false if it gives up first.
+func await[T any](t *Table, r *route, giveUp <-chan T, condition func() bool) bool {
+	for {
+		t.mu.Lock()
+		met := condition()
+		t.mu.Unlock()
+		if met {
+			return true
+		}
+		select {
+		case <-r.left:
+		case <-giveUp:
+			return false
+		}
+	}
+}

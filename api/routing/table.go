@@ -1,0 +1,170 @@
+// Package routing says which machine of a location runs a fabric, and keeps requests away from a fabric while it moves.
+//
+// Each machine has a Table. A request enters it before it looks up its fabric, and leaves when it is answered. A move is
+// Drain, the replacement of the fabric, and Set. No request enters between Drain and Set.
+package routing
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Owner stands for the machine that owns the location, whatever its name.
+const Owner = ""
+
+// Fabric names a fabric.
+type Fabric struct{ Tenant, Name string }
+
+// Peers reaches the other machines. A method that returns false has sent and written nothing, and has paused briefly; the
+// caller then routes again.
+type Peers interface {
+	ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine string) bool
+	// ForwardMQTT returns when the connection has ended.
+	ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool
+}
+
+// Config is what the node gives.
+type Config struct {
+	Self  string // the name of this machine, or Owner
+	Clock env.Clock
+	Peers Peers
+	// Sync returns when this machine has all that the location had acknowledged at the call. It is nil on the owner.
+	Sync func(context.Context) error
+	// Readable opens the followed copy of a fabric if necessary, and reports whether it can answer reads.
+	Readable func(Fabric) bool
+}
+
+// Table has the routes that one machine knows. It is safe for concurrent use.
+type Table struct {
+	cfg    Config
+	leases Leases
+
+	mu        sync.Mutex
+	routes    map[Fabric]*route
+	delegated map[string]int // by name, how many tenants have a delegated fabric of that name
+}
+
+type route struct {
+	fabric  Fabric
+	machine string
+	exists  bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
+	load    time.Duration
+	visits  map[*Visit]struct{}
+	short   int             // visits that end by themselves
+	moving  chan struct{}   // non-nil while requests are held; closed to release them
+	left    chan struct{}   // wakes Drain
+	lasts   context.Context // of the long-lived visits
+	end     context.CancelFunc
+}
+
+// NewTable makes a table in which the owner runs every fabric.
+func NewTable(cfg Config) *Table {
+	return &Table{cfg: cfg, routes: map[Fabric]*route{}, delegated: map[string]int{}}
+}
+
+// route finds or adds a route. The caller holds t.mu.
+func (t *Table) route(f Fabric) *route {
+	r := t.routes[f]
+	if r == nil {
+		r = &route{fabric: f, visits: map[*Visit]struct{}{}, left: make(chan struct{}, 1)}
+		r.lasts, r.end = context.WithCancel(context.Background())
+		t.routes[f] = r
+	}
+	return r
+}
+
+// prune removes a route that says nothing. The caller holds t.mu.
+func (t *Table) prune(r *route) {
+	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && t.routes[r.fabric] == r {
+		delete(t.routes, r.fabric)
+	}
+}
+
+// Set records which machine runs a fabric, and releases the requests that Drain has held.
+func (t *Table) Set(f Fabric, machine string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.route(f)
+	if r.machine != Owner {
+		t.delegated[f.Name]--
+	}
+	if r.machine = machine; machine != Owner {
+		t.delegated[f.Name]++
+	}
+	if t.delegated[f.Name] == 0 {
+		delete(t.delegated, f.Name)
+	}
+	t.release(r)
+}
+
+// release ends a move. The caller holds t.mu.
+func (t *Table) release(r *route) {
+	if r.moving != nil {
+		close(r.moving)
+		r.moving = nil
+	}
+	if r.lasts.Err() != nil {
+		r.lasts, r.end = context.WithCancel(context.Background())
+	}
+	t.prune(r)
+}
+
+// AnyDelegated reports whether a follower runs a fabric of this name for some tenant.
+func (t *Table) AnyDelegated(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.delegated[name] > 0
+}
+
+// Follower reports whether another machine owns the location. A nil table is that of a location of one machine.
+func (t *Table) Follower() bool { return t != nil && t.cfg.Self != Owner }
+
+// Sync returns when this machine has all that the location had acknowledged at the call. The table may be nil.
+func (t *Table) Sync(ctx context.Context) error {
+	if t == nil || t.cfg.Sync == nil {
+		return nil
+	}
+	return t.cfg.Sync(ctx)
+}
+
+// Peers returns the way to the other machines.
+func (t *Table) Peers() Peers { return t.cfg.Peers }
+
+// Charge adds to the load of a fabric that exists.
+func (t *Table) Charge(f Fabric, work time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.route(f)
+	r.exists, r.load = true, r.load+work
+}
+
+// RequestWork is the load that a small request counts for. Loads are compared with each other, so it need not be exact.
+const RequestWork = 100 * time.Microsecond
+
+// Load returns a cumulative estimate of the processor time of the requests that only a fabric's machine can run.
+func (t *Table) Load() map[Fabric]time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	loads := make(map[Fabric]time.Duration, len(t.routes))
+	for f, r := range t.routes {
+		if r.load > 0 {
+			loads[f] = r.load
+		}
+	}
+	return loads
+}
+
+type viaOwnerKey struct{}
+
+// ViaOwner marks a request or connection that the owner has authenticated and forwarded.
+func ViaOwner(ctx context.Context) context.Context {
+	return context.WithValue(ctx, viaOwnerKey{}, true)
+}
+
+// IsViaOwner reports whether a context comes from ViaOwner.
+func IsViaOwner(ctx context.Context) bool { return ctx.Value(viaOwnerKey{}) != nil }

@@ -1,0 +1,110 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+var shop = Fabric{"demo", "shop"}
+
+type leaseSet map[Fabric]bool
+
+func (l leaseSet) Any(f Fabric) bool { return l[f] }
+func (l leaseSet) Drop(f Fabric)     { delete(l, f) }
+
+func expect(t *testing.T, err, want error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Fatalf("got the error %v, want %v", err, want)
+	}
+}
+
+func drain(table *Table, force bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	return table.Drain(ctx, shop, force)
+}
+
+func TestEnterFindsTheMachine(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		self, runs string
+		need       Need
+		readable   bool
+		want       string
+	}{
+		{Owner, Owner, Running, false, Owner},
+		{Owner, "b", Running, true, "b"},
+		{Owner, "b", Settings, false, Owner},
+		{Owner, "b", Contents, true, Owner},
+		{"b", "b", Contents, false, "b"},
+		{"b", "b", Settings, true, Owner},
+		{"b", Owner, Running, true, Owner},
+		{"b", "c", Contents, false, "c"},
+		{"b", "c", Contents, true, "b"},
+	} {
+		table := NewTable(Config{Self: c.self, Readable: func(Fabric) bool { return c.readable }})
+		table.Set(shop, c.runs)
+		var v Visit
+		got := &Elsewhere{c.self}
+		if err := table.Enter(&v, shop, c.need); err != nil && !errors.As(err, &got) || got.Machine != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
+		v.Leave()
+		if table.Set(shop, Owner); len(table.routes)+len(table.delegated) > 0 {
+			t.Errorf("%+v: the table keeps a fabric that no request has found", c)
+		}
+	}
+}
+
+func TestDrainHoldsRequestsUntilSet(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table := NewTable(Config{Clock: env.RealClock()})
+		var short Visit
+		expect(t, table.Enter(&short, shop, Running), nil)
+		time.AfterFunc(time.Second, func() { short.Finish(RequestWork) })
+		lasts, leave, err := table.Attach(t.Context(), shop)
+		expect(t, err, nil)
+		context.AfterFunc(lasts, leave)
+		expect(t, drain(table, false), nil)
+		expect(t, lasts.Err(), context.Canceled)
+		if load := table.Load()[shop]; load != RequestWork {
+			t.Errorf("the load is %s after one request", load)
+		}
+		expect(t, table.Enter(new(Visit), shop, Contents), ErrMoving)
+		time.AfterFunc(time.Second, func() { table.Set(shop, Owner) })
+		lasts, _, err = table.Attach(t.Context(), shop)
+		expect(t, err, nil)
+		expect(t, lasts.Err(), nil)
+	})
+}
+
+func TestOnlyAForcedDrainEndsWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table, leases := NewTable(Config{Clock: env.RealClock()}), leaseSet{}
+		table.SetLeases(leases)
+		lasts, _, _ := table.Attach(t.Context(), shop)
+		aborted, abort := context.WithCancel(t.Context())
+		v := Visit{Abort: abort}
+		expect(t, table.Enter(&v, shop, Running), nil)
+		expect(t, drain(table, false), ErrBusy)
+		go func() { // the request opens a cursor during the next drain
+			synctest.Wait()
+			leases[shop] = true
+			v.Leave()
+		}()
+		expect(t, drain(table, false), ErrBusy)
+		expect(t, errors.Join(lasts.Err(), aborted.Err(), table.Enter(&v, shop, Running)), nil)
+		expect(t, drain(table, true), nil)
+		if lasts.Err() == nil || aborted.Err() == nil || leases[shop] {
+			t.Error("work has outlived a forced drain")
+		}
+	})
+}

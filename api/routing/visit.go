@@ -1,0 +1,159 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Elsewhere is the error for a request that another machine must run.
+type Elsewhere struct{ Machine string }
+
+func (e *Elsewhere) Error() string {
+	return "the request belongs to another machine: " + cmp.Or(e.Machine, "the owner")
+}
+
+// ErrMoving is the error for a request that must wait with AwaitMove, and then start again.
+var ErrMoving = errors.New("the fabric is moving to another machine")
+
+// Need is what a request needs of its fabric.
+type Need uint8
+
+// The needs.
+const (
+	Running  Need = iota // the fabric itself
+	Contents             // a followed copy will do
+	Settings             // whatever the owner has
+)
+
+// Visit is one request's use of a fabric on this machine. It belongs to one goroutine.
+type Visit struct {
+	// Abort, unless nil, cuts the request off. It must not block, and is never called after Leave.
+	Abort func()
+	// Machine runs the fabric, and Followed says that this is another machine. Enter sets both.
+	Machine  string
+	Followed bool
+
+	table   *Table
+	route   *route
+	lasts   context.Context
+	lasting bool
+}
+
+// Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *Elsewhere. Entering again has no effect.
+func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
+	if v.route != nil {
+		return nil
+	}
+	if err := t.register(v, f, need); err != nil {
+		return err
+	}
+	if v.Followed && need == Contents && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
+		v.Leave()
+		return &Elsewhere{v.Machine}
+	}
+	return nil
+}
+
+func (t *Table) register(v *Visit, f Fabric, need Need) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.route(f)
+	defer t.prune(r)
+	v.Machine, v.Followed = r.machine, r.machine != t.cfg.Self
+	switch {
+	case need == Settings && t.Follower():
+		return &Elsewhere{Owner}
+	case r.moving != nil:
+		return ErrMoving
+	case need == Running && v.Followed:
+		return &Elsewhere{r.machine}
+	}
+	v.table, v.route, v.lasts, v.lasting = t, r, r.lasts, false
+	r.visits[v] = struct{}{}
+	r.short++
+	return nil
+}
+
+// Linger declares the request long-lived. Drain then ends the returned context instead of waiting for the request to finish.
+func (v *Visit) Linger() context.Context {
+	if v.route == nil {
+		return context.Background()
+	}
+	v.table.mu.Lock()
+	defer v.table.mu.Unlock()
+	v.endShort()
+	return v.lasts
+}
+
+// endShort takes the visit out of the short ones, and wakes Drain. The caller holds the table's lock.
+func (v *Visit) endShort() {
+	if !v.lasting {
+		v.lasting = true
+		v.route.short--
+	}
+	select {
+	case v.route.left <- struct{}{}:
+	default:
+	}
+}
+
+// Drained reports whether Drain has told the request to end.
+func (v *Visit) Drained() bool { return v.lasts != nil && v.lasts.Err() != nil }
+
+// Leave ends the visit, if it has begun.
+func (v *Visit) Leave() { v.leave(false, 0) }
+
+// Finish is Leave for a request that has found its fabric. It adds to the fabric's load.
+func (v *Visit) Finish(work time.Duration) { v.leave(true, work) }
+
+func (v *Visit) leave(exists bool, work time.Duration) {
+	t, r := v.table, v.route
+	if r == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	v.endShort()
+	delete(r.visits, v)
+	v.route, r.exists, r.load = nil, r.exists || exists, r.load+work
+	t.prune(r)
+}
+
+// AwaitMove waits for the end of a fabric's move, if one is under way.
+func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
+	var moving chan struct{}
+	t.mu.Lock()
+	if r := t.routes[f]; r != nil {
+		moving = r.moving
+	}
+	t.mu.Unlock()
+	if moving == nil {
+		return nil
+	}
+	select {
+	case <-moving:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Attach begins the visit of a long-lived connection, and waits for that during a move. When lasts ends, the connection must
+// end and call leave, which may be called more than once. ctx bounds only the wait. The error is *Elsewhere or that of ctx.
+func (t *Table) Attach(ctx context.Context, f Fabric) (lasts context.Context, leave func(), err error) {
+	v := new(Visit)
+	for {
+		if err = t.Enter(v, f, Running); err == nil {
+			return v.Linger(), sync.OnceFunc(v.Leave), nil
+		}
+		if errors.Is(err, ErrMoving) {
+			err = t.AwaitMove(ctx, f)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+}
