@@ -103,16 +103,15 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 				return r, err
 			}
 		case <-ctx.Done():
-			return r, timedOut(ctx, f.describeLag(r.missing))
+			return r, timedOut(ctx, f.Core().durable.Load().describeLag(r.missing))
 		}
 	}
 }
 
-func (f *Fabric) describeLag(missing clock.Row) string {
-	durable := f.Core().durable.Load()
-	text := fmt.Sprintf("the session has seen location %s up to %s, here it is known up to %s", nameOf(durable.members, missing.Origin), missing.Time,
-		durable.vector.At(missing.Origin))
-	if durable.members.StateOf(missing.Origin) == member.Evicting {
+func (d *durableState) describeLag(missing clock.Row) string {
+	text := fmt.Sprintf("the session has seen location %s up to %s, here it is known up to %s", nameOf(d.members, missing.Origin), missing.Time,
+		d.vector.At(missing.Origin))
+	if d.members.StateOf(missing.Origin) == member.Evicting {
 		text += "; that location is being evicted, and whether any other has the rest is not decided yet"
 	}
 	return text

@@ -183,6 +183,9 @@ func (f *Fabric) DropIndex(ctx context.Context, collection, name string) (Index,
 
 // Truncate empties a collection: in one log entry where that is possible, else in many transactions.
 func (f *Fabric) Truncate(ctx context.Context, collection string) error {
+	if fl := f.pipeline.follower; fl != nil {
+		return fl.refusal()
+	}
 	if err := f.pipeline.gate.check(); err != nil {
 		return err
 	}
@@ -284,6 +287,9 @@ const chunksUnsynced = 8
 // InstallChunk keeps one chunk of a snapshot. The first and the last one are durable when it returns, and after the
 // last one the fabric goes on with what the snapshot holds.
 func (f *Fabric) InstallChunk(mark SnapshotMark, data []byte, last bool, vector clock.Vector, self clock.Origin) (err error) {
+	if fl := f.pipeline.follower; fl != nil {
+		return fl.refusal()
+	}
 	f.pipeline.betweenGroups(func(core *Core) {
 		defer core.changing()()
 		var pending kv.Pending
@@ -303,6 +309,9 @@ func (f *Fabric) InstallChunk(mark SnapshotMark, data []byte, last bool, vector 
 
 // Reset deletes everything that the fabric holds here and goes on empty, to be filled by a snapshot. Open feeds end.
 func (f *Fabric) Reset() (err error) {
+	if fl := f.pipeline.follower; fl != nil {
+		return fl.refusal()
+	}
 	f.pipeline.betweenGroups(func(core *Core) {
 		defer core.changing()()
 		var pending kv.Pending
@@ -348,7 +357,7 @@ func (f *Fabric) Status() (s Status) {
 	f.pipeline.betweenGroups(func(c *Core) {
 		s = Status{Self: c.Self(), Members: c.Members(), Vector: c.durable.Load().vector, Stable: c.pub.stable, Watermark: c.watermark, Counters: c.counters}
 	})
-	s.Counters.Unmarked = f.unmarked.Load()
+	s.Counters.Unmarked = f.marks.missed.Load()
 	return s
 }
 

@@ -45,6 +45,9 @@ func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Cont
 // commit prepares a transaction, queues it, and returns when it is durable. It prepares the transaction again after acquiring a
 // prerequisite (prerequisites.go), and after a conflict, up to Limits.Attempts times.
 func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
+	if p.follower != nil {
+		return Receipt{}, p.follower.refusal()
+	}
 	defer func() { p.withdraw(c.acquisition) }()
 	withdrawsRequest := false
 	for conflicts := 0; ; {

@@ -32,6 +32,8 @@ type commitPipeline struct {
 	// precede runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
 	// transaction depends.
 	precede func(context.Context) error
+	// follower is set in a followed fabric, which opens no groups.
+	follower *follower
 
 	core       atomic.Pointer[Core]
 	sequencing sync.Mutex // held while a group is open; guards the core's sequencing side, closed and distrust
@@ -84,7 +86,7 @@ type prepareFunc func(core *Core, wallMs int64, inOrder bool) (*Prepared, error)
 // groupsInFlight is how many groups may be between sequencing and disk: one that syncs and one that gathers.
 const groupsInFlight = 2
 
-// newPipeline starts the goroutines of a pipeline. They end with close.
+// newPipeline makes a pipeline. The caller starts sequence and persist, which end with close.
 func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *commitPipeline {
 	slots := groupsInFlight
 	if cfg.ApplyWaits {
@@ -97,8 +99,6 @@ func newPipeline(cfg Config, core *Core, precede func(context.Context) error) *c
 	p.changed.init()
 	p.gate.init()
 	p.lastActive.Store(-idleAfter.Milliseconds())
-	go p.sequence()
-	go p.persist()
 	return p
 }
 
@@ -212,6 +212,9 @@ func (p *commitPipeline) sequence() {
 // group opens a group, lets work fill it, and seals it. It returns when readers can see the group, and does not wait for
 // the disk. Work returns the answers for the requests in the group. It does not run when the pipeline is closed.
 func (p *commitPipeline) group(work func(core *Core, wall int64) []ack) error {
+	if p.follower != nil {
+		return p.follower.refusal()
+	}
 	p.slots <- struct{}{}
 	p.sequencing.Lock()
 	defer p.sequencing.Unlock()

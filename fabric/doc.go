@@ -109,6 +109,8 @@
 // document refers to. The entries of that index decide what is shown: a new version of persistent entries (package index) must be
 // convertible in place.
 //
+// What a core keeps in memory for readers must also be updated by followedBatch, or a followed fabric (Followers) shows it stale.
+//
 // # Debugging
 //
 // Status has counters of what happened; a difference between locations shows in Digest, and comparing

@@ -39,7 +39,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	switch {
 	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
 		return feature.Cells // a member may have begun to write cells, even if none has arrived here
-	case f.Core().Members().HasRoutes():
+	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees
 	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):
 		return feature.Events

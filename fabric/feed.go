@@ -385,7 +385,7 @@ func shownBy(record []byte) []byte {
 // the collections for which part says yes. Only the newest changes are kept in memory with that.
 func (f *Feed) Recalls(part func(collection string) bool) (bool, error) {
 	for order, index := f.order, f.index; ; order, index = order+1, 0 {
-		if _, found, newest, _ := f.core.tail.After(order); found || order >= newest {
+		if _, found, newest, _ := f.core.tail.After(order); found && f.core.follower == nil || order >= newest {
 			return true, nil
 		}
 		data, there, err := f.core.db.Get(f.core.keys.OrderRecord(order + 1))

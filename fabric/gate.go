@@ -102,7 +102,7 @@ func (f *Fabric) RefuseWrites(name, text string) { f.pipeline.gate.close(name, t
 // AllowWrites takes back a refusal.
 func (f *Fabric) AllowWrites(name string) { f.pipeline.gate.open(name) }
 
-// WritesRefused is why writes are refused, nil when they are taken.
+// WritesRefused is why writes are refused, nil when they are taken. A followed fabric answers for the running one: see Mirror.
 func (f *Fabric) WritesRefused() error { return f.pipeline.gate.check() }
 
 // Failure is why the store failed, nil while it works.

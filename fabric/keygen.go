@@ -57,6 +57,9 @@ func lastNumber(c *Core, collection uint32) (*atomic.Uint64, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.follower != nil {
+		return last, nil // another machine raises it
+	}
 	cached, _ := c.numbered.LoadOrStore(collection, last)
 	return cached.(*atomic.Uint64), nil
 }

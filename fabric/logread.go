@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -48,7 +49,7 @@ func (c *Core) Progress(wallMs int64) Progress {
 	p := Progress{Self: d.self, Vector: d.vector, OwnEnd: d.end, Vouched: d.end, Members: d.members, Partial: c.partial}
 	head := d.head(p.Self)
 	p.OwnChain = head.Chain
-	if p.Self != 0 && p.Self == c.seq.Self() && c.broken == nil && !c.distrusted && c.seq.Head(p.Self).End == d.end && !c.seq.Open() {
+	if c.follower == nil && p.Self != 0 && p.Self == c.seq.Self() && c.broken == nil && !c.distrusted && c.seq.Head(p.Self).End == d.end && !c.seq.Open() {
 		p.Vouched = max(d.end, c.seq.Clock().Vouch(wallMs))
 		c.vouched.Store(uint64(c.seq.Clock().Now()))
 	}
@@ -217,9 +218,6 @@ func (f *Fabric) OwnLog(after clock.Time, visit func(clock.Stamp, []codec.Change
 // had seen. When something of others came since, a mark is committed in the system fabric first: an entry that holds
 // nothing and has seen everything. Marks of others need no mark, so an idle system fabric stays idle.
 
-// ownEnd is the time of the newest entry of this location that readers can have seen.
-func (f *Fabric) ownEnd() clock.Time { return f.Core().state.Load().own }
-
 // markSystem sees to it that the system fabric's log of this location speaks for all that was applied of it here. When
 // the system fabric takes no mark, commits go on with what its log says, are counted, and Unmarked says so: a permission
 // that was revoked elsewhere may then still count, at a third location, for what is written here.
@@ -229,33 +227,49 @@ func (f *Fabric) markSystem(ctx context.Context) error {
 		return nil
 	}
 	if !s.Core().state.Load().ahead {
-		f.said(nil)
+		f.marks.note(nil)
 		return nil
 	}
-	_, err := s.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		return core.prepareMark(wall, inOrder), nil
-	})
+	err := s.pipeline.mark(ctx)
 	if err != nil && ctx.Err() != nil {
 		return timedOut(ctx, "the system fabric has not noted yet what this location has seen of it")
 	}
-	f.said(err)
+	f.marks.note(err)
 	return nil
 }
 
-// said notes whether a commit could say what its location has seen of the system fabric.
-func (f *Fabric) said(err error) {
+// mark commits a mark in the system fabric.
+func (p *commitPipeline) mark(ctx context.Context) error {
+	if p.follower != nil {
+		return p.follower.mark(ctx)
+	}
+	_, err := p.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		return core.prepareMark(wall, inOrder), nil
+	})
+	return err
+}
+
+// markStatus tracks the commits before which the system fabric took no mark.
+type markStatus struct {
+	missed atomic.Uint64
+	reason atomic.Pointer[error] // why the newest commit had no mark; nil if it had one
+}
+
+// note records the outcome of asking for a mark.
+func (m *markStatus) note(err error) {
 	if err != nil {
-		f.unmarked.Add(1)
-		f.unsaid.Store(&err)
-	} else if f.unsaid.Load() != nil {
-		f.unsaid.Store(nil)
+		reason := err // a copy, so that only a failure allocates
+		m.missed.Add(1)
+		m.reason.Store(&reason)
+	} else if m.reason.Load() != nil {
+		m.reason.Store(nil)
 	}
 }
 
 // Unmarked says why commits here do not come, at other locations, after all that this location has seen of the system
 // fabric: nil when they do, and when the system fabric takes writes again.
 func (f *Fabric) Unmarked() error {
-	if e := f.unsaid.Load(); e != nil && f.cfg.System.WritesRefused() != nil {
+	if e := f.marks.reason.Load(); e != nil && f.cfg.System.WritesRefused() != nil {
 		return *e
 	}
 	return nil

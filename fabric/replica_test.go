@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -32,6 +33,7 @@ type replica struct {
 	flight   []*fabric.Group
 	reports  []report // what it said of itself, by the end of its log
 	promised clock.Vector
+	wrap     func(kv.DB) kv.DB // intercepts the batches of its core; nil for none
 }
 
 // report is what a replica says: it counts once the log up to end is applied.
@@ -49,7 +51,11 @@ func newReplica(t testing.TB, name string, seed uint64) *replica {
 
 func (r *replica) open() {
 	r.t.Helper()
-	core, err := fabric.OpenCore(r.db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed})
+	var db kv.DB = r.db
+	if r.wrap != nil {
+		db = r.wrap(db)
+	}
+	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed})
 	if err != nil {
 		r.t.Fatalf("%s: %v", r.name, err)
 	}

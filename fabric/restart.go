@@ -58,6 +58,9 @@ func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 // AwaitMembership returns when this location may answer strong reads as the home of documents.
 func (ps *Promises) AwaitMembership(ctx context.Context, turn rows.Turn) error {
 	f := ps.fabric
+	if fl := f.pipeline.follower; fl != nil {
+		return fl.refusal()
+	}
 	if f.Core().promises.owners.unconfirmed.Load() {
 		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership)
 	}

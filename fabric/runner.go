@@ -3,8 +3,8 @@ package fabric
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -26,6 +26,9 @@ type Config struct {
 	// System is the system fabric of this location, nil for that one itself: what was applied of it here comes, at every
 	// location, before what is committed here.
 	System *Fabric
+	// Mark is for a followed system fabric. It has the machine that runs the fabric call Mark, and returns when all that this
+	// machine had written by then is applied here.
+	Mark func(context.Context) error
 	// Feature is the lowest feature level of all members, 0 while one was not heard since the start. nil: all know everything.
 	Feature func() uint32
 	// Fresh returns when everything is applied here that the other members had on disk when it was called. When ctx ends
@@ -47,26 +50,29 @@ type Fabric struct {
 	pipeline *commitPipeline
 	stop     context.CancelFunc // ends upkeep
 	upkeep   sync.WaitGroup     // the goroutine of upkeep
-	// unmarked counts commits before which the system fabric took no mark; unsaid is why the newest one had none, nil when
-	// it had.
-	unmarked atomic.Uint64
-	unsaid   atomic.Pointer[error]
+	marks    markStatus
 }
 
 const defaultQueueLimit = 16_384
 
-// Open opens a fabric and starts its goroutines. Close ends them.
-func Open(cfg Config) (*Fabric, error) {
+func (cfg Config) withDefaults() Config {
 	if cfg.QueueLimit == 0 {
 		cfg.QueueLimit = defaultQueueLimit
 	}
 	if cfg.Options.Random == nil {
 		cfg.Options.Random = cfg.Env.Rand.Uint64
 	}
-	if cfg.System != nil {
-		cfg.Options.System = cfg.System.ownEnd
+	if system := cfg.System; system != nil {
+		// This is the newest entry of this location that readers can have seen.
+		cfg.Options.System = func() clock.Time { return system.Core().state.Load().own }
 	}
 	cfg.Options.PointsApart, cfg.Options.Mixed = true, cfg.Feature != nil
+	return cfg
+}
+
+// Open opens a fabric and starts its goroutines. Close ends them.
+func Open(cfg Config) (*Fabric, error) {
+	cfg = cfg.withDefaults()
 	core, err := OpenCore(cfg.DB, cfg.Options)
 	if err != nil {
 		return nil, err
@@ -75,6 +81,8 @@ func Open(cfg Config) (*Fabric, error) {
 	f := &Fabric{cfg: cfg, stop: stop}
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
+	go f.pipeline.sequence()
+	go f.pipeline.persist()
 	if cfg.Fresh != nil && core.promises.mayBeEvicted() {
 		core.promises.owners.unconfirmed.Store(true)
 		f.upkeep.Go(func() { confirmMembership(ctx, f, core) })
@@ -90,6 +98,9 @@ func (f *Fabric) Name() string { return f.cfg.Name }
 // Close stops the fabric: what is queued is still committed, later calls fail.
 func (f *Fabric) Close() error {
 	f.pipeline.gate.end(failure(Closed, "fabric %s is closed", f.cfg.Name))
+	if fl := f.pipeline.follower; fl != nil {
+		fl.close()
+	}
 	f.stop()
 	f.upkeep.Wait()
 	f.pipeline.close()

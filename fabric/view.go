@@ -38,6 +38,9 @@ type View struct {
 // The published state is taken before the snapshot: the snapshot may hold more than the vector says, never less.
 // Readers that need both to agree exactly (digests, exports of a snapshot) take the view on the sequencing side.
 func (c *Core) NewView(wallMs int64) *View {
+	if c.follower != nil {
+		return c.follower.view(wallMs)
+	}
 	for {
 		turn := c.turn.Load()
 		state := c.state.Load()
@@ -189,6 +192,14 @@ func (v *View) Listed() []string {
 // Get reads one document as of now, without a view. The number returned is the commit to be settled before the
 // document is given to anyone.
 func (c *Core) Get(collection, key string, wallMs int64) (d Document, found bool, number uint64, err error) {
+	if fl := c.follower; fl != nil {
+		fl.reading.RLock()
+		defer fl.reading.RUnlock()
+		if fl.ended != nil {
+			return d, false, 0, fl.ended
+		}
+		c = fl.fabric.Core() // a batch may have replaced it
+	}
 	state := c.state.Load()
 	in, ok := state.schema.Collection(collection)
 	if !ok || in.Number < schema.FirstNumber {

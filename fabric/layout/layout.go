@@ -93,6 +93,14 @@ func Prefix(fabric uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{'f'}, fabric)
 }
 
+// FabricOf returns the number of the fabric that a key belongs to, if any.
+func FabricOf(key []byte) (fabric uint32, ok bool) {
+	if len(key) < PrefixLen || key[0] != 'f' {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(key[1:]), true
+}
+
 // Keys builds keys under one fabric's prefix.
 type Keys struct{ prefix [PrefixLen]byte }
 

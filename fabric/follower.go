@@ -1,0 +1,199 @@
+package fabric
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// follower keeps the core of a followed fabric in step with the store. It takes the place of the sequencer, which stays as it
+// was loaded.
+type follower struct {
+	set     *Followers
+	fabric  *Fabric
+	batch   *followedBatch // the one being applied; guarded by Followers.mu
+	applied chan struct{}  // signals a batch to reportDurable; capacity 1
+	early   *Report        // waits for the entries that it speaks of; guarded by the sequencing lock
+
+	// reading is locked, after the sequencing lock, while the store is ahead of the core.
+	reading sync.RWMutex
+	ended   error // why the core no longer follows; either lock allows reading it
+
+	// remote counts the loads and the batches with entries of other locations. marked is its value before the last Config.Mark.
+	remote, marked atomic.Uint64
+}
+
+// load reads a core from the store. Its commit numbers continue from resume.
+func (fl *follower) load(resume uint64) (*Core, error) {
+	options := fl.fabric.cfg.Options
+	options.Resume = resume
+	core, err := OpenCore(fl.fabric.cfg.DB, options)
+	if err != nil {
+		return nil, err
+	}
+	core.follower, core.promises.fabric, core.streams.fabric = fl, fl.fabric, fl.fabric
+	fl.remote.Add(1)
+	return core, nil
+}
+
+// begin locks the sequencing side for a batch, unless the following has ended.
+func (fl *follower) begin() bool {
+	p := fl.fabric.pipeline
+	p.sequencing.Lock()
+	if fl.ended != nil {
+		p.sequencing.Unlock()
+		return false
+	}
+	fl.batch = fl.emptyBatch(p.core.Load())
+	return true
+}
+
+// advance shows a batch that has reached the store.
+func (fl *follower) advance(b *followedBatch) error {
+	if b.reload {
+		core, err := fl.load(b.core.pub.number + 1)
+		if err == nil {
+			fl.fabric.pipeline.replace(core)
+		}
+		return err
+	}
+	if err := b.updateCore(); err != nil {
+		return err
+	}
+	if b.remote {
+		fl.remote.Add(1)
+	}
+	if b.logged {
+		fl.fabric.pipeline.markActive()
+	}
+	b.publish()
+	fl.adoptReport(b.core)
+	return nil
+}
+
+// skip uses up the number of a batch that the store has refused, because readers may be waiting for it.
+func (fl *follower) skip(core *Core) { fl.emptyBatch(core).publish() }
+
+func (fl *follower) emptyBatch(core *Core) *followedBatch {
+	return &followedBatch{follower: fl, core: core, heads: core.durable.Load().heads, ahead: core.pub.ahead}
+}
+
+// announce wakes those who wait for a batch, or reports that it could not be followed. No lock is held.
+func (fl *follower) announce(err error) {
+	if err != nil {
+		fl.fabric.pipeline.fail(fmt.Errorf("following %s: %w", fl.fabric, err))
+		return
+	}
+	fl.fabric.pipeline.changed.fire()
+	select {
+	case fl.applied <- struct{}{}:
+	default:
+	}
+}
+
+// end fails later reads and empties the observers' caches, because the store goes on changing. The caller holds both locks.
+func (fl *follower) end(reason error) {
+	fl.ended = reason
+	core := fl.fabric.Core()
+	core.held.Shut()
+	core.observers.notify(nil)
+	core.retired.retire(reason)
+}
+
+func (fl *follower) close() {
+	p := fl.fabric.pipeline
+	p.betweenGroups(func(*Core) {
+		fl.reading.Lock()
+		defer fl.reading.Unlock()
+		fl.end(p.gate.closed())
+	})
+	fl.set.remove(fl)
+}
+
+// refusal is the error of every write.
+func (fl *follower) refusal() error {
+	return failure(ReadOnly, "%s runs on another machine of this location, and nothing was written: repeat the request", fl.fabric)
+}
+
+// view opens a view between two batches, so that its state is exactly that of its snapshot.
+func (fl *follower) view(wallMs int64) *View {
+	fl.reading.RLock()
+	defer fl.reading.RUnlock()
+	c := fl.fabric.Core() // a batch may have replaced the caller's
+	var s kv.Snapshot
+	if fl.ended != nil {
+		s = failedSnapshot{fl.ended}
+	} else {
+		s = c.db.Snapshot()
+	}
+	state := c.state.Load()
+	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
+}
+
+// mark asks the machine that runs the system fabric for a mark. That machine makes none if only marks have arrived, which a
+// freshly loaded core cannot know. So its answer counts until further entries arrive.
+func (fl *follower) mark(ctx context.Context) error {
+	remote := fl.remote.Load()
+	if fl.marked.Load() == remote {
+		return nil
+	}
+	if fl.fabric.cfg.Mark == nil {
+		return fl.refusal()
+	}
+	err := fl.fabric.cfg.Mark(ctx)
+	if err == nil {
+		fl.marked.Store(remote)
+	}
+	return err
+}
+
+// reportDurable calls Config.OnDurable, which thus cannot hold up the store.
+func (fl *follower) reportDurable(ctx context.Context) {
+	for {
+		select {
+		case <-fl.applied:
+			fl.fabric.cfg.OnDurable()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// dropSnapshots releases the snapshot that views share, because in an idle fabric it would keep old data of all others on disk.
+func (fl *follower) dropSnapshots(ctx context.Context) {
+	for {
+		core := fl.fabric.Core()
+		select {
+		case <-core.held.Kept():
+			if env.Sleep(ctx, fl.fabric.cfg.Env.Clock, idleInterval) != nil {
+				return
+			}
+			core.held.Drop()
+		case <-core.retired.done:
+			if fl.fabric.Core() == core {
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// failedSnapshot fails every read.
+type failedSnapshot struct{ err error }
+
+// Get implements kv.Reader.
+func (s failedSnapshot) Get([]byte) ([]byte, bool, error) { return nil, false, s.err }
+
+// View implements kv.Reader.
+func (s failedSnapshot) View([]byte, func([]byte) error) (bool, error) { return false, s.err }
+
+// Scan implements kv.Reader.
+func (s failedSnapshot) Scan(_, _ []byte) (kv.Iterator, error) { return nil, s.err }
+
+// Close implements kv.Snapshot.
+func (failedSnapshot) Close() error { return nil }

@@ -1,0 +1,104 @@
+package fabric
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+)
+
+// Report is what only the machine that runs a fabric knows of it. It travels as JSON to those that follow the fabric.
+type Report struct {
+	// Self, Line and Vector name the copy of the fabric and the entries for which Stable and Watermark hold.
+	Self      clock.Origin
+	Line      uint32
+	Vector    clock.Vector
+	Stable    clock.Vector
+	Watermark clock.Time
+
+	Counters        Counters
+	Arrivals        []Arrival
+	Filled          map[uint32]int64 // Fabric.Filled by the number of the index
+	AwaitsWatermark bool             // expired messages keep the fabric from being idle
+	Refusal         string           // why writes are refused; empty if they are not
+	Unmarked        string           // the text of Fabric.Unmarked
+}
+
+// mirroredGate names the refusal of the running fabric in the gate of a followed one.
+const mirroredGate = "mirrored"
+
+// ReportOf returns the report of a fabric.
+func ReportOf(f *Fabric) (r Report) {
+	f.pipeline.betweenGroups(func(c *Core) {
+		r = Report{Self: c.pub.self, Line: c.line, Vector: c.pub.vector, Stable: c.pub.stable, Watermark: c.watermark,
+			Counters: c.counters, Filled: map[uint32]int64{}, AwaitsWatermark: c.streams.awaitsWatermark.Load()}
+		for number, at := range c.filling {
+			r.Filled[number] = at.documents
+		}
+	})
+	r.Counters.Unmarked, r.Arrivals = f.marks.missed.Load(), f.Arrivals()
+	if err := f.pipeline.gate.admits(); err != nil {
+		r.Refusal = err.Error()
+	}
+	if err := f.Unmarked(); err != nil {
+		r.Unmarked = err.Error()
+	}
+	return r
+}
+
+// Mirror makes a followed fabric show a report. It leaves a running fabric alone.
+func Mirror(followed *Fabric, r Report) {
+	p := followed.pipeline
+	if p.follower == nil {
+		return
+	}
+	p.betweenGroups(func(c *Core) {
+		c.counters = r.Counters
+		c.streams.awaitsWatermark.Store(r.AwaitsWatermark)
+		clear(c.filling)
+		for number, documents := range r.Filled {
+			c.filling[number] = filling{documents: documents}
+		}
+		p.follower.early = &r
+		p.follower.adoptReport(c)
+	})
+	p.arrivals.replace(r.Arrivals, r.Self)
+	followed.marks.missed.Store(r.Counters.Unmarked)
+	if r.Unmarked != "" && followed.cfg.System != nil {
+		reason := errors.New(r.Unmarked)
+		followed.marks.reason.Store(&reason)
+	} else {
+		followed.marks.reason.Store(nil)
+	}
+	if r.Refusal != "" {
+		p.gate.close(mirroredGate, r.Refusal)
+	} else {
+		p.gate.open(mirroredGate)
+	}
+	p.changed.fire() // a session may wait for the watermark
+}
+
+// adoptReport takes over the stable vector and the watermark once their entries are here. Earlier, a session would be told that
+// an entry which is still on its way cannot arrive.
+func (fl *follower) adoptReport(c *Core) {
+	r := fl.early
+	if r == nil || fl.ended != nil || r.Self != c.pub.self || r.Line != c.line || !c.pub.seen.Dominates(r.Vector) {
+		return
+	}
+	fl.early = nil
+	c.watermark = max(c.watermark, r.Watermark)
+	c.pub.stable, c.pub.watermark = c.pub.stable.Max(r.Stable), c.watermark
+	c.show()
+}
+
+// replace takes over the counts of the running fabric.
+func (a *arrivals) replace(list []Arrival, self clock.Origin) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.list = slices.Clone(list)
+	for i := range a.list {
+		if own := &a.list[i]; own.Origin == self && (len(a.own) == 0 || a.own[len(a.own)-1].until < own.Last) {
+			a.note(own)
+		}
+	}
+}
