@@ -1,0 +1,191 @@
+// Package rpc carries calls and notifications in both directions over one connection between two machines.
+//
+//   - Senders never wait for the network. They add to a queue, which one goroutine sends in few writes.
+//   - Notifications arrive in order, and before any call or reply that was sent after them. None is lost while the
+//     connection lasts; a queue that grows too long ends the connection instead.
+//   - Large calls and replies travel in chunks, between which other messages pass.
+//   - An idle end sends pings, and an end that receives nothing closes the connection.
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// ErrClosed marks the errors of a Conn that has ended. A call that fails with it may have run.
+var ErrClosed = errors.New("the connection between the machines is closed")
+
+// RemoteError is the text of an error that the other end returned.
+type RemoteError string
+
+func (e RemoteError) Error() string { return string(e) }
+
+// Conn is one end of a connection. Handle and Listen come before Start; the other methods are safe for concurrent use.
+type Conn struct {
+	network   net.Conn
+	clock     env.Clock
+	silence   time.Duration
+	ctx       context.Context
+	end       context.CancelCauseFunc
+	handlers  map[string]func(context.Context, []byte) ([]byte, error)
+	listeners map[string]func([]byte)
+	out       outbox
+	heard     atomic.Bool // a byte has arrived since the last tick
+	wrote     atomic.Bool // a byte has left since the last tick
+	work      sync.WaitGroup
+
+	mu      sync.Mutex
+	lastID  uint64
+	waiting map[uint64]chan message       // the calls of this end
+	running map[uint64]context.CancelFunc // the calls of the other end
+}
+
+// New takes over a connection. It ends with ctx, or when nothing has arrived for the time of silence, which must be
+// positive and about the same at both ends.
+func New(ctx context.Context, network net.Conn, clock env.Clock, silence time.Duration) *Conn {
+	c := &Conn{
+		network: network, clock: clock, silence: silence,
+		handlers:  map[string]func(context.Context, []byte) ([]byte, error){},
+		listeners: map[string]func([]byte){},
+		out:       outbox{limit: maxQueuedBytes, ready: make(chan struct{}, 1)},
+		waiting:   map[uint64]chan message{},
+		running:   map[uint64]context.CancelFunc{},
+	}
+	c.ctx, c.end = context.WithCancelCause(ctx)
+	context.AfterFunc(c.ctx, func() {
+		_ = network.SetDeadline(time.Unix(1, 0)) // frees the reader at once; closing TLS can wait for the peer
+		_ = network.Close()
+	})
+	return c
+}
+
+// Handle registers a method. Each call runs on its own goroutine and owns its body. It must not change its reply after returning.
+func (c *Conn) Handle(method string, handler func(ctx context.Context, body []byte) ([]byte, error)) {
+	c.handlers[method] = handler
+}
+
+// Listen registers a topic. The listener owns the body. It runs on the goroutine that reads the connection, so it must not block.
+func (c *Conn) Listen(topic string, listener func(body []byte)) { c.listeners[topic] = listener }
+
+// Start begins to read and write. Earlier calls and notifications wait in the queue until then.
+func (c *Conn) Start() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() == nil {
+		c.work.Go(func() { c.end(c.read()) })
+		c.work.Go(func() { c.end(c.write()) })
+		c.work.Go(func() { c.end(c.keepAlive()) })
+	}
+}
+
+// Call runs a method at the other end. If ctx ends first, so does the context of the handler. The caller may reuse body afterwards.
+func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	replies := make(chan message, 1)
+	c.mu.Lock()
+	c.lastID++
+	id := c.lastID
+	c.waiting[id] = replies
+	c.mu.Unlock()
+	err := c.send(header{callFrame, id}, method, body)
+	if err == nil {
+		select {
+		case reply := <-replies:
+			return reply.result()
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-c.ctx.Done():
+			err = c.err()
+		}
+	}
+	if c.takeWaiting(id) == nil { // the reply arrived at the same time
+		return (<-replies).result()
+	}
+	c.out.withdraw(header{callFrame, id})
+	_ = c.send(header{cancelFrame, id}, "", nil) // the end of the connection cancels too
+	return nil, err
+}
+
+func (c *Conn) takeWaiting(id uint64) chan message {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	replies := c.waiting[id]
+	delete(c.waiting, id)
+	return replies
+}
+
+// Notify queues a copy of body for the listener of a topic. The other end ignores topics that it does not know.
+func (c *Conn) Notify(topic string, body []byte) error {
+	return c.send(header{kind: notifyFrame}, topic, body)
+}
+
+func (c *Conn) send(h header, name string, body []byte) error {
+	if err := c.err(); err != nil {
+		return err
+	}
+	if len(name) > maxNameBytes || int64(len(body)) > maxBodyBytes {
+		return fmt.Errorf("%w: a name of %d bytes and a body of %d", errTooLarge, len(name), len(body))
+	}
+	if err := c.out.add(h, name, body); err != nil {
+		c.end(err)
+		return c.err()
+	}
+	return nil
+}
+
+// Queued returns the number of bytes that are not yet sent.
+func (c *Conn) Queued() int { return int(c.out.framed.Load() + c.out.unframed.Load()) }
+
+// Context ends with the connection, and its cause says why.
+func (c *Conn) Context() context.Context { return c.ctx }
+
+// Close ends the connection without sending what is queued. It does not wait, and may be repeated.
+func (c *Conn) Close() { c.end(ErrClosed) }
+
+// Wait returns when the connection has ended and no handler or listener runs.
+func (c *Conn) Wait() {
+	<-c.ctx.Done()
+	c.Start() // starts nothing now, but waits for a concurrent Start
+	c.work.Wait()
+}
+
+func (c *Conn) err() error {
+	if c.ctx.Err() == nil {
+		return nil
+	}
+	if cause := context.Cause(c.ctx); !errors.Is(cause, ErrClosed) {
+		return fmt.Errorf("%w: %w", ErrClosed, cause)
+	}
+	return ErrClosed
+}
+
+const ticksPerSilence = 8
+
+// keepAlive counts ticks instead of time, so that a pause of this process is not blamed on the other end.
+func (c *Conn) keepAlive() error {
+	tick := c.clock.Timer(c.silence / ticksPerSilence)
+	defer tick.Stop()
+	for silent := 0; silent < ticksPerSilence; tick.Reset(c.silence / ticksPerSilence) {
+		select {
+		case <-tick.C():
+		case <-c.ctx.Done():
+			return nil
+		}
+		if silent++; c.heard.Swap(false) {
+			silent = 0
+		}
+		if !c.wrote.Swap(false) {
+			_ = c.send(header{kind: pingFrame}, "", nil) // a failure ends the context
+		}
+	}
+	return fmt.Errorf("the other machine has sent nothing for %v", c.silence)
+}
