@@ -5,7 +5,7 @@
 // the location, so each record has one writer and shows no name. at is in Unix milliseconds. It exceeds that of every earlier connection that the
 // location knew, whatever the clocks say.
 //
-// Records are written in the background and replicate like other documents. Nothing waits for them, and they can be lost: after a crash, while
+// Records are written in the background and replicate like other documents. No client waits for them, and they can be lost: after a crash, while
 // the fabric takes no writes, and beyond the limits. A lost record means only that a will is published. A fabric with one member has no records.
 package clientregistry
 
@@ -53,6 +53,7 @@ type Registry struct {
 
 	mu       sync.Mutex
 	queues   map[*fabric.Fabric]map[string]int64 // at by key; a fabric is here while its writer runs
+	drained  sync.Cond                           // signals that a fabric has left queues
 	nextWarn time.Duration
 }
 
@@ -60,6 +61,7 @@ type Registry struct {
 func New(clock env.Clock, log *slog.Logger) *Registry {
 	r := &Registry{clock: clock, log: log, maxRecords: maxRecords, queues: map[*fabric.Fabric]map[string]int64{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.drained.L = &r.mu
 	return r
 }
 
@@ -69,6 +71,15 @@ func (r *Registry) Close() {
 	r.cancel()
 	r.mu.Unlock()
 	r.writers.Wait()
+}
+
+// Flush waits until the fabric of a call has no records left to write. New connections to the fabric prolong that.
+func (r *Registry) Flush(c *api.Call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.queues[c.Fabric] != nil {
+		r.drained.Wait()
+	}
 }
 
 func prefixOf(client string) string {
@@ -130,6 +141,7 @@ func (r *Registry) write(f *fabric.Fabric) {
 		records := r.queues[f]
 		if len(records) == 0 || r.ctx.Err() != nil {
 			delete(r.queues, f)
+			r.drained.Broadcast()
 			r.mu.Unlock()
 			return
 		}

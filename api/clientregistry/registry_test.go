@@ -50,7 +50,7 @@ func newRegistry(t *testing.T, late time.Duration) *Registry {
 }
 
 func register(r *Registry, c *api.Call, client string) int64 {
-	defer r.writers.Wait()
+	defer r.Flush(c)
 	return r.Register(c, client)
 }
 

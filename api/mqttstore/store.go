@@ -27,8 +27,10 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -55,8 +57,9 @@ type Store struct {
 	service *api.Service
 	fabric  *fabric.Fabric
 	clock   env.Clock
-	started int64 // when the process began to serve MQTT, in Unix milliseconds
+	started int64 // when the process began to serve MQTT for the fabric, in Unix milliseconds
 	config  *Config
+	state   *fabricState
 	writes  combine.Queue[*write]
 
 	lock      chan struct{} // guards the fields below; it is a channel because it is held during commits
@@ -72,24 +75,45 @@ type Config struct {
 	Log     *slog.Logger
 	Started int64 // when the process began to serve MQTT, in Unix milliseconds
 
-	migrated sync.Map // has a weak pointer to each fabric whose sessions are converted
+	fabrics sync.Map // *fabricState by a weak pointer to the fabric
+}
+
+// fabricState lasts as long as an open fabric, whereas a store ends with its last client.
+type fabricState struct {
+	firstUsed int64       // Unix milliseconds
+	migrated  atomic.Bool // the sessions of earlier versions are converted
+}
+
+func (cfg *Config) stateOf(f *fabric.Fabric) *fabricState {
+	key := weak.Make(f)
+	state, known := cfg.fabrics.LoadOrStore(key, &fabricState{firstUsed: cfg.Clock.WallMs()})
+	if !known { // each move opens another fabric, so the closed ones would add up
+		runtime.AddCleanup(f, func(owner weak.Pointer[Config]) { // a strong pointer would keep the fabric alive
+			if cfg := owner.Value(); cfg != nil {
+				cfg.fabrics.Delete(key)
+			}
+		}, weak.Make(cfg))
+	}
+	return state.(*fabricState)
 }
 
 // New returns the store of a caller's fabric.
 func New(cfg *Config, c *api.Call) *Store {
-	return &Store{service: cfg.Service, fabric: c.Fabric, clock: cfg.Clock, started: cfg.Started, config: cfg, lock: make(chan struct{}, 1), connected: map[string]bool{}}
+	s := &Store{service: cfg.Service, fabric: c.Fabric, clock: cfg.Clock, started: cfg.Started, config: cfg, state: cfg.stateOf(c.Fabric),
+		lock: make(chan struct{}, 1), connected: map[string]bool{}}
+	if cfg.Service.Routes != nil { // the fabric may come from a machine that crashed long after this one started
+		s.started = s.state.firstUsed
+	}
+	return s
 }
 
 // migrateOnce converts the sessions of earlier versions, unless a store of this process has done that for the fabric.
 func (s *Store) migrateOnce() error {
-	key := weak.Make(s.fabric)
-	if _, done := s.config.migrated.Load(key); done {
+	if s.state.migrated.Load() {
 		return nil
 	}
 	err := s.migrate()
-	if err == nil {
-		s.config.migrated.Store(key, true)
-	}
+	s.state.migrated.Store(err == nil)
 	return err
 }
 

@@ -17,11 +17,11 @@ import (
 const maxInFlight = 1000
 
 // handleConnect handles CONNECT. Any code other than success refuses the client.
-func (n *session) handleConnect(p *packets.Packet, address string, local bool) packets.Code {
+func (n *session) handleConnect(p *packets.Packet) packets.Code {
 	c := &p.Connect
 	ctx, cancel := n.server.detachedContext()
 	defer cancel()
-	if n.connectErr = n.signIn(ctx, c, address, local); n.connectErr != nil {
+	if n.connectErr = n.signIn(ctx, c); n.connectErr != nil {
 		return codeOf(n.connectErr)
 	}
 	n.client, n.expires = c.ClientIdentifier, p.Properties.SessionExpiryInterval

@@ -49,16 +49,21 @@ func (s *Server) deviceCredential(conn net.Conn, password []byte) *credential.De
 	return nil
 }
 
-// signIn authenticates the client and opens the request that lasts as long as the connection. A ticket or certificate names its fabric,
-// so the user name that comes with it means nothing.
-func (n *session) signIn(ctx context.Context, p *packets.ConnectParams, address string, local bool) error {
+// envelopeOf returns the credential and the fabric of a client. A ticket or certificate names its fabric, so the user name that comes with it
+// means nothing.
+func (n *session) envelopeOf(p *packets.ConnectParams) api.Envelope {
 	if device := n.server.deviceCredential(n.conn, p.Password); device != nil {
-		n.envelope = api.Envelope{Device: device, Fabric: device.Fabric}
-	} else {
-		n.envelope = credentials(p, address, local)
+		return api.Envelope{Device: device, Fabric: device.Fabric, MQTT: true}
 	}
-	n.envelope.MQTT = true
-	n.request = api.Request{Operation: &connectOperation, Envelope: &n.envelope, Call: &n.call, Peer: address, NotFoundIsRefusal: true}
+	e := credentials(p, n.origin.host(), n.origin.local)
+	e.MQTT = true
+	return e
+}
+
+// signIn authenticates the client and opens the request that lasts as long as the connection.
+func (n *session) signIn(ctx context.Context, p *packets.ConnectParams) error {
+	n.envelope = n.envelopeOf(p)
+	n.request = api.Request{Operation: &connectOperation, Envelope: &n.envelope, Call: &n.call, Peer: n.origin.host(), NotFoundIsRefusal: true}
 	return n.server.service.Open(ctx, &n.request)
 }
 

@@ -18,6 +18,11 @@
 //   - A slow client has a bounded queue, and then reads from the store. Nothing is dropped.
 //   - Every publishing and every subscription checks the rights of the caller; a connection ends when they change.
 //
+// # Machines
+//
+// In a location of several machines every connection reaches the owner. If a follower runs the client's fabric, the owner authenticates the
+// client and forwards the connection from its first byte. A move ends the connections and delayed wills of a fabric as a shutdown does.
+//
 // # Goroutines
 //
 // Each connection has a goroutine that reads. Its publisher has one while messages wait for their commit, its sender one from the first

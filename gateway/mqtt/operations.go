@@ -6,6 +6,9 @@ import "github.com/selvedge-db/selvedge/api/operation"
 var connectOperation = operation.Spec{ID: "connectByMQTT", Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Streams,
 	Fabric: true, Data: true}
 
+// identifyOperation is the part of connectOperation that any machine can do.
+var identifyOperation = operation.Spec{ID: connectOperation.ID, Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
+
 // Packets are authorised as the equivalent HTTP operations, so that a role
 // which denies one denies both.
 var (

@@ -31,7 +31,8 @@ type protocolState struct {
 	inAliases inboundAliases
 	packet    packets.Packet // the last one that was read; it is too large to allocate for each message
 
-	// locationCtx ends when the location stops. An error cannot show that, because a WebSocket also reports its deadlines as context.Canceled.
+	// locationCtx ends when the location stops or the fabric moves. An error cannot show that, because
+	// a WebSocket also reports its deadlines as context.Canceled.
 	locationCtx context.Context
 
 	// The following fields belong to the holder of the lock for writing.
@@ -195,6 +196,9 @@ func (n *session) refuseConnect(code packets.Code) {
 // disconnectTimeout is the write timeout of the packet that says why a connection ends.
 const disconnectTimeout = time.Second
 
+// closeHandshakeTimeout keeps a silent WebSocket from delaying the move of its fabric.
+const closeHandshakeTimeout = 50 * time.Millisecond
+
 // disconnect closes the connection. A client of MQTT 5 first gets a DISCONNECT with the reason.
 func (n *session) disconnect() {
 	_ = n.conn.SetWriteDeadline(n.server.deadlineIn(disconnectTimeout)) // this also ends a write in progress, which holds the lock
@@ -210,6 +214,9 @@ func (n *session) disconnect() {
 		if code.Code >= packets.ErrUnspecifiedError.Code {
 			_ = n.write(lastPacket(packets.Disconnect, code))
 		}
+	}
+	if n.attachment.isMoving() {
+		_ = n.conn.SetReadDeadline(n.server.deadlineIn(closeHandshakeTimeout))
 	}
 	_ = n.conn.Close()
 }

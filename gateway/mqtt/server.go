@@ -106,18 +106,28 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 	defer func() { _ = conn.Close() }()
 	s.metrics.open.Add(1)
 	defer s.metrics.open.Add(-1)
-	n := &session{server: s, conn: conn, in: bufio.NewReaderSize(conn, smallReadBuffer), done: make(chan struct{})}
+	n := &session{server: s, conn: conn, origin: origin{from, local}, in: bufio.NewReaderSize(conn, smallReadBuffer), done: make(chan struct{})}
+	var shutDown context.CancelFunc
+	if s.service.Routes != nil {
+		ctx, shutDown = context.WithCancel(ctx)
+		defer shutDown()
+	}
 	n.locationCtx = ctx
 	n.ctx, n.stop = context.WithCancelCause(ctx)
 	defer n.stop(nil)
 	_ = conn.SetReadDeadline(s.deadlineIn(connectTimeout))
-	first, err := read(n.in, 0, maxConnectBytes)
+	first, replay, err := n.readConnect()
 	if first == nil || first.FixedHeader.Type != packets.Connect || errors.Is(err, errTooLarge) {
 		s.metrics.refused.Add(1)
 		return
 	}
 	_ = conn.SetReadDeadline(time.Time{})
 	n.version = n.negotiate(first)
+	if err == nil && s.service.Routes != nil {
+		if err = n.route(&first.Connect, replay, shutDown); errors.Is(err, errForwarded) {
+			return
+		}
+	}
 	// The request closes after disconnect has ended, because the last packet is charged to it.
 	defer func() { n.request.Close(cmp.Or(n.connectErr, context.Cause(n.ctx))) }()
 	closed := make(chan struct{})
@@ -127,6 +137,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 			<-closed
 		}
 	}()
+	defer n.detach()
 	defer func() { // also after a panic, or the client could never connect again
 		if n.registered {
 			n.close()
@@ -134,7 +145,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 	}()
 	code := codeOf(err)
 	if code == packets.CodeSuccess {
-		code = n.handleConnect(first, from.Addr().Unmap().String(), local)
+		code = n.handleConnect(first)
 	}
 	if code == packets.CodeSuccess {
 		n.readLoop()

@@ -18,6 +18,8 @@ import (
 type session struct {
 	server      *Server
 	conn        net.Conn
+	origin      origin
+	attachment  *attachment
 	in          *bufio.Reader
 	version     byte
 	client      string // the client id

@@ -19,6 +19,9 @@ func (n *session) handleSubscribe(p *packets.Packet) error {
 	if err := n.publisher.drain(); err != nil { // the client's earlier messages come before the subscription
 		return err
 	}
+	if err := n.syncAccess(); err != nil {
+		return err
+	}
 	return n.sender.change(func(ctx context.Context) error {
 		s := &n.sender.sources
 		answer := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Suback}, PacketID: p.PacketID}

@@ -26,6 +26,7 @@ type will struct {
 	message     api.Publication
 	request     api.Request
 	envelope    api.Envelope
+	attachment  *attachment
 
 	endDelay context.CancelCauseFunc // drops the will, unless the cause is errSessionEnded
 	done     chan struct{}           // closed when a delayed will is published or dropped
@@ -116,7 +117,7 @@ func (n *session) releaseWill() {
 	if n.will = nil; w == nil || w.connectedAt == 0 {
 		return
 	}
-	w.key, w.client, w.request, w.envelope = n.key, n.client, n.request, n.envelope
+	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.client, n.request, n.envelope, n.attachment
 	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
 	var code packets.Code
 	if w.message, code = n.publication(&w.packet); code != packets.CodeSuccess {
@@ -169,7 +170,9 @@ func (all *wills) postpone(w *will, delay time.Duration) bool {
 	w.done = make(chan struct{})
 	all.delayed[w.key] = w
 	all.bytes[tenant] += w.size
+	w.attachment.retain()
 	all.waiters.Go(func() {
+		defer w.attachment.release()
 		defer close(w.done)
 		all.report(w, all.publishAfter(ctx, w, delay))
 		all.mu.Lock()
@@ -196,6 +199,10 @@ func (all *wills) publishAfter(ctx context.Context, w *will, delay time.Duration
 			_, err := all.attempt(w, true)
 			return err
 		case <-all.closing:
+			timer.Stop()
+			_, err := all.attempt(w, true)
+			return err
+		case <-w.attachment.moving():
 			timer.Stop()
 			_, err := all.attempt(w, true)
 			return err

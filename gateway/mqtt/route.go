@@ -1,0 +1,196 @@
+package mqtt
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+)
+
+// origin says where a client connects from.
+type origin struct {
+	address netip.AddrPort
+	local   bool // it is a program on the machine that accepted the connection, and no web page
+}
+
+func (o origin) host() string { return o.address.Addr().Unmap().String() }
+
+// notLocalMarker precedes the forwarded CONNECT of a client that is not local, because the address does not show that for a web page.
+// No packet begins with this byte.
+const notLocalMarker = 0
+
+// errForwarded ends a connection that another machine has served.
+var errForwarded = errors.New("the connection was forwarded to another machine")
+
+// readConnect reads the first packet. In a location of several machines it also returns the bytes to replay at another one.
+func (n *session) readConnect() (first *packets.Packet, replay []byte, err error) {
+	routes := n.server.service.Routes
+	if routes == nil {
+		first, err = read(n.in, 0, maxConnectBytes)
+		return first, nil, err
+	}
+	if routes.Follower() {
+		if head, err := n.in.Peek(1); err == nil && head[0] == notLocalMarker {
+			_, _ = n.in.Discard(1)
+			n.origin.local = false
+		}
+	}
+	in := &recordingReader{from: n.in}
+	if !n.origin.local {
+		in.recorded = []byte{notLocalMarker}
+	}
+	first, err = read(in, 0, maxConnectBytes)
+	return first, in.recorded, err
+}
+
+// route returns nil if this machine runs the client's fabric, which then stays until detach. Otherwise the owner forwards the connection
+// until it ends, and returns errForwarded. A move of the fabric calls shutDown.
+func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
+	routes := n.server.service.Routes
+	ctx, cancel := context.WithTimeout(n.ctx, n.server.service.Limits().Deadline)
+	defer cancel()
+	if routes.Sync(ctx) != nil {
+		return packets.ErrServerUnavailable
+	}
+	fabric, err := n.identify(ctx, p)
+	if err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		lasts, leave, err := routes.Attach(ctx, fabric)
+		if err == nil {
+			n.attachment = newAttachment(lasts, leave, shutDown)
+			return nil
+		}
+		var elsewhere *routing.Elsewhere
+		if !errors.As(err, &elsewhere) || routes.Follower() {
+			break
+		}
+		conn := &replayedConn{Conn: n.conn, in: io.MultiReader(bytes.NewReader(replay), n.in), client: n.origin.address}
+		if routes.Peers().ForwardMQTT(n.ctx, conn, elsewhere.Machine) {
+			return errForwarded
+		}
+	}
+	return packets.ErrServerUnavailable
+}
+
+// identify authenticates the client to learn its tenant. It neither uses the fabric nor counts the connection, and audits only a refusal.
+func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routing.Fabric, error) {
+	envelope := n.envelopeOf(p)
+	if envelope.Fabric == "" {
+		envelope.Fabric = api.SystemFabric
+	}
+	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.origin.host(), NotFoundIsRefusal: true}
+	err := n.server.service.Open(ctx, &r)
+	r.Close(err)
+	return routing.Fabric{Tenant: r.Call.Tenant, Name: envelope.Fabric}, err
+}
+
+// syncAccess makes a follower notice the rights that the owner has just revoked.
+func (n *session) syncAccess() error {
+	routes := n.server.service.Routes
+	if !routes.Follower() {
+		return nil
+	}
+	if routes.Sync(n.ctx) != nil {
+		return packets.ErrServerShuttingDown
+	}
+	_, err := n.server.checkAccess(n.ctx, n.copyCall(), &n.envelope)
+	return err
+}
+
+// detach lets the fabric move, once the session has stored everything.
+func (n *session) detach() {
+	if n.attachment.isMoving() {
+		n.server.wills.registry.Flush(&n.call)
+	}
+	n.attachment.release()
+}
+
+// attachment makes the move of a fabric wait for a connection and its delayed will. It is nil in a location of one machine.
+type attachment struct {
+	lasts context.Context
+	leave func()
+	users atomic.Int32
+}
+
+func newAttachment(lasts context.Context, leave, onMove func()) *attachment {
+	forget := context.AfterFunc(lasts, onMove)
+	a := &attachment{lasts: lasts, leave: func() { forget(); leave() }}
+	a.retain()
+	return a
+}
+
+func (a *attachment) retain() {
+	if a != nil {
+		a.users.Add(1)
+	}
+}
+
+func (a *attachment) release() {
+	if a != nil && a.users.Add(-1) == 0 {
+		a.leave()
+	}
+}
+
+func (a *attachment) isMoving() bool { return a != nil && a.lasts.Err() != nil }
+
+// moving returns a channel that is closed when the fabric begins to move.
+func (a *attachment) moving() <-chan struct{} {
+	if a == nil {
+		return nil
+	}
+	return a.lasts.Done()
+}
+
+// recordingReader keeps a copy of what is read.
+type recordingReader struct {
+	from     reader
+	recorded []byte
+}
+
+// Read implements io.Reader.
+func (r *recordingReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.recorded = append(r.recorded, p[:n]...)
+	return n, err
+}
+
+// ReadByte implements io.ByteReader.
+func (r *recordingReader) ReadByte() (byte, error) {
+	b, err := r.from.ReadByte()
+	if err == nil {
+		r.recorded = append(r.recorded, b)
+	}
+	return b, err
+}
+
+// replayedConn is a client's connection, rewound to its first byte.
+type replayedConn struct {
+	net.Conn
+	in     io.Reader
+	client netip.AddrPort
+}
+
+// Read implements net.Conn.
+func (c *replayedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
+
+// RemoteAddr returns the address of the client. That of a WebSocket can be another machine's.
+func (c *replayedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.client) }
+
+// PeerCertificates implements certifiedConn.
+func (c *replayedConn) PeerCertificates() []*x509.Certificate {
+	if certified, ok := c.Conn.(certifiedConn); ok {
+		return certified.PeerCertificates()
+	}
+	return nil
+}

@@ -1,0 +1,214 @@
+package mqtt
+
+import (
+	"bufio"
+	"context"
+	"crypto/x509"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+var brokerFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
+
+// delegate is the machine b, to which a broker forwards its clients.
+type delegate struct {
+	routing.Peers
+	server              *Server
+	routes              *routing.Table
+	forwarded           atomic.Int32
+	unreachable, cutOff atomic.Bool
+}
+
+func (d *delegate) ForwardMQTT(ctx context.Context, conn net.Conn, _ string) bool {
+	if d.unreachable.Load() {
+		time.Sleep(time.Second)
+		return false
+	}
+	d.forwarded.Add(1)
+	d.server.Serve(ctx, conn)
+	return true
+}
+
+func (d *delegate) sync(context.Context) error {
+	if d.cutOff.Load() {
+		return errors.New("no owner")
+	}
+	return nil
+}
+
+// addDelegate makes the broker the owner of a location in which a second machine runs the fabric.
+func addDelegate(b *broker) *delegate {
+	d := &delegate{}
+	d.routes = routing.NewTable(routing.Config{Self: "b", Clock: env.RealClock(), Sync: d.sync})
+	b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock(), Peers: d})
+	service := api.New(api.Config{Planet: b, Access: b.access, Env: env.Real(), Routes: d.routes})
+	var err error
+	d.server, err = New(Config{Service: service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
+	must(b.t, err)
+	b.t.Cleanup(func() { d.server.Close(); service.Close() })
+	d.routes.Set(brokerFabric, "b")
+	b.service.Routes.Set(brokerFabric, "b")
+	return d
+}
+
+func TestRouteForwardsPipelinedPackets(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		d := addDelegate(b)
+		watcher, p := b.watch(), b.openPeer(4)
+		p.send(hello{level: 4, client: "a"}.raw() + rawPacket(0x30, rawText("news/a"), "early"))
+		p.expect("CONNACK 00")
+		watcher.expect("news/a=early", "nothing")
+		b.greet(hello{level: 5, client: "a", key: "demo.root.wrong"}, "CONNACK 86")
+		if got := d.forwarded.Load(); got != 2 {
+			t.Errorf("%d connections were forwarded, want the 2 with a valid key", got)
+		}
+	})
+}
+
+func TestRouteRefusesWithoutTheFabric(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
+		d, h := addDelegate(b), hello{level: level, client: "a"}
+		unavailable := map[byte]string{4: "CONNACK 03", 5: "CONNACK 88"}[level]
+		subscriber := b.newPeer(5, "subscriber")
+		d.cutOff.Store(true)
+		subscriber.send(rawPacket(0x82, rawUint16(1), rawList(), rawText("news/#"), "\x00"))
+		subscriber.expect("DISCONNECT 8b")
+		b.greet(h, unavailable)
+		d.cutOff.Store(false)
+		d.routes.Set(brokerFabric, "c")
+		b.greet(h, unavailable)
+
+		d.unreachable.Store(true)
+		p := b.openPeer(level)
+		p.send(h.raw())
+		<-p.ended
+		p.expect(unavailable)
+		p = b.openPeer(level)
+		p.send(h.raw())
+		synctest.Wait()
+		b.service.Routes.Set(brokerFabric, routing.Owner)
+		time.Sleep(time.Second)
+		p.expect("CONNACK 00")
+	})
+}
+
+type certifiedPipe struct{ net.Conn }
+
+func (certifiedPipe) PeerCertificates() []*x509.Certificate { return []*x509.Certificate{{}} }
+
+func TestRouteKeepsTheOrigin(t *testing.T) {
+	t.Parallel()
+	for _, local := range []bool{true, false} {
+		inBubble(t, func(t *testing.T, b *broker) {
+			d, from := addDelegate(b), origin{netip.MustParseAddrPort("127.0.0.1:1234"), local}
+			near, far := net.Pipe()
+			defer b.serving.Wait()
+			defer near.Close()
+			b.serving.Go(func() { b.server.serve(t.Context(), certifiedPipe{far}, from.address, local) })
+			_, err := near.Write([]byte(hello{level: 4, client: "a"}.raw()))
+			must(t, err)
+			synctest.Wait()
+			if len(d.server.sessions) != 1 {
+				t.Fatal("the delegate has no session")
+			}
+			for _, n := range d.server.sessions {
+				if chain := n.conn.(certifiedConn).PeerCertificates(); n.origin != from || n.envelope.Local != local || len(chain) != 1 {
+					t.Errorf("a client from %v arrives from %v with %d certificates", from, n.origin, len(chain))
+				}
+			}
+		})
+	}
+}
+
+func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		d := addDelegate(b)
+		reader := b.greetAny(lastingHello(5, "reader"))
+		reader.subscribe("news/#", 1)
+		reader.cut()
+		h := delayedHello("a", 600, 600)
+		h.willFlags = flagQoS1
+		b.greetAny(h).cut()
+		h.client = "connected"
+		connected, began := b.greetAny(h), time.Now()
+
+		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
+		must(t, d.routes.Drain(t.Context(), brokerFabric, false))
+		if s := d.server; len(s.sessions)+len(s.hubs)+len(s.wills.delayed) > 0 || time.Since(began) >= time.Second {
+			t.Errorf("after %s of virtual time the delegate has %d sessions, %d hubs and %d wills", time.Since(began), len(s.sessions), len(s.hubs), len(s.wills.delayed))
+		}
+		connected.expect("DISCONNECT 8b", "closed")
+		reader = b.openPeer(5)
+		reader.send(lastingHello(5, "reader").raw())
+		synctest.Wait()
+		if len(reader.incoming) > 0 {
+			t.Error("a client is answered during the move")
+		}
+		b.service.Routes.Set(brokerFabric, routing.Owner)
+		reader.expect("CONNACK 00 present", "news/a=off q1", "news/a=off q1", "nothing")
+	})
+}
+
+// The machine that takes a fabric over has run for longer than the session's expiry.
+func TestRouteSessionSurvivesACrashedDelegate(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(_ *testing.T, b *broker) {
+		h := lastingHello(5, "a")
+		b.crash(b.greetAny(h))
+		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
+		b.server.stores.Started -= (2 * time.Hour).Milliseconds()
+		time.Sleep(time.Second)
+		b.greet(h, "CONNACK 00 present")
+	})
+}
+
+// upgradable is the reply to a request that came over a pipe.
+type upgradable struct {
+	http.ResponseWriter
+	conn net.Conn
+}
+
+func (u upgradable) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	return u.conn, bufio.NewReadWriter(bufio.NewReader(u.conn), bufio.NewWriter(u.conn)), nil
+}
+
+func TestRouteMoveOutlastsASilentWebSocket(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, b *broker) {
+		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
+		near, far := net.Pipe()
+		defer near.Close()
+		hr := httptest.NewRequest(http.MethodGet, "/mqtt", nil)
+		hr.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="}}
+		b.serving.Go(func() { b.server.ServeHTTP(upgradable{httptest.NewRecorder(), far}, hr) })
+		b.serving.Go(func() { _, _ = io.Copy(io.Discard, near) })
+		connect := hello{level: 5, client: "a", will: "news/a=off", willFlags: flagRetain}.raw()
+		_, err := near.Write(append([]byte{0x82, 0x80 | byte(len(connect)), 0, 0, 0, 0}, connect...)) // a binary frame with a mask of zeros
+		must(t, err)
+		synctest.Wait()
+		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
+		if len(b.server.sessions) > 0 {
+			t.Error("the session has outlived the move")
+		}
+		b.service.Routes.Set(brokerFabric, routing.Owner)
+		b.watch().expect("news/a=off retain")
+	})
+}
