@@ -98,8 +98,8 @@ type Spent struct {
 
 // Spent returns the tenant's current use of each limit.
 func (t *Tenant) Spent() (s Spent) {
-	unix := t.meter.Now() + time.Duration(t.meter.epoch.Load())
-	s.StoredBytes, s.Streams = t.stored.Load(), t.streams.Load()
+	unix := t.meter.unix()
+	s.StoredBytes, s.Streams = t.stored.Load(), t.openStreams()
 	s.Requests, _ = t.periods.requests.used(unix, time.Minute, int64(t.totalRequests()))
 	s.ProcessorMs, _ = t.periods.processor.used(unix, time.Minute, t.processorTime.Load())
 	s.ProcessorMs /= int64(time.Millisecond)
@@ -117,7 +117,7 @@ func (t *Tenant) SentBefore(bytes int64) {
 // checkLimits returns the limit that one more request would exceed, or nil. Concurrent requests can overshoot a limit by the number of cores.
 func (t *Tenant) checkLimits(class Class, now time.Duration, l *Limits) error {
 	if class == Streams && l.Streams > 0 {
-		if open := t.streams.Load(); open > l.Streams { // this one is counted already
+		if open := t.openStreams(); open > l.Streams { // this one is counted already
 			return &LimitError{"streams", open - 1, l.Streams, "streams", 0}
 		}
 	}

@@ -6,6 +6,11 @@
 // tenant is active, or the processor is not busy, no request waits. Otherwise requests take turns, and the tenant that has used least goes
 // first: see scheduler.
 //
+// # Several machines
+//
+// The owner's counters include the followers'. A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
+// Between two exchanges each machine can admit all that is left of a limit.
+//
 // # Limits
 //
 // Processor time is an estimate: the time that goroutines spend on a tenant's requests, minus known waits, and scaled down when more requests
@@ -15,7 +20,9 @@
 package metering
 
 import (
+	"iter"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,11 +69,14 @@ type Meter struct {
 	byName atomic.Pointer[map[string]*Tenant]
 	epoch  atomic.Int64 // Unix time at the zero of Now, in nanoseconds
 	change sync.Mutex   // serialises the replacements of byName
+
+	exchange  sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before change
+	followers map[*Follower]bool // guarded by exchange
 }
 
 // New makes a meter.
 func New(c Config) *Meter {
-	m := &Meter{Config: c}
+	m := &Meter{Config: c, followers: map[*Follower]bool{}}
 	m.byName.Store(&map[string]*Tenant{})
 	m.setEpoch()
 	return m
@@ -90,6 +100,9 @@ type Tenant struct {
 	periods
 	tenantState
 	meter *Meter
+
+	streamsElsewhere atomic.Int64 // open at the other machines of the location
+	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchange
 }
 
 // forgotten is a value of inProgress that no number of requests brings above zero.
@@ -109,10 +122,12 @@ func (t *Tenant) Used() (u Counters) {
 	for i := range t.requests {
 		u.Requests[i] = t.requests[i].Load()
 	}
-	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.processorTime.Load()), t.in.Load(), t.out.Load(), t.streams.Load()
+	u.Processor, u.In, u.Out, u.Streams = time.Duration(t.processorTime.Load()), t.in.Load(), t.out.Load(), t.openStreams()
 	u.Stored = t.stored.Load()
 	return u
 }
+
+func (t *Tenant) openStreams() int64 { return t.streams.Load() + t.streamsElsewhere.Load() }
 
 // Received counts bytes of a request.
 func (t *Tenant) Received(bytes int) { t.in.Add(uint64(bytes)) }
@@ -140,25 +155,31 @@ func (m *Meter) enter(name string) *Tenant {
 	}
 }
 
-func (m *Meter) add(name string) *Tenant {
+func (m *Meter) add(name string) *Tenant { return m.addAll(slices.Values([]string{name}))[name] }
+
+// addAll adds the tenants that are missing, with one copy of the map, and returns all tenants.
+func (m *Meter) addAll(names iter.Seq[string]) map[string]*Tenant {
 	m.change.Lock()
 	defer m.change.Unlock()
-	old := *m.byName.Load()
-	if t := old[name]; t != nil {
-		return t
-	}
-	t := &Tenant{Name: name, meter: m}
-	all := map[string]*Tenant{name: t}
-	for _, other := range old {
-		all[other.Name] = other
+	all, copied := *m.byName.Load(), false
+	for name := range names {
+		if all[name] != nil {
+			continue
+		}
+		if !copied {
+			all, copied = maps.Clone(all), true
+		}
+		all[name] = &Tenant{Name: name, meter: m}
 	}
 	m.byName.Store(&all)
-	return t
+	return all
 }
 
 // Forget drops the tenants that have been idle for a time and have nothing open.
 func (m *Meter) Forget(idle time.Duration) {
 	now := m.Now()
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
 	m.change.Lock()
 	defer m.change.Unlock()
 	kept := map[string]*Tenant{}
@@ -166,7 +187,7 @@ func (m *Meter) Forget(idle time.Duration) {
 		if n := t.totalRequests(); n != t.before {
 			t.before, t.seen = n, now
 		}
-		if now-t.seen < idle || !t.inProgress.CompareAndSwap(0, forgotten) {
+		if now-t.seen < idle || t.streamsElsewhere.Load() > 0 || !t.inProgress.CompareAndSwap(0, forgotten) {
 			kept[name] = t
 		}
 	}
@@ -175,10 +196,31 @@ func (m *Meter) Forget(idle time.Duration) {
 
 // Drop forgets a removed tenant, so that a new one with its name starts at zero. Open requests of the old one continue.
 func (m *Meter) Drop(name string) {
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
+	for f := range m.followers {
+		f.removed[name] = true
+		delete(f.streams, (*m.byName.Load())[name])
+	}
+	m.remove([]string{name}, nil)
+}
+
+// remove forgets the removed tenants, and those idle ones that have nothing open.
+func (m *Meter) remove(removed, idle []string) {
+	if len(removed)+len(idle) == 0 {
+		return
+	}
 	m.change.Lock()
 	defer m.change.Unlock()
 	kept := maps.Clone(*m.byName.Load())
-	delete(kept, name)
+	for _, name := range removed {
+		delete(kept, name)
+	}
+	for _, name := range idle {
+		if t := kept[name]; t != nil && t.inProgress.CompareAndSwap(0, forgotten) {
+			delete(kept, name)
+		}
+	}
 	m.byName.Store(&kept)
 }
 

@@ -1,0 +1,199 @@
+package metering
+
+import (
+	"maps"
+	"time"
+)
+
+// rates has one value for each rate limit: requests, nanoseconds of processor time, and bytes sent.
+type rates [3]int64
+
+var periodLengths = [len(rates{})]time.Duration{time.Minute, time.Minute, day}
+
+func (p *periods) all() [len(rates{})]*period {
+	return [...]*period{&p.requests, &p.processor, &p.egress}
+}
+
+func (c *Counters) rates() rates {
+	var requests uint64
+	for _, n := range c.Requests {
+		requests += n
+	}
+	return rates{int64(requests), int64(c.Processor), int64(c.Out)}
+}
+
+// inPeriod returns the part of the counters that belongs to the current periods.
+func (p *periods) inPeriod(unix time.Duration, c *Counters) (used rates) {
+	for i, total := range c.rates() {
+		used[i], _ = p.all()[i].used(unix, periodLengths[i], total)
+	}
+	return used
+}
+
+func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.epoch.Load()) }
+
+// Report is what tenants have used at a follower since its last report.
+type Report struct {
+	Unix    time.Duration
+	Tenants map[string]increment
+}
+
+// increment is the growth of a tenant's counters, except that Streams is the number that are open.
+type increment struct {
+	Counters
+	Background uint64
+	InPeriod   rates // the part since the start of the minute or day
+}
+
+// Totals is the owner's answer to a Report: the location's usage by the tenants that have changed.
+type Totals struct {
+	Unix          time.Duration // all machines count periods by the owner's clock
+	Tenants       map[string]total
+	Removed, Idle []string
+}
+
+type total struct {
+	InPeriod         rates
+	Stored           int64
+	StreamsElsewhere int64
+}
+
+// Follower is the owner's record of one follower. It is safe for concurrent use.
+type Follower struct {
+	meter *Meter
+	// Meter.exchange guards the fields below.
+	sent    map[string]sentTotal
+	streams map[*Tenant]int64 // open at the follower
+	removed map[string]bool   // since the last exchange
+}
+
+// sentTotal has the counters too, because two periods can have the same total.
+type sentTotal struct {
+	total
+	counters Counters
+}
+
+// AddFollower starts to include a follower's usage. The caller must close the result.
+func (m *Meter) AddFollower() *Follower {
+	f := &Follower{meter: m, sent: map[string]sentTotal{}, streams: map[*Tenant]int64{}, removed: map[string]bool{}}
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
+	m.followers[f] = true
+	return f
+}
+
+// Close releases the follower's streams. Its other usage stays.
+func (f *Follower) Close() {
+	f.meter.exchange.Lock()
+	defer f.meter.exchange.Unlock()
+	delete(f.meter.followers, f)
+	for t := range f.streams {
+		f.setStreams(t, 0)
+	}
+}
+
+func (f *Follower) setStreams(t *Tenant, open int64) {
+	t.streamsElsewhere.Add(open - f.streams[t])
+	if f.streams[t] = open; open == 0 {
+		delete(f.streams, t)
+	}
+}
+
+// Exchange adds a report to the owner's counters. The first result has all active tenants, and later ones only the changes.
+func (f *Follower) Exchange(r Report) Totals {
+	m := f.meter
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
+	out := Totals{Unix: m.unix(), Tenants: map[string]total{}}
+	for name := range f.removed {
+		delete(r.Tenants, name)
+		delete(f.sent, name)
+		out.Removed = append(out.Removed, name)
+	}
+	clear(f.removed)
+	tenants := m.addAll(maps.Keys(r.Tenants))
+	for name, used := range r.Tenants {
+		tenants[name].merge(&used, r.Unix, out.Unix)
+		if m.followers[f] { // a report can be handled after its connection has ended
+			f.setStreams(tenants[name], used.Streams)
+		}
+	}
+	for name, t := range tenants {
+		c := t.Used()
+		now := sentTotal{total{t.inPeriod(m.unix(), &c), c.Stored, c.Streams - f.streams[t]}, c}
+		if before, known := f.sent[name]; !known || now != before {
+			f.sent[name], out.Tenants[name] = now, now.total
+		}
+	}
+	for name := range f.sent {
+		if tenants[name] == nil {
+			delete(f.sent, name)
+			out.Idle = append(out.Idle, name)
+		}
+	}
+	return out
+}
+
+// merge adds a follower's usage. What it used in a period that has ended does not count against the current one.
+func (t *Tenant) merge(used *increment, reported, now time.Duration) {
+	t.Spent() // starts the periods that are due
+	for i, expired := range used.rates() {
+		if reported/periodLengths[i] == now/periodLengths[i] {
+			expired -= used.InPeriod[i]
+		}
+		t.periods.all()[i].add(-expired)
+	}
+	for class, n := range used.Requests {
+		t.requests[class].Add(n)
+	}
+	t.processorTime.Add(int64(used.Processor))
+	t.in.Add(used.In)
+	t.out.Add(used.Out)
+	t.background.Add(used.Background)
+}
+
+// Report returns a follower's usage since the last call. The caller must pass the owner's answer to Apply before the next call.
+func (m *Meter) Report() Report {
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
+	r := Report{Unix: m.unix(), Tenants: map[string]increment{}}
+	m.Each(func(t *Tenant) {
+		used, before := increment{Counters: t.Used(), Background: t.background.Load()}, t.reported
+		used.Streams, used.Stored = t.streams.Load(), 0
+		if used == before {
+			return
+		}
+		t.reported = used
+		inPeriod := t.inPeriod(m.unix(), &used.Counters)
+		for class, n := range before.Requests {
+			used.Requests[class] -= n
+		}
+		used.Processor -= before.Processor
+		used.In -= before.In
+		used.Out -= before.Out
+		used.Background -= before.Background
+		for i, n := range used.rates() {
+			used.InPeriod[i] = min(n, inPeriod[i])
+		}
+		r.Tenants[t.Name] = used
+	})
+	return r
+}
+
+// Apply makes a follower check limits against the location's totals plus what it has not reported yet.
+func (m *Meter) Apply(totals Totals) {
+	m.exchange.Lock()
+	defer m.exchange.Unlock()
+	m.epoch.Store(int64(totals.Unix - m.Now()))
+	m.remove(totals.Removed, totals.Idle)
+	tenants := m.addAll(maps.Keys(totals.Tenants))
+	for name, total := range totals.Tenants {
+		t := tenants[name]
+		t.stored.Store(total.Stored)
+		t.streamsElsewhere.Store(total.StreamsElsewhere)
+		for i, reported := range t.reported.rates() {
+			begin := totals.Unix - totals.Unix%periodLengths[i]
+			t.periods.all()[i].start.Store(&periodStart{begin, begin + periodLengths[i], reported - total.InPeriod[i]})
+		}
+	}
+}

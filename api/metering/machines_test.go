@@ -1,0 +1,145 @@
+package metering
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+// location is an owner, machine 0, with followers whose wall clocks are wrong.
+type location struct {
+	hand
+	t         *testing.T
+	limits    Limits
+	machines  []*Meter
+	followers []*Follower
+}
+
+func newLocation(t *testing.T, limits Limits) *location {
+	l := &location{hand: hand{now: 2*day + 10*time.Second}, t: t, limits: limits}
+	for range 3 {
+		l.addMachine()
+	}
+	return l
+}
+
+func (l *location) addMachine() {
+	m := l.book(2)
+	m.Limits = func(string) *Limits { return &l.limits }
+	if l.machines = append(l.machines, m); len(l.machines) > 1 {
+		f := l.machines[0].AddFollower()
+		l.followers = append(l.followers, f)
+		m.epoch.Store(int64(day + 30*time.Second))
+		m.Apply(throughJSON(l.t, f.Exchange(Report{})))
+	}
+}
+
+func throughJSON[T any](t *testing.T, in T) (out T) {
+	data, err := json.Marshal(in)
+	if err != nil || json.Unmarshal(data, &out) != nil {
+		t.Fatalf("%s: %v", data, err)
+	}
+	return out
+}
+
+// exchange makes two rounds, after which each follower knows the usage of the others.
+func (l *location) exchange() {
+	for range 2 {
+		for i, f := range l.followers {
+			m := l.machines[i+1]
+			m.Apply(throughJSON(l.t, f.Exchange(throughJSON(l.t, m.Report()))))
+		}
+	}
+}
+
+// want makes a request of 10 ms and 100 bytes at some machines. Streams stay open.
+func (l *location) want(admitted bool, class Class, machines ...int) {
+	l.t.Helper()
+	for _, i := range machines {
+		var w Work
+		err := l.machines[i].Begin(l.t.Context(), &w, "one", class)
+		if err == nil {
+			err = w.CheckStorage()
+			w.Tenant.Sent(100)
+			l.now += 10 * time.Millisecond
+		}
+		if (err == nil) != admitted {
+			l.t.Fatalf("machine %d with %+v: %v", i, l.limits, err)
+		}
+		if err != nil || class != Streams {
+			l.machines[i].End(&w)
+		}
+	}
+}
+
+func TestRatesHoldAcrossMachines(t *testing.T) {
+	t.Parallel()
+	for _, limits := range []Limits{{RequestsPerMinute: 4}, {ProcessorPerMinute: 40}, {EgressPerDay: 400}} {
+		l := newLocation(t, limits)
+		for range 2 {
+			l.want(true, Reads, 0, 1, 2)
+			l.exchange()
+			l.want(true, Reads, 1)
+			l.want(false, Reads, 1)
+			l.exchange()
+			l.addMachine()
+			l.want(false, Reads, 0, 1, 2, 3)
+			l.now += day
+		}
+		l.want(true, Reads, 1, 1, 1, 1)
+		l.now += day // before they are reported
+		l.exchange()
+		l.want(true, Reads, 0, 1, 2)
+		l.exchange()
+		if got := l.machines[0].add("one").Used(); got.Requests[Reads] != 15 || got.Out != 1500 || got.Processor != 150*time.Millisecond {
+			t.Errorf("the owner has counted %+v", got)
+		}
+		report := l.machines[1].Report()
+		if totals := l.followers[0].Exchange(report); len(report.Tenants)+len(totals.Tenants) > 0 {
+			t.Errorf("an idle tenant is exchanged: %+v, %+v", report, totals)
+		}
+	}
+}
+
+func TestUsageDuringAnExchangeCounts(t *testing.T) {
+	t.Parallel()
+	l := newLocation(t, Limits{RequestsPerMinute: 3})
+	l.want(true, Reads, 0, 1)
+	totals := l.followers[0].Exchange(l.machines[1].Report())
+	l.want(true, Reads, 1)
+	l.machines[1].Apply(totals)
+	l.want(false, Reads, 1)
+}
+
+func TestStreamsEndWithTheirMachine(t *testing.T) {
+	t.Parallel()
+	l := newLocation(t, Limits{Streams: 2})
+	l.want(true, Streams, 1, 2)
+	l.exchange()
+	l.machines[0].Forget(0)
+	l.want(false, Streams, 0, 1, 2)
+	l.followers[1].Close()
+	l.exchange()
+	l.want(true, Streams, 1)
+	l.want(false, Streams, 1)
+}
+
+func TestFollowersLearnStorageAndRemoval(t *testing.T) {
+	t.Parallel()
+	l := newLocation(t, Limits{StoredBytes: 10})
+	for _, forget := range []func(){func() { l.machines[0].Drop("one") }, func() { l.exchange(); l.machines[0].Forget(0) }} {
+		l.want(true, Writes, 1)
+		l.exchange()
+		l.machines[0].Measure(func(string) int64 { return 20 })
+		l.exchange()
+		l.want(false, Writes, 0, 1, 2)
+		if l.machines[2].CheckGrowth("one") == nil {
+			t.Error("background work may store more")
+		}
+		forget()
+		l.exchange()
+		for i, m := range l.machines {
+			m.Each(func(*Tenant) { t.Errorf("machine %d remembers the tenant", i) })
+		}
+	}
+}
