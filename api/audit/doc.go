@@ -28,6 +28,7 @@
 //   - A tenant whose fabric accepts no entries does not delay other tenants or use their room.
 //   - Entries name definitions and accounts, never data: they reach locations that do not hold the fabric.
 //   - An idle log runs no goroutine.
+//   - In a location of several machines only the owner writes. A follower queues its entries in a Relay.
 //
 // # What is not guaranteed
 //

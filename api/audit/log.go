@@ -51,6 +51,7 @@ type Log struct {
 	start                 string // makes the keys of this process unique
 	written, failed, lost atomic.Uint64
 	commits               atomic.Uint64
+	relay                 atomic.Pointer[Relay] // nil except on a follower
 
 	mu            sync.Mutex
 	queue         []*record         // not written yet
@@ -97,20 +98,29 @@ func (l *Log) Counters() Counters {
 
 // Record queues an entry. It does not wait for the disk.
 func (l *Log) Record(e Entry) {
+	e = e.truncated()
+	e.Coalesce = e.Coalesce || e.refused()
+	if r := l.relay.Load(); r != nil {
+		r.record(e)
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.cfg.Clock.WallMs()
 	l.advanceMinute(now)
-	e = e.truncated()
-	e.Coalesce = e.Coalesce || e.refused()
+	l.enqueue(e, now, 1)
+}
+
+// enqueue queues an entry that has happened count times. The caller holds mu.
+func (l *Log) enqueue(e Entry, at, count int64) {
 	if r := l.counting[e]; e.Coalesce && r != nil {
-		r.count, r.last, r.stale = r.count+1, now, true
+		r.count, r.last, r.stale = r.count+count, max(r.last, at), true
 		return
 	}
 	if e.refused() && l.refusalBudget <= 0 {
 		e = Entry{Status: e.Status, Coalesce: true}
 		if r := l.counting[e]; r != nil {
-			r.count, r.last, r.stale = r.count+1, now, true
+			r.count, r.last, r.stale = r.count+count, max(r.last, at), true
 			return
 		}
 	} else if e.refused() {
@@ -118,14 +128,14 @@ func (l *Log) Record(e Entry) {
 	}
 	_, failing := l.failing[e.logTenant()]
 	if l.closed || failing && l.failingQueued >= maxQueued || !failing && len(l.queue)-l.failingQueued >= maxQueued {
-		l.lost.Add(1)
+		l.lost.Add(uint64(count))
 		return
 	}
 	if failing {
 		l.failingQueued++
 	}
 	l.number++
-	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", now, l.cfg.Location, l.start, l.number), at: now, last: now, count: 1}
+	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.start, l.number), at: at, last: at, count: count}
 	if l.queue = append(l.queue, r); e.Coalesce {
 		l.counting[e] = r
 	}

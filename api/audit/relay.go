@@ -1,0 +1,102 @@
+package audit
+
+import (
+	"errors"
+	"sync"
+	"time"
+)
+
+// Batch is what a follower sends to the owner of its location.
+type Batch struct {
+	Entries []relayed
+	Now     time.Duration // on the follower's monotonic clock, because its wall clock may be wrong
+	Lost    uint64        // entries that found no room since the last batch
+}
+
+type relayed struct {
+	Entry
+	At    time.Duration
+	Count int64
+}
+
+// Relay queues the entries of a follower, which cannot write them. It is safe for concurrent use.
+type Relay struct {
+	log   *Log
+	ready chan struct{}
+
+	mu       sync.Mutex
+	batch    Batch
+	counting map[Entry]int // the index of each entry in which repeats are counted
+	refusals int           // distinct ones in the batch
+}
+
+// StartRelay diverts all later entries to the result.
+func (l *Log) StartRelay() *Relay {
+	r := &Relay{log: l, ready: make(chan struct{}, 1), counting: map[Entry]int{}}
+	l.relay.Store(r)
+	return r
+}
+
+// record bounds refusals as the log does, so that a flood of them displaces no other entry.
+func (r *Relay) record(e Entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, known := r.counting[e]; !known && e.refused() {
+		if r.refusals++; r.refusals > Burst {
+			e = Entry{Status: e.Status, Coalesce: true}
+		}
+	}
+	switch at, known := r.counting[e]; {
+	case known:
+		r.batch.Entries[at].Count++
+	case len(r.batch.Entries) >= maxQueued:
+		r.batch.Lost++
+	default:
+		if e.Coalesce {
+			r.counting[e] = len(r.batch.Entries)
+		}
+		r.batch.Entries = append(r.batch.Entries, relayed{e, r.log.cfg.Clock.Monotonic(), 1})
+	}
+	select {
+	case r.ready <- struct{}{}:
+	default:
+	}
+}
+
+// Ready signals that there are entries to send.
+func (r *Relay) Ready() <-chan struct{} { return r.ready }
+
+// Send passes the queued entries to send, if there are any. If that fails, they are counted and reported as lost.
+func (r *Relay) Send(send func(Batch) error) error {
+	r.mu.Lock()
+	b := r.batch
+	r.batch, r.refusals = Batch{}, 0
+	clear(r.counting)
+	r.mu.Unlock()
+	if len(b.Entries) == 0 {
+		return nil
+	}
+	b.Now = r.log.cfg.Clock.Monotonic()
+	err := send(b)
+	if err != nil {
+		r.log.cfg.Report(r.log.lost.Add(b.Lost+uint64(len(b.Entries))), err)
+	}
+	return err
+}
+
+var errOwnerUnreachable = errors.New("the owner of the location cannot be reached")
+
+// Close reports the entries that were not sent as lost.
+func (r *Relay) Close() { _ = r.Send(func(Batch) error { return errOwnerUnreachable }) }
+
+// Merge queues the entries of a follower, with the times at which they happened.
+func (l *Log) Merge(b Batch) {
+	l.lost.Add(b.Lost)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.cfg.Clock.WallMs()
+	l.advanceMinute(now)
+	for _, e := range b.Entries {
+		l.enqueue(e.Entry, now-(b.Now-e.At).Milliseconds(), e.Count)
+	}
+}
