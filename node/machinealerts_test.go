@@ -46,6 +46,7 @@ func TestMachineAlerts(t *testing.T) {
 	expect("all machines are up", "selvedge_machine_up", []float64{1, 1, 1})
 	disks[2].usedGiB.Store(100)
 	expect("a follower's disk is low", "selvedge_machine_disk_free_bytes", []float64{100 << 30, 100 << 30, 0}, "SelvedgeMachineDiskLow")
+	expect("a follower cannot own", "selvedge_machine_unfit", []float64{0, 0, 1}, "SelvedgeMachineUnfit")
 	g.stop(2)
 	expect("a machine is down", "selvedge_machine_up", []float64{1, 1, 0}, "SelvedgeMachineDown")
 
