@@ -116,6 +116,9 @@ func (s *Service) AuditLog(ctx context.Context, c *Call, q AuditQuery) ([]value.
 	if query.Until, err = audit.ParseBound("until", q.Until, s.Now()); err != nil {
 		return nil, err
 	}
+	if s.FlushFollowers != nil {
+		c.work.Wait(ctx, s.FlushFollowers)
+	}
 	flushCtx, cancel := context.WithTimeout(ctx, auditFlushTimeout)
 	defer cancel()
 	s.audit.Flush(flushCtx)

@@ -194,6 +194,8 @@ type Service struct {
 	pipelineRunners sync.Map
 	functions       *functionRuntime
 
+	// FlushFollowers, unless nil, fetches the usage, audit entries and counters that other machines of the location have not reported yet.
+	FlushFollowers func()
 	// Sessions has the persistent MQTT sessions, which are listed with the subscriptions of streams.
 	Sessions SessionDirectory
 	Tracer   *tracing.Tracer // nil while tracing is off

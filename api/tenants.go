@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -159,8 +160,8 @@ func (s *Service) SentBefore(tenant string, bytes int64) {
 	})
 }
 
-// ForgetTenant drops the counters of a removed tenant.
-func ForgetTenant(s *Service, tenant string) { s.tenants.Drop(tenant) }
+// Accounting returns the meter of tenants and the audit log.
+func (s *Service) Accounting() (*metering.Meter, *audit.Log) { return s.tenants, s.audit }
 
 // UsageCounters is what a tenant has used at this location, in counters that only grow.
 type UsageCounters = metering.Counters
@@ -199,6 +200,9 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	plan, _, err := access.PlansOf(s.access).Of(tenant)
 	if err != nil {
 		return u, AsError(err)
+	}
+	if s.FlushFollowers != nil {
+		s.FlushFollowers()
 	}
 	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUse(s, tenant)}
 	u.History, err = s.planet.History(tenant, span)

@@ -132,7 +132,7 @@ func (m *meter) record(before *counterSample) *counterSample {
 
 func (m *meter) read() *counterSample {
 	n := m.node
-	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.service.Figures(), store: n.db.Metrics(), cpu: env.ProcessorTime()}
+	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.server.Tally().Queries, store: n.db.Metrics(), cpu: env.ProcessorTime()}
 	for _, h := range n.all() {
 		commits, applied := h.counted()
 		r.commits, r.applied = r.commits+commits, r.applied+applied

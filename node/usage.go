@@ -84,9 +84,11 @@ func (u *usage) take() {
 
 // forget deletes the usage of a removed tenant, so that a new tenant of that name starts at zero.
 func (u *usage) forget(n *Node, tenant string) {
+	defer n.web.flushFollowers()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	api.ForgetTenant(n.web.service, tenant)
+	tenants, _ := n.web.service.Accounting()
+	tenants.Drop(tenant)
 	delete(u.before, tenant)
 	if err := figures.Remove(n.db, usageKey(tenant)); err != nil {
 		n.log.Warn("the usage of a removed tenant stays", "tenant", tenant, "error", err)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -36,6 +37,8 @@ type web struct {
 	listener net.Listener
 	devices  net.Listener // a second address, or nil
 	url      string
+
+	followers sync.Map // on the owner, has the *rpc.Conn of each follower as a key
 }
 
 // listen takes the address for clients, first of all, so that a port in use fails the start before a
@@ -107,6 +110,7 @@ func (n *Node) openWeb() error {
 	n.web.service = service
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	service.FlushFollowers = n.web.flushFollowers
 	shared, err := loadPages()
 	if err != nil {
 		return err

@@ -156,6 +156,9 @@ func (q *request) getMetrics() error {
 	if err != nil {
 		return err
 	}
+	if flush := q.server.service.FlushFollowers; flush != nil {
+		flush()
+	}
 	q.headers() // the CORS headers let the console of another location read the metrics
 	q.status = http.StatusOK
 	if !all {

@@ -2,6 +2,7 @@ package http
 
 import (
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,9 @@ type metrics struct {
 	kept     *prometheus.Desc
 	held     *prometheus.Desc
 	audit    *prometheus.Desc
+
+	mu        sync.Mutex
+	followers api.Figures // the sum of their last reports; guarded by mu
 }
 
 const (
@@ -87,7 +91,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect sends what was counted.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	f := m.service.Figures()
+	f := m.figures()
 	for event, n := range map[string]uint64{"started": f.Started, "failed": f.Failed} {
 		out <- prometheus.MustNewConstMetric(m.queries, prometheus.CounterValue, float64(n), event)
 	}

@@ -1,0 +1,178 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/api/metering"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/gateway/mqtt"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+)
+
+// The accounts of a location are its tenants' usage, its audit log and its metrics. The owner keeps them, and followers report to it.
+const (
+	callUsage         = "accounts.usage"  // to the owner
+	callAudit         = "accounts.audit"  // to the owner
+	callFlushAccounts = "accounts.flush"  // to a follower, which makes the two calls above
+	topicTotals       = "accounts.totals" // to a follower, before any other message
+
+	usageInterval   = time.Second
+	accountsTimeout = 2 * time.Second // for a machine that is connected and does not answer
+)
+
+type usageReport struct {
+	Tenants metering.Report
+	HTTP    web_.Tally
+	MQTT    mqtt.Tally
+}
+
+// followerTally adds the counters of one follower's gateways to the owner's.
+type followerTally struct {
+	web *web
+
+	mu     sync.Mutex
+	http   web_.Tally
+	mqtt   mqtt.Tally
+	closed bool
+}
+
+func (t *followerTally) update(http web_.Tally, devices mqtt.Tally) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.set(http, devices)
+}
+
+// close takes the follower out of the gauges, and leaves its share of the counters.
+func (t *followerTally) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	t.set(t.http, t.mqtt)
+}
+
+func (t *followerTally) set(http web_.Tally, devices mqtt.Tally) {
+	if t.closed {
+		http.Queries, devices.Open = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed}, 0
+	}
+	t.web.server.AddTally(&http, &t.http)
+	t.web.mqtt.AddTally(devices, t.mqtt)
+	t.http, t.mqtt = http, devices
+}
+
+// collectAccounts takes the reports of a follower until its connection ends. Call it before the connection starts.
+func collectAccounts(n *Node, conn *rpc.Conn) {
+	meter, log := n.web.service.Accounting()
+	tenants, tally := meter.AddFollower(), &followerTally{web: n.web}
+	rpc.HandleJSON(conn, callUsage, func(_ context.Context, r usageReport) (metering.Totals, error) {
+		tally.update(r.HTTP, r.MQTT)
+		return tenants.Exchange(r.Tenants), nil
+	})
+	rpc.HandleJSON(conn, callAudit, func(_ context.Context, b audit.Batch) (any, error) {
+		log.Merge(b)
+		return nil, nil
+	})
+	if totals, err := json.Marshal(tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
+		conn.Close()
+	}
+	n.web.followers.Store(conn, nil)
+	context.AfterFunc(conn.Context(), func() {
+		n.web.followers.Delete(conn)
+		tenants.Close()
+		tally.close()
+	})
+}
+
+// flushFollowers returns when each follower has reported and has the new totals, or after accountsTimeout.
+func (w *web) flushFollowers() {
+	var calls sync.WaitGroup
+	for key := range w.followers.Range {
+		calls.Go(func() {
+			conn := key.(*rpc.Conn)
+			ctx, cancel := context.WithTimeout(conn.Context(), accountsTimeout)
+			defer cancel()
+			_, _ = conn.Call(ctx, callFlushAccounts, nil) // a late report still counts
+		})
+	}
+	calls.Wait()
+}
+
+// accountReporter sends the accounts of a follower. Its calls end only with the connection, because a report cannot be repeated.
+type accountReporter struct {
+	web          *web
+	owner        *rpc.Conn
+	meter        *metering.Meter
+	relay        *audit.Relay
+	usage, audit *rpc.Batcher
+}
+
+// reportAccounts starts the reports of a follower. Call it before the connection starts, and flush after the last request.
+func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
+	meter, log := n.web.service.Accounting()
+	r := &accountReporter{web: n.web, owner: conn, meter: meter, relay: log.StartRelay()}
+	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
+	conn.Listen(topicTotals, r.applyTotals)
+	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
+	n.go_(r.relayAudit)
+	n.go_(func(ctx context.Context) {
+		for env.Sleep(ctx, n.env.Clock, usageInterval) == nil {
+			if r.usage.Do(ctx) != nil {
+				return
+			}
+		}
+	})
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountsTimeout) // requests may have used up the caller's time
+		defer cancel()
+		_ = r.flush(ctx) // the relay logs what is lost
+		r.relay.Close()
+	}
+}
+
+func (r *accountReporter) flush(ctx context.Context) error {
+	return errors.Join(r.audit.Do(ctx), r.usage.Do(ctx))
+}
+
+func (r *accountReporter) applyTotals(body []byte) {
+	var totals metering.Totals
+	if json.Unmarshal(body, &totals) != nil {
+		r.owner.Close()
+		return
+	}
+	r.meter.Apply(totals)
+}
+
+func (r *accountReporter) sendUsage(ctx context.Context) error {
+	totals, err := rpc.CallJSON[metering.Totals](ctx, r.owner, callUsage, usageReport{r.meter.Report(), r.web.server.Tally(), r.web.mqtt.Tally()})
+	if err != nil {
+		r.owner.Close() // a follower must not serve without limits
+		return err
+	}
+	r.meter.Apply(totals)
+	return nil
+}
+
+// relayAudit sends entries at once, so that a crash loses few.
+func (r *accountReporter) relayAudit(ctx context.Context) {
+	for {
+		select {
+		case <-r.relay.Ready():
+			_ = r.audit.Do(ctx) // the relay logs what is lost
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (r *accountReporter) sendAudit(ctx context.Context) error {
+	return r.relay.Send(func(b audit.Batch) error {
+		_, err := rpc.CallJSON[any](ctx, r.owner, callAudit, b)
+		return err
+	})
+}
