@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -62,6 +63,36 @@ func cutString(data []byte) (s, rest []byte) {
 		return nil, nil
 	}
 	return data[n:][:length], data[n:][length:]
+}
+
+// operationsOf visits a batch that has passed checkBatch.
+func operationsOf(data []byte) iter.Seq[kv.Operation] {
+	return func(yield func(kv.Operation) bool) {
+		for rest := data[batchHeaderBytes:]; len(rest) > 0; {
+			kind, op := rest[0], kv.Operation{Kind: kv.OpDelete}
+			op.Key, rest = cutString(rest[1:])
+			switch kind {
+			case setKind:
+				op.Kind = kv.OpSet
+				op.Value, rest = cutString(rest)
+			case deleteRangeKind:
+				op.Kind = kv.OpDeleteRange
+				op.Value, rest = cutString(rest)
+			}
+			if !yield(op) {
+				return
+			}
+		}
+	}
+}
+
+// encodeBatch releases a batch, and returns its bytes if the log can take them.
+func encodeBatch(b kv.Batch) ([]byte, error) {
+	data, err := pebble.TakeBatch(b)
+	if err != nil {
+		return nil, err
+	}
+	return data, checkBatch(data)
 }
 
 // decodeBatch checks the data first, because Pebble panics on a malformed batch.

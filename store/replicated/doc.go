@@ -12,6 +12,23 @@
 //   - An Owner never reads a batch of a later one: its reads fail once it has ended.
 //   - A replica whose disk has failed sends nothing more. A leader whose log hangs for ten seconds is replaced.
 //
+// # Reads at followers
+//
+// A follower gets a Commit from Owner.ReadIndex and passes it to Replica.Await. Its store then has all that the owner's had.
+// The leader announces a commit only after it has applied it, so a later read at any machine sees at least as much. Across a
+// change of the leader, that needs a Timeout above the lease of 200 ms, and an Owner that is closed before a Transfer.
+//
+// # Delegates
+//
+// With a Grant, the owner lets another machine write some keys; the caller decides which. That machine uses a Delegate,
+// which sends its batches to Grant.Apply. The next writer of those keys may begin when Grant.Revoke has returned nil.
+//
+//   - A Delegate begins with all batches that preceded its Grant, and reads its own.
+//   - No batch of a Delegate follows the fence that Revoke commits.
+//   - A Delegate never reads a batch that follows its fence or the end of its owner's epoch.
+//
+// A fence is a lease record whose data is the number of the grant. Versions without delegates ignore that data.
+//
 // # Storage
 //
 // The log has a store of its own, and only that one is synced for each batch. Each batch also writes the Position, from which

@@ -27,6 +27,7 @@ var faults = []struct {
 	{"partition", (*machine).isolate},
 	{"one-way partition", func(m *machine) { m.cutOff[(m.number+1)%m.cluster.size].Store(true) }},
 	{"slow disk", func(m *machine) { m.slow.Store(true) }},
+	{"slow store", func(m *machine) { m.appliesLate.Store(true) }},
 	{"full disk", func(m *machine) { m.full.Store(true) }},
 }
 
@@ -50,6 +51,16 @@ func runRandomFaults(c *cluster, random *rand.Rand) {
 		clients.Go(func() { repeatAtOwner(ctx, m, 70*time.Millisecond, func(w *writer) error { return w.write(0) }) })
 		clients.Go(func() {
 			repeatAtOwner(ctx, m, 30*time.Millisecond, func(w *writer) error { return w.read(w.owner.Confirm) })
+		})
+		for _, other := range c.machines {
+			clients.Go(func() { repeatAtOwner(ctx, m, 110*time.Millisecond, func(w *writer) error { return w.readAt(other) }) })
+		}
+		clients.Go(func() {
+			next := 0
+			repeatAtOwner(ctx, m, 200*time.Millisecond, func(w *writer) error {
+				next++
+				return w.lendTo(c.machines[next%c.size])
+			})
 		})
 	}
 	for range 12 {
@@ -126,6 +137,7 @@ var procedures = map[string]func(c *cluster) func(){
 	"handover": func(c *cluster) func() { return func() { _ = c.owner().handOver(c.machines[1]) } },
 	"append":   func(c *cluster) func() { return func() { _ = c.owner().write(0) } },
 	"parts":    func(c *cluster) func() { return func() { _ = c.owner().write(partBytes) } },
+	"delegate": func(c *cluster) func() { return func() { _ = c.owner().lendTo(c.machines[1]) } },
 	"snapshot": func(c *cluster) func() { return func() { _ = c.machines[0].trim() } },
 	"copy": func(c *cluster) func() {
 		leaveBehind(c)

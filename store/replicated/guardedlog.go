@@ -56,11 +56,18 @@ func (l guardedLog) StoreLogs(entries []*raft.Log) error {
 	now := l.replica.cfg.Clock.Monotonic()
 	l.replica.writingSince.Store(&now)
 	defer l.replica.writingSince.Store(nil)
+	defer l.replica.progress.broadcast()
+	for _, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			l.replica.lastRecord.Store(entry.Index)
+		}
+	}
 	return l.write(func() error { return l.Log.StoreLogs(entries) })
 }
 
 // DeleteRange implements raft.LogStore.
 func (l guardedLog) DeleteRange(first, last uint64) error {
+	defer l.replica.truncations.Add(1)
 	return l.write(func() error { return l.Log.DeleteRange(first, last) })
 }
 

@@ -21,6 +21,7 @@ var (
 	errTwoOwners = errors.New("the batches of two owners both count")
 	errUnequal   = errors.New("stores differ at the same position")
 	errStale     = errors.New("the history is not linearizable")
+	errSuccessor = errors.New("a delegate has read a batch of its successor")
 )
 
 // writer numbers its batches from memory, like the sequencer of a fabric. If two owners count at once, a number is used twice.
@@ -33,12 +34,17 @@ type writer struct {
 }
 
 func newWriter(p *process, owner *Owner) *writer {
-	last, _, err := owner.Get([]byte("sequence"))
+	sequence, err := sequenceIn(owner)
 	if err != nil {
 		owner.end(err)
 	}
-	sequence, _ := strconv.Atoi(string(last))
 	return &writer{p, owner, owner.Apply, newSemaphore(), sequence}
+}
+
+func sequenceIn(store kv.Reader) (int, error) {
+	last, _, err := store.Get([]byte("sequence"))
+	sequence, _ := strconv.Atoi(string(last))
+	return sequence, err
 }
 
 // unknown is the time at which a write returns whose outcome the client has not learned.
@@ -52,7 +58,7 @@ func (w *writer) write(padding int) error {
 	call := h.now.Add(1)
 	w.sequence++
 	name, sequence := fmt.Sprint("w", call), []byte(strconv.Itoa(w.sequence))
-	b := w.owner.NewBatch()
+	b := w.store.NewBatch()
 	b.Set([]byte(name), sequence)
 	b.Set([]byte("padding"), make([]byte, padding))
 	b.Set([]byte("register"), []byte(name))
@@ -67,12 +73,15 @@ func (w *writer) write(padding int) error {
 }
 
 func (w *writer) read(confirm func() error) error {
-	h := &w.cluster.history
+	return w.cluster.history.read(confirm, w.owner.Get)
+}
+
+func (h *history) read(confirm func() error, get func([]byte) ([]byte, bool, error)) error {
 	call := h.now.Add(1)
 	if err := confirm(); err != nil {
 		return err
 	}
-	value, _, err := w.owner.Get([]byte("register"))
+	value, _, err := get([]byte("register"))
 	if err == nil {
 		h.add(porcupine.Operation{Output: string(value), Call: call, Return: h.now.Add(1)})
 	}
@@ -86,11 +95,12 @@ func (w *writer) handOver(to *machine) error {
 
 // history is what clients and stores have shown.
 type history struct {
-	now        atomic.Int64 // logical, because many events share one instant of virtual time
-	mu         sync.Mutex
-	operations []porcupine.Operation
-	digests    sync.Map // by index
-	unequal    atomic.Bool
+	now          atomic.Int64 // logical, because many events share one instant of virtual time
+	mu           sync.Mutex
+	operations   []porcupine.Operation
+	digests      sync.Map // by index
+	unequal      atomic.Bool
+	sawSuccessor atomic.Bool
 }
 
 func (h *history) add(op porcupine.Operation) {
@@ -169,6 +179,9 @@ func (h *history) check(stored map[string]string) (found error) {
 	}
 	if h.unequal.Load() {
 		found = errors.Join(found, errUnequal)
+	}
+	if h.sawSuccessor.Load() {
+		found = errors.Join(found, errSuccessor)
 	}
 	if !porcupine.CheckOperations(register, effective) {
 		found = errors.Join(found, errStale)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"iter"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -27,8 +28,8 @@ type machine struct {
 	copies  atomic.Int64            // received
 
 	// Faults that the package must survive.
-	off, full, slow, hangs atomic.Bool
-	cutOff                 [maxMachines]atomic.Bool
+	off, full, slow, hangs, appliesLate atomic.Bool
+	cutOff                              [maxMachines]atomic.Bool
 
 	// Defects for mutants.
 	lies, clockStands, skipsWaits, dropsFrames atomic.Bool
@@ -151,7 +152,7 @@ func (p *process) use(read func(*pebble.DB) error) error {
 func (p *process) follow() (err error) {
 	changed := make(chan struct{}, 1)
 	p.replica, err = Start(Config{Self: p.self, Store: p.store, Log: p.log, Clock: clock{env.RealClock(), p.machine}, Listener: p.listener,
-		Dial: p.dial, Timeout: p.cluster.timeout, OnChange: func() {
+		Dial: p.dial, Intercept: p.intercept, Timeout: p.cluster.timeout, OnChange: func() {
 			select {
 			case changed <- struct{}{}:
 			default:
@@ -174,6 +175,13 @@ func (p *process) follow() (err error) {
 	p.trimming.acquire()
 	p.reading.Lock()
 	return err
+}
+
+func (p *process) intercept(_ iter.Seq[kv.Operation], apply func() error) error {
+	if p.appliesLate.Load() {
+		pause(p.ctx, 10*tick)
+	}
+	return apply()
 }
 
 func (p *process) claimWhenLeading(changed <-chan struct{}) {

@@ -31,6 +31,12 @@ func TestCheckersCatchMutants(t *testing.T) {
 		"skipped Confirm":       {threeMachines, readAtFrozenOwner, errStale},
 		"standing clock":        {threeMachines, standingClock, errStale},
 		"skipped lease wait":    {quickElections, skippedLeaseWait, errStale},
+		"skipped Await":         {threeMachines, skippedAwait, errStale},
+		"follower ahead":        {threeMachines, followerAhead, errStale},
+		"unchecked term":        {threeMachines, uncheckedTerm, errStale},
+		"early delegate":        {threeMachines, earlyDelegate, errTwoOwners},
+		"unrevoked grant":       {threeMachines, unrevokedGrant, errTwoOwners},
+		"ignored fence":         {threeMachines, ignoredFence, errSuccessor},
 	} {
 		for _, want := range []error{nil, m.want} {
 			t.Run(fmt.Sprint(name, "/", want != nil), func(t *testing.T) {
@@ -95,7 +101,7 @@ func noFence(c *cluster, mutated bool) error {
 	old.owner.end(errSuperseded)
 	next := c.owner()
 	must(c.t, next.write(0))
-	revived := &Owner{DB: old.store, replica: old.replica, ctx: c.ctx, end: func(error) {}, appending: newSemaphore()}
+	revived := &Owner{guardedStore: guardedStore{old.store, c.ctx, func(error) {}}, replica: old.replica, appending: newSemaphore()}
 	if revived.epoch.Store(old.owner.epoch.Load()); mutated {
 		revived.epoch.Store(next.owner.epoch.Load())
 	}

@@ -1,7 +1,6 @@
 package replicated
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
-	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 const (
@@ -21,30 +19,28 @@ const (
 	leaseTime = 200 * time.Millisecond
 )
 
-// ErrDeposed marks the errors of an Owner that has lost the leadership. They are also marked kv.ErrSync, because the
-// outcome of its last batches is unknown.
+// ErrDeposed marks the errors of an Owner that has lost the leadership, and of a Delegate that has ended. They are also
+// marked kv.ErrSync, because the outcome of the last batches is unknown.
 var ErrDeposed = errors.New("this machine no longer owns the location")
 
 // Owner is the store as the one machine that may write sees it. It is useless after its first failure.
 type Owner struct {
-	*pebble.DB
+	guardedStore
 	replica   *Replica
 	epoch     atomic.Uint64 // 0 until the claim is committed
 	closed    atomic.Bool
-	ctx       context.Context
-	end       context.CancelCauseFunc
-	appending semaphore    // keeps the parts of a batch together
-	ordinal   uint64       // of the last append
-	renewing  semaphore    // lets concurrent readers share a lease record
-	leaseEnd  atomic.Int64 // monotonic
+	appending semaphore     // keeps the parts of a batch together
+	ordinal   uint64        // of the last append
+	renewing  semaphore     // lets concurrent readers share a lease record
+	leaseEnd  atomic.Int64  // monotonic
+	grants    atomic.Uint64 // the number of the last Grant
 }
 
 var _ kv.DB = (*Owner)(nil)
 
 // Claim makes the leader the owner. When it returns, the store has all batches of earlier owners, and their leases are over.
 func (r *Replica) Claim() (*Owner, error) {
-	o := &Owner{DB: r.cfg.Store, replica: r, appending: newSemaphore(), renewing: newSemaphore()}
-	o.ctx, o.end = context.WithCancelCause(r.ctx)
+	o := &Owner{guardedStore: guardStore(r.ctx, r.cfg.Store), replica: r, appending: newSemaphore(), renewing: newSemaphore()}
 	if previous := r.owner.Swap(o); previous != nil {
 		previous.end(errSuperseded)
 	}
@@ -71,21 +67,6 @@ func (o *Owner) endIfSuperseded() {
 	}
 }
 
-// Context ends when the owner is deposed or closed.
-func (o *Owner) Context() context.Context { return o.ctx }
-
-// Err returns why the owner cannot write, or nil.
-func (o *Owner) Err() error {
-	if o.ctx.Err() == nil { // unlike Cause, this takes no lock
-		return nil
-	}
-	cause := context.Cause(o.ctx)
-	if errors.Is(cause, errReleased) {
-		return cause
-	}
-	return deposedError{cause}
-}
-
 var errReleased = fmt.Errorf("%w: this machine has handed the location over", kv.ErrClosed)
 
 // deposedError leaves out the text of kv.ErrSync, which would blame the disk.
@@ -96,10 +77,7 @@ func (e deposedError) Unwrap() []error { return []error{ErrDeposed, kv.ErrSync} 
 
 // Apply implements kv.DB. The batch is durable on a majority when it returns.
 func (o *Owner) Apply(b kv.Batch) (kv.Pending, error) {
-	data, err := pebble.TakeBatch(b)
-	if err == nil {
-		err = checkBatch(data)
-	}
+	data, err := encodeBatch(b)
 	if err == nil {
 		err = o.commit(batchRecord, data)
 	}

@@ -15,7 +15,7 @@ type recordKind byte
 const (
 	claimRecord   recordKind = iota + 1 // begins an epoch, whose number is the record's index
 	releaseRecord                       // ends the epoch and its lease
-	leaseRecord                         // changes nothing; its commit proves that the epoch lasts
+	leaseRecord                         // changes nothing; its commit proves that the epoch lasts. With data it is a fence
 	partRecord                          // a part of a batch that later records complete
 	batchRecord                         // a batch, or its last part
 )

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"net"
 	"sync"
@@ -36,12 +37,17 @@ type Config struct {
 	Timeout time.Duration
 	// OnChange, if set, is called when the leader may have changed. It must not block.
 	OnChange func()
+	// Intercept, if set, wraps each batch that reaches the store, one at a time. It calls apply once and returns its error.
+	// It must not wait for the replica.
+	Intercept func(batch iter.Seq[kv.Operation], apply func() error) error
 }
 
 // Replica applies the log to one store, and takes part in elections.
 type Replica struct {
 	cfg     Config
 	raft    *raft.Raft
+	state   *stateMachine
+	entries *raft.LogCache
 	started chan struct{} // closed when raft is set
 	ctx     context.Context
 	stop    context.CancelCauseFunc
@@ -50,6 +56,9 @@ type Replica struct {
 	lastCut time.Duration // monotonic; only Trim uses it
 
 	lastClaim    atomic.Uint64                 // the index of the latest claim that was applied since the start
+	lastRecord   atomic.Uint64                 // the index of the latest record that was stored since the start
+	truncations  atomic.Uint64                 // counts raft's deletions of entries, before it stores others in their place
+	progress     signal                        // entries were stored or applied
 	writingSince atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
 	awaited      atomic.Pointer[awaitedEntry]  // set during a handover
 	admitting    sync.Mutex                    // orders additions to work before Close waits for it
@@ -73,10 +82,10 @@ func Start(cfg Config) (*Replica, error) {
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: streamLayer{cfg.Listener, r}, MaxPool: pooledConns, MaxRPCsInFlight: 1,
 		Timeout: callTimeout, Logger: hclog.NewNullLogger()})
 	log, in := guardedLog{cfg.Log, r}, inbox{r, make(chan raft.RPC)}
-	cached, err := raft.NewLogCache(cachedEntries, log)
+	r.state = resumeStateMachine(r, position, cfg.Log.snapshot.Load().Meta.Index)
+	r.entries, err = raft.NewLogCache(cachedEntries, log)
 	if err == nil {
-		r.raft, err = raft.NewRaft(raftConfig(&cfg), &stateMachine{replica: r, store: cfg.Store, position: position}, cached, log,
-			&snapshotStore{log}, transport{network, r, in})
+		r.raft, err = raft.NewRaft(raftConfig(&cfg), r.state, r.entries, log, &snapshotStore{log}, transport{network, r, in})
 	}
 	if err != nil {
 		r.stop(fmt.Errorf("%w: %w", ErrLog, err))
@@ -162,5 +171,8 @@ func (r *Replica) Close() {
 		r.raft.Barrier(0)
 		r.work.Wait()
 		_ = r.raft.Shutdown().Error() // it is always nil
+		r.state.applying.acquire()    // an Await may still use the stores
+		defer r.state.applying.release()
+		r.state.fences.endAll(r.Err())
 	})
 }

@@ -5,19 +5,41 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// stateMachine applies committed records to the store. Raft calls it from one goroutine.
+// stateMachine applies committed records to the store. Raft calls it from one goroutine, and Await can run ahead of that.
 type stateMachine struct {
-	replica  *Replica
-	store    *pebble.DB
+	replica *Replica
+	store   *pebble.DB
+	applied atomic.Uint64          // the index up to which the store needs no entry
+	latest  atomic.Pointer[Commit] // the last change of the store, set before it is visible
+
+	applying semaphore // guards the fields below
+	fences   fences
 	position Position
 	parts    [][]byte // of the batch that is arriving
 	ordinal  uint64   // of that batch
+}
+
+func resumeStateMachine(r *Replica, position Position, snapshotIndex uint64) *stateMachine {
+	m := &stateMachine{replica: r, store: r.cfg.Store, position: position, applying: newSemaphore()}
+	m.skipTo(max(position.Index, snapshotIndex))
+	return m
+}
+
+// skipTo passes over entries whose batches the store already has.
+func (m *stateMachine) skipTo(index uint64) {
+	if index > m.applied.Load() {
+		m.parts = nil
+		m.fences.skipTo(index)
+		m.applied.Store(index)
+		m.replica.progress.broadcast()
+	}
 }
 
 // outcome is what the machine that appended a record learns of it.
@@ -26,17 +48,33 @@ type outcome struct {
 	previousEpoch uint64
 }
 
-var errStaleRecord = errors.New("the record is of an earlier owner")
+var (
+	errStaleRecord = errors.New("the record is of an earlier owner")
+	errOutcomeLost = errors.New("the record was applied earlier, and may not have counted")
+)
 
 // Apply implements raft.FSM.
 func (m *stateMachine) Apply(entry *raft.Log) any {
+	m.applying.acquire()
+	defer m.applying.release()
+	return m.applyOnce(entry)
+}
+
+func (m *stateMachine) applyOnce(entry *raft.Log) outcome {
 	out := outcome{m.replica.Err(), m.position.Epoch}
-	if out.err != nil || entry.Index <= m.position.Index { // a restart replays from the snapshot, and a copy may be ahead of the log
+	switch {
+	case out.err != nil:
 		return out
+	case entry.Index <= m.applied.Load(): // a restart replays from the snapshot, and a copy or Await may be ahead of raft
+		return outcome{err: errOutcomeLost}
+	case entry.Type == raft.LogCommand:
+		if out.err = m.apply(entry); out.err != nil && !errors.Is(out.err, errStaleRecord) {
+			m.replica.stop(out.err)
+			return out
+		}
 	}
-	if out.err = m.apply(entry); out.err != nil && !errors.Is(out.err, errStaleRecord) {
-		m.replica.stop(out.err)
-	}
+	m.applied.Store(entry.Index)
+	m.replica.progress.broadcast()
 	return out
 }
 
@@ -50,12 +88,14 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 		if o := m.replica.owner.Load(); o != nil {
 			o.endIfSuperseded()
 		}
-		return m.advance(entry.Index, entry.Index, nil)
+		return m.advance(entry, entry.Index, nil)
 	case r.epoch != m.position.Epoch:
 		return errStaleRecord
 	case r.kind == releaseRecord:
-		return m.advance(entry.Index, 0, nil)
+		m.fences.apply(r.data)
+		return m.advance(entry, 0, nil)
 	case r.kind == leaseRecord:
+		m.fences.apply(r.data)
 		return nil
 	}
 	if r.part == 0 {
@@ -71,11 +111,11 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 	if len(m.parts) > 1 {
 		r.data = slices.Concat(m.parts...)
 	}
-	return m.advance(entry.Index, r.epoch, r.data)
+	return m.advance(entry, r.epoch, r.data)
 }
 
 // advance writes the new position together with an encoded batch, if there is one.
-func (m *stateMachine) advance(index, epoch uint64, batch []byte) (err error) {
+func (m *stateMachine) advance(entry *raft.Log, epoch uint64, batch []byte) (err error) {
 	m.parts = nil
 	b := m.store.NewBatch()
 	if batch != nil {
@@ -83,15 +123,29 @@ func (m *stateMachine) advance(index, epoch uint64, batch []byte) (err error) {
 			return err
 		}
 	}
-	m.position.Index, m.position.Epoch = index, epoch
-	return m.store.ApplyUnsynced(m.position.addTo(b))
+	if epoch != m.position.Epoch {
+		m.fences.endEpoch()
+	}
+	m.position.Index, m.position.Epoch = entry.Index, epoch
+	write := func() error {
+		m.latest.Store(&Commit{entry.Index, entry.Term})
+		return m.store.ApplyUnsynced(m.position.addTo(b))
+	}
+	if intercept := m.replica.cfg.Intercept; intercept != nil && batch != nil {
+		return intercept(operationsOf(batch), write)
+	}
+	return write()
 }
 
 // StoreConfiguration implements raft.ConfigurationStore. Without it, raft takes no snapshot between a change of members and the next record.
-func (m *stateMachine) StoreConfiguration(uint64, raft.Configuration) {}
+func (m *stateMachine) StoreConfiguration(index uint64, _ raft.Configuration) {
+	m.Apply(&raft.Log{Index: index, Type: raft.LogConfiguration})
+}
 
-// Snapshot implements raft.FSM.
+// Snapshot implements raft.FSM. The position may be ahead of raft's index, which only asks more of the store.
 func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
+	m.applying.acquire()
+	defer m.applying.release()
 	if err := m.replica.Err(); err != nil {
 		return nil, err
 	}
@@ -107,8 +161,12 @@ func (m *stateMachine) Restore(from io.ReadCloser) error {
 	if err := binary.Read(from, binary.BigEndian, &needed); err != nil {
 		return err
 	}
-	if m.parts = nil; m.position.Index < needed {
+	m.applying.acquire()
+	defer m.applying.release()
+	if m.position.Index < needed {
 		m.replica.stop(ErrBehind)
+	} else if m.replica.Err() == nil {
+		m.skipTo(m.replica.cfg.Log.snapshot.Load().Meta.Index)
 	}
 	return m.replica.Err()
 }

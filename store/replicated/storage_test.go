@@ -15,7 +15,7 @@ import (
 func newStateMachine(t testing.TB) *stateMachine {
 	r := &Replica{cfg: Config{Store: openStore(t)}}
 	r.ctx, r.stop = context.WithCancelCause(t.Context())
-	return &stateMachine{replica: r, store: r.cfg.Store, position: Position{Group: testGroup, Index: 2, Epoch: 2}}
+	return resumeStateMachine(r, Position{Group: testGroup, Index: 2, Epoch: 2}, 0)
 }
 
 func TestBatchCountsOnlyWithAllItsParts(t *testing.T) {
@@ -53,6 +53,7 @@ func TestBatchCountsOnlyWithAllItsParts(t *testing.T) {
 func TestRestoreNeedsTheStoreAtTheSnapshot(t *testing.T) {
 	t.Parallel()
 	m, log := newStateMachine(t), openLog(t)
+	m.replica.cfg.Log = log
 	restore := func(position uint64) error {
 		log.snapshot.Store(&snapshot{Position: position})
 		_, data, err := (&snapshotStore{guardedLog{Log: log}}).Open("")

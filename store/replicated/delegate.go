@@ -1,0 +1,76 @@
+package replicated
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+var errDelegateClosed = fmt.Errorf("%w: this machine has returned the delegation", kv.ErrClosed)
+
+// Delegate is the store as a machine that has a Grant sees it. It ends with its context, with Close, when a batch that it
+// has sent fails, and before any batch of a successor is applied. Its reads and writes then fail as those of an Owner do.
+type Delegate struct {
+	guardedStore
+	replica *Replica
+	send    func(context.Context, []byte) (Commit, error)
+	closed  atomic.Bool
+}
+
+var _ kv.DB = (*Delegate)(nil)
+
+// Delegate waits until the store has the batches that preceded the grant. If that fails, or the token was used or revoked,
+// the result has already ended. send passes a batch to Grant.Apply, at most once.
+func (r *Replica) Delegate(ctx context.Context, token Token, send func(ctx context.Context, batch []byte) (Commit, error)) *Delegate {
+	d := &Delegate{guardedStore: guardStore(ctx, r.cfg.Store), replica: r, send: send}
+	if err := d.begin(token); err != nil {
+		d.end(err)
+	}
+	unbind := context.AfterFunc(r.ctx, func() { d.end(r.Err()) })
+	context.AfterFunc(d.ctx, func() { unbind() })
+	return d
+}
+
+func (d *Delegate) begin(token Token) error {
+	if err := d.replica.Await(d.ctx, token.Start); err != nil {
+		return err
+	}
+	m := d.replica.state
+	m.applying.acquire()
+	defer m.applying.release()
+	if err := d.replica.Err(); err != nil {
+		return err
+	}
+	return m.fences.register(d, token, m.position.Epoch)
+}
+
+// Apply implements kv.DB. The batch is durable on a majority and visible here when it returns.
+func (d *Delegate) Apply(b kv.Batch) (kv.Pending, error) {
+	data, err := encodeBatch(b)
+	if err == nil {
+		err = d.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	commit, err := d.send(d.ctx, data)
+	if err == nil {
+		err = d.replica.Await(d.ctx, commit)
+	}
+	if err != nil {
+		d.end(err)
+		return nil, deposedError{err}
+	}
+	return committed{}, nil
+}
+
+// Close implements kv.DB. It leaves the store open.
+func (d *Delegate) Close() error {
+	if d.closed.Swap(true) {
+		return kv.ErrClosed
+	}
+	d.end(errDelegateClosed)
+	return nil
+}

@@ -1,0 +1,77 @@
+package replicated
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+var (
+	errEpochEnded   = errors.New("the owner that made the delegation has ended")
+	errFenceUnknown = errors.New("this machine has skipped entries that may have revoked the delegation")
+	errTokenUsed    = errors.New("the delegation is already in use")
+)
+
+// fenceBytes is the size of the data of a fence: the number of the grant.
+const fenceBytes = 8
+
+func encodeFence(grant uint64) []byte { return binary.BigEndian.AppendUint64(nil, grant) }
+
+// fences ends the delegates of one machine at the right entries. The lock of the state machine guards it.
+type fences struct {
+	// grants has those of this epoch that were used here or revoked, by number. The value is nil after the fence.
+	grants  map[uint64]*Delegate
+	skipped uint64 // the last entry that the replica has not seen
+}
+
+func (f *fences) set(grant uint64, d *Delegate) {
+	if f.grants == nil {
+		f.grants = map[uint64]*Delegate{}
+	}
+	f.grants[grant] = d
+}
+
+// register fails unless the fence of the token is still to come.
+func (f *fences) register(d *Delegate, token Token, epoch uint64) error {
+	switch other, known := f.grants[token.Number]; {
+	case epoch == 0 || token.Epoch != epoch:
+		return errEpochEnded
+	case token.LastIndex < f.skipped:
+		return errFenceUnknown
+	case other != nil:
+		return errTokenUsed
+	case known:
+		return ErrRevoked
+	}
+	f.set(token.Number, d)
+	return nil
+}
+
+// apply takes the data of a lease record.
+func (f *fences) apply(data []byte) {
+	if len(data) != fenceBytes {
+		return
+	}
+	grant := binary.BigEndian.Uint64(data)
+	if d := f.grants[grant]; d != nil {
+		d.end(ErrRevoked)
+	}
+	f.set(grant, nil)
+}
+
+func (f *fences) skipTo(index uint64) {
+	f.endAll(errFenceUnknown)
+	f.skipped = index
+}
+
+func (f *fences) endEpoch() {
+	f.endAll(errEpochEnded)
+	f.grants = nil
+}
+
+func (f *fences) endAll(cause error) {
+	for _, d := range f.grants {
+		if d != nil {
+			d.end(cause)
+		}
+	}
+}

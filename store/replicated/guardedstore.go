@@ -1,0 +1,116 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// guardedStore is the store as a writer, an Owner or a Delegate, reads it. The store goes on to follow the next writer.
+// A writer ends before the first such batch is applied, and each read checks that after it has fixed its view. So no read
+// returns data of a successor.
+type guardedStore struct {
+	*pebble.DB
+	ctx context.Context
+	end context.CancelCauseFunc
+}
+
+func guardStore(ctx context.Context, store *pebble.DB) guardedStore {
+	ctx, end := context.WithCancelCause(ctx)
+	return guardedStore{store, ctx, end}
+}
+
+// Context ends when the writer is deposed or closed.
+func (g *guardedStore) Context() context.Context { return g.ctx }
+
+// Err returns why the writer has ended, or nil.
+func (g *guardedStore) Err() error {
+	if g.ctx.Err() == nil { // unlike Cause, this takes no lock
+		return nil
+	}
+	cause := context.Cause(g.ctx)
+	if errors.Is(cause, errReleased) || errors.Is(cause, errDelegateClosed) {
+		return cause
+	}
+	return deposedError{cause}
+}
+
+// Get implements kv.Reader.
+func (g *guardedStore) Get(key []byte) ([]byte, bool, error) {
+	value, found, err := g.DB.Get(key)
+	if ended := g.Err(); ended != nil {
+		return nil, false, ended
+	}
+	return value, found, err
+}
+
+// View implements kv.Reader.
+func (g *guardedStore) View(key []byte, read func([]byte) error) (bool, error) {
+	found, err := g.DB.View(key, func(value []byte) error {
+		if ended := g.Err(); ended != nil {
+			return ended
+		}
+		return read(value)
+	})
+	if !found && err == nil {
+		err = g.Err()
+	}
+	return found, err
+}
+
+// Scan implements kv.Reader.
+func (g *guardedStore) Scan(lower, upper []byte) (kv.Iterator, error) {
+	it, err := g.DB.Scan(lower, belowPosition(upper))
+	if ended := g.Err(); ended != nil && err == nil {
+		_ = it.Close() // it has read nothing
+		return nil, ended
+	}
+	return it, err
+}
+
+// Snapshot implements kv.DB.
+func (g *guardedStore) Snapshot() kv.Snapshot {
+	s := g.DB.Snapshot()
+	if ended := g.Err(); ended != nil {
+		return failedSnapshot{s, ended}
+	}
+	return ownerSnapshot{s}
+}
+
+func belowPosition(upper []byte) []byte {
+	if upper == nil || string(upper) > positionKey {
+		return []byte(positionKey)
+	}
+	return upper
+}
+
+// ownerSnapshot hides the position from scans.
+type ownerSnapshot struct{ kv.Snapshot }
+
+// Scan implements kv.Reader.
+func (s ownerSnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
+	return s.Snapshot.Scan(lower, belowPosition(upper))
+}
+
+// Reuse implements kv.Reuser.
+func (s ownerSnapshot) Reuse(most int) {
+	if reuser, ok := s.Snapshot.(kv.Reuser); ok {
+		reuser.Reuse(most)
+	}
+}
+
+type failedSnapshot struct {
+	kv.Snapshot
+	err error
+}
+
+// Get implements kv.Reader.
+func (s failedSnapshot) Get([]byte) ([]byte, bool, error) { return nil, false, s.err }
+
+// View implements kv.Reader.
+func (s failedSnapshot) View([]byte, func([]byte) error) (bool, error) { return false, s.err }
+
+// Scan implements kv.Reader.
+func (s failedSnapshot) Scan(_, _ []byte) (kv.Iterator, error) { return nil, s.err }
