@@ -109,7 +109,7 @@ func makeClaim(m *Machine) bool {
 		c.answers = nil
 	}
 	own := Claim{
-		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: truncateToMillis(m.progress.Vouched), Moment: m.now.Mono + m.cfg.monoOffset(),
+		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: truncateToMillis(m.progress.Vouched), Moment: m.now.Mono + m.cfg.momentOffset(),
 		Feature: m.cfg.Feature, Answers: c.answers,
 	}
 	if m.progress.Founders == nil { // unknown founders may have logs that the summary would miss
@@ -187,7 +187,7 @@ func onClaim(m *Machine, c *Claim) {
 	}
 	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
 	for _, a := range answers {
-		if asked := a.Moment - m.cfg.monoOffset(); a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, asked) {
+		if asked := a.Moment - m.cfg.momentOffset(); a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, asked) {
 			o.fresh.heard(logEnd{asked, c.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}

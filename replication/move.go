@@ -33,6 +33,10 @@ func (c *Config) counterFloor(now Instant) uint32 {
 // becomes negative, and so counts as none.
 func (c *Config) monoOffset() int64 { return int64(c.Generation) * monoRange }
 
+// momentOffset is monoOffset for claims. Relays keep the answers to a claim beyond a restart of its author, whose new clock may
+// show the same time again, so this offset also depends on the start number.
+func (c *Config) momentOffset() int64 { return c.monoOffset() + int64(uint32(c.Start)) }
+
 // mayInheritTrees reports whether peers may hold follow lists of a predecessor, although the fabric has shrunk to a full mesh.
 // A list can only be replaced, so the successor must keep sending lists.
 func (c *Config) mayInheritTrees(members member.Table) bool {

@@ -162,3 +162,24 @@ func TestStatusSurvivesJSON(t *testing.T) {
 		t.Errorf("got %+v (%v), want %+v", got, err, want)
 	}
 }
+
+// Relays keep the last claim of a member, with its answers, while the member that asked restarts.
+func TestTakeoverIgnoresAnswersToThePredecessor(t *testing.T) {
+	t.Parallel()
+	w := sevenOverFewLinks(t)
+	a, g := w.site("a"), w.site("g")
+	answered := func() bool {
+		a.monoShift = 5000 - w.now
+		w.crash(a)
+		id := w.ask(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{g.fake.self}})
+		w.run(3000)
+		_, waits := w.wants[id]
+		return !waits
+	}
+	if !answered() {
+		t.Fatal("a live member did not answer")
+	}
+	if w.stop(g); answered() {
+		t.Error("the want was met although the member is down")
+	}
+}
