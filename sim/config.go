@@ -28,6 +28,8 @@ type Config struct {
 	Parked           bool          // with Global: also run a key-shared subscription with delayed and retried messages
 	Torn             bool          // also evict locations that go on writing, while some of the others are slow to learn of it
 	Away             bool          // also cut a location off for longer than messages are kept
+	Takeovers        bool          // also restart locations quickly on another machine, with other clocks and new streams
+	Moves            bool          // also move the fabric to another machine of a location, while the streams stay up
 	Global           bool          // also run functions and pipelines, over subscriptions that all locations share
 	Cells            bool          // with Global: write state tables at random, in place of functions and pipelines
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions

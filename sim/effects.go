@@ -44,7 +44,7 @@ func (s *site) settle() {
 }
 
 func (s *site) planTick() {
-	next := s.machine.NextWake()
+	next := min(s.machine.NextWake(), 1<<60) - s.host.monoShift
 	if next > 1<<50 || s.wake >= 0 && s.wake <= next && s.wake > s.mono() {
 		return
 	}

@@ -29,7 +29,7 @@ func Mutants() []Mutant {
 		delivery, merge, isolation                  = check.Delivery, check.Merge, check.Isolation
 	)
 	breaks := func(p ...check.Property) []check.Property { return p }
-	return append(workerMutants(), []Mutant{
+	return slices.Concat(workerMutants(), failoverMutants(), []Mutant{
 		{"no-fsync", "a batch counts as durable when it was handed to the disk", breaks(durability)},
 		{"ignored-dependency", "entries are applied in their origin's order, without their dependencies", breaks(causality)},
 		{"old-dependencies", "entries say that they had seen less than they had", breaks(causality)},
@@ -90,7 +90,7 @@ func Mutants() []Mutant {
 		{"one-bid-each", "of the bids of each location only the last is kept", breaks(check.Finality, merge, convergence)},
 		{"short-token", "a session token names the newest entry alone, as if that had seen all earlier ones", breaks(session)},
 		{"impatient-session", "a client's request is answered before the location has seen what the client has seen", breaks(session, delivery)},
-	}...)
+	})
 }
 
 // workerMutants lists those of what handles messages.

@@ -72,7 +72,7 @@ func (c *controls) run(cfg Config) (Result, error) {
 func firstSeed(name string) uint64 {
 	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-mark": 3, "early-leave": 206, "early-purge": 8, "early-vouch": 2,
 		"forgotten-losers": 11, "forgotten-parent": 8, "forgotten-readers": 37, "halves": 28, "hasty-leave": 37, "obey-when-stable": 3, "purged-counters": 4,
-		"short-token": 2, "told-as-written": 24, "unfenced-slice": 9, "kept-windows": 3}[name])
+		"short-token": 2, "told-as-written": 24, "unfenced-slice": 9, "kept-windows": 3, "ignored-generation": 13}[name])
 }
 
 // profile is the kind of run in which a mistake shows, and how many seeds it may take.
@@ -97,6 +97,10 @@ func profile(name string) (Config, uint64) {
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults, cfg.Torn = 10, 12*time.Second, 4, "none", true
 	case "unlogged-cells", "uncopied-cells":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global, cfg.Cells = 5, 25*time.Second, 0.2, true, true
+	case "ignored-generation", "new-start", "ignored-ceiling", "lagging-successor", "deposed-writer":
+		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults = 3, 15*time.Second, 4, "none"
+		cfg.Moves, cfg.Takeovers = true, name != "ignored-generation"
+		return cfg, 60
 	case "removal-wins", "forgotten-parent":
 		cfg.References = true
 	case "early-purge", "forgotten-losers":

@@ -97,7 +97,7 @@ func (n *network) deliver(from, to *site, session uint64, at int64, msg replicat
 
 // renew begins a session between two locations, when both are up and neither direction is cut for good.
 func (n *network) renew(a, b *site) {
-	if !a.up || !b.up || a == b || !n.linked(a, b) {
+	if !n.hasStreams(a) || !n.hasStreams(b) || a == b || !n.linked(a, b) {
 		return
 	}
 	for _, pair := range [][2]*site{{a, b}, {b, a}} {
@@ -112,7 +112,7 @@ func (n *network) renew(a, b *site) {
 
 // broken tells a location that another is not reached any more.
 func (n *network) broken(s, other *site) {
-	if l := n.link(other.index, s.index); l.up && s.up {
+	if l := n.link(other.index, s.index); l.up && n.hasStreams(s) {
 		l.up = false
 		s.peer(other, false)
 	}

@@ -31,6 +31,7 @@ type site struct {
 	self    clock.Origin
 	join    clock.Stamp
 	timing  timing
+	host    host
 	state   standing
 	writing
 	pending  pendingWants
@@ -109,7 +110,7 @@ func (s *site) wall() int64 {
 }
 
 func (s *site) instant() replication.Instant {
-	return replication.Instant{Mono: s.mono(), Wall: s.wall()}
+	return replication.Instant{Mono: s.mono() + s.host.monoShift, Wall: s.wall()}
 }
 
 // serves tells whether the location takes requests.
@@ -139,7 +140,8 @@ func (s *site) start() error {
 		s.timing.offset = s.rng.between(-200, 200)
 	}
 	s.timing.guard, s.timing.good, s.timing.bad = clock.NewGuard(0), s.timing.offset, false
-	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.rng.next(), Join: s.join, Feature: feature.Eager}
+	moved := s.host.open(&s.rng, s.w.mutant)
+	config := replication.Config{Fabric: fabricName, Location: s.name, Self: s.self, Start: s.host.start, Generation: s.host.generation, Join: s.join, Feature: feature.Eager}
 	if config.Plans = s.w.net.topology.plans; config.Plans != nil {
 		config.Feature, config.InboxBytes = feature.Generators, cmp.Or(s.w.cfg.inbox, inboxes/len(s.w.sites))
 	}
@@ -154,7 +156,11 @@ func (s *site) start() error {
 		}
 	})
 	for _, other := range s.w.sites {
-		s.w.net.renew(s, other)
+		if !moved {
+			s.w.net.renew(s, other)
+		} else if s.up && s.w.net.link(other.index, s.index).up {
+			s.peer(other, true)
+		}
 	}
 	return nil
 }
@@ -206,8 +212,12 @@ func (s *site) stopped() {
 		if s.w.mutant == "no-fsync" {
 			return 0
 		}
-		return keep.below(n + 1)
+		s.host.kept = keep.below(n + 1)
+		return s.host.kept
 	})
+	if s.host.moving {
+		return
+	}
 	for _, other := range s.w.sites {
 		if other != s {
 			o := other
@@ -215,7 +225,7 @@ func (s *site) stopped() {
 			s.w.net.link(s.index, o.index).session++
 			s.w.net.link(o.index, s.index).session++
 			s.w.after(noticeAfter/4, func() {
-				if !s.up {
+				if !s.w.net.hasStreams(s) {
 					s.w.net.broken(o, s)
 				}
 			})
@@ -248,6 +258,9 @@ func (s *site) tally() {
 
 // peer tells the machine that another location is reached, or is not.
 func (s *site) peer(other *site, up bool) {
+	if s.host.moving {
+		return // the successor is told when it starts
+	}
 	if up {
 		s.machine.PeerUp(s.instant(), other.name)
 	} else {

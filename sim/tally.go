@@ -104,6 +104,12 @@ type Trouble struct {
 	Restores    uint64 `json:"restores" sim:"restore"` // of an old disk
 	Noticed     uint64 `json:"noticed" sim:"restore"`
 	Alarms      uint64 `json:"alarms" sim:"rare"`
+
+	Takeovers    uint64 `json:"takeovers" sim:"takeover"`
+	PlannedMoves uint64 `json:"plannedMoves" sim:"rare"`
+	ForcedMoves  uint64 `json:"forcedMoves" sim:"move"` // after the death of a delegate
+	InDoubtKept  uint64 `json:"inDoubtKept" sim:"rare"` // deaths of a machine after which unacknowledged commits counted
+	InDoubtLost  uint64 `json:"inDoubtLost" sim:"rare"` // deaths after which they were gone
 }
 
 // Membership is who came and went.
@@ -129,7 +135,7 @@ func (c Counters) missing(cfg *Config) []string {
 		asked[name] = true
 	}
 	full := len(asked) == len(FaultNames())+1 && cfg.Duration.Microseconds() >= longRun
-	asked["long"] = full
+	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
 	if !full {
 		asked = map[string]bool{}
 	}

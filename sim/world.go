@@ -78,6 +78,8 @@ func Run(cfg Config) (Result, error) {
 	for _, s := range w.sites {
 		w.planShared(s)
 	}
+	failovers{w: w}.plan(cfg.Takeovers)
+	failovers{w: w, moves: true}.plan(cfg.Moves)
 	defer w.stopShared()
 	w.until(cfg.Duration.Microseconds(), w.stop)
 	w.count.Ordered = w.strong.Check(w.report)

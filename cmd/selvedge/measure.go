@@ -184,6 +184,8 @@ func (a *app) simCommand() *cobra.Command {
 	f.Float64Var(&cfg.CommitsPerSecond, "commits-per-second", 0, "of each location, in virtual time; 0: one, or with more than 32 locations 32 in all")
 	f.StringVar(&cfg.Mutant, "mutant", "", "make this mistake on purpose, to see that it is caught")
 	f.BoolVar(&trace, "trace", false, "print every event")
+	f.BoolVar(&cfg.Takeovers, "takeovers", false, "also restart locations on another of their machines")
+	f.BoolVar(&cfg.Moves, "moves", false, "also move the fabric between the machines of a location")
 	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations")
 	return c
 }

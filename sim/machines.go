@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// host is the machine that runs the fabric of a location. The location's disk stands for the log that its machines share: a
+// synced batch is committed, and a pending one may or may not be when its writer dies.
+type host struct {
+	start      uint64
+	generation uint32
+	monoShift  int64 // milliseconds by which the monotonic clock of replication is ahead of virtual time
+	moving     bool  // the fabric is closed, but the streams are up
+	kept       int   // pending batches that survived the last stop
+}
+
+// open chooses the start number and generation of the next replication.Machine, and reports whether it inherits the streams.
+func (h *host) open(rng *random, mutant string) (moved bool) {
+	moved, h.moving = h.moving, false
+	switch {
+	case !moved || mutant == "new-start":
+		h.start, h.generation = rng.next(), 0
+	case mutant != "ignored-generation":
+		h.generation++
+	}
+	return moved
+}
+
+// hasStreams reports whether a location holds up its ends of streams.
+func (n *network) hasStreams(s *site) bool { return s.up || s.host.moving }
+
+// failovers injects takeovers, which reset the streams of a location, or moves, which keep them.
+type failovers struct {
+	w     *world
+	moves bool
+}
+
+// Times of failovers, in microseconds.
+const (
+	failoverInterval = 2_000_000
+	commitPoll       = 1_000   // between looks for a commit to interrupt
+	commitWait       = 500_000 // until a machine dies without one
+)
+
+// plan schedules the faults. It draws no random number unless they are enabled, so other runs keep their schedules.
+func (f failovers) plan(enabled bool) {
+	if enabled {
+		f.w.repeatedly(&f.w.rng, failoverInterval, f.w.cfg.Duration.Microseconds(), f.begin)
+	}
+}
+
+func (f failovers) eligible(s *site) bool {
+	return s.up && !f.w.healed && !s.state.notice && s.state.rejected == 0
+}
+
+func (f failovers) begin(rng *random) {
+	s := pick(rng, f.w.sites)
+	if !f.eligible(s) {
+		return
+	}
+	if f.moves && s.serves() && rng.chance(40) {
+		f.drainAndMove(s, rng)
+		return
+	}
+	var lagging *memory.DB
+	if f.w.mutant == "lagging-successor" {
+		lagging = s.disk.Clone()
+	}
+	deadline := f.w.now + commitWait
+	var poll func()
+	poll = func() {
+		if !hasCommits(s.flight) && f.w.now < deadline {
+			s.later(commitPoll, poll)
+		} else if f.eligible(s) {
+			if f.kill(s, rng); lagging != nil {
+				s.disk = lagging
+			}
+		}
+	}
+	poll()
+}
+
+func hasCommits(groups []inFlight) bool {
+	return slices.ContainsFunc(groups, func(g inFlight) bool { return len(g.commits) > 0 })
+}
+
+// drainAndMove is a planned move: new requests are refused, and the pending ones are answered first.
+func (f failovers) drainAndMove(s *site, rng *random) {
+	s.holdoff = f.w.now + 1
+	if s.seal(); !s.up {
+		return
+	}
+	if err := s.disk.Sync(); err != nil {
+		s.broke("draining", err)
+		return
+	}
+	if s.durable(len(s.flight)); f.eligible(s) {
+		f.w.count.PlannedMoves++
+		f.handOver(s, rng, rng.between(1_000, 50_000))
+	}
+}
+
+// kill ends a machine whose callers never learn the outcome of their pending commits.
+func (f failovers) kill(s *site, rng *random) {
+	count := &f.w.count
+	if f.moves {
+		count.ForcedMoves++
+	} else {
+		count.Takeovers++
+		for _, other := range f.w.sites {
+			if other != s && rng.chance(50) { // the others notice only when the new stream replaces the old one
+				f.w.net.broken(other, s)
+			}
+		}
+	}
+	f.handOver(s, rng, rng.between(10_000, 1_000_000))
+	kept := min(s.host.kept, len(s.flight))
+	if hasCommits(s.flight[:kept]) {
+		count.InDoubtKept++
+	}
+	if hasCommits(s.flight[kept:]) {
+		count.InDoubtLost++
+	}
+}
+
+// handOver closes the fabric, and opens it after a pause on a machine with other clocks.
+func (f failovers) handOver(s *site, rng *random, pause int64) {
+	kind, deposed := "takeover", s.disk
+	if f.moves {
+		kind = "move"
+	}
+	f.w.event(kind, s.index, uint64(s.host.generation), uint64(pause))
+	s.host.moving = f.moves
+	s.stopped()
+	if offset := s.timing.offset; max(offset, -offset) <= clock.DefaultMaxOffset {
+		s.timing.offset = rng.between(-700, 700)
+	}
+	const dayMs = 86_400_000
+	mono := rng.between(1, dayMs)
+	if rng.chance(50) { // the clock repeats the times whose echoes are still under way
+		mono = max(1, s.mono()+s.host.monoShift-pause/1000-rng.between(0, 300))
+	}
+	s.host.monoShift = mono - s.mono()
+	f.w.restart(s, pause)
+	switch f.w.mutant {
+	case "ignored-ceiling":
+		f.rewrite(s, dropCeiling)
+	case "deposed-writer":
+		all := deposed.Crash(func(pending int) int { return pending })
+		f.w.after(pause, func() { f.rewrite(s, func(disk *memory.DB, b kv.Batch) error { return copyChanges(all, disk, b) }) })
+	}
+}
+
+// failoverMutants lists the mistakes of takeovers and moves.
+func failoverMutants() []Mutant {
+	type breaks = []check.Property
+	return []Mutant{
+		{"ignored-generation", "after a move, replication uses the counters and times of the first generation", breaks{check.Convergence, check.Staleness, check.Metadata}},
+		{"new-start", "a move draws a new start number although the streams stay up", breaks{check.Delivery}},
+		{"ignored-ceiling", "a successor stamps above the last stored stamp, not above the clock ceiling", breaks{check.Causality}},
+		{"lagging-successor", "a successor opens the fabric before it has all acknowledged batches", breaks{check.Durability}},
+		{"deposed-writer", "a batch of a deposed writer is applied after its successor has opened the fabric", breaks{check.Merge, check.Convergence, check.Delivery}},
+	}
+}
+
+// rewrite changes a disk behind the back of its core, for a mutant.
+func (failovers) rewrite(s *site, fill func(*memory.DB, kv.Batch) error) {
+	batch := s.disk.NewBatch()
+	err := fill(s.disk, batch)
+	if err == nil && batch.Count() > 0 {
+		if _, err = s.disk.Apply(batch); err == nil {
+			err = s.disk.Sync()
+		}
+	}
+	if err != nil {
+		s.broke("injecting a mutant", err)
+	}
+}
+
+func dropCeiling(disk *memory.DB, batch kv.Batch) error {
+	keys := layout.NewKeys(fabricNumber)
+	head, found, err := sequencer.ReadHead(disk, keys)
+	if found {
+		head.Ceiling = head.Mark
+		batch.Set(keys.State(layout.StateHead), sequencer.AppendStoredHead(nil, head))
+	}
+	return err
+}
+
+// copyChanges adds the records of one store that another lacks to a batch.
+func copyChanges(from, to *memory.DB, batch kv.Batch) error {
+	it, err := from.Scan(nil, nil)
+	if err != nil {
+		return err
+	}
+	for it.Next() {
+		old, found, err := to.Get(it.Key())
+		if err != nil {
+			return errors.Join(err, it.Close())
+		}
+		if !found || !bytes.Equal(old, it.Value()) {
+			batch.Set(it.Key(), it.Value())
+		}
+	}
+	return it.Close()
+}

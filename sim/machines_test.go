@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// TestTakeoversAndMoves checks promises, global subscriptions and pipelines while fabrics change machines. The run without other
+// faults never resets a stream, which would hide a session that a move has stalled.
+func TestTakeoversAndMoves(t *testing.T) {
+	t.Parallel()
+	for name, cfg := range map[string]Config{
+		"full mesh":   {Seed: 1, Locations: 3, Takeovers: true, Faults: "loss,repeat,reorder,cut", Checks: true},
+		"sparse":      {Seed: 1, Locations: 5, Takeovers: true, Faults: "loss,repeat,reorder", Sparse: true},
+		"moves alone": {Seed: 1, Locations: 3, Faults: "none"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg.Duration, cfg.Moves, cfg.Global = 12*time.Second, true, true
+			r, err := Run(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, v := range r.Violations {
+				t.Error(v)
+			}
+			c := &r.Counters
+			if min(c.PlannedMoves, c.ForcedMoves, c.InDoubtKept, c.InDoubtLost) == 0 || cfg.Takeovers && c.Takeovers == 0 {
+				t.Errorf("a fault never happened: %+v", c.Trouble)
+			}
+			if min(c.Shared, c.Summed, c.Gathered, c.Traded, c.Strong) == 0 || cfg.Sparse && c.Relayed == 0 {
+				t.Errorf("a workload never ran: %+v", *c)
+			}
+		})
+	}
+}
