@@ -10,6 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/value"
@@ -20,6 +21,9 @@ import (
 func (f Functions) CallPublic(ctx context.Context, r *Request, name string, readEvent func() (value.Value, error)) (PublicReply, error) {
 	s, c, e := f.service, r.Call, r.Envelope
 	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
+	if err := r.enterRoute(routing.Running); err != nil {
+		return PublicReply{}, err
+	}
 	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil {
 		return PublicReply{}, err
 	}

@@ -50,6 +50,9 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 // awaitReadable waits until this location can serve documents of a collection at the request's level: those with the given
 // keys, or all if there are none. Every verb that reads documents calls it before it opens a snapshot.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
+	if c.followed {
+		return nil // the collection needed no wait when the request was routed
+	}
 	if err := awaitViews(ctx, s, c, staleView(s, c, collection)); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
@@ -28,6 +29,11 @@ type Request struct {
 	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
 	// caller. The audit log then records a refusal too.
 	NotFoundIsRefusal bool
+
+	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must leave it after Do.
+	Visit *routing.Visit
+	// Detour is routing.ErrMoving or a *routing.Elsewhere if Do has not run the request. Nothing is then read, answered, metered or audited.
+	Detour error
 
 	service    *Service
 	ctx        context.Context // the context passed to Do; it has no deadline if there is a Codec
@@ -69,7 +75,10 @@ type Codec interface {
 func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
 	defer func() { r.Close(err) }()
-	if err = r.run(verb); err != nil && r.Call.remote != nil && r.Codec != nil {
+	if err = r.run(verb); r.Detour != nil {
+		return r.Detour
+	}
+	if err != nil && r.Call.remote != nil && r.Codec != nil {
 		if err = r.forward(); err == nil && !r.forwarded { // the copy has arrived
 			err = r.run(verb)
 		}
@@ -92,7 +101,7 @@ func (s *Service) Open(ctx context.Context, r *Request) error {
 
 // Close releases what the request holds and writes its audit entry. The error says why the request ended.
 func (r *Request) Close(err error) {
-	if r.service == nil {
+	if r.service == nil || r.Detour != nil {
 		return
 	}
 	c := r.Call
@@ -133,6 +142,12 @@ func (r *Request) TryWrites(ctx context.Context, id string, verb Verb) error {
 }
 
 func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bool, verb Verb) error {
+	if routes := r.service.Routes; routes != nil {
+		if err := routes.Sync(ctx); err != nil { // the owner may just have revoked a right
+			return Wrap(ShuttingDown, err)
+		}
+		routes.Charge(routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, routing.RequestWork)
+	}
 	w := &struct { // one allocation for all four
 		request  Request
 		spec     operation.Spec
@@ -208,10 +223,13 @@ func (r *Request) enter() error {
 func (r *Request) authenticate() error {
 	if r.Codec != nil {
 		if err := r.Codec.ReadHeader(); err != nil {
-			return err
+			return r.deferToOwner(err)
 		}
 	}
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
+	if r.Operation.Fabric && r.Visit != nil {
+		return r.authenticateAndRoute(r.context())
+	}
 	if r.Operation.Fabric {
 		return r.service.Begin(r.context(), r.Call, r.Envelope)
 	}

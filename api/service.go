@@ -28,6 +28,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
@@ -193,6 +194,7 @@ type Service struct {
 	// pipelineRunners has the *pipelinerunner.Runner of each *fabric.Fabric while Pipelines.Run lasts, so that verbs can ask for its status.
 	pipelineRunners sync.Map
 	functions       *functionRuntime
+	leases          *fabricLeases // nil in a location of one machine
 
 	// FlushFollowers, unless nil, fetches the usage, audit entries and counters that other machines of the location have not reported yet.
 	FlushFollowers func()
@@ -212,6 +214,10 @@ func New(cfg Config) *Service {
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
 	s.functions = newFunctionRuntime(&cfg)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
+	if s.Routes != nil {
+		s.leases = &fabricLeases{service: s, pulls: map[routing.Fabric][]stream.Holder{}}
+		s.Routes.SetLeases(s.leases)
+	}
 	s.tenants = newMeter(s, &cfg)
 	s.audit = s.openAudit(&cfg)
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
@@ -291,6 +297,7 @@ type Call struct {
 	replayed    clock.Vector // commits of before that were answered again
 	remote      *remote      // set when it has to run at another location
 	forwarded   bool         // it runs here for another location
+	followed    bool         // it reads the followed copy of a fabric that runs on another machine
 	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
@@ -364,6 +371,11 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 	if err := s.identify(ctx, c, e); err != nil {
 		return err
 	}
+	return e.openFabric(ctx, s, c)
+}
+
+// openFabric is the part of Begin after authentication.
+func (e *Envelope) openFabric(ctx context.Context, s *Service, c *Call) error {
 	c.FabricName, c.mqtt = e.Fabric, e.MQTT
 	if c.FabricName == "" {
 		c.FabricName = SystemFabric
@@ -433,6 +445,9 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 	own, others, err := session.Parse(e.Session, c.Tenant, c.FabricName)
 	if err != nil {
 		return err
+	}
+	if c.followed && (others.Floor() > c.Fabric.Watermark() || !c.Fabric.Seen().Dominates(own)) {
+		return Fail(ReadOnly, "only the machine that runs the fabric can wait for the session")
 	}
 	if c.others = others; wait {
 		if err := awaitFloor(ctx, s, c); err != nil {

@@ -267,6 +267,18 @@ func (b *Book[T]) Evict(match func(Owner) bool) {
 	}
 }
 
+// Any reports whether a thing is kept whose owner matches.
+func (b *Book[T]) Any(match func(Owner) bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, e := range b.entries {
+		if match(e.owner) {
+			return true
+		}
+	}
+	return false
+}
+
 // Count is how many things of a tenant are kept.
 func (b *Book[T]) Count(tenant string) int {
 	b.mu.Lock()

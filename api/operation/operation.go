@@ -26,6 +26,7 @@ type Spec struct {
 	Transaction Transaction
 	FeedTicket  FeedTicket
 	Audit       Audit
+	Machine     Machine
 }
 
 // Right is what a caller needs for an operation.
@@ -131,6 +132,7 @@ func All() []Spec {
 	for _, g := range groups {
 		for _, s := range g.operations {
 			s.Fabric, s.Data = g.target != noFabric && s.Scope != OfPlanet, g.target == fabricData
+			s.Machine = machineOf(&s)
 			out = append(out, s)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // ErrBusy is the error of a Drain that would have to fail a request.
-var ErrBusy = errors.New("the fabric has open transactions or cursors, or a long request")
+var ErrBusy = errors.New("the fabric has open transactions, cursors or pulls, or a long request")
 
-// Leases is the transactions and cursors that a machine keeps between requests.
+// Leases is the transactions, cursors and pulled messages that a machine keeps between requests.
 type Leases interface {
 	Any(Fabric) bool
 	Drop(Fabric)
@@ -26,7 +26,7 @@ const (
 )
 
 // Drain holds new requests for a fabric until Set, waits for those that run on this machine, and ends the long-lived ones.
-// If a request outlasts ctx, or transactions or cursors are open, a forced Drain ends them. Otherwise it fails with ErrBusy,
+// If a request outlasts ctx, or there are leases, a forced Drain ends them. Otherwise it fails with ErrBusy,
 // and has neither ended nor held anything. A fabric must have only one Drain at a time.
 func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	if !force && t.leased(f) {

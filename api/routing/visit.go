@@ -100,8 +100,8 @@ func (v *Visit) endShort() {
 	}
 }
 
-// Drained reports whether Drain has told the request to end.
-func (v *Visit) Drained() bool { return v.lasts != nil && v.lasts.Err() != nil }
+// Drained reports whether Drain has told the request to end. The visit may be nil.
+func (v *Visit) Drained() bool { return v != nil && v.lasts != nil && v.lasts.Err() != nil }
 
 // Leave ends the visit, if it has begun.
 func (v *Visit) Leave() { v.leave(false, 0) }

@@ -30,7 +30,9 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
 	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // WriteError has answered
-	endSpan(span, &q.call, q.status, err)
+	if q.api.Detour == nil {                                                                                          // otherwise the attempt that answers exports the span
+		endSpan(span, &q.call, q.status, err)
+	}
 }
 
 // refuseTransaction refuses a write that names a transaction and cannot be part of one.

@@ -48,7 +48,7 @@ func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc)
 	f.wait.end = func() {}
 	var cancel context.CancelFunc
 	f.ctx, cancel = context.WithCancel(q.hr.Context())
-	stop := context.AfterFunc(q.server.streams, cancel)
+	stop := q.server.onStop(q.api.Visit, cancel)
 	return f, func() { stop(); f.wait.end(); cancel() }
 }
 
@@ -266,7 +266,7 @@ func (r *socketClient) close() {
 
 // endSocket closes a WebSocket with the reason.
 func (q *request) endSocket(socket *websocket.Conn, err error) error {
-	if q.server.streams.Err() != nil {
+	if q.server.stopped(q.api.Visit) {
 		_ = socket.Close(websocket.StatusGoingAway, "shutting down")
 		return nil
 	}

@@ -52,6 +52,10 @@ type relay struct {
 	recorder
 	reply  forwarding.Reply
 	cancel context.CancelFunc
+
+	request       *forwarding.Request
+	passedOn      bool              // the fabric runs on another machine
+	delegateReply *forwarding.Reply // of that machine; nil if the request has had no effect
 }
 
 // Write cancels the request once its reply is too long to buffer.
@@ -76,9 +80,12 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.relays.open, cancel)()
-	w := &relay{recorder: recorder{header: http.Header{}, limit: forwarding.MaxReply}, cancel: cancel}
+	w := &relay{recorder: recorder{header: http.Header{}, limit: forwarding.MaxReply}, cancel: cancel, request: r}
 	s.serveRelay(w, (&http.Request{Method: r.Method, URL: target, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: r.Header, Host: r.Host,
 		RemoteAddr: r.Remote, Body: io.NopCloser(bytes.NewReader(r.Body)), ContentLength: int64(len(r.Body))}).WithContext(ctx))
+	if w.passedOn {
+		return w.delegateReply
+	}
 	if w.over {
 		w.broken.Store(false) // the cancellation by Write is not a broken reply
 	}

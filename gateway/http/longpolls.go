@@ -27,6 +27,9 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	if wait == 0 {
 		return verb(ctx, 0)
 	}
+	if visit := q.api.Visit; visit != nil {
+		defer context.AfterFunc(visit.Linger(), cancel)()
+	}
 	var refusal error
 	var watcher sync.WaitGroup
 	caller, changed := api.Call{Identity: q.call.Identity, Rights: q.call.Rights}, q.server.service.UntilRightsChange()
@@ -42,6 +45,8 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	switch {
 	case refusal != nil:
 		return refusal
+	case err != nil && q.api.Visit.Drained() && api.AsError(err).Code == api.DeadlineExceeded:
+		// The fabric moves. The result is empty, as after a shorter wait.
 	case err != nil:
 		return err
 	}

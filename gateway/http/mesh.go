@@ -198,7 +198,7 @@ func (q *request) followMesh() error {
 		return err
 	}
 	open, cancel := context.WithCancel(q.hr.Context())
-	defer context.AfterFunc(s.streams, cancel)()
+	defer s.onStop(q.api.Visit, cancel)()
 	defer cancel()
 	l.ctx = open
 	_ = l.control.SetReadDeadline(time.Time{})

@@ -64,6 +64,22 @@ func (q *request) end() {
 	if q.cancel != nil {
 		q.cancel()
 	}
+	if q.api.Detour == nil {
+		s.record(q)
+	}
+	body, out := q.body, q.out
+	if cap(body) > pooledMost {
+		body = nil
+	}
+	if cap(out) > pooledMost {
+		out = nil
+	}
+	*q = request{body: body, out: out}
+	s.pool.Put(q)
+}
+
+// record adds an answered request to the metrics and the access log.
+func (s *Server) record(q *request) {
 	took := s.service.Monotonic() - q.started
 	s.metrics.count(q.hr.Method, q.status, took)
 	if q.operation != nil {
@@ -75,15 +91,6 @@ func (q *request) end() {
 	if s.log.Enabled(q.hr.Context(), levelAccess) {
 		s.log.LogAttrs(q.hr.Context(), levelAccess, "request", accessAttrs(q, took)...)
 	}
-	body, out := q.body, q.out
-	if cap(body) > pooledMost {
-		body = nil
-	}
-	if cap(out) > pooledMost {
-		out = nil
-	}
-	*q = request{body: body, out: out}
-	s.pool.Put(q)
 }
 
 // query searches the text of a query string; for the few parameters that

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -304,10 +305,19 @@ func protocols() *http.Protocols {
 
 // ServeHTTP answers one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
+	if s.service.Routes != nil {
+		(&dispatch{server: s, w: w, hr: hr}).run()
+		return
+	}
 	q := s.pool.Get().(*request)
 	q.start(s, w, hr)
 	defer q.end()
-	if q.relay == nil && !s.hostServed(hr.Host) { // the location that forwards has checked its own names
+	s.answer(q)
+}
+
+func (s *Server) answer(q *request) {
+	hr := q.hr
+	if q.relay == nil && !s.hostServed(hr.Host) && !routing.IsViaOwner(hr.Context()) { // the location or owner that forwards has checked its own names
 		q.WriteError(api.Fail(api.Misdirected, "%s", quote(hr.Host)))
 		return
 	}

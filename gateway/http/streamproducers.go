@@ -62,7 +62,7 @@ func (q *request) publishBySocket() error {
 	for {
 		first, got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && q.server.streams.Err() == nil:
+		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
 			return nil
 		case err == nil && got:
 			err = q.publishAll(f.ctx, r, takeBatch(first, frames))

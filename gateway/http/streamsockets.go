@@ -189,7 +189,7 @@ func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
 		m, got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && f.server.streams.Err() == nil:
+		case f.ctx.Err() != nil && !f.server.stopped(f.api.Visit):
 			return nil
 		case err != nil:
 			return err

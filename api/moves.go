@@ -1,0 +1,61 @@
+package api
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// fabricLeases is what clients hold of each fabric between requests, and would lose if it moved to another machine.
+type fabricLeases struct {
+	service *Service
+	mu      sync.Mutex
+	pulls   map[routing.Fabric][]stream.Holder // some have ended
+}
+
+func leasesIn(f routing.Fabric) func(lease.Owner) bool {
+	return func(o lease.Owner) bool { return o.Tenant == f.Tenant && o.Fabric == f.Name }
+}
+
+func pullEnded(h stream.Holder) bool { return h.Consumer() == nil }
+
+// addPull records the lease of pulled messages. The receiver is nil in a location of one machine.
+func (l *fabricLeases) addPull(f routing.Fabric, messages []stream.LeasedMessage) {
+	if l == nil || len(messages) == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	pulls := l.pulls[f]
+	if len(pulls)+len(messages) > cap(pulls) {
+		pulls = slices.DeleteFunc(pulls, pullEnded)
+		pulls = slices.Grow(pulls, len(pulls)+len(messages)) // so that the scans take constant time per pull
+	}
+	for i := range messages {
+		if h := messages[i].Receipt.Holder; i == 0 || h != pulls[len(pulls)-1] {
+			pulls = append(pulls, h)
+		}
+	}
+	l.pulls[f] = pulls
+}
+
+// Any implements routing.Leases.
+func (l *fabricLeases) Any(f routing.Fabric) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.service.cursors.Any(leasesIn(f)) || l.service.transactions.Any(leasesIn(f)) ||
+		slices.ContainsFunc(l.pulls[f], func(h stream.Holder) bool { return !pullEnded(h) })
+}
+
+// Drop implements routing.Leases.
+func (l *fabricLeases) Drop(f routing.Fabric) {
+	l.service.cursors.Evict(leasesIn(f))
+	l.service.transactions.Evict(leasesIn(f))
+	l.service.states.drop(f.Tenant, f.Name)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.pulls, f)
+}

@@ -1,0 +1,32 @@
+package operation
+
+// Machine specifies where an operation runs in a location of several machines.
+type Machine uint8
+
+// The machines.
+const (
+	// OnOwner is the default without Data. The owner follows the fabrics that it has delegated.
+	OnOwner Machine = iota
+	// OnOwnerRecalling may take a fabric back from its delegate, so a move must not wait for it.
+	OnOwnerRecalling
+	// OnFabricMachine is the default with Data: the machine that runs the fabric.
+	OnFabricMachine
+	// OnAnyMachine reads one collection and keeps no state, so a followed copy can usually answer it.
+	OnAnyMachine
+)
+
+func machineOf(s *Spec) Machine {
+	switch s.ID {
+	case "getDocument", "headDocument", "readDocuments", "countDocuments", "listEdges", "getVertex", "getEdge",
+		"getValue", "headValue", "getValues", "countKeyValues", "listKeysOfValues":
+		return OnAnyMachine
+	case "getDigest": // it stops the sequencer to pair a snapshot with the watermark
+		return OnFabricMachine
+	case "createFabric", "dropFabric", "setFabricLocations", "setAnchor", "evictLocation", "leaveFabric":
+		return OnOwnerRecalling
+	}
+	if s.Data {
+		return OnFabricMachine
+	}
+	return OnOwner
+}

@@ -1,0 +1,36 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEveryOperationHasItsMachine(t *testing.T) {
+	t.Parallel()
+	// These name a fabric, need no more than its followed copy, and never recall it.
+	reviewed := strings.Fields(`listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
+		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata
+		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit`)
+	counts := map[Machine]int{}
+	for _, s := range All() {
+		counts[s.Machine]++
+		var fits bool
+		switch s.Machine {
+		case OnOwner:
+			fits = !s.Data && s.Fabric == slices.Contains(reviewed, s.ID)
+		case OnOwnerRecalling:
+			fits = !s.Data && s.Fabric
+		case OnFabricMachine:
+			fits = !s.WritesSystem && (s.Fabric || s.ID == "visitFunction")
+		case OnAnyMachine:
+			fits = s.Data && s.ReadOnly() && s.Class == Reads && s.Scope == OfCollection
+		}
+		if !fits {
+			t.Errorf("%s: decide in machineOf where it runs, or list it here as reviewed", s.ID)
+		}
+	}
+	if counts[OnAnyMachine] != 12 || counts[OnOwnerRecalling] != 6 {
+		t.Errorf("machineOf names other operations than there are: %v", counts)
+	}
+}

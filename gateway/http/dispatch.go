@@ -1,0 +1,210 @@
+package http
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
+)
+
+// routeTimeout is how long a request without a deadline of its own waits for a move, or for a machine that does not answer.
+const routeTimeout = 30 * time.Second
+
+// MayAnswer reports whether a follower should look at a request, rather than leave it to the owner. It does not authenticate.
+func (s *Server) MayAnswer(hr *http.Request) bool {
+	viaOwner := routing.IsViaOwner(hr.Context())
+	q := request{hr: hr, query: query(hr.URL.RawQuery)}
+	switch {
+	case s.starting.Load() || s.streams.Err() != nil:
+		return false
+	case q.header(relayHeader) != "":
+		return viaOwner
+	case hr.Method == http.MethodOptions || q.async() != "" || s.pages.at(hr.URL.Path) != nil || q.path.cut(hr.URL) != nil:
+		return false
+	case !viaOwner && (q.basic() || !s.hostServed(hr.Host)): // the owner throttles passwords
+		return false
+	}
+	op, _, _ := s.routes.find(&q.path, hr.Method, q.query)
+	if op == nil || op.Machine != operation.OnFabricMachine {
+		return op != nil && op.Machine == operation.OnAnyMachine
+	}
+	if q.path.at(0) == "_ws" { // the path names the fabric in a way of its own
+		return q.query.get("otp") == "" // the owner knows which one-time passwords were used
+	}
+	return s.service.Routes.AnyDelegated(q.path.fabric)
+}
+
+// dispatch takes a request to the machine that can answer it, in a location of several.
+type dispatch struct {
+	server  *Server
+	w       http.ResponseWriter
+	hr      *http.Request
+	cancel  context.CancelFunc
+	visit   routing.Visit
+	aborted bool // written under the lock of the routing table, and read after the visit
+
+	// Of the last attempt:
+	detour error // see api.Request.Detour
+	fabric routing.Fabric
+}
+
+func (d *dispatch) run() {
+	s := d.server
+	if _, relayed := d.w.(*relay); !relayed && d.hr.Header.Get(relayHeader) != "" {
+		d.acceptRelayed()
+		return
+	}
+	began := s.service.Monotonic()
+	if d.attempt(); d.detour == nil {
+		return
+	}
+	timeout, err := time.ParseDuration(d.hr.Header.Get("Selvedge-Deadline"))
+	explicit := err == nil && timeout > 0
+	if !explicit {
+		timeout = routeTimeout
+	}
+	remaining := func() time.Duration { return began + timeout - s.service.Monotonic() }
+	for d.detour != nil && !d.forward() {
+		ctx, cancel := context.WithTimeout(d.hr.Context(), remaining())
+		stop := context.AfterFunc(s.streams, cancel)
+		err := errors.Join(s.service.Routes.AwaitMove(ctx, d.fabric), ctx.Err(), s.streams.Err())
+		stop()
+		cancel()
+		if err != nil {
+			d.giveUp()
+			return
+		}
+		if explicit {
+			d.hr = d.hr.Clone(d.hr.Context())
+			d.hr.Header.Set("Selvedge-Deadline", max(remaining(), time.Millisecond).Truncate(time.Millisecond).String())
+		}
+		d.attempt()
+	}
+}
+
+// attempt answers the request on this machine, or sets d.detour and leaves no trace.
+func (d *dispatch) attempt() {
+	s, routes := d.server, d.server.service.Routes
+	if routes.Follower() && (!s.MayAnswer(d.hr) || routes.Sync(d.hr.Context()) != nil) {
+		d.detour = &routing.Elsewhere{Machine: routing.Owner}
+		return
+	}
+	var ctx context.Context
+	ctx, d.cancel = context.WithCancel(d.hr.Context())
+	defer d.cancel()
+	q := s.pool.Get().(*request)
+	q.start(s, d.w, d.hr.WithContext(ctx))
+	d.visit, d.aborted = routing.Visit{Abort: d.abort}, false
+	q.api.Visit = &d.visit
+	defer q.end()
+	defer d.leave(q)
+	s.answer(q)
+	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
+	if d.detour != nil && q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {
+		d.replacePassword(q.redeemed)
+	}
+}
+
+// abort cuts the request off as a shutdown does.
+func (d *dispatch) abort() {
+	d.aborted = true
+	control := http.NewResponseController(d.w)
+	_, _ = control.SetReadDeadline(brokenOff), control.SetWriteDeadline(brokenOff)
+	d.cancel()
+}
+
+// workPerByte is the load that a byte of a request's body counts for.
+const workPerByte = 20 * time.Nanosecond
+
+// leave ends the visit, and estimates its load. Most of a write's time is the wait for its commit, so its size counts instead.
+func (d *dispatch) leave(q *request) {
+	switch op := q.api.Operation; {
+	case q.call.Fabric == nil:
+		d.visit.Leave()
+	case op.Machine != operation.OnFabricMachine:
+		d.visit.Finish(0)
+	case op.Class == operation.Queries || q.upload != nil:
+		d.visit.Finish(routing.RequestWork + d.server.service.Monotonic() - q.started)
+	default:
+		d.visit.Finish(routing.RequestWork + time.Duration(q.api.BodyBytes)*workPerByte)
+	}
+	if d.aborted {
+		d.abort() // the handler may have extended the deadlines, and an empty reply would mean success
+	}
+}
+
+// replacePassword replaces a one-time password, which the attempt has used up, by the credential that it stands for.
+func (d *dispatch) replacePassword(authorization string) {
+	d.hr = d.hr.Clone(d.hr.Context())
+	d.hr.Header.Set("Authorization", authorization)
+	others := slices.DeleteFunc(strings.Split(d.hr.URL.RawQuery, "&"), func(part string) bool { return strings.HasPrefix(part, "otp=") })
+	d.hr.URL.RawQuery = strings.Join(others, "&")
+}
+
+func (d *dispatch) giveUp() {
+	code := api.DeadlineExceeded
+	if d.server.streams.Err() != nil {
+		code = api.ShuttingDown
+	}
+	d.refuse(api.Fail(code, "the fabric is moving to another machine, or its machine does not answer").WithHelp("Nothing was written. Repeat the request."))
+}
+
+func (d *dispatch) refuse(err error) {
+	q := d.server.pool.Get().(*request)
+	q.start(d.server, d.w, d.hr)
+	defer q.end()
+	q.WriteError(err)
+}
+
+// forward lets another machine answer. It returns false if the request must be routed again.
+func (d *dispatch) forward() bool {
+	var to *routing.Elsewhere
+	if !errors.As(d.detour, &to) {
+		return false
+	}
+	switch w := d.w.(type) {
+	case *relay:
+		return d.forwardRelayed(w, to.Machine)
+	case *recorder:
+		return d.forwardRecorded(w, d.hr, to.Machine)
+	}
+	return d.server.service.Routes.Peers().ForwardHTTP(d.w, d.hr, to.Machine)
+}
+
+// forwardRecorded forwards a request that has no connection of its own.
+func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string) (answered bool) {
+	// The library's proxy reports a reply that breaks off only with a panic, and only to a request of a server.
+	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
+	defer func() {
+		if p := recover(); p == http.ErrAbortHandler {
+			answered = true
+			w.broken.Store(true)
+		} else if p != nil {
+			panic(p)
+		}
+		w.header.Del("Date")
+		w.header.Del("Content-Length")
+	}()
+	hr.Header.Del("Expect")
+	hr.Header.Del("Upgrade")
+	return d.server.service.Routes.Peers().ForwardHTTP(w, hr, machine)
+}
+
+// onStop calls cancel when a long-lived request must end: at a shutdown, and when its fabric moves. The visit may be nil.
+func (e *ending) onStop(visit *routing.Visit, cancel func()) (undo func()) {
+	undoShutdown := context.AfterFunc(e.streams, cancel)
+	if visit == nil {
+		return func() { undoShutdown() }
+	}
+	undoMove := context.AfterFunc(visit.Linger(), cancel)
+	return func() { undoShutdown(); undoMove() }
+}
+
+// stopped reports whether one of the reasons of onStop holds.
+func (e *ending) stopped(visit *routing.Visit) bool { return e.streams.Err() != nil || visit.Drained() }

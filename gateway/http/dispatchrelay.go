@@ -1,0 +1,66 @@
+package http
+
+import (
+	"bytes"
+	"encoding/gob"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Other locations forward their requests to the owner. Such a request has other rights than a client's, and its reply says more,
+// so the owner passes the whole message on to a delegate.
+
+// relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
+const relayHeader = "Selvedge-Machine-Relay"
+
+// relayPause is how long the owner waits before it routes a request again that a follower has refused.
+const relayPause = 20 * time.Millisecond
+
+// forwardRelayed is forward for a request of another location.
+func (d *dispatch) forwardRelayed(w *relay, machine string) bool {
+	var body bytes.Buffer
+	if d.server.service.Routes.Follower() || gob.NewEncoder(&body).Encode(w.request) != nil {
+		w.passedOn = true // without a reply, so that the sender routes it again
+		return true
+	}
+	hr := &http.Request{Method: http.MethodPost, URL: &url.URL{Path: "/"}, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Host: "localhost",
+		Header: http.Header{relayHeader: {"1"}}, RemoteAddr: d.hr.RemoteAddr, Body: io.NopCloser(&body), ContentLength: int64(body.Len())}
+	answer := &recorder{header: http.Header{}, limit: 2 * forwarding.MaxReply}
+	if !d.forwardRecorded(answer, hr.WithContext(d.hr.Context()), machine) {
+		return false
+	}
+	if answer.status == http.StatusMisdirectedRequest {
+		_ = env.Sleep(d.hr.Context(), d.server.clock, relayPause) // the caller checks the context
+		return false
+	}
+	w.passedOn, w.delegateReply = true, new(forwarding.Reply)
+	if answer.status == http.StatusOK && gob.NewDecoder(bytes.NewReader(answer.body)).Decode(w.delegateReply) != nil {
+		answer.broken.Store(true)
+	}
+	if answer.finish(); answer.status != http.StatusOK {
+		*w.delegateReply = forwarding.Reply{Status: answer.status, Header: answer.header, Body: answer.body}
+	}
+	return true
+}
+
+// acceptRelayed answers a request with relayHeader. The status 421 means that it has had no effect.
+func (d *dispatch) acceptRelayed() {
+	var request forwarding.Request
+	var reply *forwarding.Reply
+	if ctx := d.hr.Context(); d.server.service.Routes.Follower() && routing.IsViaOwner(ctx) && gob.NewDecoder(d.hr.Body).Decode(&request) == nil {
+		delete(request.Header, relayHeader)
+		reply = d.server.ServeForwarded(ctx, &request)
+	}
+	if reply == nil {
+		d.refuse(api.Fail(api.Misdirected, "the header %s is reserved for the machines of a location", relayHeader))
+		return
+	}
+	_ = gob.NewEncoder(d.w).Encode(reply) // the owner notices a reply that breaks off
+}
