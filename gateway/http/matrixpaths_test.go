@@ -252,7 +252,7 @@ func changesOfOrders(m *readMatrix, p *party, s derivedStream) asked {
 // subscribes connects over MQTT, and returns the first message if the subscription is granted.
 func subscribes(filter string) readFunc {
 	return func(m *readMatrix, p *party, s derivedStream) asked {
-		server, err := mqtt.New(mqtt.Config{Service: m.server.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
+		server, err := mqtt.New(mqtt.Config{Service: m.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 		if err != nil {
 			m.t.Fatal(err)
 		}

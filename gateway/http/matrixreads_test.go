@@ -85,12 +85,14 @@ func derivedStreams() []derivedStream {
 // readMatrix is the shop with a derived stream of every kind, and with the protocols besides HTTP.
 type readMatrix struct {
 	*matrix
+	service *api.Service // of the machine that runs the fabric
 	address string
 	callers int
 }
 
 func newReadMatrix(t *testing.T) *readMatrix {
-	m := &readMatrix{matrix: &matrix{world: newWorld(t), parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
+	w, service := matrixWorld(t)
+	m := &readMatrix{service: service, matrix: &matrix{world: w, parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
 	m.settles.Store(true)
 	m.stock()
 	m.address = m.listen()
@@ -114,7 +116,7 @@ func newReadMatrix(t *testing.T) *readMatrix {
 	m.good(202, "POST", base+"/streams/function-metrics", "")
 	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "rowsecret/pinsecret", Payload: []byte("1")}}
 	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
-	if err := api.StreamsOf(m.server.service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
+	if err := api.StreamsOf(service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range derivedStreams() {

@@ -30,6 +30,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/fabrictest"
 	members "github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
@@ -39,6 +40,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	rowstore "github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
@@ -49,6 +51,8 @@ type world struct {
 	upkeep   atomic.Pointer[chan struct{}]
 	t        testing.TB
 	server   *Server
+	config   api.Config
+	shared   *fabrictest.Store
 	access   *access.Access
 	mu       sync.Mutex
 	number   uint32
@@ -83,11 +87,17 @@ func newWorld(t testing.TB) *world {
 
 func limitedWorld(t testing.TB, limits api.Limits) *world {
 	t.Helper()
+	return worldOver(t, limits, nil)
+}
+
+// worldOver keeps the first fabric in a store that can be followed, unless that is nil.
+func worldOver(t testing.TB, limits api.Limits, shared *fabrictest.Store) *world {
+	t.Helper()
 	// On a busy machine, large requests outlast the default deadline. Tests in virtual time, which begins in 2000, keep it.
 	if limits.Deadline == 0 && time.Now().Year() > 2020 {
 		limits.Deadline = 2 * time.Minute
 	}
-	w := &world{t: t, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*presence.Rooms{}, views: map[*fabric.Fabric]*matview.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
+	w := &world{t: t, shared: shared, disks: map[string]*disk{}, fabrics: map[string]*fabric.Fabric{}, rooms: map[string]*presence.Rooms{}, views: map[*fabric.Fabric]*matview.Views{}, meta: map[string]value.Value{}, links: map[string]api.LinkChange{},
 		health: api.Health{Live: true, Ready: true}}
 	machine := env.Real()
 	w.open("demo", "_system")
@@ -107,8 +117,9 @@ func limitedWorld(t testing.TB, limits api.Limits) *world {
 	if _, err := a.CreateKey(ctx, "other", "root", "root", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	service := api.New(api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
-		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}})
+	w.config = api.Config{Planet: w, Rooms: w.roomsOf, Views: w.viewsOf, Delivery: w.deliveryOf, Holders: w.holders, Plans: replication.NewPlans(plan.Default()), Access: a, Env: machine, Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand}), Version: "0.1.0", Limits: limits, TenantLimits: w.tenantLimits, Functions: functions,
+		Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
+	service := api.New(w.config)
 	if w.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{t}, nil))}); err != nil {
 		t.Fatal(err)
 	}
@@ -160,8 +171,12 @@ func (w *world) openLocked(tenant, name string) *fabric.Fabric {
 	w.number++
 	d := &disk{DB: memory.New(memory.Options{})}
 	w.disks[tenant+"/"+name] = d
+	var db kv.DB = d
+	if w.shared != nil && w.number == 1 {
+		w.shared.DB, db = d, w.shared
+	}
 	var opened atomic.Pointer[fabric.Fabric]
-	f, err := fabric.Open(fabric.Config{Name: name, DB: d, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
+	f, err := fabric.Open(fabric.Config{Name: name, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
 		if f := opened.Load(); f != nil && w.settles.Load() {
 			f.SetStable(f.Seen())
 		}

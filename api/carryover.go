@@ -1,0 +1,53 @@
+package api
+
+import (
+	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/compute/trigger"
+)
+
+// Carryover is what a Service keeps of a fabric only in memory, and clients would miss after a move to another machine. It can
+// be sent as JSON.
+type Carryover struct {
+	Fabric       routing.Fabric
+	Tracking     Tracking
+	Log          trigger.LogState
+	Transactions []endedTransaction // so that a commit can be repeated
+}
+
+type endedTransaction struct {
+	ID, Status   string
+	User, Rights []byte // need not be UTF-8
+	Copies       int
+}
+
+// TakeCarryover must be called after the fabric is drained and its runners have stopped.
+func TakeCarryover(f routing.Fabric, s *Service) *Carryover {
+	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area()
+	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.functions.logOf(area).State()}
+	s.functions.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, its lines would be published again
+	s.finished.mu.Lock()
+	defer s.finished.mu.Unlock()
+	for i := range finishedKept {
+		if e := &s.finished.ring[(s.finished.next+i)%finishedKept]; leasesIn(f)(e.owner) {
+			c.Transactions = append(c.Transactions, endedTransaction{e.id, e.how, []byte(e.owner.User), []byte(e.owner.Rights), e.copies})
+		}
+	}
+	return c
+}
+
+// Restore must be called before the fabric is opened. The receiver is nil if the last machine has failed.
+func (c *Carryover) Restore(s *Service) {
+	if c == nil {
+		return
+	}
+	area := (&Call{Tenant: c.Fabric.Tenant, FabricName: c.Fabric.Name}).area()
+	s.queries.SetTracking(area, c.Tracking)
+	s.functions.logOf(area).Restore(c.Log)
+	for _, t := range c.Transactions {
+		owner := lease.Owner{Tenant: c.Fabric.Tenant, Fabric: c.Fabric.Name, User: string(t.User), Rights: string(t.Rights)}
+		if _, known := s.finished.find(owner, t.ID); !known {
+			s.finished.add(ending{id: t.ID, how: t.Status, owner: owner, copies: t.Copies})
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package trigger
+
+import (
+	"maps"
+	"slices"
+)
+
+// LogState is the lines and counts of a Log in a form for JSON. It lets another machine continue the log with the same numbers.
+type LogState struct {
+	Lines                   []LogLine
+	Unpublished             map[uint64]bool // by the number of the line
+	Last, PublishedLine     uint64
+	Counts, PublishedCounts map[string]Counts
+}
+
+// State returns a copy of the lines and counts.
+func (l *Log) State() LogState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := LogState{slices.Clone(l.lines), map[uint64]bool{}, l.last, l.publishedLine, maps.Clone(l.counts), maps.Clone(l.publishedCounts)}
+	for _, line := range l.lines {
+		if line.unpublished {
+			s.Unpublished[line.Number] = true
+		}
+	}
+	return s
+}
+
+// Restore replaces the lines and counts. No runner may use the log meanwhile.
+func (l *Log) Restore(s LogState) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines, l.bytes, l.last, l.publishedLine = slices.Clone(s.Lines), 0, s.Last, s.PublishedLine
+	l.counts, l.publishedCounts = maps.Clone(s.Counts), maps.Clone(s.PublishedCounts)
+	for i := range l.lines {
+		line := &l.lines[i]
+		line.unpublished, l.bytes = s.Unpublished[line.Number], l.bytes+line.size()
+	}
+}

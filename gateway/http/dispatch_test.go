@@ -1,0 +1,202 @@
+package http
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/routing"
+)
+
+// answeredBy checks the status of a request, and that one machine alone has written a reply.
+func (w *machinesWorld) answeredBy(machine string, status int, method, path, body string, header ...string) {
+	w.t.Helper()
+	want := map[string]uint64{machine: 1}
+	for name, m := range w.machines {
+		want[name] += m.server.requests.Load()
+	}
+	if got := w.quiet(method, base+path, body, header...); got.Code != status || len(got.Header()["X-Gdn-Requestid"]) != 1 {
+		w.t.Errorf("%s %s %q: %d %v %s", method, path, header, got.Code, got.Header(), got.Body)
+	}
+	for name, m := range w.machines {
+		if m.server.requests.Load() != want[name] {
+			w.t.Errorf("%s %s %q: want a reply of machine %q alone; %q differs", method, path, header, machine, name)
+		}
+	}
+}
+
+func TestWhichMachineAnswers(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	for _, spec := range []string{`"c"`, `"bank","strong":true`, `"fast","allowAsync":true`, `"agreed","consistency":"stable"`} {
+		w.good(200, "POST", base+"/collection", `{"name":`+spec+`}`)
+	}
+	w.deploy("hello", `export default () => 1`, `,"public":true`)
+	session := w.call("POST", base+"/document/c", `{"_key":"a"}`).header.Get(sessionHeader)
+	const wrongPassword = "Basic cm9vdDp4"
+	for _, runs := range []string{routing.Owner, "b", "c"} {
+		w.move(runs, true)
+		w.answeredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
+		w.answeredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
+		w.answeredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
+		w.answeredBy(runs, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*shortBody)+`"}`)
+		w.answeredBy(runs, 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
+		w.answeredBy(runs, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
+		w.answeredBy(runs, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")
+		w.answeredBy(runs, 200, "GET", "/document/c/a", "", durabilityHeader, "1")
+		w.answeredBy(runs, 400, "GET", "/document/c/a", "", sessionHeader, "?")
+		w.answeredBy(runs, 200, "GET", "/document/c/a", "", transactionHeader, w.openTransaction())
+		for _, collection := range []string{"bank", "fast", "agreed", "missing"} {
+			w.answeredBy(runs, 404, "GET", "/document/"+collection+"/a", "")
+		}
+		w.answeredBy(routing.Owner, 200, "GET", "/database/current", "")
+		w.answeredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
+		w.answeredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
+		w.answeredBy(routing.Owner, 401, "GET", "/changes?ticket=wrong", "")
+		w.answeredBy(routing.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
+	}
+	w.machines["c"].cutOff.Store(true)
+	w.answeredBy(routing.Owner, 200, "GET", "/document/c/a", "")
+}
+
+func (w *machinesWorld) openTransaction() string {
+	return field(w.t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{}}`), "result.id").Str()
+}
+
+func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	w.move("b", false)
+	owner := w.machines[routing.Owner].server
+	w.server = owner
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	w.good(200, "POST", base+"/collection", `{"name":"here","isLocal":true}`)
+	batch := w.quiet("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\n\r\n{\"_key\":\"a\"}\r\n--x\r\n\r\nGET /document/c/a\r\n--x--")
+	if batch.Header().Get("X-C8-Errors") != "0" {
+		t.Errorf("a batch: %s", batch.Body)
+	}
+	job := w.quiet("POST", base+"/document/c", `{}`, asyncHeader, "store", "Expect", "100-continue").Header().Get(asyncIDHeader)
+	owner.jobs.Wait()
+	w.answeredBy(routing.Owner, 202, "PUT", "/job/"+job, "")
+
+	relayed := func(method, path, body string) *forwarding.Reply {
+		return owner.ServeForwarded(t.Context(), &forwarding.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
+			Header: http.Header{"Authorization": {"apikey " + rootKey}}})
+	}
+	if r := relayed("POST", "/transaction/begin", `{"collections":{}}`); r.Status != 201 || r.Lease == "" || len(r.Seen) == 0 {
+		t.Errorf("a transaction of another location: %+v", r)
+	}
+	if r := relayed("GET", "/collection/here/count", ""); r.Status != 404 {
+		t.Errorf("another location sees a local collection: %s", r.Body)
+	}
+	for name, m := range w.machines {
+		w.server = m.server
+		w.answeredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1")
+	}
+}
+
+func TestMovesFailNoShortRequest(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	var writers sync.WaitGroup
+	var done atomic.Bool
+	var written atomic.Int64
+	write := func() {
+		if got := w.quiet("POST", base+"/document/c", `{}`); got.Code != 202 {
+			t.Errorf("%d %s", got.Code, got.Body)
+		}
+		written.Add(1)
+	}
+	for range 3 {
+		writers.Go(func() {
+			for !done.Load() {
+				write()
+			}
+		})
+	}
+	for i := range 12 {
+		write()
+		w.move([]string{"b", "c", routing.Owner}[i%3], false)
+	}
+	done.Store(true)
+	writers.Wait()
+	if n, _ := field(t, w.good(200, "GET", base+"/collection/c/count", ""), "count").Int64(); n != written.Load() {
+		t.Errorf("%d documents after %d writes", n, written.Load())
+	}
+}
+
+func TestWhatAMoveWaitsForEndsAndKeeps(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	w.move("b", false)
+	wantBusy := func(with string) {
+		if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, routing.ErrBusy) {
+			t.Fatalf("a drain with %s: %v", with, err)
+		}
+	}
+	transaction := w.openTransaction()
+	wantBusy("a transaction")
+	w.good(200, "PUT", base+"/transaction/"+transaction, "")
+	cursor := field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":1}`), "id").Str()
+	wantBusy("a cursor")
+	w.good(202, "DELETE", base+"/cursor/"+cursor, "")
+	w.good(202, "POST", base+"/streams/s?global=false", "")
+	w.good(200, "PUT", base+"/streams/s/subscriptions/a", `{}`)
+	producer := w.socket(w.listen(), "producer/persistent/demo/c8local._system/s?")
+	tell(t, producer, `{"payload":"YQ=="}`)
+	id := field(t, hear(t, producer), "messageId").Str()
+	lease := field(t, w.good(200, "POST", base+"/streams/s/subscriptions/a/pull?wait=60", ""), "lease").Str()
+	wantBusy("pulled messages")
+	w.good(200, "POST", base+"/streams/s/subscriptions/a/ack", `{"lease":"`+lease+`","ids":["`+id+`"]}`)
+	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":77}`)
+	w.deploy("hello", `export default () => console.log('before the move')`, `,"public":true`)
+	w.quiet("GET", base+"/web/hello", "")
+
+	closed := producer.CloseRead(t.Context())
+	w.move("c", false)
+	<-closed.Done()
+	w.good(200, "PUT", base+"/transaction/"+transaction, "")
+	for path, want := range map[string]string{"/query/properties": ":77", "/functions/hello/logs": "before the move"} {
+		if got := w.call("GET", base+path, ""); !strings.Contains(got.body, want) {
+			t.Errorf("%s after a move: %s", path, got.body)
+		}
+	}
+}
+
+func TestRequestsThatWaitDuringAMove(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := limitedWorld(t, api.Limits{})
+		routes := routing.NewTable(routing.Config{Clock: w.config.Env.Clock})
+		w.server.service.Routes = routes
+		w.good(202, "POST", base+"/streams/s", "")
+		var requests sync.WaitGroup
+		requests.Go(func() { w.good(200, "GET", base+"/streams/s/messages?wait=60", "") })
+		slow := &recorder{header: http.Header{}, limit: 1 << 10}
+		requests.Go(func() {
+			hr, _ := http.NewRequest("POST", "http://localhost"+base+"/cursor", strings.NewReader(`{"query":"RETURN SLEEP(50)"}`))
+			hr.Header.Set("Authorization", "apikey "+rootKey)
+			w.server.ServeHTTP(slow, hr)
+		})
+		synctest.Wait()
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := routes.Drain(ctx, worldFabric, true)
+		if requests.Wait(); err != nil || time.Since(began) != time.Second || !slow.broken.Load() {
+			t.Errorf("a forced drain took %s: %v; the query got %s", time.Since(began), err, slow.body)
+		}
+		time.AfterFunc(10*time.Second, func() { routes.Set(worldFabric, routing.Owner) })
+		w.good(504, "POST", base+"/collection", `{"name":"c"}`, "Selvedge-Deadline", "1s")
+		w.good(200, "POST", base+"/collection", `{"name":"c"}`) // the default deadline begins after the move
+	})
+}
