@@ -54,15 +54,16 @@ type dispatch struct {
 	fabric routing.Fabric
 }
 
-func (d *dispatch) run() {
+// run reports whether it has left the request to another machine.
+func (d *dispatch) run() (forwarded bool) {
 	s := d.server
 	if _, relayed := d.w.(*relay); !relayed && d.hr.Header.Get(relayHeader) != "" {
 		d.acceptRelayed()
-		return
+		return false
 	}
 	began := s.service.Monotonic()
 	if d.attempt(); d.detour == nil {
-		return
+		return false
 	}
 	timeout, err := time.ParseDuration(d.hr.Header.Get("Selvedge-Deadline"))
 	explicit := err == nil && timeout > 0
@@ -78,7 +79,7 @@ func (d *dispatch) run() {
 		cancel()
 		if err != nil {
 			d.giveUp()
-			return
+			return false
 		}
 		if explicit {
 			d.hr = d.hr.Clone(d.hr.Context())
@@ -86,6 +87,7 @@ func (d *dispatch) run() {
 		}
 		d.attempt()
 	}
+	return d.detour != nil
 }
 
 // attempt answers the request on this machine, or sets d.detour and leaves no trace.
@@ -182,11 +184,10 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 	// The library's proxy reports a reply that breaks off only with a panic, and only to a request of a server.
 	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
 	defer func() {
-		if p := recover(); p == http.ErrAbortHandler {
+		if p := recover(); p != nil {
+			d.server.log.Warn("the reply of another machine broke off", "machine", machine, "path", hr.URL.Path, "cause", p)
 			answered = true
 			w.broken.Store(true)
-		} else if p != nil {
-			panic(p)
 		}
 		w.header.Del("Date")
 		w.header.Del("Content-Length")

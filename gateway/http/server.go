@@ -217,10 +217,14 @@ func (s *Server) serve(w http.ResponseWriter, hr *http.Request) {
 	if hr.ContentLength != 0 { // in place of the server's ReadTimeout, which ends requests that take long without a body, too
 		_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(s.clock, bodyTimeout))
 	}
-	if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
-		defer func() { _ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(s.clock, stallTimeout)) }()
+	if s.service.Routes == nil {
+		s.ServeHTTP(w, hr)
+	} else if (&dispatch{server: s, w: w, hr: hr}).run() {
+		return // the front proxies it now, for as long as that takes
 	}
-	s.ServeHTTP(w, hr)
+	if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
+		_ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(s.clock, stallTimeout))
+	}
 }
 
 // complaints is where the library writes what goes wrong on connections: mostly what others did, but also requests that
