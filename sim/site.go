@@ -158,7 +158,7 @@ func (s *site) start() error {
 	for _, other := range s.w.sites {
 		if !moved {
 			s.w.net.renew(s, other)
-		} else if s.up && s.w.net.link(other.index, s.index).up {
+		} else if s.up && s.w.net.link(other.index, s.index).up && s.w.net.link(s.index, other.index).up {
 			s.peer(other, true)
 		}
 	}
