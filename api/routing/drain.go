@@ -3,6 +3,7 @@ package routing
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 )
 
@@ -18,7 +19,25 @@ type Leases interface {
 // SetLeases must be called before the first Drain, if at all.
 func (t *Table) SetLeases(l Leases) { t.leases = l }
 
-func (t *Table) leased(f Fabric) bool { return t.leases != nil && t.leases.Any(f) }
+// Hold makes a Drain fail with ErrBusy until release, unless it is forced.
+func (t *Table) Hold(f Fabric) (release func()) {
+	add := func(n int) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		r := t.route(f)
+		r.holds += n
+		t.prune(r)
+	}
+	add(1)
+	return sync.OnceFunc(func() { add(-1) })
+}
+
+func (t *Table) leased(f Fabric) bool {
+	t.mu.Lock()
+	held := t.routes[f] != nil && t.routes[f].holds > 0
+	t.mu.Unlock()
+	return held || t.leases != nil && t.leases.Any(f)
+}
 
 const (
 	closeTimeout = time.Second     // for long-lived requests to end in order

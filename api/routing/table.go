@@ -56,6 +56,7 @@ type route struct {
 	load    time.Duration
 	visits  map[*Visit]struct{}
 	short   int             // visits that end by themselves
+	holds   int             // see Hold
 	moving  chan struct{}   // non-nil while requests are held; closed to release them
 	left    chan struct{}   // wakes Drain
 	lasts   context.Context // of the long-lived visits
@@ -80,7 +81,7 @@ func (t *Table) route(f Fabric) *route {
 
 // prune removes a route that says nothing. The caller holds t.mu.
 func (t *Table) prune(r *route) {
-	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && t.routes[r.fabric] == r {
+	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && r.holds == 0 && t.routes[r.fabric] == r {
 		delete(t.routes, r.fabric)
 	}
 }

@@ -68,7 +68,11 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 	for ctx.Err() == nil {
 		lasts, leave, err := routes.Attach(ctx, fabric)
 		if err == nil {
-			n.attachment = newAttachment(lasts, leave, shutDown)
+			release := func() {}
+			if p.WillFlag { // a move would report the device as gone
+				release = routes.Hold(fabric)
+			}
+			n.attachment = newAttachment(lasts, func() { release(); leave() }, shutDown)
 			return nil
 		}
 		var elsewhere *routing.Elsewhere

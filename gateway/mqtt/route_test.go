@@ -151,7 +151,10 @@ func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 		connected, began := b.greetAny(h), time.Now()
 
 		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
-		must(t, d.routes.Drain(t.Context(), brokerFabric, false))
+		if err := d.routes.Drain(t.Context(), brokerFabric, false); err != routing.ErrBusy {
+			t.Fatalf("a move that is not forced must not publish wills: %v", err)
+		}
+		must(t, d.routes.Drain(t.Context(), brokerFabric, true))
 		if s := d.server; len(s.sessions)+len(s.hubs)+len(s.wills.delayed) > 0 || time.Since(began) >= time.Second {
 			t.Errorf("after %s of virtual time the delegate has %d sessions, %d hubs and %d wills", time.Since(began), len(s.sessions), len(s.hubs), len(s.wills.delayed))
 		}
@@ -204,7 +207,7 @@ func TestRouteMoveOutlastsASilentWebSocket(t *testing.T) {
 		_, err := near.Write(append([]byte{0x82, 0x80 | byte(len(connect)), 0, 0, 0, 0}, connect...)) // a binary frame with a mask of zeros
 		must(t, err)
 		synctest.Wait()
-		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
+		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, true))
 		if len(b.server.sessions) > 0 {
 			t.Error("the session has outlived the move")
 		}
