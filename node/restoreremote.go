@@ -59,7 +59,7 @@ func (r Restorer) download(ctx context.Context) error {
 		err = moveStore(fs, staging, r.Data)
 	}
 	if err != nil {
-		_ = fs.RemoveAll(staging) // the next restore refuses whatever stays
+		_ = fs.RemoveAll(staging) // if files remain, the next restore reports them
 		_ = emptyFolder(fs, r.Data)
 	}
 	return err

@@ -54,7 +54,7 @@ type Step struct {
 	Obstacle Obstacle
 }
 
-// Obstacle is a sentence with a gap for the names of fabrics, so that one message covers all fabrics with the same obstacle.
+// Obstacle says why an eviction is blocked. It is a template for the names of fabrics, so that one message can list several.
 type Obstacle struct{ before, after string }
 
 // Describe completes the sentence.

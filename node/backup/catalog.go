@@ -24,7 +24,7 @@ type segmentEntry struct {
 
 type snapshotEntry struct {
 	Object
-	serial int64     // orders snapshots, whatever the clocks say
+	serial int64     // orders snapshots even if a clock was set back
 	next   segmentID // has the first batch after the snapshot
 	timeMs int64
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// foundingDelay is the least time that a first machine listens for a group that it once belonged to. The members poll it several times meanwhile.
+// foundingDelay is the minimum wait before a machine founds a group. If it has only lost its disk, its old group polls it in that time.
 const foundingDelay = 4 * pollInterval
 
 // enrol gives a machine without an identity one, by founding or joining a group.

@@ -20,7 +20,8 @@ func (r meshRouter) route(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// deliver takes a connection that another machine has passed on. If the owner has changed again, the location dials anew.
+// deliver takes a connection that another machine has passed on. If another machine is the owner by now, it closes the
+// connection, and the other location reconnects.
 func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
 	taken := false
 	r.state.hold(ctx, func(v *view) bool {

@@ -20,7 +20,7 @@ import (
 
 // peer is another machine, and the connections to it besides those of raft.
 type peer struct {
-	member  replicated.Member // without an ID for whoever is at the address
+	member  replicated.Member // without an ID, any machine at the address is accepted
 	link    *link
 	ctx     context.Context
 	close   context.CancelFunc
