@@ -198,12 +198,12 @@ func at(t *testing.T, port int) *client.Client {
 func url(port int) string { return fmt.Sprintf("http://127.0.0.1:%d", port) }
 
 // until asks again and again until check says that nothing is missing.
-func until(t *testing.T, what string, check func() (missing string)) {
+func until(t testing.TB, what string, check func() (missing string)) {
 	t.Helper()
 	untilWithin(t, patience, what, check)
 }
 
-func untilWithin(t *testing.T, most time.Duration, what string, check func() (missing string)) {
+func untilWithin(t testing.TB, most time.Duration, what string, check func() (missing string)) {
 	t.Helper()
 	for began := time.Now(); ; pauseAfter(began) {
 		missing := check()

@@ -29,6 +29,7 @@ type machinePlanet struct {
 	sections    []string // of the manual: for a, b and c, and for a once the group exists
 	environment []string
 	processes   []*process
+	fabric      string // of the clients
 }
 
 func newMachinePlanet(t testing.TB, environment []string, locations ...string) *machinePlanet {
@@ -89,11 +90,31 @@ func (p *machinePlanet) client(i int) *client.Client {
 		}
 		return conn, err
 	}
-	c, err := client.New(client.Config{URL: url(p.port + i), APIKey: apiKey, Retries: 30, Deadline: time.Minute,
+	c, err := client.New(client.Config{URL: url(p.port + i), APIKey: apiKey, Fabric: p.fabric, Retries: 30, Deadline: time.Minute,
 		HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}}})
 	must(p.t, err)
 	p.t.Cleanup(c.CloseIdle)
 	return c
+}
+
+// useFabric creates a fabric at all locations, for the clients that are made afterwards.
+func (p *machinePlanet) useFabric(name string) {
+	must(p.t, p.client(0).CreateFabric(p.t.Context(), name))
+	p.fabric = name
+	for location := range p.locations {
+		c := p.client(3 * location)
+		until(p.t, "all locations have joined the fabric", func() string {
+			m, err := c.Mesh(p.t.Context())
+			return differs([]int{len(m.Locations), len(m.Joining)}, []int{len(p.locations), 0}, err)
+		})
+	}
+}
+
+func (p *machinePlanet) moveFabric(i int) {
+	machines := client.Machines{Client: p.client(i)}
+	until(p.t, fmt.Sprint("the fabric moves to machine ", i), func() string {
+		return differs(nil, nil, machines.Move(p.t.Context(), client.FabricMove{Fabric: p.fabric}, string(rune('a'+i%3))))
+	})
 }
 
 var tookOver = regexp.MustCompile(`time=(\S+) level=INFO msg="this machine owns the location"`)

@@ -13,15 +13,18 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/selvedge-db/selvedge/client"
 )
 
 // TestEveryMachineIsKilled sells at three locations of three machines. A function and a pipeline count the sales. The
-// first round kills all three owners at once, so the locations must find each other at other addresses.
+// first round kills all three owners at once, so the locations must find each other at other addresses. In the other
+// rounds the victims run the fabric.
 func TestEveryMachineIsKilled(t *testing.T) {
 	t.Parallel()
 	p := newMachinePlanet(t, crashable, "fra", "syd", "tok")
+	p.useFabric("shop")
 	openShop(t, p)
 	feed := p.client(1).Changes(client.FeedConfig{Collection: "orders"})
 	must(t, feed.Open(t.Context()))
@@ -54,7 +57,7 @@ func TestEveryMachineIsKilled(t *testing.T) {
 		}
 	}
 	spared := p.all()
-	for range 3 {
+	for round := range 3 {
 		sellMore()
 		var victims []int
 		for location := range sales {
@@ -62,9 +65,13 @@ func TestEveryMachineIsKilled(t *testing.T) {
 			if at < 0 {
 				at = slices.IndexFunc(spared, func(i int) bool { return i/3 == location })
 			}
+			if round > 0 {
+				p.moveFabric(spared[at])
+			}
 			victims = append(victims, spared[at])
 			spared = slices.Delete(spared, at, at+1)
 		}
+		sellMore()
 		p.kill(victims...)
 		sellMore()
 		p.launch(victims...)
@@ -135,18 +142,22 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// TestStrongOperationsAcrossTakeovers reads and writes through every machine while the owner is paused, killed, and killed
-// with all others. MQTT clients use followers first.
+// TestStrongOperationsAcrossTakeovers reads and writes through every machine while the fabric's machine is paused, and the owner is
+// paused, killed, and killed with all others. MQTT clients use followers first.
 func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 	t.Parallel()
 	p := newMachinePlanet(t, crashable, "fra")
+	p.useFabric("shop")
+	delegate := (p.owner(0) + 1) % 3
+	p.moveFabric(delegate)
 	_, err := p.client(1).CreateCollection(t.Context(), client.CollectionSpec{Name: "c", Strong: client.HomeDocument})
 	must(t, err)
 	_, err = p.client(2).Insert(t.Context(), "c", object{"_key": "k", "n": 0}, client.WriteOptions{})
 	must(t, err)
 	must(t, p.client(0).Stream("news").Create(t.Context(), client.StreamInfo{}))
-	device := connectPaho(t, p.port+1, "reader").subscribe("news/#", 1)
-	connectPaho(t, p.port+2, "writer").publish("news/today", "1", 1)
+	inShop := func(_ *paho.ClientConfig, c *paho.Connect) { c.Username, c.UsernameFlag = "shop:", true }
+	device := connectPaho(t, p.port+1, "reader", inShop).subscribe("news/#", 1)
+	connectPaho(t, p.port+2, "writer", inShop).publish("news/today", "1", 1)
 	device.expect("news/today", "1")
 
 	running, stop := context.WithCancel(t.Context())
@@ -157,7 +168,7 @@ func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 	var answers [6]atomic.Int64
 	var clock atomic.Int64
 	for i := range histories {
-		c, err := client.New(client.Config{URL: url(p.port + i%3), APIKey: apiKey, Sessionless: true, Retries: 30})
+		c, err := client.New(client.Config{URL: url(p.port + i%3), APIKey: apiKey, Fabric: p.fabric, Sessionless: true, Retries: 30})
 		must(t, err)
 		users.Go(func() {
 			defer c.CloseIdle()
@@ -184,13 +195,18 @@ func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 			until(t, fmt.Sprint("answers for user ", i), func() string { return differs(i%3 == machine || answers[i].Load() > before+1, true, nil) })
 		}
 	}
-	answeredExcept(-1)
+	pause := func(machine int) {
+		answeredExcept(-1)
+		must(t, p.processes[machine].cmd.Process.Signal(syscall.SIGSTOP))
+		answeredExcept(machine)
+		must(t, p.processes[machine].cmd.Process.Signal(syscall.SIGCONT))
+		answeredExcept(-1)
+	}
+	pause(delegate)
+	pause(p.owner(0))
 	owner := p.owner(0)
-	must(t, p.processes[owner].cmd.Process.Signal(syscall.SIGSTOP))
-	answeredExcept(owner)
-	must(t, p.processes[owner].cmd.Process.Signal(syscall.SIGCONT))
+	p.moveFabric((owner + 1) % 3)
 	answeredExcept(-1)
-	owner = p.owner(0)
 	p.kill(owner)
 	answeredExcept(owner)
 	p.kill(p.all()...)

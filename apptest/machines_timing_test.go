@@ -31,28 +31,49 @@ func BenchmarkMachines(b *testing.B) {
 	start(b, folder, nil, "serve", "--config", "alone.yaml").waitReady()
 	alone, err := client.New(client.Config{URL: url(port), APIKey: apiKey})
 	must(b, err)
-	for _, c := range []*client.Client{alone, p.client(0)} {
+	must(b, alone.CreateFabric(b.Context(), "shop"))
+	p.useFabric("shop")
+	for _, c := range []*client.Client{alone.InFabric("shop"), p.client(0)} {
 		_, err = c.CreateCollection(b.Context(), client.CollectionSpec{Name: "c"})
 		must(b, err)
 		_, err = c.Insert(b.Context(), "c", object{"_key": "k", "text": strings.Repeat("x", 589)}, client.WriteOptions{})
 		must(b, err)
 	}
-	head := " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey " + apiKey + "\r\n"
-	insert, read := "POST /_api/document/c"+head+"Content-Length: 600\r\n\r\n"+`{"text":"`+strings.Repeat("x", 589)+`"}`, "GET /_api/document/c/k"+head+"\r\n"
+	path, head := " /_fabric/shop/_api/document/c", " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey "+apiKey+"\r\n"
+	insert, read := "POST"+path+head+"Content-Length: 600\r\n\r\n"+`{"text":"`+strings.Repeat("x", 589)+`"}`, "GET"+path+"/k"+head+"\r\n"
 	figures, acknowledged := map[string][]float64{}, int64(1)
 	note := func(unit string, figure float64) { figures[unit] = append(figures[unit], figure) }
-	for range 3 {
-		note("alone-inserts/s", float64(flood(b, port, insert, *machinesRound))/machinesRound.Seconds())
-		for next, role := range []string{"owner", "follower"} {
-			i := (p.owner(0) + next) % 3
-			before, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
-			reads := flood(b, p.port+i, read, *machinesRound/5)
-			after, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
-			note(role+"-µs/read", float64((after-before).Microseconds())/float64(reads))
-			inserts := flood(b, p.port+i, insert, *machinesRound)
-			note(role+"-inserts/s", float64(inserts)/machinesRound.Seconds())
-			acknowledged += inserts
+	used := func(i int) float64 {
+		spent, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
+		return float64(spent.Microseconds())
+	}
+	// measure notes the rate of a request at a machine, and what one costs that machine and the owner.
+	measure := func(name string, i int, request string, duration time.Duration) int64 {
+		warmUp, owner := flood(b, p.port+i, request, duration/6), p.owner(0)
+		before, ownerBefore := used(i), used(owner)
+		replies := flood(b, p.port+i, request, duration)
+		note(name+"/s", float64(replies)/duration.Seconds())
+		note(name+"-µs", (used(i)-before)/float64(replies))
+		if i != owner {
+			note(name+"-owner-µs", (used(owner)-ownerBefore)/float64(replies))
 		}
+		return warmUp + replies
+	}
+	for range 5 { // before the inserts, whose compactions would count
+		measure("owner-reads", p.owner(0), read, *machinesRound/5)
+		measure("follower-reads", (p.owner(0)+1)%3, read, *machinesRound/5)
+	}
+	for range 3 {
+		flood(b, port, insert, *machinesRound/6)
+		note("alone-inserts/s", float64(flood(b, port, insert, *machinesRound))/machinesRound.Seconds())
+		owner, follower := p.owner(0), (p.owner(0)+1)%3
+		move := func(to int) {
+			note("move-ms", float64(slowestWrite(b, p.client(owner), func() { p.moveFabric(to) }).Milliseconds()))
+		}
+		acknowledged += measure("owner-inserts", owner, insert, *machinesRound) + measure("follower-inserts", follower, insert, *machinesRound)
+		move(follower)
+		acknowledged += measure("delegate-inserts", follower, insert, *machinesRound)
+		move(owner)
 	}
 	for range 5 {
 		for unit, end := range map[string]func(*process){"takeover-ms": (*process).kill, "handover-ms": (*process).stop} {

@@ -14,7 +14,7 @@ import (
 // The states of a Machine.
 const (
 	MachineOwner    = "owner"    // it runs the location
-	MachineFollower = "follower" // it keeps a copy, and passes its clients on to the owner
+	MachineFollower = "follower" // it keeps a copy, answers reads, and may run fabrics
 	MachineJoining  = "joining"  // it copies the data or catches up
 	MachineDrained  = "drained"  // it keeps a copy, but avoids owning and reports that it is not ready
 	MachineDown     = "down"     // it does not answer, or cannot use its disk

@@ -9,6 +9,7 @@ import (
 
 // SetAnchor makes a location the anchor of a fabric.
 func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, force bool) error {
+	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err

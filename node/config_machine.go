@@ -14,6 +14,12 @@ type MachineConfig struct {
 	Advertise string
 	Join      []string
 	Timeout   time.Duration
+	Balance   bool
+
+	// Tests set these to play an earlier version or a busy machine.
+	level           uint32
+	balanceInterval time.Duration
+	processorTime   func() time.Duration
 }
 
 func machineKeys() []ConfigKey {
@@ -28,6 +34,8 @@ func machineKeys() []ConfigKey {
 			func(c *Config) any { return &c.Machine.Join }},
 		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
 			func(c *Config) any { return &c.Machine.Timeout }},
+		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves.",
+			func(c *Config) any { return &c.Machine.Balance }},
 	}
 }
 

@@ -130,6 +130,7 @@ func (h *hosted) depart(ctx context.Context) error {
 // first. One that cannot do so stays, and the error says what would be lost. force removes
 // it anyway.
 func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
+	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err
@@ -304,6 +305,7 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 	if err := n.awaitAdopted(ctx, id); err != nil {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
+	defer n.delegator.pinID(id)()
 	// Without the fabric there is nothing to hand over. If it arrives later, reconciliation makes this location leave it.
 	if h := n.fabricByID(id); h != nil {
 		err := h.awaitCopied(ctx)

@@ -37,7 +37,7 @@ type Dev struct {
 		nodes     map[string]*Node
 		addresses map[string]string
 		order     []string
-		groups    []running // the machines of each location, if it has several
+		groups    []stoppable // the machines of each location, if it has several
 	}
 }
 
@@ -224,7 +224,7 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 }
 
 // watch stops a location that is out of the planet; the others go on, if there are any. Another failure ends all.
-func (d *Dev) watch(ctx context.Context, name string, n running) {
+func (d *Dev) watch(ctx context.Context, name string, n stoppable) {
 	var err error
 	select {
 	case err = <-n.Failed():

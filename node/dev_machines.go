@@ -270,7 +270,7 @@ func (g *devGroup) drainFollowers(ctx context.Context) int {
 }
 
 // running lists what Close must stop. A Node on several machines belongs to its owner.
-func (d *Dev) running() (list []running) {
+func (d *Dev) running() (list []stoppable) {
 	if d.cfg.Machines > 1 {
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -173,10 +173,12 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	for id := range o.Fabrics {
+		unpin := n.delegator.pinID(id)
 		h, err := n.requestedFabric(id)
 		if err == nil {
 			err = h.orGone(o.evictFrom(ctx, h))
 		}
+		unpin()
 		// A target that is off the list may have left by itself, and then no longer has the fabric.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
 		if err != nil && !left {

@@ -23,6 +23,7 @@ func (h *hosted) startForwarding() {
 	if h.reg.ID == systemID || system == nil {
 		return
 	}
+	defer n.catalog.Add(1)
 	if f := h.forwarder.Load(); f != nil {
 		f.Restart()
 		return

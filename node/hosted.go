@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,13 +11,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -28,6 +29,8 @@ type named struct {
 	Number           uint32 // in store keys
 }
 
+func (n named) route() routing.Fabric { return routing.Fabric{Tenant: n.Tenant, Name: n.Name} }
+
 // hosted is one fabric that lives here: the fabric and what replicates it.
 type hosted struct {
 	node        *Node
@@ -35,6 +38,7 @@ type hosted struct {
 	registered  atomic.Pointer[registration] // as the registry has it
 	fabric      *fabric.Fabric
 	driven      atomic.Pointer[replication.Runner]
+	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
 	mu          sync.Mutex
 	known       map[string]bool          // locations that take part, beyond the members that the log tells
 	sources     []string                 // those that a newcomer takes the data from
@@ -46,8 +50,9 @@ type hosted struct {
 	once        sync.Once
 	forwarder   atomic.Pointer[forwarding.Forwarder] // nil unless the fabric was copied here since the start
 	founding    founding
-	rejectedFor atomic.Uint32 // replication.Reason, when this incarnation must not go on
-	rejoining   atomic.Bool   // as a new incarnation, from before that is asked for until the fabric's data is here
+	rejectedFor atomic.Uint32                        // replication.Reason, when this incarnation must not go on
+	rejection   atomic.Pointer[replication.Rejected] // of a delegated fabric
+	rejoining   atomic.Bool                          // as a new incarnation, from before that is asked for until the fabric's data is here
 	departure   departure
 	salvaging   sync.Mutex
 	again       sync.Mutex // held while transactions of an ended incarnation are committed again
@@ -65,22 +70,32 @@ type hosted struct {
 	owner       runningServices
 }
 
-// host opens a registered fabric and starts to replicate it. joining says that its data is yet to come. first, when
-// given, runs before others can hear of the fabric.
-func (n *Node) host(reg registration, joining bool, known []string, first ...func(*hosted) error) (*hosted, error) {
-	h := &hosted{node: n, reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, admitted: map[string]uint32{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
+func newHosted(reg registration, known []string) *hosted {
+	h := &hosted{reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, admitted: map[string]uint32{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
 	h.registered.Store(&reg)
 	for _, name := range known {
 		h.known[name] = true
 	}
+	return h
+}
+
+func (l *LimitsConfig) ofFabric() fabric.Limits {
 	limits := fabric.DefaultLimits()
-	limits.DocumentBytes = int(n.cfg.Limits.Document)
-	limits.TruncateBytes = int(n.cfg.Limits.Truncate)
-	limits.StateBytes = n.cfg.Limits.StateSize
-	limits.History = fabric.HistoryLimits{AgeMs: n.cfg.Limits.HistoryAge.Milliseconds(), Bytes: n.cfg.Limits.HistorySize}
+	limits.DocumentBytes = int(l.Document)
+	limits.TruncateBytes = int(l.Truncate)
+	limits.StateBytes = l.StateSize
+	limits.History = fabric.HistoryLimits{AgeMs: l.HistoryAge.Milliseconds(), Bytes: l.HistorySize}
+	return limits
+}
+
+// host opens a registered fabric and starts to replicate it. joining says that its data is yet to come. first, when
+// given, runs before others can hear of the fabric.
+func (n *Node) host(reg registration, joining bool, known []string, first ...func(*hosted) error) (*hosted, error) {
+	h := newHosted(reg, known)
+	h.node = n
 	var err error
-	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, ApplyWaits: n.shared.owned != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
-		Options: fabric.Options{Number: reg.Number, Limits: limits, ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
+	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache},
 		CheckGrowth: n.web.growthCheck(reg.Tenant, reg.Name), OnDurable: h.durable, OnFailure: n.storeFailed})
 	if err != nil {
@@ -114,6 +129,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		n.byName[name] = h // else one of that name, which was dropped elsewhere, is still to go
 	}
 	n.mu.Unlock()
+	n.catalog.Add(1)
 	n.guard.apply(h.fabric, refusals) // the guard could not find the fabric until now
 	h.introduce()
 	if !joining {
@@ -149,10 +165,10 @@ func (h *hosted) drive() {
 	n, reg := h.node, h.registered.Load()
 	h.wanted.Store(nil)
 	config := replication.RunnerConfig{
-		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.transport.Start(),
-			Join: clock.Stamp(reg.Join), Feature: feature.Current, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
+		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.streams.Start(), Generation: n.memories.nextGeneration(reg.ID),
+			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded},
-		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.transport.Send,
+		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.streams.Send,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.ReadOnly = n.db.ReadOnly() != nil
 	if reg.Founding {
@@ -214,7 +230,15 @@ func (h *hosted) durable() {
 }
 
 // runner is what replicates the fabric, nil only while it is being opened.
-func (h *hosted) runner() *replication.Runner { return h.driven.Load() }
+func (h *hosted) runner() replicator {
+	if r := h.driven.Load(); r != nil {
+		return r
+	}
+	if h.remote != nil {
+		return h.remote
+	}
+	return nil
+}
 
 // takesPart says whether a location has to do with the fabric.
 func (h *hosted) takesPart(name string) bool {
@@ -231,7 +255,7 @@ func (h *hosted) takesPart(name string) bool {
 
 // introduce tells the runner of peers that are up and take part.
 func (h *hosted) introduce() {
-	for _, p := range h.node.transport.Peers() {
+	for _, p := range h.node.streams.Peers() {
 		if p.State == "up" {
 			h.up(p.Name, false)
 		}
@@ -262,6 +286,10 @@ func (h *hosted) down(peer string) {
 
 // rejected is called when this incarnation must not go on.
 func (h *hosted) rejected(r replication.Rejected) {
+	if h.remote != nil || h.node.shared.follower != nil { // the owner recalls the fabric, and then acts on it
+		h.rejection.Store(&r)
+		return
+	}
 	if h.departure.sent.Load() {
 		h.node.log.Info("this location has left", "fabric", h.reg.ID)
 	} else {
@@ -294,6 +322,7 @@ func (h *hosted) close() error {
 		}
 	}
 	n.mu.Unlock()
+	n.catalog.Add(1)
 	h.Demote()
 	return h.fabric.Close()
 }
@@ -332,6 +361,10 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 	if h == nil || h.deaf.Load() {
 		return // the fabric is not here, or not here yet
 	}
+	if n.delegator != nil && h.reg.Name != systemID {
+		n.memories.record(h, peer, frame)
+		h = cmp.Or(n.fabricByID(id), h) // a move may have replayed the memory just before
+	}
 	if ofRooms {
 		h.heardOfRooms(peer, frame.Payload)
 		return
@@ -343,6 +376,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
 	n.founder.wake()
+	n.memories.down(peer)
 	for _, h := range n.all() {
 		h.down(peer)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -250,7 +249,7 @@ func (n *Node) joinAs(reg registration) *cluster.Join {
 		n.log.Warn("not joined yet, trying again", "fabric", reg.ID, "through", through, "error", err)
 	}}
 	j.Request = cluster.JoinRequest{Fabric: reg.ID, Name: n.cfg.Location.Name, Address: n.cfg.Mesh.Advertise, Nonce: reg.Nonce,
-		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: feature.Current}
+		Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude, Replaces: reg.Replaces, Feature: n.level}
 	if reg.ID != systemID {
 		j.Request.Origin = listing.Identity(n.fabricByID(systemID).fabric.Status().Self, reg.Replaces)
 	}
@@ -292,6 +291,7 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if from != request.Name {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("location %s cannot ask for %s", from, request.Name)}
 	}
+	defer n.delegator.pinID(request.Fabric)()
 	h, err := n.requestedFabric(request.Fabric)
 	if err != nil {
 		return nil, err
@@ -348,7 +348,7 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 // levelOfAll is the least feature level of all members, 0 while one is not known. Those that have just been let in need not have been heard, and
 // those that are heard may run a later version than then.
 func (h *hosted) levelOfAll() uint32 {
-	level := uint32(feature.Current)
+	level := h.node.level
 	for _, m := range h.fabric.Status().Members.Counted() {
 		if m.Name == h.node.cfg.Location.Name {
 			continue

@@ -24,12 +24,14 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	if name == "" {
 		name = systemID
 	}
+	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err
 	}
 	leaving := []*hosted{h}
 	if h.reg.ID == systemID {
+		defer n.delegator.pinAll()()
 		leaving = n.all()
 	}
 	if !force {

@@ -27,6 +27,7 @@ type machineGroup struct {
 	configs  [4]node.Config
 	machines [4]*node.Machine
 	ahead    [4]atomic.Int64        // of each wall clock, in milliseconds
+	replied  atomic.Int64           // bytes that machines have received on connections that they dialled
 	isolated atomic.Pointer[string] // the address of a machine that is cut off from the others
 }
 
@@ -135,9 +136,9 @@ func (g *machineGroup) moveTo(i int) {
 	}
 }
 
-// client repeats no request.
+// client repeats no request, and sends no session token that could hide a stale read.
 func (g *machineGroup) client(i int) *client.Client {
-	c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, APIKey: key, Retries: -1})
+	c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, APIKey: key, Retries: -1, Sessionless: true})
 	g.must(err)
 	g.t.Cleanup(c.CloseIdle)
 	return c
@@ -171,6 +172,15 @@ func (g *machineGroup) wantCount(i int, want int64) {
 	}
 }
 
+func (g *machineGroup) wantNoAnswer(c *client.Client) {
+	g.t.Helper()
+	short, cancel := context.WithTimeout(g.t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if n, err := c.Count(short, "c"); err == nil {
+		g.t.Errorf("a machine that is cut off serves %d documents", n)
+	}
+}
+
 type steppedClock struct {
 	env.Clock
 	ahead *atomic.Int64
@@ -197,6 +207,12 @@ type isolatingConn struct {
 	net.Conn
 	net isolatingNet
 	to  string
+}
+
+func (c isolatingConn) Read(into []byte) (int, error) {
+	n, err := c.Conn.Read(into)
+	c.net.group.replied.Add(int64(n))
+	return n, err
 }
 
 func (c isolatingConn) Write(data []byte) (int, error) {

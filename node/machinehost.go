@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -32,7 +34,8 @@ type machineHost struct {
 // ownership is what a Node runs on in a location of several machines.
 type ownership struct {
 	machine.Ownership
-	url string
+	url   string
+	level uint32 // of features
 }
 
 func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
@@ -102,35 +105,63 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 
 // StartLocation implements machine.Host.
 func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (machine.Location, error) {
-	s, cfg := h.shared, h.cfg
-	s.owned = &ownership{o, h.url}
-	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other owners have written since the last one was filled
-	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, s.env.Clock, cfg.Logger)
+	owned := &ownership{Ownership: o, url: h.url}
+	if err := owned.chooseLevel(h.cfg.Machine.featureLevel()); err != nil {
+		return nil, err
+	}
+	s := h.newShared()
+	s.owned = owned
 	h.forgetting.Lock()
-	n, err := startServing(ctx, cfg, s, func() {
+	n, err := startServing(ctx, h.cfg, s, func() {
 		closeFunctions(s.functions)
 		h.forgetting.Unlock()
 	})
 	if err != nil {
 		return nil, err
 	}
-	return ownedLocation{n, n.web.server, n.guard}, nil
+	return ownedLocation{n, n.web.server, n.guard, n.delegator}, nil
+}
+
+// StartFollower implements machine.Host.
+func (h *machineHost) StartFollower(ctx context.Context, following machine.Following) (machine.Follower, error) {
+	f := newFollower(h.cfg, h.newShared(), following, h.url)
+	if err := f.start(ctx); err != nil {
+		return nil, errors.Join(err, f.Close(context.WithoutCancel(ctx)))
+	}
+	return f, nil
+}
+
+// newShared makes what lasts only as long as one Node.
+func (h *machineHost) newShared() shared {
+	s, cfg := h.shared, &h.cfg
+	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other machines have written since the last one was filled
+	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, s.env.Clock, cfg.Logger)
+	return s
+}
+
+// Intercept implements machine.Host.
+func (h *machineHost) Intercept(batch iter.Seq[kv.Operation], apply func() error) error {
+	return h.shared.followed.Apply(batch, apply)
 }
 
 // Restartable implements machine.Host.
 func (h *machineHost) Restartable(err error) bool { return errors.Is(err, ErrReopen) }
 
-// running is a location that runs.
-type running interface {
+// stoppable is a started Node or Machine.
+type stoppable interface {
 	Failed() <-chan error
 	Close(context.Context) error
 }
 
 type ownedLocation struct {
-	running
-	gateway *web_.Server
-	guard   *guard
+	stoppable
+	gateway   *web_.Server
+	guard     *guard
+	delegator *delegator
 }
+
+// ServeFollower implements machine.Location.
+func (l ownedLocation) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
 
 // Gateway implements machine.Location.
 func (l ownedLocation) Gateway() *web_.Server { return l.gateway }

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/fabric"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/replication"
@@ -52,6 +52,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 // startMachine calls last when the machine has stopped, or has failed to start.
 func startMachine(ctx context.Context, cfg Config, s shared, last func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
+	s.followed = new(fabric.Followers)
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
 	certificates := renewal.New(renewal.Config{Clock: s.env.Clock, Log: host.log, Read: readPEM, Note: func(string) {}})
 	renewing, stop := context.WithCancel(context.Background())
@@ -102,7 +103,7 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 		return c, err
 	}
 	h.url = cfg.HTTP.urlOf(c.Listeners.Clients[0])
-	c.About = machine.About{Version: Version, Level: feature.Current, Mesh: meshAddresses(cfg, c.Listeners.Mesh.Addr().String())}
+	c.About = machine.About{Version: Version, Level: cfg.Machine.featureLevel(), Mesh: meshAddresses(cfg, c.Listeners.Mesh.Addr().String())}
 	cfg.Mesh.Advertise = c.About.Mesh[0]
 	return c, nil
 }

@@ -125,14 +125,14 @@ func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
 	old := g.owner(0, 1, 2)
 	others := []int{(old + 1) % 3, (old + 2) % 3}
 	g.isolated.Store(&g.configs[old].Machine.Listen)
+	<-time.After(300 * time.Millisecond) // the lease has run out, long before raft notices the cut
+	g.wantNoAnswer(g.client(old))
 	if _, err := g.client(old).Insert(within(t), "c", struct{}{}, client.WriteOptions{}); err == nil {
 		t.Fatal("a minority has acknowledged a write")
 	}
 	g.insert(g.owner(others...), "by the majority")
-	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if n, err := g.client(old).Count(short, "c"); err == nil || g.ready(old) {
-		t.Errorf("the machine that is cut off serves %d documents", n)
+	if g.wantNoAnswer(g.client(old)); g.ready(old) {
+		t.Error("the machine that is cut off is ready")
 	}
 	g.isolated.Store(nil)
 	g.moveTo(old)

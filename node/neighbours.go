@@ -26,7 +26,7 @@ const unheardAfter = 20_000
 // the background, so that replication does not wait for the directory.
 func (h *hosted) dial(locations []string) {
 	h.wanted.Store(&locations)
-	if h.node.ctx.Err() == nil {
+	if h.node.ctx.Err() == nil && h.node.shared.follower == nil {
 		h.node.go_(func(context.Context) { h.node.introducePeers() })
 	}
 }
@@ -34,7 +34,7 @@ func (h *hosted) dial(locations []string) {
 // neighbours returns the locations that the fabric needs a link to. Room messages are not
 // relayed, so a location whose room guests are visible to other locations links to all others.
 func (h *hosted) neighbours() (names []string) {
-	if h.rooms.Load().HasSharedGuests() {
+	if rooms := h.rooms.Load(); rooms != nil && rooms.HasSharedGuests() {
 		for _, m := range h.fabric.Status().Members.Counted() {
 			names = append(names, m.Name)
 		}

@@ -27,11 +27,14 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
@@ -81,8 +84,10 @@ type shared struct {
 	newKey     func(tenant string) (string, error)
 	remembered bool
 	notables   *notables
-	functions  *sandbox.Process // nil: functions run in this process
-	owned      *ownership       // nil in a location of one machine
+	functions  *sandbox.Process  // nil: functions run in this process
+	owned      *ownership        // nil unless this machine owns a location of several
+	follower   *follower         // nil unless another machine owns the location
+	followed   *fabric.Followers // nil in a location of one machine
 }
 
 // Node is one running location.
@@ -95,7 +100,13 @@ type Node struct {
 	registry    registry
 	backups     *backups
 	transport   *mesh.Transport
+	streams     meshStreams // the transport, or on a follower its way through the owner
 	meshNet     fallbackNet
+	level       uint32         // of features, which all machines of the location have
+	routes      *routing.Table // nil in a location of one machine
+	delegator   *delegator     // nil unless shared.owned is set
+	memories    streamMemories
+	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	founder     *founderCheck
 	access      *access.Access
@@ -183,9 +194,8 @@ const openFiles = 512
 // streamPings is after how many pings without an answer a stream is broken, where they have a time of their own.
 const streamPings = 4
 
-// start opens the store, the transport and the fabrics, and joins the planet when the location is new.
-func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
-	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
+func newNode(cfg Config, s shared) *Node {
+	n := &Node{cfg: cfg, shared: s, env: s.env, log: cfg.Logger, level: feature.Current, hosted: map[string]*hosted{}, byName: map[fabricName]*hosted{},
 		hint: make(chan struct{}, 1), serving: make(chan struct{}), extra: map[string]string{}, adopting: map[string]context.CancelFunc{}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
@@ -196,6 +206,19 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }
+	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
+		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
+	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)
+	if s.owned != nil {
+		n.level, n.delegator = s.owned.level, newDelegator(n)
+		n.routes = n.delegator.routes
+	}
+	return n
+}
+
+// start opens the store, the transport and the fabrics, and joins the planet when the location is new.
+func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
+	n := newNode(cfg, s)
 	ctx, n.giveUp = context.WithCancelCause(ctx)
 	defer func() {
 		if err != nil {
@@ -207,9 +230,6 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 		}
 		n.giveUp(nil)
 	}()
-	n.renewal = renewal.New(renewal.Config{Clock: n.env.Clock, Log: n.log, Read: readPEM,
-		Note: func(text string) { n.note(api.EventWarn, "certificate", "", "%s", text) }})
-	n.upkeep, n.whole = upkeepEngine(n), make(chan struct{}, matview.MaxRefreshes)
 	if err := n.listen(ctx); err != nil {
 		return nil, err
 	}
@@ -256,6 +276,8 @@ func (n *Node) startUpkeep() {
 		n.go_(func(ctx context.Context) { scrub(ctx, n.db.DB, n.env.Clock, n.log) })
 	} else {
 		n.go_(func(ctx context.Context) { s.owned.announceMachines(ctx, n.env.Clock, n.nudge) })
+		n.go_(func(ctx context.Context) { s.owned.watchLevel(ctx, n.env.Clock, n.fail) })
+		n.go_(n.delegator.balancer.run)
 	}
 	checkDisk := n.awaitRoom
 	if n.db.ReadOnly() == nil {
@@ -318,6 +340,10 @@ func (n *Node) openStore() error {
 // it is restarted. The health page goes on. Where the disk was full it asks to be started again at once.
 func (n *Node) storeFailed(err error) {
 	n.broken.Do(func() { // the store says it, and each fabric
+		if f := n.shared.follower; f != nil {
+			f.fail(err)
+			return
+		}
 		if n.shared.owned != nil { // the machine knows whether it was deposed or its disk has failed
 			n.log.Info("a write has failed, so the location stops on this machine", "error", err)
 			n.fail(ErrReopen)
@@ -350,6 +376,7 @@ func (n *Node) openTransport() error {
 	if err != nil {
 		return err
 	}
+	n.streams = n.transport
 	address, err := n.transport.Listen(n.cfg.Mesh.Listen)
 	if err != nil {
 		return fmt.Errorf("listening for other locations: %w", err)
@@ -437,6 +464,7 @@ func (n *Node) end(ctx context.Context) error {
 	if n.web != nil {
 		failed = append(failed, n.web.close(ctx))
 	}
+	n.delegator.close()
 	n.stop()
 	if n.access != nil {
 		n.access.Close()
@@ -444,7 +472,7 @@ func (n *Node) end(ctx context.Context) error {
 	n.work.Wait()
 	var handovers sync.WaitGroup
 	for _, h := range n.all() {
-		handovers.Go(func() { h.owner.handOver(ctx, h.fabric, h.runner()) })
+		handovers.Go(func() { h.owner.handOver(ctx, h.fabric, h.driven.Load()) })
 	}
 	handovers.Wait()
 	if n.trusted != nil {

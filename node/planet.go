@@ -101,6 +101,10 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	if !l.Locations[here] {
 		return api.Fail(api.BadParameter, "fabric %q is created at %s, which must be one of its locations", spec.Name, here)
 	}
+	if n.delegator != nil && n.latest()[fabricName{tenant, spec.Name}].Lives() {
+		return existing(spec.Name) // without recalling it
+	}
+	defer n.delegator.pin(tenant, spec.Name)()
 	n.making.Lock()
 	defer n.making.Unlock()
 	old := n.latest()[fabricName{tenant, spec.Name}]
@@ -171,6 +175,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	if name == "" {
 		return dropAll(ctx, n, tenant)
 	}
+	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
 		if lost, err := n.placement().dropLost(ctx, tenant, name); lost {
@@ -202,9 +207,11 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 		if err := n.writeListing(ctx, l, l.Drop(), true); err != nil {
 			return err
 		}
+		unpin := n.delegator.pinID(l.ID)
 		if h := n.fabricByID(l.ID); h != nil {
 			n.drop(h)
 		}
+		unpin()
 	}
 	return nil
 }

@@ -109,6 +109,7 @@ func (n *Node) answerWith(ctx context.Context, body []byte, request any, id *str
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
+	defer n.delegator.pinID(*id)()
 	h, err := n.requestedFabric(*id)
 	if err != nil {
 		return nil, err

@@ -101,7 +101,10 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	for id, l := range c.listings {
 		h := c.hosted[id]
 		inPlace := false
+		unpin, runsHere := n.delegator.tryPin(h)
 		switch {
+		case !runsHere: // the delegator recalls it if there is something to do
+			inPlace = true
 		case h != n.fabricByID(id): // it came or went since: the next round judges it
 		case h == nil && l.Generation() == 0 && n.dropAgain(ctx, l):
 		case h == nil && l.Locations[here]:
@@ -117,11 +120,16 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 			succeeded, governed, kept := h.succeed(ctx, l), h.governListed(ctx, l), h.leaveIfUnlisted(l)
 			inPlace = succeeded && governed && kept && !h.registered.Load().Founding
 		}
+		unpin()
 		settled = settled && inPlace
 	}
 	for id, h := range c.hosted {
 		if _, listed := c.listings[id]; !listed {
-			h.discard(ctx)
+			unpin, runsHere := n.delegator.tryPin(h)
+			if runsHere {
+				h.discard(ctx)
+			}
+			unpin()
 			settled = false
 		}
 	}

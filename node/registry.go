@@ -65,6 +65,7 @@ var (
 	identityKey  = []byte("nl")
 	backupKey    = []byte("nb") // see healthmetrics.go
 	backupGapKey = []byte("nc") // see backups.go
+	levelKey     = []byte("nv") // see machinelevel.go
 	numberKey    = []byte("nn")
 	droppedKeys  = []byte("nd")
 	joinedSpace  = []byte("nj")

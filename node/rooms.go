@@ -24,10 +24,14 @@ func roomsOf(n *Node) func(tenant, name string) (*presence.Rooms, error) {
 }
 
 func (h *hosted) sendOfRooms(to string, frame []byte) error {
-	return h.node.transport.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
+	return h.node.streams.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
 }
 
 func (h *hosted) heardOfRooms(peer string, frame []byte) {
+	if h.remote != nil {
+		h.remote.relay(meshEvent{kind: roomFrame, peer: peer, payload: frame})
+		return
+	}
 	if err := h.rooms.Load().Receive(peer, frame); err != nil {
 		h.node.log.Warn("a frame about rooms was not understood", "fabric", h.reg.ID, "peer", peer, "error", err)
 	}

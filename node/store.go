@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -13,7 +14,28 @@ import (
 type store struct {
 	*pebble.DB
 	writer kv.DB // takes the batches: DB itself, or what passes them on to it
+	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
+	delegated sync.Map
 }
+
+// of returns the store that a fabric writes to.
+func (s *store) of(number uint32) kv.DB {
+	if db, ok := s.delegated.Load(number); ok {
+		return db.(kv.DB)
+	}
+	return s
+}
+
+// followerStore is the store of a follower, which only the shared log changes.
+type followerStore struct{ *pebble.DB }
+
+// Apply implements kv.DB.
+func (followerStore) Apply(kv.Batch) (kv.Pending, error) {
+	return nil, errors.New("only the owner of the location can write this")
+}
+
+// Close implements kv.DB. The machine closes the store.
+func (followerStore) Close() error { return nil }
 
 // Get implements kv.DB.
 func (s *store) Get(key []byte) ([]byte, bool, error) { return s.writer.Get(key) }

@@ -105,7 +105,11 @@ func (n *Node) openWeb() error {
 	if n.traces, err = n.cfg.Tracing.open(n.cfg.Location.Name, n.env, n.log); err != nil {
 		return err
 	}
-	service := api.New(api.Config{Planet: n, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
+	var planet api.Planet = n
+	if f := n.shared.follower; f != nil {
+		planet = followerPlanet{n, f.Owner}
+	}
+	service := api.New(api.Config{Planet: planet, Routes: n.routes, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy, Tracer: n.traces.tracer})
 	n.web.service = service
 	registry := prometheus.NewRegistry()
@@ -123,7 +127,7 @@ func (n *Node) openWeb() error {
 	pages["mqtt"], n.web.mqtt = devices, devices
 	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin()})
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})
 	if err != nil {
 		return err
 	}

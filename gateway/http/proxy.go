@@ -79,7 +79,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	}
 	switch bodyErr := body.end(); {
 	case err == nil:
-	case !connected.Load() || onlyReads(hr):
+	case !connected.Load() || OnlyReads(hr):
 		return errors.Join(ErrRepeatable, err)
 	case bodyErr != nil && !errors.Is(bodyErr, io.EOF):
 		return fmt.Errorf("%w: %w", ErrBadBody, bodyErr)
@@ -87,8 +87,8 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	return err
 }
 
-// onlyReads reports whether a request has no effect and no body. A public function may write on GET.
-func onlyReads(hr *http.Request) bool {
+// OnlyReads reports whether a request has no effect and no body. A public function may write on GET.
+func OnlyReads(hr *http.Request) bool {
 	var p path
 	return (hr.Method == http.MethodGet || hr.Method == http.MethodHead) && hr.ContentLength == 0 && hr.Header.Get("Upgrade") == "" &&
 		p.cut(hr.URL) == nil && p.at(0) != publicPrefix

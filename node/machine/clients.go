@@ -2,26 +2,17 @@ package machine
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"strconv"
 
+	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/errcode"
 	gateway "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// These headers count only on a stream from another machine.
-const (
-	clientHeader = "Selvedge-Machine-Client"
-	hopsHeader   = "Selvedge-Machine-Hops"
-)
-
-// maxHops ends a circle of machines that take each other for the owner. A handover adds one hop.
-const maxHops = 8
-
-// clients brings requests and MQTT connections to the owner.
+// clients brings requests and MQTT connections to the machine that can answer them.
 type clients struct {
 	cfg       *Config
 	state     *state
@@ -43,6 +34,14 @@ func (v *view) localGateway() *gateway.Server {
 		return nil
 	}
 	return v.location.Gateway()
+}
+
+// gatewayFor returns the gateway on this machine that may be able to answer a request, or nil.
+func (v *view) gatewayFor(hr *http.Request) (*gateway.Server, fence) {
+	if v.follower != nil && v.follower.Err() == nil && v.follower.Gateway().MayAnswer(hr) {
+		return v.follower.Gateway(), v.follower
+	}
+	return v.localGateway(), v.owner
 }
 
 // notReady returns why a load balancer should avoid this machine, or nothing.
@@ -79,38 +78,45 @@ func (c *clients) serveDirect(w http.ResponseWriter, hr *http.Request) {
 func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 	hops, _ := strconv.Atoi(hr.Header.Get(hopsHeader))
 	hr.RemoteAddr = hr.Header.Get(clientHeader)
-	hr.Header.Del(hopsHeader)
-	hr.Header.Del(clientHeader)
+	if hr.Header.Get(viaOwnerHeader) == "true" {
+		hr = hr.WithContext(routing.ViaOwner(hr.Context()))
+	}
+	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader} {
+		hr.Header.Del(name)
+	}
 	if hops > 2 {
-		_ = env.Sleep(hr.Context(), c.cfg.Env.Clock, recheckInterval) // the machines will agree in a moment
+		_ = env.Sleep(hr.Context(), c.cfg.Env.Clock, recheckInterval<<(min(hops, maxHops)-3)) // the machines will agree in a moment
 	}
 	c.route(w, hr, hops)
 }
 
 func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
-	var failure error
-	reached := c.state.hold(hr.Context(), func(v *view) bool {
-		if local := v.localGateway(); local != nil {
-			return local.TryHTTP(&fencedReply{ResponseWriter: w, owner: v.owner}, hr)
+	ctx := hr.Context()
+	reached := c.state.hold(ctx, func(v *view) bool {
+		local, fence := v.gatewayFor(hr)
+		if local == nil {
+			return c.forward(w, hr, c.peers.owner(v), hops, false)
 		}
-		owner := c.peers.owner(v)
-		if owner == nil || hops >= maxHops {
+		reply := &fencedReply{ResponseWriter: w, fence: fence}
+		if !local.TryHTTP(reply, hr) {
 			return false
 		}
-		err := owner.proxy.Forward(w, hr, http.Header{clientHeader: {hr.RemoteAddr}, hopsHeader: {strconv.Itoa(hops + 1)}})
-		if errors.Is(err, gateway.ErrRepeatable) {
+		if reply.err == nil && reply.forward == nil {
+			return true
+		}
+		clear(w.Header())
+		if reply.forward != nil {
+			hr = reply.forward.WithContext(ctx)
+			return c.forward(w, hr, c.peers.target(c.state.load(), reply.machine), hops, v.location != nil)
+		}
+		if gateway.OnlyReads(hr) {
 			return false
 		}
-		failure = err
+		writeInDoubt(w)
 		return true
 	})
-	switch {
-	case !reached:
+	if !reached {
 		writeError(w, errcode.Fail(errcode.ShuttingDown, noOwner).WithHelp("Nothing was written. Repeat the request, or use another location."))
-	case errors.Is(failure, gateway.ErrBadBody):
-		writeError(w, errcode.Fail(errcode.BadParameter, "%v", failure))
-	case failure != nil:
-		writeInDoubt(w)
 	}
 }
 
@@ -131,4 +137,12 @@ func (c *clients) serveForwardedMQTT(ctx context.Context, conn net.Conn) {
 		local := v.localGateway()
 		return local != nil && local.TryMQTT(conn) || c.peers.owner(v) != nil
 	})
+}
+
+// serveDelegatedMQTT takes a connection that the owner has passed on, because its fabric runs here.
+func (c *clients) serveDelegatedMQTT(_ context.Context, conn net.Conn) {
+	defer conn.Close()
+	if follower := c.state.load().follower; follower != nil {
+		follower.Gateway().TryMQTT(conn)
+	}
 }

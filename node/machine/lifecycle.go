@@ -140,7 +140,7 @@ func (l *lifecycle) publishIdentity(id identity) {
 func (l *lifecycle) runReplica(s *stores) error {
 	link := l.peers.link
 	replica, err := replicated.Start(replicated.Config{Self: l.state.load().self, Store: s.data, Log: s.log, Clock: l.cfg.Env.Clock,
-		Timeout: l.cfg.Timeout, OnChange: l.state.wake, Listener: link.listen(raftStream),
+		Timeout: l.cfg.Timeout, OnChange: l.state.wake, Intercept: l.cfg.Host.Intercept, Listener: link.listen(raftStream),
 		Dial: func(ctx context.Context, to replicated.Member) (net.Conn, error) {
 			return link.dial(ctx, to, hello{Kind: raftStream})
 		}})
@@ -157,6 +157,7 @@ func (l *lifecycle) runReplica(s *stores) error {
 		<-ctx.Done()
 		replica.Close()
 	})
+	work.Go(func() { l.follow(ctx, s) })
 	work.Go(func() { l.cfg.Host.Maintain(ctx, s.data) })
 	work.Go(func() {
 		(&upkeep{cfg: l.cfg, state: l.state, peers: l.peers, members: l.machine.members, stores: s, replica: replica}).run(ctx)

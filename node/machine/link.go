@@ -28,6 +28,9 @@ const (
 	httpStream    streamKind = "http"
 	mqttStream    streamKind = "mqtt"
 	meshStream    streamKind = "mesh"
+	// followStream carries the calls between a follower and the owner. A version that changes them names another kind.
+	followStream       streamKind = "follow/1"
+	delegateMQTTStream streamKind = "delegate-mqtt"
 )
 
 const (
@@ -37,7 +40,7 @@ const (
 
 type hello struct {
 	Kind streamKind `json:"kind"`
-	To   string     `json:"to,omitempty"` // the ID of the member that is meant; empty for whoever is at the address
+	To   string     `json:"to,omitempty"` // the expected member's ID; empty accepts any machine
 	From string     `json:"from"`         // the address of the caller
 	// Client and Certificates describe the connection that the stream passes on.
 	Client       string   `json:"client,omitempty"`

@@ -2,7 +2,8 @@
 //
 // Every machine has the whole store of the location (package replicated). The leader of the shared log is the owner: it
 // runs the Location, exactly as a single machine does, and to other locations a takeover looks like a restart. The other
-// machines pass their clients on to it, and hold requests while there is no owner.
+// machines answer simple reads, run the fabrics that the owner delegates to them, and pass the rest on. They hold requests
+// while there is no owner.
 //
 //	state.go       what the parts of a machine share
 //	link.go        connections between machines
@@ -12,15 +13,18 @@
 //	join.go        founding, joining and copying
 //	lifecycle.go   following the log, and recovery from failures
 //	owning.go      running the location, and handing it over
+//	following.go   running the services of a follower
 //	upkeep.go      the regular work beside the log
 //	membership.go  adding, promoting, draining and removing
-//	clients.go     the way of a client's request to the owner
+//	clients.go     the way of a client's request to a gateway
+//	forward.go     passing a request on to another machine
 //	meshnet.go     the way of other locations to the owner
 package machine
 
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -31,6 +35,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -82,6 +88,10 @@ type Host interface {
 	Maintain(ctx context.Context, store *pebble.DB)
 	// StartLocation returns when the location serves.
 	StartLocation(context.Context, Ownership) (Location, error)
+	// StartFollower returns when the follower answers reads.
+	StartFollower(context.Context, Following) (Follower, error)
+	// Intercept wraps each batch that reaches the store.
+	Intercept(batch iter.Seq[kv.Operation], apply func() error) error
 	// Restartable reports whether a location that ended with this error should be started again.
 	Restartable(error) bool
 }
@@ -101,6 +111,8 @@ type Ownership struct {
 type Location interface {
 	Gateway() *gateway.Server
 	ClockTrusted() bool
+	// ServeFollower starts a connection, and returns when it has ended.
+	ServeFollower(*rpc.Conn)
 	Failed() <-chan error
 	Close(context.Context) error
 }
@@ -163,11 +175,11 @@ func (m *Machine) serve(ctx context.Context) {
 	locations := meshRouter{m.state, m.peers}
 	for port, handle := range map[net.Listener]func(context.Context, net.Conn){
 		ports.Machines: m.link.accept, ports.Mesh: locations.route, m.link.listen(meshStream): locations.deliver,
+		m.link.listen(mqttStream): m.clients.serveForwardedMQTT, m.link.listen(delegateMQTTStream): m.clients.serveDelegatedMQTT,
+		m.link.listen(followStream): m.serveFollower,
 	} {
 		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
 	}
-	devices := m.link.listen(mqttStream)
-	m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, devices, m.clients.serveForwardedMQTT) })
 }
 
 func (m *Machine) fail(err error) {
@@ -193,7 +205,7 @@ const drainTimeout = 2 * time.Second
 func (m *Machine) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		m.state.update(func(v *view) { v.stopping = true })
-		for v := m.state.load(); v.owning && ctx.Err() == nil; v = m.state.load() {
+		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
 			m.state.pause(ctx, v, recheckInterval)
 		}
 		drain, cancel := context.WithTimeout(ctx, drainTimeout)

@@ -94,6 +94,26 @@ func (ps *peers) owner(v *view) *peer {
 	return p
 }
 
+// named returns the peer with a name, or nil.
+func (ps *peers) named(name string) *peer {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for id, p := range ps.byID {
+		if nameOf(id) == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// target returns the next hop to a machine, or nil. The owner has the empty name, and may reach a machine that does not answer here.
+func (ps *peers) target(v *view, name string) *peer {
+	if p := ps.named(name); p != nil && p.latest.Load() != nil {
+		return p
+	}
+	return ps.owner(v)
+}
+
 // leader returns the peer that says that it leads, or nil. A deposed one may say so for a moment.
 func (ps *peers) leader() (leader *peer, said *report) {
 	for _, p := range ps.all() {

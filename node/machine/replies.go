@@ -1,27 +1,35 @@
 package machine
 
 import (
+	"bufio"
 	"encoding/json"
+	"net"
 	"net/http"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
 func writeInDoubt(w http.ResponseWriter) {
-	e := errcode.Fail(errcode.ShuttingDown, "the machine that owned the location has gone, and the outcome of the request is unknown")
+	e := errcode.Fail(errcode.ShuttingDown, "the machine that ran the fabric has gone, and the outcome of the request is unknown")
 	e.InDoubt = true
 	writeError(w, e.WithHelp("Repeat the request; a write with the same `Idempotency-Key`."))
 }
 
-// fencedReply replaces a reply that begins after its owner has ended. The store then fails all reads, which
+// fence fails once another machine may have taken over.
+type fence interface{ Err() error }
+
+// fencedReply discards a reply that begins after another machine has taken over. The store then fails all reads, which
 // could show as any error or as missing data.
 type fencedReply struct {
 	http.ResponseWriter
-	owner *replicated.Owner
+	fence fence
 	begun bool
 	err   error
+
+	// The gateway has written nothing, and wants this request sent to a machine.
+	forward *http.Request
+	machine string
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -29,12 +37,9 @@ func (w *fencedReply) WriteHeader(status int) {
 	if w.begun {
 		return
 	}
-	if w.begun, w.err = true, w.owner.Err(); w.err != nil {
-		clear(w.Header())
-		writeInDoubt(w.ResponseWriter)
-		return
+	if w.begun, w.err = true, w.fence.Err(); w.err == nil {
+		w.ResponseWriter.WriteHeader(status)
 	}
-	w.ResponseWriter.WriteHeader(status)
 }
 
 func (w *fencedReply) Write(data []byte) (int, error) {
@@ -42,6 +47,22 @@ func (w *fencedReply) Write(data []byte) (int, error) {
 		return 0, w.err
 	}
 	return w.ResponseWriter.Write(data)
+}
+
+// FlushError serves http.ResponseController. Flushing a discarded reply would send the status 200.
+func (w *fencedReply) FlushError() error {
+	if w.WriteHeader(http.StatusOK); w.err != nil {
+		return w.err
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Hijack implements http.Hijacker.
+func (w *fencedReply) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if w.err != nil {
+		return nil, nil, w.err
+	}
+	return http.NewResponseController(w.ResponseWriter).Hijack()
 }
 
 // Unwrap serves http.ResponseController.

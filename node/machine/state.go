@@ -23,6 +23,9 @@ type view struct {
 	location Location   // nil unless it serves here
 	mesh     *connQueue // the location's listener for other locations
 
+	follower        Follower // nil unless the machine answers reads for another owner
+	followerClosing bool
+
 	started  bool // Start has returned
 	badClock bool // it has disagreed with the last trusted clock of an owner
 	drained  bool
@@ -32,6 +35,9 @@ type view struct {
 
 	outdated chan struct{} // closed when there is a later view
 }
+
+// runsServices reports whether the services of an owner or of a follower run here.
+func (v *view) runsServices() bool { return v.owning || v.follower != nil || v.followerClosing }
 
 // unfit returns why another machine should be the owner, or nothing.
 func (v *view) unfit() string {
@@ -106,7 +112,7 @@ func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
 		if attempt(v) {
 			return true
 		}
-		if v.stopping && !v.owning {
+		if v.stopping && !v.runsServices() {
 			return false
 		}
 		s.pause(ctx, v, recheckInterval)

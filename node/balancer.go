@@ -1,0 +1,178 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/errcode"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/machine/balance"
+)
+
+const (
+	balanceInterval = 10 * time.Second
+	// A fabric is left alone for these times after a move, and after one that its open transactions have prevented.
+	stayAfterMove    = 5 * time.Minute
+	stayAfterRefusal = time.Minute
+	// commitCost stands for the work behind a commit that no request accounts for: replication, pipelines, triggers.
+	commitCost = 50 * time.Microsecond
+)
+
+// loadSample has the counters of one machine.
+type loadSample struct {
+	At        time.Duration // monotonic
+	Processor time.Duration
+	Fabrics   map[string]time.Duration // estimated, of those that run there, by id
+}
+
+func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []*hosted) loadSample {
+	s, requests := loadSample{c.Monotonic(), env.ProcessorTime(), map[string]time.Duration{}}, routes.Load()
+	if m.processorTime != nil {
+		s.Processor = m.processorTime()
+	}
+	for _, h := range fabrics {
+		if h.remote == nil {
+			commits, applied := h.counted()
+			s.Fabrics[h.reg.ID] = requests[h.reg.route()] + time.Duration(commits+applied)*commitCost
+		}
+	}
+	return s
+}
+
+// balancer measures the machines, and moves fabrics away from a busy one. It also serves the operator's moves.
+type balancer struct {
+	delegator *delegator
+	previous  map[string]loadSample // by machine; only run uses it
+	busy      sync.Map              // machine name to the share of its cores that it used in the last interval
+	notBefore sync.Map              // fabric id to the monotonic time from which it may move again
+}
+
+func (b *balancer) run(ctx context.Context) {
+	n := b.delegator.node
+	for b.measure(); env.Sleep(ctx, n.env.Clock, cmp.Or(n.cfg.Machine.balanceInterval, balanceInterval)) == nil; {
+		if machines := b.measure(); n.cfg.Machine.Balance {
+			b.rebalance(machines)
+		}
+	}
+}
+
+// measure returns the loads since its last call.
+func (b *balancer) measure() (machines []balance.Machine) {
+	n := b.delegator.node
+	for id, until := range b.notBefore.Range {
+		if until.(time.Duration) <= n.env.Clock.Monotonic() {
+			b.notBefore.CompareAndDelete(id, until)
+		}
+	}
+	previous := b.previous
+	b.previous = map[string]loadSample{}
+	b.busy.Clear()
+	add := func(name string, cores int, now loadSample) {
+		b.previous[name] = now
+		before, known := previous[name]
+		if !known || now.At <= before.At || now.Processor < before.Processor { // it is new, or has restarted
+			return
+		}
+		m := balance.Machine{Name: name, Cores: float64(cores), Fabrics: b.weigh(before, now)}
+		m.Busy = min(1, float64(now.Processor-before.Processor)/float64(now.At-before.At)/m.Cores)
+		b.busy.Store(name, m.Busy)
+		machines = append(machines, m)
+	}
+	add(n.cfg.Machine.Name, runtime.GOMAXPROCS(0), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))
+	for name, l := range b.delegator.available() {
+		add(name, l.cores, *l.load.Load())
+	}
+	return machines
+}
+
+func (b *balancer) weigh(before, now loadSample) (fabrics []balance.Fabric) {
+	for id, used := range now.Fabrics {
+		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
+			_, postponed := b.notBefore.Load(id)
+			// After a move, strong documents wait until another location has confirmed this one's membership.
+			unreachable := len(h.runner().Status().Outage.Silent)
+			cutOff := unreachable > 0 && unreachable >= len(h.fabric.Status().Members.Counted())-1
+			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != systemID})
+		}
+	}
+	return fabrics
+}
+
+func (b *balancer) rebalance(machines []balance.Machine) {
+	d, n := b.delegator, b.delegator.node
+	move := balance.Plan(machines)
+	to := d.available()[move.To]
+	if to == nil && move.To != n.cfg.Machine.Name {
+		return
+	}
+	for _, id := range move.Fabrics {
+		h := n.fabricByID(id)
+		if h == nil {
+			continue
+		}
+		if err := d.move(h.reg.route(), to, false); err != nil {
+			n.log.Info("a fabric stays on its busy machine", "fabric", id, "because", err)
+			b.postpone(id, stayAfterRefusal)
+		}
+	}
+}
+
+func (b *balancer) postpone(id string, wait time.Duration) {
+	b.notBefore.Store(id, b.delegator.node.env.Clock.Monotonic()+wait)
+}
+
+// admin returns nil in a location of one machine.
+func (d *delegator) admin() web_.Fabrics {
+	if d == nil {
+		return nil
+	}
+	return d.balancer
+}
+
+// Placement implements http.Fabrics.
+func (b *balancer) Placement(name string) (fabrics []string, busy float64) {
+	n := b.delegator.node
+	for _, h := range n.all() {
+		if h.remote == nil && name == n.cfg.Machine.Name || h.remote != nil && name == h.remote.to.name {
+			fabrics = append(fabrics, h.reg.Tenant+"/"+h.reg.Name)
+		}
+	}
+	slices.Sort(fabrics)
+	measured, _ := b.busy.Load(name)
+	busy, _ = measured.(float64)
+	return fabrics, busy
+}
+
+// moveRetryTime lets a move succeed right after the creation of a fabric, or the start of a machine.
+const moveRetryTime = 3 * time.Second
+
+// Move implements http.Fabrics.
+func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, force bool) error {
+	d, n := b.delegator, b.delegator.node
+	if !slices.ContainsFunc(n.shared.owned.Machine.Members().List(), func(s machine.Status) bool { return s.Name == name }) {
+		return membershipError(fmt.Errorf("%w: %s", machine.ErrNotFound, name))
+	}
+	for deadline := n.env.Clock.Monotonic() + moveRetryTime; ; {
+		var err error = stayError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
+		if to := d.available()[name]; to != nil || name == n.cfg.Machine.Name {
+			err = d.move(routing.Fabric{Tenant: tenant, Name: fabricName}, to, force)
+		}
+		switch {
+		case err == nil, errors.As(err, new(*errcode.Error)):
+			return err
+		case errors.Is(err, routing.ErrBusy):
+			return errcode.Fail(errcode.Refused, "fabric %q has open transactions, cursors, pulled messages, MQTT wills or long requests", fabricName).WithHelp("Wait for them to end, or end them with force.")
+		case !errors.As(err, new(stayError)), fabricName == systemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil:
+			return errcode.Fail(errcode.Refused, "fabric %q cannot move to machine %s: %v", fabricName, name, err)
+		}
+	}
+}

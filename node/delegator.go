@@ -1,0 +1,232 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+)
+
+// delegator knows, on the owner, the followers and the fabrics that they run. A nil delegator, in a location of one machine, pins nothing.
+type delegator struct {
+	node     *Node
+	routes   *routing.Table
+	balancer *balancer
+	listings listingCache
+	links    sync.WaitGroup
+	stopping context.Context
+	stop     context.CancelFunc
+
+	mu        sync.Mutex
+	moved     sync.Cond // signals the end of a move
+	followers map[string]*followerLink
+	delegates map[routing.Fabric]string
+	moving    map[routing.Fabric]bool
+	skipped   bool                   // reconciliation has left out a fabric because it was moving
+	pins      map[routing.Fabric]int // work that needs a fabric on the owner; the zero key counts for all
+}
+
+func newDelegator(owner *Node) *delegator {
+	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[routing.Fabric]string{}, moving: map[routing.Fabric]bool{}, pins: map[routing.Fabric]int{}}
+	d.moved.L, d.balancer = &d.mu, &balancer{delegator: d}
+	d.stopping, d.stop = context.WithCancel(context.Background())
+	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Peers: owner.shared.owned.Machine, Readable: func(f routing.Fabric) bool {
+		h, _ := owner.find(f.Tenant, f.Name)
+		return h != nil && h.fabric.Here()
+	}})
+	return d
+}
+
+// dismissTimeout covers a follower's wait for its requests and for other locations.
+const dismissTimeout = 5 * time.Second
+
+// serve returns when the connection of a follower has ended, and its fabrics are back.
+func (d *delegator) serve(conn *rpc.Conn) {
+	defer conn.Close()
+	d.mu.Lock()
+	if d.stopping.Err() != nil {
+		d.mu.Unlock()
+		return
+	}
+	d.links.Add(1)
+	d.mu.Unlock()
+	defer d.links.Done()
+	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
+	l.handleFollower()
+	collectAccounts(d.node, conn)
+	conn.Start()
+	defer conn.Wait()
+	defer context.AfterFunc(d.stopping, func() {
+		if conn.Notify(topicDismiss, nil) == nil {
+			_ = env.Sleep(conn.Context(), d.node.env.Clock, dismissTimeout) // the follower closes the connection when it is done
+		}
+		conn.Close()
+	})()
+	select {
+	case <-l.attached:
+		d.add(l)
+		l.poll()
+		d.recallAll(l)
+	case <-conn.Context().Done():
+	}
+}
+
+func (d *delegator) add(l *followerLink) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if earlier := d.followers[l.name]; earlier != nil {
+		earlier.conn.Close()
+	}
+	maps.DeleteFunc(d.followers, func(_ string, l *followerLink) bool { return l.conn.Context().Err() != nil })
+	d.followers[l.name] = l
+	for f, name := range d.delegates {
+		l.announce(routeChange{f, name})
+	}
+}
+
+// available returns the followers that take fabrics, by name.
+func (d *delegator) available() map[string]*followerLink {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	links := maps.Clone(d.followers)
+	maps.DeleteFunc(links, func(_ string, l *followerLink) bool { return !l.available() })
+	return links
+}
+
+// setRoute sends the requests for a fabric to a follower, or with an empty name to the owner.
+func (d *delegator) setRoute(f routing.Fabric, follower string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.delegates[f] = follower; follower == "" {
+		delete(d.delegates, f)
+	}
+	for _, l := range d.followers {
+		l.announce(routeChange{f, follower})
+	}
+	d.routes.Set(f, follower)
+}
+
+// close lets the followers finish their requests and close their fabrics.
+func (d *delegator) close() {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	d.stop()
+	for len(d.moving) > 0 {
+		d.moved.Wait()
+	}
+	d.mu.Unlock()
+	d.links.Wait()
+}
+
+// exclusive runs a move of a fabric after those under way. pinned says that the fabric must not leave the owner.
+func (d *delegator) exclusive(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
+	d.mu.Lock()
+	for d.moving[f] {
+		d.moved.Wait()
+	}
+	if d.stopping.Err() != nil {
+		d.mu.Unlock()
+		return errcode.Fail(errcode.ShuttingDown, "the owner of the location is changing")
+	}
+	d.moving[f] = true
+	pinned := d.pins[f]+d.pins[routing.Fabric{}] > 0
+	d.mu.Unlock()
+	defer func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.moving, f)
+		d.moved.Broadcast()
+		if d.skipped {
+			d.skipped = false
+			d.node.nudge()
+		}
+	}()
+	h, err := d.node.find(f.Tenant, f.Name)
+	if err != nil {
+		return err
+	}
+	return move(h, pinned)
+}
+
+// addPin needs d.mu. The function that it returns takes that itself.
+func (d *delegator) addPin(f routing.Fabric) (unpin func()) {
+	d.pins[f]++
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.pins[f]--; d.pins[f] == 0 {
+			delete(d.pins, f)
+		}
+	}
+}
+
+// pin recalls a fabric and keeps it on the owner, for a change of its members or its removal.
+func (d *delegator) pin(tenant, name string) (unpin func()) {
+	if d == nil {
+		return func() {}
+	}
+	f := routing.Fabric{Tenant: tenant, Name: name}
+	d.mu.Lock()
+	unpin = d.addPin(f)
+	d.mu.Unlock()
+	// If this fails, the fabric is missing or refuses writes, which the caller reports.
+	_ = d.exclusive(f, func(h *hosted, _ bool) error { return d.recall(h, true) })
+	return unpin
+}
+
+func (d *delegator) pinID(id string) (unpin func()) {
+	if d != nil {
+		if h := d.node.fabricByID(id); h != nil {
+			return d.pin(h.reg.Tenant, h.reg.Name)
+		}
+	}
+	return func() {}
+}
+
+func (d *delegator) pinAll() (unpin func()) {
+	if d != nil {
+		defer d.recallAll(nil)
+	}
+	return d.pin("", "")
+}
+
+// tryPin pins a fabric unless it is delegated, moves or was replaced.
+func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
+	if d == nil || h == nil {
+		return func() {}, true
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.skipped = d.skipped || d.moving[h.reg.route()]
+	if h.remote != nil || d.moving[h.reg.route()] || h.lasts.Err() != nil {
+		return func() {}, false
+	}
+	return d.addPin(h.reg.route()), true
+}
+
+// recallAll takes back the fabrics of one follower, or of all if it is nil.
+func (d *delegator) recallAll(from *followerLink) {
+	d.mu.Lock()
+	fabrics := slices.AppendSeq(slices.Collect(maps.Keys(d.delegates)), maps.Keys(d.moving))
+	d.mu.Unlock()
+	var recalls sync.WaitGroup
+	for _, f := range fabrics {
+		recalls.Go(func() {
+			_ = d.exclusive(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops
+				if from != nil && !from.runs(h) {
+					return nil
+				}
+				return d.recall(h, true)
+			})
+		})
+	}
+	recalls.Wait()
+}

@@ -1,0 +1,230 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+)
+
+// A move closes a fabric on one machine and opens it on another, which has its data already. Requests wait in between.
+// On the owner the closed fabric stays registered until its successor replaces it, so that it is never taken for missing.
+
+// drainTimeout is how long a move waits for running requests.
+const drainTimeout = 2 * time.Second
+
+func drain(routes *routing.Table, f routing.Fabric, force bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	return routes.Drain(ctx, f, force)
+}
+
+// stayError says why a fabric cannot leave the owner now.
+type stayError string
+
+func (e stayError) Error() string { return string(e) }
+
+// move lets a follower run a fabric, or the owner if to is nil. Unless it is forced, it fails with routing.ErrBusy rather than end a request.
+func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
+	return d.exclusive(f, func(h *hosted, pinned bool) error {
+		switch {
+		case to == nil:
+			return d.recall(h, force)
+		case to.runs(h):
+			return nil
+		case !to.available():
+			return stayError("the machine takes no fabrics")
+		case d.node.memories.of(h.reg.ID).exhausted():
+			return stayError("it has moved too often since the owner started; drain the owner once")
+		case pinned:
+			return stayError(locationsChanging)
+		}
+		if reason := d.needsOwner(h); reason != "" {
+			return stayError(reason)
+		}
+		if err := d.suspend(h, force); err != nil {
+			return err
+		}
+		return d.delegate(h, to)
+	})
+}
+
+func (d *delegator) recall(h *hosted, force bool) error {
+	if h.remote == nil {
+		return nil
+	}
+	if err := d.suspend(h, force); err != nil {
+		return err
+	}
+	return d.reopen(h)
+}
+
+// suspend holds the requests of a fabric, and closes it wherever it runs.
+func (d *delegator) suspend(h *hosted, force bool) error {
+	n, f := d.node, h.reg.route()
+	if err := drain(d.routes, f, force); err != nil {
+		return err
+	}
+	if h.remote != nil {
+		carried, released := h.remote.release(force)
+		if !released {
+			d.routes.Set(f, h.remote.to.name)
+			return routing.ErrBusy
+		}
+		carried.Restore(n.web.service)
+		return d.revoke(h)
+	}
+	n.making.Lock() // keeps a replacement of the incarnation from beginning
+	reason := d.needsOwner(h)
+	if reason == "" {
+		h.end()
+	}
+	n.making.Unlock()
+	if reason != "" {
+		d.routes.Set(f, "")
+		return stayError(reason)
+	}
+	n.copied.Delete(fabricName{f.Tenant, f.Name})
+	h.Demote()
+	return d.orRestart(h.fabric.Close())
+}
+
+// moveTimeout ends the wait for a follower that answers pings but neither opens nor closes a fabric.
+const moveTimeout = 8 * time.Second
+
+// release asks the delegate to close the fabric. One that does not confirm this is disconnected, which ends all its fabrics.
+func (r *remoteRunner) release(force bool) (carried *api.Carryover, released bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
+	defer cancel()
+	carried, err := rpc.CallJSON[*api.Carryover](ctx, r.to.conn, callRelease, releaseRequest{r.fabric, force})
+	if err != nil {
+		r.to.conn.Close()
+	}
+	return carried, carried != nil || err != nil
+}
+
+// revoke returns when no more batches of the delegate can count.
+func (d *delegator) revoke(h *hosted) error {
+	h.remote.to.grants.Delete(h.reg.Number)
+	h.end()
+	return d.orRestart(errors.Join(h.remote.grant.Revoke(), h.fabric.Close()))
+}
+
+// delegate opens a suspended fabric on a follower, or on the owner if that fails.
+func (d *delegator) delegate(closed *hosted, to *followerLink) error {
+	n, reg, status := d.node, *closed.registered.Load(), closed.runner().Status()
+	remote := &remoteRunner{to: to, grant: n.shared.owned.Store.Grant()}
+	remote.status.Store(&status)
+	h, err := remote.follow(n, reg, fabric.Config{Feature: func() uint32 { return remote.Status().Feature }})
+	if err != nil {
+		return d.orRestart(err)
+	}
+	to.grants.Store(reg.Number, remote.grant)
+	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
+	defer cancel()
+	request := adoptRequest{reg, remote.grant.Token(), n.memories.of(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), api.TakeCarryover(h.reg.route(), n.web.service)}
+	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
+		request.Carryover.Restore(n.web.service)
+		to.conn.Close()
+		if err := d.revoke(h); err != nil {
+			return err
+		}
+		return errors.Join(err, d.reopen(h))
+	}
+	h.introduce()
+	h.mu.Lock()
+	for peer := range h.told { // the delegate has missed those that came before it had opened the fabric
+		remote.PeerUp(peer)
+	}
+	h.mu.Unlock()
+	d.finish(h, to.name)
+	return nil
+}
+
+// reopen opens a suspended fabric on the owner.
+func (d *delegator) reopen(closed *hosted) error {
+	n := d.node
+	h, err := n.host(*closed.registered.Load(), false, nil)
+	if err != nil {
+		return d.orRestart(err)
+	}
+	if r := closed.rejection.Load(); r != nil {
+		h.mustEnd(*r)
+	}
+	d.finish(h, "")
+	return nil
+}
+
+func (d *delegator) finish(h *hosted, follower string) {
+	n := d.node
+	n.memories.of(h.reg.ID).replay(h)
+	d.setRoute(h.reg.route(), follower)
+	d.balancer.postpone(h.reg.ID, stayAfterMove)
+	n.nudge()
+	name := cmp.Or(follower, n.cfg.Machine.Name)
+	title, tenant := h.titled()
+	n.log.Info("a fabric has moved", "fabric", h.reg.ID, "to", name)
+	n.note(api.EventInfo, "fabric", tenant, "%s runs on machine %s now", title, name)
+}
+
+// orRestart restarts the location after an error that has left a fabric closed.
+func (d *delegator) orRestart(err error) error {
+	if err != nil {
+		d.node.storeFailed(err)
+	}
+	return err
+}
+
+const locationsChanging = "it is new, or its locations are changing"
+
+// needsOwner returns why a fabric must run on the owner, or nothing. It covers every case in which reconciliation acts on a fabric.
+func (d *delegator) needsOwner(h *hosted) string {
+	n, status := d.node, h.fabric.Status()
+	here, system := n.cfg.Location.Name, n.fabricByID(systemID)
+	if h.reg.Name == systemID {
+		return "the owner runs every fabric " + systemID
+	}
+	if err := cmp.Or(system.fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
+		return err.Error()
+	}
+	l := d.listings.get(system.fabric.Seen(), n.listings)[h.reg.ID]
+	unsent, _, err := firstUnsent(n.db, h.reg.ID)
+	switch {
+	case !h.holdsAll() || h.copying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
+		return "it is being copied to this location"
+	case !l.Locations[here], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
+		h.departure.busy.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != here:
+		return locationsChanging
+	}
+	for founder := range l.Dropped {
+		if status.Members.StateOf(founder) == member.Joined {
+			return locationsChanging
+		}
+	}
+	return ""
+}
+
+// listingCache keeps the directory until the system fabric changes, because each report checks each delegated fabric against it.
+type listingCache struct {
+	mu       sync.Mutex
+	seen     clock.Vector
+	listings map[string]listing.Listing
+}
+
+func (c *listingCache) get(seen clock.Vector, read func() map[string]listing.Listing) map[string]listing.Listing {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !seen.Equal(c.seen) {
+		c.seen, c.listings = seen, read()
+	}
+	return c.listings
+}

@@ -1,0 +1,231 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// follower is the services of a machine that does not own its location. They last as long as its connection to the owner.
+// Its Node has gateways and fabrics, but no transport, and takes no part in membership or backups.
+type follower struct {
+	machine.Following
+	node      *Node
+	readIndex *rpc.Batcher
+	fabrics   *followerFabrics
+	events    chan meshEvent
+	dismissed context.Context
+	dismiss   context.CancelFunc
+	delivery  sync.WaitGroup
+	lastEvent uint64 // of the notable events that the owner has; only one report runs at a time
+	flush     func(context.Context)
+}
+
+func newFollower(cfg Config, s shared, following machine.Following, url string) *follower {
+	f := &follower{Following: following, events: make(chan meshEvent, 2*maxRelayedFrames)}
+	f.dismissed, f.dismiss = context.WithCancel(f.Owner.Context())
+	f.readIndex = rpc.NewBatcher(f.Owner.Context(), f.catchUp)
+	s.follower, s.notables = f, newNotables(s.env.Clock)
+	cfg.Mesh.Create = false
+	n := newNode(cfg, s)
+	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
+	n.registry = newRegistry(n.db)
+	n.last = func() { closeFunctions(s.functions) }
+	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, sync: f.readIndex.Do}
+	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.readable, Peers: f.Machine})
+	return f
+}
+
+func (f *follower) start(ctx context.Context) error {
+	n := f.node
+	if err := n.openWeb(); err != nil {
+		return err
+	}
+	f.flush = reportAccounts(n, f.Owner)
+	f.handleOwner()
+	f.Owner.Start()
+	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), runtime.GOMAXPROCS(0)})
+	if err == nil {
+		err = f.readIndex.Do(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	n.tenant, n.level, n.streams = reply.Tenant, reply.Level, relayedStreams{f.Owner, reply.Start}
+	if err := f.fabrics.followSystem(reply.System); err != nil {
+		return err
+	}
+	n.guard.release() // adopt compares the clock with the owner's
+	if err := n.openAccess(ctx); err != nil {
+		return err
+	}
+	n.go_(n.renewal.Run)
+	n.go_(func(ctx context.Context) { n.guard.watch(ctx, func() {}) }) // the machine watches its disk
+	f.delivery.Go(f.deliverEvents)
+	n.web.service.Attach(n.access)
+	n.started.Store(true)
+	n.web.server.Open()
+	close(n.serving)
+	return spoolFolder(&n.cfg).Clear()
+}
+
+func (f *follower) handleOwner() {
+	rpc.HandleJSON(f.Owner, callReport, f.report)
+	rpc.HandleJSON(f.Owner, callAdopt, f.fabrics.adopt)
+	rpc.HandleJSON(f.Owner, callRelease, f.fabrics.release)
+	rpc.HandleJSON(f.Owner, callAwait, func(ctx context.Context, r awaitRequest) (any, error) {
+		if h := f.fabrics.delegated(r.ID); h != nil {
+			return nil, h.runner().Await(ctx, r.Want)
+		}
+		return nil, errNotDelegated
+	})
+	f.Owner.Listen(topicDismiss, func([]byte) { f.dismiss() })
+	f.Owner.Listen(topicMesh, f.queueEvent)
+	f.Owner.Listen(topicRoute, func(body []byte) {
+		var change routeChange
+		if err := json.Unmarshal(body, &change); err != nil {
+			f.fail(err)
+			return
+		}
+		f.node.routes.Set(change.Fabric, change.Machine)
+	})
+}
+
+// catchUp returns when this machine has all that the location had acknowledged at the call, and still runs the fabrics that it believes to.
+func (f *follower) catchUp(ctx context.Context) error {
+	reply, err := f.Owner.Call(ctx, callReadIndex, nil)
+	if err != nil {
+		return err
+	}
+	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):])
+	if err != nil {
+		return err
+	}
+	f.fabrics.catalog.Store(binary.BigEndian.Uint64(reply))
+	if err := awaitCommit(ctx, f.Replica, commit); err != nil {
+		f.fail(err)
+		return err
+	}
+	return f.Err()
+}
+
+// maxFollowerLag is how long a follower waits for the shared log. Beyond that, the owner serves its clients better.
+const maxFollowerLag = 3 * time.Second
+
+func awaitCommit(ctx context.Context, r *replicated.Replica, commit replicated.Commit) error {
+	ctx, cancel := context.WithTimeout(ctx, maxFollowerLag)
+	defer cancel()
+	return r.Await(ctx, commit)
+}
+
+// queueEvent runs on the connection's reader, which must not wait for a fabric.
+func (f *follower) queueEvent(body []byte) {
+	e := decodeMeshEvent(body)
+	if e.kind == replicationFrame && len(f.events) >= maxRelayedFrames {
+		return
+	}
+	select {
+	case f.events <- e:
+	default:
+		f.fail(errors.New("frames of other locations arrive faster than this machine handles them"))
+	}
+}
+
+// deliverEvents outlasts the Node's other work, because a fabric that closes still waits for its peers.
+func (f *follower) deliverEvents() {
+	for {
+		var e meshEvent
+		select {
+		case e = <-f.events:
+		case <-f.Owner.Context().Done():
+			return
+		}
+		switch h := f.fabrics.delegated(e.fabric); {
+		case h == nil:
+		case e.kind == peerUp:
+			h.up(e.peer, true)
+		case e.kind == peerDown:
+			h.down(e.peer)
+		case e.kind == roomFrame:
+			h.heardOfRooms(e.peer, e.payload)
+		default:
+			h.up(e.peer, true)
+			h.runner().Frame(e.peer, e.payload)
+		}
+	}
+}
+
+func (f *follower) report(ctx context.Context, planetLevel uint32) (followerReport, error) {
+	n := f.node
+	select {
+	case <-n.serving:
+	case <-ctx.Done():
+		return followerReport{}, ctx.Err()
+	}
+	f.fabrics.planetLevel.Store(planetLevel)
+	r := followerReport{Fabrics: f.fabrics.reports(), Load: n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all())}
+	for _, e := range n.Notable(&f.lastEvent, api.NotableMost) {
+		if f.lastEvent = e.Number; e.Kind != "stop" { // the location goes on
+			r.Events = append(r.Events, e)
+		}
+	}
+	return r, f.fabrics.closeDropped()
+}
+
+// fail ends the services, and with that returns the delegated fabrics to the owner.
+func (f *follower) fail(err error) {
+	if f.Err() == nil {
+		f.node.log.Warn("this machine leaves its requests and fabrics to the owner for now", "error", err)
+	}
+	f.Owner.Close()
+}
+
+// Gateway implements machine.Follower.
+func (f *follower) Gateway() *web_.Server { return f.node.web.server }
+
+// Dismissed implements machine.Follower.
+func (f *follower) Dismissed() <-chan struct{} { return f.dismissed.Done() }
+
+// Err implements machine.Follower.
+func (f *follower) Err() error { return f.Owner.Context().Err() }
+
+// Resign implements machine.Follower.
+func (f *follower) Resign(ctx context.Context) {
+	_, _ = f.Owner.Call(ctx, callResign, nil) // otherwise the owner takes the fabrics when the connection ends
+}
+
+// Close implements machine.Follower.
+func (f *follower) Close(ctx context.Context) error {
+	f.dismiss()
+	f.fabrics.close()
+	err := f.node.Close(ctx)
+	if f.flush != nil {
+		f.flush(ctx)
+	}
+	f.Owner.Close()
+	f.Owner.Wait()
+	f.delivery.Wait()
+	return err
+}
+
+// followerPlanet asks the owner for what needs the transport.
+type followerPlanet struct {
+	api.Planet
+	owner *rpc.Conn
+}
+
+// MeshState implements api.Mesh.
+func (p followerPlanet) MeshState(tenant, name string) (api.MeshState, error) {
+	return rpc.CallJSON[api.MeshState](p.owner.Context(), p.owner, callMeshState, routing.Fabric{Tenant: tenant, Name: name})
+}

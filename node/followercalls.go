@@ -1,0 +1,89 @@
+package node
+
+import (
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// This file is the protocol between a follower (follower.go) and the owner (followerlink.go). Its version is in the name of the stream.
+
+// The calls of a follower.
+const (
+	callAttach    = "attach"     // attachRequest; attachReply
+	callReadIndex = "read-index" // nothing; Node.catalog (8 bytes) and a commit
+	callLookUp    = "look-up"    // routing.Fabric; its registration, or null if only the owner can answer for it
+	callApply     = "apply"      // a batch and the fabric's number (4 bytes); a commit
+	callMark      = "mark"       // nothing; see fabric.Config.Mark
+	callMeshState = "mesh-state" // routing.Fabric; api.MeshState
+	callSendRooms = "send-rooms" // a meshEvent; rooms must know whether their frame was taken
+	callResign    = "resign"     // nothing; returns when the follower runs no fabric
+)
+
+// The calls of the owner.
+const (
+	callAdopt   = "adopt"   // adoptRequest
+	callRelease = "release" // releaseRequest; api.Carryover, or null if the fabric is in use
+	callReport  = "report"  // the feature level of the planet; followerReport
+	callAwait   = "await"   // awaitRequest
+)
+
+// The notifications.
+const (
+	topicMesh    = "mesh"    // a meshEvent, in either direction
+	topicRoute   = "route"   // routeChange
+	topicDismiss = "dismiss" // the owner stops
+)
+
+type attachRequest struct {
+	Name  string
+	Level uint32
+	Cores int
+}
+
+type attachReply struct {
+	System registration
+	Tenant string // of the planet's root
+	Start  uint64 // of the transport
+	Level  uint32
+}
+
+type routeChange struct {
+	Fabric  routing.Fabric
+	Machine string
+}
+
+type adoptRequest struct {
+	Registration registration
+	Token        replicated.Token
+	Generation   uint32
+	WallMs       int64
+	Carryover    *api.Carryover
+}
+
+type releaseRequest struct {
+	ID    string
+	Force bool
+}
+
+type awaitRequest struct {
+	ID   string
+	Want replication.Want
+}
+
+type followerReport struct {
+	Fabrics map[string]fabricReport // of those that it runs, by id
+	Load    loadSample
+	Events  []api.Event // since the last report
+}
+
+// fabricReport is what the owner cannot read from the store.
+type fabricReport struct {
+	Token       replicated.Token
+	Fabric      fabric.Report
+	Replication replication.Status
+	Neighbours  []string
+	Rejection   *replication.Rejected
+}

@@ -1,0 +1,220 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// followerFabrics opens and closes the fabrics of a follower: followed ones at their first read, and delegated ones when the owner says so.
+type followerFabrics struct {
+	node        *Node
+	owner       *rpc.Conn
+	replica     *replicated.Replica
+	sync        func(context.Context) error
+	planetLevel atomic.Uint32
+	catalog     atomic.Uint64 // the owner's Node.catalog at the last read index
+	checked     sync.Map      // routing.Fabric to the catalog at which the owner has last confirmed it
+	tokens      sync.Map      // the id of a delegated fabric to its replicated.Token
+
+	mu     sync.Mutex // held while a fabric is opened or closed
+	closed bool
+	swept  uint64 // the catalog at the last closeDropped
+}
+
+var errFollowerClosed = errors.New("the machine has stopped following")
+
+// change opens or closes a fabric, unless the follower is closing.
+func (f *followerFabrics) change(do func() error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed {
+		return errFollowerClosed
+	}
+	return do()
+}
+
+// close leaves the open fabrics to the Node.
+func (f *followerFabrics) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.closed = true
+}
+
+// delegated returns a fabric that runs here, or nil.
+func (f *followerFabrics) delegated(id string) *hosted {
+	if h := f.node.fabricByID(id); h != nil && h.remote == nil {
+		return h
+	}
+	return nil
+}
+
+func (f *followerFabrics) followSystem(reg registration) error {
+	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
+		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
+			return err
+		}
+		return f.sync(ctx)
+	})
+	wake := func() { // entries of other locations may wait for the system fabric
+		for _, h := range f.node.all() {
+			h.runner().Durable()
+		}
+	}
+	_, err := new(remoteRunner).follow(f.node, reg, fabric.Config{Feature: f.planetLevel.Load, Mark: marks.Do, OnDurable: wake})
+	return err
+}
+
+// follow opens a fabric for reads, in place of a closed one of the same id.
+func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *hosted, err error) {
+	h := newHosted(reg, nil)
+	h.node, h.remote, r.fabric = n, r, reg.ID
+	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.fabricEnv(), n.storeFailed
+	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck}
+	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
+		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
+	}
+	h.lasts, h.end = context.WithCancel(n.ctx)
+	_, h.members = h.fabric.Known()
+	h.serve()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hosted[reg.ID], n.byName[fabricName{reg.Tenant, reg.Name}] = h, h
+	return h, nil
+}
+
+// readable reports whether this machine can answer reads of a fabric. The owner decides which fabric a name stands for.
+func (f *followerFabrics) readable(name routing.Fabric) bool {
+	catalog := f.catalog.Load()
+	if at, ok := f.checked.Load(name); !ok || at.(uint64) < catalog {
+		ctx := f.owner.Context()
+		reg, err := rpc.CallJSON[*registration](ctx, f.owner, callLookUp, name)
+		if err != nil || reg == nil || f.sync(ctx) != nil || f.change(func() error { return f.follow(*reg) }) != nil {
+			return false
+		}
+		f.checked.Store(name, catalog)
+	}
+	h, err := f.node.find(name.Tenant, name.Name)
+	return err == nil && h.fabric.Here()
+}
+
+func (f *followerFabrics) follow(reg registration) error {
+	if h, _ := f.node.find(reg.Tenant, reg.Name); h != nil {
+		if h.reg.Number >= reg.Number { // numbers only grow, so a late answer replaces nothing
+			return nil
+		}
+		if err := h.close(); err != nil {
+			return err
+		}
+	}
+	_, err := new(remoteRunner).follow(f.node, reg, fabric.Config{Feature: f.planetLevel.Load})
+	return err
+}
+
+// closeDropped frees the followed fabrics that have left the location.
+func (f *followerFabrics) closeDropped() error {
+	catalog := f.catalog.Load()
+	if !f.mu.TryLock() {
+		return nil
+	}
+	defer f.mu.Unlock()
+	if f.closed || catalog == f.swept {
+		return nil
+	}
+	f.swept = catalog
+	for _, h := range f.node.all() {
+		if h.remote == nil || h.reg.ID == systemID || h.fabric.Here() {
+			continue
+		}
+		f.checked.Delete(h.reg.route())
+		if err := h.close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adopt begins to run a fabric that the owner has closed.
+func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error) {
+	n, reg := f.node, r.Registration
+	if offset := time.Duration(n.env.Clock.WallMs()-r.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset || n.guard.trust() != "" {
+		return nil, errors.New("its clock differs from the owner's")
+	}
+	name := routing.Fabric{Tenant: reg.Tenant, Name: reg.Name}
+	if err := cmp.Or(f.sync(ctx), drain(n.routes, name, true)); err != nil {
+		return nil, err
+	}
+	return nil, f.change(func() error {
+		if h, _ := n.find(reg.Tenant, reg.Name); h != nil {
+			if err := h.close(); err != nil {
+				return err
+			}
+		}
+		n.memories.of(reg.ID).generation.Store(r.Generation)
+		r.Carryover.Restore(n.web.service)
+		db := f.replica.Delegate(f.owner.Context(), r.Token, f.sender(reg.Number))
+		n.db.delegated.Store(reg.Number, db)
+		if _, err := n.host(reg, false, nil); err != nil {
+			return err
+		}
+		f.tokens.Store(reg.ID, r.Token)
+		n.routes.Set(name, n.cfg.Machine.Name)
+		return nil
+	})
+}
+
+// sender returns the way of a fabric's batches into the shared log.
+func (f *followerFabrics) sender(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
+	return func(ctx context.Context, batch []byte) (replicated.Commit, error) {
+		reply, err := f.owner.Call(ctx, callApply, binary.BigEndian.AppendUint32(batch, number))
+		if err != nil {
+			return replicated.Commit{}, err
+		}
+		return replicated.DecodeCommit(reply)
+	}
+}
+
+// release closes a delegated fabric. It returns nil if the fabric is in use and the request is not forced.
+func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried *api.Carryover, err error) {
+	n, h := f.node, f.delegated(r.ID)
+	if h == nil {
+		return nil, errNotDelegated
+	}
+	name := h.reg.route()
+	if err := drain(n.routes, name, r.Force); errors.Is(err, routing.ErrBusy) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	err = f.change(func() error {
+		defer n.routes.Set(name, "")
+		defer n.db.delegated.Delete(h.reg.Number)
+		f.tokens.Delete(r.ID)
+		f.checked.Delete(name)
+		h.Demote() // its services still find the fabric while they stop
+		carried = api.TakeCarryover(name, n.web.service)
+		return errors.Join(h.close(), n.db.of(h.reg.Number).Close())
+	})
+	return carried, err
+}
+
+func (f *followerFabrics) reports() map[string]fabricReport {
+	reports := map[string]fabricReport{}
+	for id, token := range f.tokens.Range {
+		if h := f.delegated(id.(string)); h != nil {
+			reports[h.reg.ID] = fabricReport{token.(replicated.Token), fabric.ReportOf(h.fabric), h.runner().Status(), h.neighbours(), h.rejection.Load()}
+		}
+	}
+	return reports
+}

@@ -1,0 +1,159 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// followerLink is the owner's end of the connection to one follower.
+type followerLink struct {
+	node     *Node
+	conn     *rpc.Conn
+	attached chan struct{} // closed when name and cores are set
+	name     string
+	cores    int
+	grants   sync.Map                   // the number of a delegated fabric to its *replicated.Grant
+	load     atomic.Pointer[loadSample] // nil until the follower serves
+	resigned atomic.Bool
+}
+
+// available reports whether the follower takes fabrics.
+func (l *followerLink) available() bool {
+	return l != nil && l.load.Load() != nil && !l.resigned.Load() && l.conn.Context().Err() == nil
+}
+
+func (l *followerLink) handleFollower() {
+	n := l.node
+	rpc.HandleJSON(l.conn, callAttach, l.attach)
+	rpc.HandleJSON(l.conn, callLookUp, l.lookUp)
+	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f routing.Fabric) (api.MeshState, error) { return n.MeshState(f.Tenant, f.Name) })
+	l.conn.Handle(callReadIndex, l.readIndex)
+	l.conn.Handle(callApply, l.apply)
+	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
+		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
+	})
+	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
+		l.resigned.Store(true)
+		n.delegator.recallAll(l)
+		return nil, nil
+	})
+	l.conn.Handle(callSendRooms, func(_ context.Context, body []byte) ([]byte, error) { return nil, l.send(body, maxQueuedControlBytes) })
+	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(body, math.MaxInt) }) // replication repairs a loss
+}
+
+func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, error) {
+	n := l.node
+	if r.Level != n.cfg.Machine.featureLevel() {
+		return attachReply{}, errors.New("the owner runs another version")
+	}
+	l.name, l.cores = r.Name, r.Cores
+	close(l.attached)
+	return attachReply{*n.fabricByID(systemID).registered.Load(), n.tenant, n.transport.Start(), n.level}, nil
+}
+
+func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
+	commit, err := l.node.shared.owned.Store.ReadIndex()
+	// The fabrics of a closed connection may run here again.
+	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
+}
+
+func (l *followerLink) lookUp(_ context.Context, f routing.Fabric) (*registration, error) {
+	h, _ := l.node.find(f.Tenant, f.Name)
+	if h == nil || h.registered.Load().Joining || h.copying() {
+		return nil, nil
+	}
+	return h.registered.Load(), nil
+}
+
+func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
+	end := len(body) - 4
+	if end < 0 {
+		return nil, errNotDelegated
+	}
+	grant, ok := l.grants.Load(binary.BigEndian.Uint32(body[end:]))
+	if !ok {
+		return nil, errNotDelegated
+	}
+	commit, err := grant.(*replicated.Grant).Apply(l.node.db, body[:end])
+	return commit.Encode(), err
+}
+
+// send passes a frame on to another location, if its fabric still runs on this follower.
+func (l *followerLink) send(body []byte, maxWaiting int) error {
+	e := decodeMeshEvent(body)
+	if !l.runs(l.node.fabricByID(e.fabric)) || l.conn.Context().Err() != nil {
+		return errNotDelegated
+	}
+	return l.node.transport.SendBehind(e.peer, e.frame(), maxWaiting)
+}
+
+func (l *followerLink) runs(h *hosted) bool { return h != nil && h.remote != nil && h.remote.to == l }
+
+func (l *followerLink) announce(change routeChange) {
+	if change.Machine == l.name { // only callAdopt makes a follower a delegate
+		return
+	}
+	body, _ := json.Marshal(change)     // strings cannot fail
+	_ = l.conn.Notify(topicRoute, body) // the next connection gets all routes
+}
+
+// reportInterval is how old the owner's view of a delegated fabric's replication may be.
+const reportInterval = 250 * time.Millisecond
+
+// poll takes the follower's reports until the connection ends, and recalls the fabrics that need the owner.
+func (l *followerLink) poll() {
+	n, ctx := l.node, l.conn.Context()
+	var recalls sync.WaitGroup
+	defer recalls.Wait()
+	defer l.conn.Close()
+	for ; ; _ = env.Sleep(ctx, n.env.Clock, reportInterval) {
+		report, err := rpc.CallJSON[followerReport](ctx, l.conn, callReport, n.fabricByID(systemID).feature())
+		if err != nil {
+			return
+		}
+		l.load.Store(&report.Load)
+		for _, e := range report.Events {
+			n.shared.notables.add(e)
+		}
+		for id, r := range report.Fabrics {
+			h := n.fabricByID(id)
+			if !l.runs(h) || h.remote.grant.Token() != r.Token {
+				continue
+			}
+			r.mirrorInto(h)
+			if reason := n.delegator.needsOwner(h); reason != "" && !h.remote.recalled.Swap(true) {
+				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
+				recalls.Go(func() { n.delegator.pinID(id)() })
+			}
+		}
+	}
+}
+
+// mirrorInto lets the owner's followed fabric show the state of the delegated one.
+func (r *fabricReport) mirrorInto(h *hosted) {
+	fabric.Mirror(h.fabric, r.Fabric)
+	h.remote.status.Store(&r.Replication)
+	h.rejection.CompareAndSwap(nil, r.Rejection)
+	if wanted := h.wanted.Load(); wanted == nil || !slices.Equal(*wanted, r.Neighbours) {
+		h.dial(r.Neighbours)
+	}
+	if _, members := h.fabric.Known(); !members.Same(h.members) {
+		h.members = members
+		h.node.changed.Add(1)
+	}
+}

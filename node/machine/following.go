@@ -1,0 +1,98 @@
+package machine
+
+import (
+	"context"
+	"net"
+	"time"
+
+	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// Following is what the services of a follower run on.
+type Following struct {
+	Machine *Machine
+	Store   *pebble.DB
+	Replica *replicated.Replica
+	Owner   *rpc.Conn // not started yet
+}
+
+// Follower answers reads, and runs the fabrics that the owner delegates to it.
+type Follower interface {
+	Gateway() *gateway.Server
+	// Dismissed is closed when the owner stops, or the connection to it has ended.
+	Dismissed() <-chan struct{}
+	// Err is not nil once the follower's fabrics may run elsewhere.
+	Err() error
+	// Resign gives the delegated fabrics back to the owner.
+	Resign(context.Context)
+	Close(context.Context) error
+}
+
+// silenceTimeout is how long a follower and its owner may hear nothing of each other before the owner takes its fabrics back.
+func (c *Config) silenceTimeout() time.Duration { return 3 * c.Timeout }
+
+// follow runs the services of a follower whenever another machine owns the location. Without them the machine passes all clients on.
+func (l *lifecycle) follow(ctx context.Context, s *stores) {
+	for failures := 0; ctx.Err() == nil; failures++ {
+		v := l.state.load()
+		if owner := l.peers.owner(v); owner != nil && !v.owning && v.unfit() == "" && l.machine.clients.notReady() == "" {
+			if err := l.followOwner(ctx, owner, Following{Machine: l.machine, Store: s.data, Replica: v.replica}); err != nil {
+				l.cfg.Log.Debug("this machine passes all requests on to the owner", "reason", err)
+				l.state.pause(ctx, l.state.load(), backoff.Policy{Min: recheckInterval, Max: 5 * time.Second}.Delay(failures))
+				continue
+			}
+		}
+		failures = 0
+		l.state.pause(ctx, v, pollInterval)
+	}
+}
+
+func (l *lifecycle) followOwner(ctx context.Context, owner *peer, f Following) error {
+	stream, err := owner.dial(ctx, hello{Kind: followStream})
+	if err != nil {
+		return err
+	}
+	f.Owner = rpc.New(ctx, stream, l.cfg.Env.Clock, l.cfg.silenceTimeout())
+	defer f.Owner.Close()
+	follower, err := l.cfg.Host.StartFollower(f.Owner.Context(), f)
+	if err != nil {
+		return err
+	}
+	l.state.update(func(v *view) { v.follower = follower })
+	l.awaitEnd(ctx, owner, follower, f.Owner)
+	l.state.update(func(v *view) { v.follower, v.followerClosing = nil, true })
+	defer l.state.update(func(v *view) { v.followerClosing = false })
+	return follower.Close(context.WithoutCancel(ctx))
+}
+
+// awaitEnd returns when the follower must take no more requests.
+func (l *lifecycle) awaitEnd(ctx context.Context, owner *peer, follower Follower, conn *rpc.Conn) {
+	for {
+		v := l.state.load()
+		if leader := l.peers.owner(v); v.owning || leader != nil && leader != owner {
+			conn.Close() // the old owner may hang
+			return
+		}
+		if v.unfit() != "" {
+			follower.Resign(ctx)
+			return
+		}
+		select {
+		case <-v.outdated:
+		case <-follower.Dismissed():
+			return
+		}
+	}
+}
+
+// serveFollower gives the connection of a follower to the location, and returns when it has ended.
+func (m *Machine) serveFollower(_ context.Context, conn net.Conn) {
+	defer conn.Close()
+	if v := m.state.load(); v.location != nil {
+		v.location.ServeFollower(rpc.New(v.owner.Context(), conn, m.cfg.Env.Clock, m.cfg.silenceTimeout()))
+	}
+}

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// Any machine may become the owner, so a location reports the lowest feature level of its machines. The level is stored and
+// never falls, because other locations may have begun to use its features.
+
+// firstMachineLevel is the level of the first version that had machines, which did not store one.
+const firstMachineLevel = feature.Cells
+
+func (m MachineConfig) featureLevel() uint32 { return cmp.Or(m.level, feature.Current) }
+
+// lowestLevel takes the present level of the location for a machine that has not answered.
+func (o *ownership) lowestLevel() uint32 {
+	lowest := uint32(feature.Current)
+	for _, s := range o.Machine.Members().List() {
+		lowest = min(lowest, cmp.Or(s.Level, o.level, firstMachineLevel))
+	}
+	return lowest
+}
+
+// chooseLevel sets the level of the location, and fails if this machine's own is lower.
+func (o *ownership) chooseLevel(own uint32) error {
+	stored, err := storedLevel(o.Store, own)
+	o.level = stored
+	if o.level = max(stored, o.lowestLevel()); err != nil || o.level == stored {
+		return err
+	}
+	return newRegistry(o.Store).put(levelKey, o.level)
+}
+
+// storedLevel fails if the level of the location is above that of this machine.
+func storedLevel(db kv.Reader, own uint32) (level uint32, err error) {
+	data, found, err := db.Get(levelKey)
+	if found {
+		err = json.Unmarshal(data, &level)
+	}
+	if level > own {
+		err = fmt.Errorf("%w: the location uses feature level %d, and this machine has %d: upgrade it", kv.ErrFormat, level, own)
+	}
+	return level, err
+}
+
+// watchLevel restarts the location when its last older machine was upgraded or removed. Other locations learn a level only when they connect.
+func (o *ownership) watchLevel(ctx context.Context, c env.Clock, fail func(error)) {
+	for o.level < feature.Current && env.Sleep(ctx, c, time.Second) == nil {
+		if level := o.lowestLevel(); level > o.level {
+			fail(fmt.Errorf("%w: all machines have feature level %d now", ErrReopen, level))
+			return
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// Other locations have one stream to this one, and the owner holds it. It relays the frames of delegated fabrics.
+
+// meshStreams is what a fabric needs of the transport.
+type meshStreams interface {
+	Start() uint64
+	Peers() []mesh.PeerStatus
+	Send(peer string, f mesh.Frame) error
+	SendBehind(peer string, f mesh.Frame, waiting int) error
+}
+
+// replicator is what a location needs of the replication of a fabric, which may run on another machine.
+type replicator interface {
+	Status() replication.Status
+	Await(context.Context, replication.Want) error
+	Durable()
+	PeerUp(peer string)
+	PeerDown(peer string)
+	Frame(peer string, payload []byte)
+	Close()
+}
+
+type meshEventKind byte
+
+const (
+	replicationFrame meshEventKind = iota
+	roomFrame
+	peerUp
+	peerDown
+)
+
+// meshEvent is encoded as kind, class, peer, a zero byte, fabric, a zero byte and payload.
+type meshEvent struct {
+	kind         meshEventKind
+	class        mesh.Class
+	peer, fabric string
+	payload      []byte
+}
+
+func (e meshEvent) encode() []byte {
+	return slices.Concat([]byte{byte(e.kind), byte(e.class)}, []byte(e.peer), []byte{0}, []byte(e.fabric), []byte{0}, e.payload)
+}
+
+// decodeMeshEvent returns an event of no fabric if the data is malformed.
+func decodeMeshEvent(data []byte) meshEvent {
+	parts := bytes.SplitN(data[min(2, len(data)):], []byte{0}, 3)
+	if len(parts) < 3 {
+		return meshEvent{}
+	}
+	return meshEvent{meshEventKind(data[0]), mesh.Class(data[1]), string(parts[0]), string(parts[1]), parts[2]}
+}
+
+func (e meshEvent) frame() mesh.Frame {
+	f := mesh.Frame{Fabric: e.fabric, Class: e.class, Payload: e.payload}
+	if e.kind == roomFrame {
+		f.Fabric = roomsPrefix + e.fabric
+	}
+	return f
+}
+
+// Beyond these backlogs, frames of replication are dropped, which it repairs.
+const (
+	maxRelayedBytes  = 64 << 20
+	maxRelayedFrames = 4096
+)
+
+func (e meshEvent) sendOn(conn *rpc.Conn) error {
+	if e.kind == replicationFrame && conn.Queued() > maxRelayedBytes {
+		return mesh.ErrOverflow
+	}
+	return conn.Notify(topicMesh, e.encode())
+}
+
+// relayedStreams is the transport of a follower.
+type relayedStreams struct {
+	owner *rpc.Conn
+	start uint64
+}
+
+// Start implements meshStreams.
+func (s relayedStreams) Start() uint64 { return s.start }
+
+// Peers implements meshStreams. It lists none, because the owner tells each fabric of its peers.
+func (relayedStreams) Peers() []mesh.PeerStatus { return nil }
+
+// Send implements meshStreams.
+func (s relayedStreams) Send(peer string, f mesh.Frame) error {
+	return meshEvent{replicationFrame, f.Class, peer, f.Fabric, f.Payload}.sendOn(s.owner)
+}
+
+// SendBehind implements meshStreams for the frames of rooms, whose limit the owner knows.
+func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
+	_, err := s.owner.Call(s.owner.Context(), callSendRooms, meshEvent{roomFrame, f.Class, peer, strings.TrimPrefix(f.Fabric, roomsPrefix), f.Payload}.encode())
+	return err
+}
+
+// remoteRunner stands for the replication of a fabric that runs on another machine. Only on the owner does it lead there.
+type remoteRunner struct {
+	fabric   string
+	to       *followerLink
+	grant    *replicated.Grant
+	status   atomic.Pointer[replication.Status]
+	recalled atomic.Bool // a report has led to its recall
+}
+
+// Status implements replicator with the last report.
+func (r *remoteRunner) Status() replication.Status {
+	return *cmp.Or(r.status.Load(), new(replication.Status))
+}
+
+// Await implements replicator.
+func (r *remoteRunner) Await(ctx context.Context, w replication.Want) error {
+	if r.to == nil {
+		return errNotDelegated
+	}
+	_, err := rpc.CallJSON[any](ctx, r.to.conn, callAwait, awaitRequest{r.fabric, w})
+	if err != nil {
+		return api.Fail(api.DeadlineExceeded, "other locations have not answered: %v", err)
+	}
+	return nil
+}
+
+var errNotDelegated = errors.New("the fabric does not run on that machine")
+
+// PeerUp implements replicator.
+func (r *remoteRunner) PeerUp(peer string) { r.relay(meshEvent{kind: peerUp, peer: peer}) }
+
+// PeerDown implements replicator.
+func (r *remoteRunner) PeerDown(peer string) { r.relay(meshEvent{kind: peerDown, peer: peer}) }
+
+// Frame implements replicator.
+func (r *remoteRunner) Frame(peer string, payload []byte) {
+	r.relay(meshEvent{kind: replicationFrame, peer: peer, payload: payload})
+}
+
+// Durable implements replicator. The delegate follows the system fabric itself.
+func (*remoteRunner) Durable() {}
+
+// Close implements replicator. The delegate closes its runner when it releases the fabric.
+func (*remoteRunner) Close() {}
+
+func (r *remoteRunner) relay(e meshEvent) {
+	e.fabric = r.fabric
+	_ = e.sendOn(r.to.conn) // a closed connection ends the delegation
+}
