@@ -22,7 +22,7 @@ func devOn(t *testing.T, dir, apiKey string, password *string) (*node.Dev, error
 	if err != nil {
 		t.Fatal(err)
 	}
-	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, 1), APIKey: apiKey, RootPassword: password, Data: dir,
+	return node.StartDev(within(t), node.DevConfig{Places: places, Port: testport.Take(t, 1), APIKey: apiKey, RootPassword: password, Data: dir, Fixture: fixture,
 		Limits: node.DefaultConfig().Limits})
 }
 
@@ -165,6 +165,7 @@ func TestRootKeyOfALaterStart(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 2)
 	c := node.DefaultConfig()
+	c.Fixture = fixture
 	c.Location.Name, c.Data, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), true, "a-key-for-all-of-them"
 	c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
 	if _, err := node.Start(within(t), c); !errors.Is(err, node.ErrConfiguration) || !strings.Contains(err.Error(), "root-key") {

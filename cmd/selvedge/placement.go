@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,11 +50,14 @@ func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	return c
 }
 
+// loadCities indexes the gazetteer once for all commands of a process.
+var loadCities = sync.OnceValue(cities.Load)
+
 func (a *app) placement(ctx context.Context, o placementFlags) error {
 	if o.users == "-" && o.cities == "-" {
 		return usagef("the standard input cannot be both --users and --cities")
 	}
-	known := cities.Load()
+	known := loadCities()
 	users, err := a.readPlaces(ctx, o.users, known)
 	if err != nil {
 		return err

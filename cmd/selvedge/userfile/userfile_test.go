@@ -6,11 +6,14 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/placement/cities"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
+
+var loadCities = sync.OnceValue(cities.Load)
 
 // summary tells where a file has users, in the order of its rows.
 func summary(f *File) string {
@@ -26,7 +29,7 @@ func summary(f *File) string {
 
 func TestFilesAsPeopleHaveThem(t *testing.T) {
 	t.Parallel()
-	known := cities.Load()
+	known := loadCities()
 	for name, c := range map[string]struct{ text, want string }{
 		"plain":               {"city,country,users\nBerlin,DE,1200\nParis,France,3\n", "Berlin 1200, Paris 3"},
 		"Excel in German":     {"Ort;Land;Anzahl Nutzer\r\nM\xfcnchen;Deutschland;1.200\r\nK\xf6ln;Deutschland;12.345,5\r\n", "Munich 1200, Köln 12346"},
@@ -59,7 +62,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 // Users of a country are where its people are.
 func TestCountryAlone(t *testing.T) {
 	t.Parallel()
-	f, err := Read(rowfile.Input{Stream: strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n")}, cities.Load())
+	f, err := Read(rowfile.Input{Stream: strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n")}, loadCities())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +81,7 @@ func TestCountryAlone(t *testing.T) {
 
 func TestRowsWithoutACountAreNoted(t *testing.T) {
 	t.Parallel()
-	f, err := Read(rowfile.Input{Stream: strings.NewReader("City;Country;Users\nBerlin;Germany;100\nChicago;USA;\n")}, cities.Load())
+	f, err := Read(rowfile.Input{Stream: strings.NewReader("City;Country;Users\nBerlin;Germany;100\nChicago;USA;\n")}, loadCities())
 	if err != nil || summary(f) != "Berlin 100" || len(f.Notes) != 1 || !strings.HasSuffix(f.Notes[0], "left out: 1, the first in line 3") {
 		t.Fatalf("%+v, %v", f, err)
 	}
@@ -87,7 +90,7 @@ func TestRowsWithoutACountAreNoted(t *testing.T) {
 // Each error names the line, and says what to do.
 func TestErrorsNameLineAndCure(t *testing.T) {
 	t.Parallel()
-	known := cities.Load()
+	known := loadCities()
 	for text, want := range map[string][]string{
 		"":                                    {"empty"},
 		"id,revenue\n1,2\n":                   {`"id", "revenue"`, "city,country,users"},
@@ -129,7 +132,7 @@ func FuzzRead(f *testing.F) {
 	f.Add("city;users\nOslo;1.200,5\n")
 	f.Add("lat,lon,n\n52° 31' 12\" N,-1,2")
 	f.Add(`[{"city":"(1 2)","count":"1'000 %"}]`)
-	known := cities.Load()
+	known := loadCities()
 	f.Fuzz(func(t *testing.T, text string) {
 		file, err := Read(rowfile.Input{Stream: strings.NewReader(text)}, known)
 		var line *LineError
