@@ -59,7 +59,7 @@ func (t *followerTally) close() {
 
 func (t *followerTally) set(http web_.Tally, devices mqtt.Tally) {
 	if t.closed {
-		http.Queries, devices.Open = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed}, 0
+		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed}
 	}
 	t.web.server.AddTally(&http, &t.http)
 	t.web.mqtt.AddTally(devices, t.mqtt)
@@ -119,6 +119,7 @@ func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
 	conn.Listen(topicTotals, r.applyTotals)
 	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
+	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.answer(ctx, n) })
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
 		for env.Sleep(ctx, n.env.Clock, usageInterval) == nil {

@@ -1,11 +1,14 @@
 package node_test
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
 )
 
@@ -43,5 +46,82 @@ func TestOwnerKeepsAccountsOfFollower(t *testing.T) {
 	owner.Measure(func() {})
 	if got := usedBy(t, owner, "demo"); got["queries"] != 1 {
 		t.Errorf("the history of usage has %v", got)
+	}
+}
+
+// send makes a request at a machine.
+func (g *machineGroup) send(i int, credential, method, path, body string) (int, string) {
+	g.t.Helper()
+	r, err := http.NewRequestWithContext(within(g.t), method, g.machines[i].URL()+path, strings.NewReader(body))
+	g.must(err)
+	r.Header.Set("Authorization", credential)
+	r.Close = true
+	reply, err := http.DefaultClient.Do(r)
+	g.must(err)
+	text, err := io.ReadAll(reply.Body)
+	g.must(errors.Join(err, reply.Body.Close()))
+	return reply.StatusCode, string(text)
+}
+
+func TestAccountsOfDelegatedFabric(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, func(c *node.Config) { c.Limits.Tenant.Streams = 1 })
+	g.start(0)
+	g.start(1)
+	g.createFabric("shop")
+	owner := g.owner(0, 1)
+	send := func(method, path, body string) string {
+		t.Helper()
+		status, text := g.send(owner, rootOf, method, path, body)
+		if status >= http.StatusMultipleChoices {
+			t.Fatalf("%s %s: %d %s", method, path, status, text)
+		}
+		return text
+	}
+	const shop = "/_fabric/shop/_api"
+	for _, name := range []string{"open", "secret"} {
+		send("PUT", shop+"/pipelines/"+name, `{"active": false, "text": "CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;"}`)
+	}
+	g.moveFabric("shop", 1-owner)
+	send("POST", shop+"/streams/a/messages", `[{"value": {"n": 1}}, {"value": {"n": 2}}]`)
+	send("POST", shop+"/cursor", `{"query": "RETURN 1"}`)
+	send("POST", shop+"/collection", `{"name": "relayed"}`)
+	url, backlog := g.machines[owner].URL(), `selvedge_pipeline_backlog_messages{fabric="shop",pipeline="open"} 2`
+	awaitText(t, url+"/metrics", backlog, `pipeline="secret"`, `selvedge_queries_total{event="started"} 1`,
+		`selvedge_http_operations_total{class="2xx",operation="createCollection"} 2`, `selvedge_tenant_requests_total{class="writes",tenant="demo"} 1`)
+	awaitText(t, url+"/_api/audit", `"relayed"`)
+	if log := send("GET", "/_api/audit", ""); strings.Count(log, `"relayed"`) != 1 {
+		t.Errorf("a forwarded request has several entries: %s", log)
+	}
+
+	send("PUT", shop+"/role/watcher", `{"workers": {"open": ["read"]}}`)
+	watcher := field(t, send("POST", "/_api/key", `{"keyid": "watcher"}`), "key")
+	send("PUT", shop+"/apikey/watcher/roles", `["watcher"]`)
+	eventually(t, "a role sees its pipeline", func() bool {
+		_, _, text := page(t, url+"/metrics", watcher)
+		if strings.Contains(text, `pipeline="secret"`) {
+			t.Fatal("a role sees a pipeline that it may not read")
+		}
+		return strings.Contains(text, backlog)
+	})
+
+	// The owner passes this client of the delegated fabric on.
+	device, err := env.Real().Net.Dial(within(t), "tcp", g.configs[owner].HTTP.Listen)
+	g.must(err)
+	defer func() { _ = device.Close() }()
+	connect := []byte("\x10\x00\x00\x04MQTT\x04\xc2\x00\x00")
+	for _, text := range []string{"device", "shop:apikey", key} { // client id, user name, password
+		connect = append(append(connect, 0, byte(len(text))), text...)
+	}
+	connect[1] = byte(len(connect) - 2)
+	_, err = device.Write(connect)
+	g.must(err)
+	var connack [4]byte
+	if _, err := io.ReadFull(device, connack[:]); err != nil || connack[3] != 0 {
+		t.Fatalf("CONNACK %v: %v", connack, err)
+	}
+	awaitText(t, url+"/metrics", "selvedge_mqtt_connections 1\n", `selvedge_tenant_requests_total{class="streams",tenant="demo"} 1`)
+	if status, text := g.send(owner, rootOf, "GET", "/_api/mesh/live", ""); status != http.StatusTooManyRequests {
+		t.Errorf("a second stream, at another machine: %d %s", status, text)
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
 // fabricCollector exports the metrics of fabrics to one caller. Fabrics of other tenants get
@@ -44,17 +46,30 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	c.node.mu.Unlock()
+	delegated := map[*rpc.Conn][]string{}
 	for tenant, fabrics := range byTenant {
-		var labels prometheus.Labels
-		if tenant != c.caller.Tenant {
-			labels = prometheus.Labels{"tenant": tenant}
-		}
-		metrics := newFabricMetrics(labels)
+		metrics := newFabricMetrics(c.labelsOf(tenant))
 		for _, h := range fabrics {
 			metrics.collect(to, h)
-			c.collectContents(to, h, tenant, labels)
+			if h.remote != nil && h.remote.to != nil {
+				delegated[h.remote.to.conn] = append(delegated[h.remote.to.conn], h.reg.ID)
+			} else {
+				c.collectContents(h, func(s scrapedSeries) { to <- s.metric() })
+			}
 		}
 	}
+	var calls sync.WaitGroup
+	for delegate, fabrics := range delegated {
+		calls.Go(func() { c.collectDelegated(to, delegate, fabrics) })
+	}
+	calls.Wait()
+}
+
+func (c fabricCollector) labelsOf(tenant string) prometheus.Labels {
+	if tenant == c.caller.Tenant {
+		return nil
+	}
+	return prometheus.Labels{"tenant": tenant}
 }
 
 func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
@@ -87,9 +102,9 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 }
 
 // collectContents sends the metrics of those pipelines, functions and subscriptions of a fabric that the caller may read.
-func (c fabricCollector) collectContents(to chan<- prometheus.Metric, h *hosted, tenant string, labels prometheus.Labels) {
-	s := fabricScrape{service: c.node.web.service, labels: labels, to: to,
-		call: &api.Call{Identity: c.caller, Tenant: tenant, FabricName: h.reg.Name, Fabric: h.fabric}}
+func (c fabricCollector) collectContents(h *hosted, emit func(scrapedSeries)) {
+	s := fabricScrape{service: c.node.web.service, labels: c.labelsOf(h.reg.Tenant), emit: emit,
+		call: &api.Call{Identity: c.caller, Tenant: h.reg.Tenant, FabricName: h.reg.Name, Fabric: h.fabric}}
 	if !h.fabric.Here() || !c.allTenants && api.PipelinesOf(s.service).LoadRights(s.call) != nil {
 		return
 	}
@@ -103,7 +118,7 @@ type fabricScrape struct {
 	service *api.Service
 	call    *api.Call
 	labels  prometheus.Labels
-	to      chan<- prometheus.Metric
+	emit    func(scrapedSeries)
 }
 
 type metricSample struct {
@@ -118,12 +133,7 @@ func (s fabricScrape) send(labels prometheus.Labels, samples ...metricSample) {
 	maps.Copy(labels, s.labels)
 	labels["fabric"] = s.call.FabricName
 	for _, sample := range samples {
-		desc := prometheus.NewDesc(sample.name, sample.help, nil, labels)
-		metric, err := prometheus.NewConstMetric(desc, sample.kind, sample.value)
-		if err != nil {
-			metric = prometheus.NewInvalidMetric(desc, err)
-		}
-		s.to <- metric
+		s.emit(scrapedSeries{sample.name, sample.help, sample.kind, labels, sample.value})
 	}
 }
 

@@ -1,17 +1,17 @@
 package mqtt
 
 // Tally is what a server has counted since its start. A follower sends it to the owner of its location.
-type Tally struct{ Open, Received, Sent, Refused int64 }
+// It has no connections, because those of a follower pass through the owner, which counts them.
+type Tally struct{ Received, Sent, Refused int64 }
 
 // Tally reads the counters.
 func (s *Server) Tally() Tally {
 	m := &s.metrics
-	return Tally{m.open.Load(), m.received.Load(), m.sent.Load(), m.refused.Load()}
+	return Tally{m.received.Load(), m.sent.Load(), m.refused.Load()}
 }
 
 // AddTally adds the difference between two tallies of a follower to the metrics.
 func (s *Server) AddTally(now, before Tally) {
-	s.metrics.open.Add(now.Open - before.Open)
 	s.metrics.received.Add(now.Received - before.Received)
 	s.metrics.sent.Add(now.Sent - before.Sent)
 	s.metrics.refused.Add(now.Refused - before.Refused)
