@@ -14,6 +14,7 @@ import (
 // so a test sees each answer of the server.
 type restClient struct {
 	port    int
+	prefix  string   // of each path, to name a fabric other than _system
 	headers []string // names and values in turn
 }
 
@@ -23,6 +24,11 @@ var restTransport = &http.Transport{MaxIdleConnsPerHost: 256}
 // with returns a client that also sends the given headers.
 func (c restClient) with(headers ...string) restClient {
 	c.headers = append(c.headers[:len(c.headers):len(c.headers)], headers...)
+	return c
+}
+
+func (c restClient) withoutHeaders() restClient {
+	c.headers = nil
 	return c
 }
 
@@ -48,7 +54,7 @@ func (c restClient) send(method, path string, body any) restReply {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, url(c.port)+"/_api"+path, strings.NewReader(text))
+	request, err := http.NewRequestWithContext(ctx, method, url(c.port)+c.prefix+"/_api"+path, strings.NewReader(text))
 	if err != nil {
 		return restReply{body: err.Error()}
 	}

@@ -137,11 +137,36 @@ func matrixCells(t *testing.T) (cells []*matrixCell) {
 
 var matrixMachines = flag.Int("matrix.machines", 1, "machines of each location in TestWriteMatrix, which uses the last: with 3, a follower")
 
+var matrixDelegated = flag.Bool("matrix.delegated", false, "with -matrix.machines 3, TestWriteMatrix uses a fabric that the other follower runs")
+
+// delegate makes the matrix use a new fabric, which the second machine of each location runs.
+func (m *writeMatrix) delegate(t *testing.T) {
+	m.admin(t, "POST", "/database", object{"name": "matrix", "options": object{"dcList": "fra,syd"}})
+	for _, location := range []*restClient{&m.fra, &m.syd} {
+		until(t, "a delegated fabric", func() string {
+			var machines struct{ Result []struct{ Name string } }
+			r := location.send("GET", "/machines", nil)
+			if r.decode(&machines); len(machines.Result) < 3 {
+				return r.String()
+			}
+			if r = location.send("POST", "/machines/"+machines.Result[1].Name+"/fabrics", object{"fabric": "matrix"}); !r.ok() {
+				return r.String()
+			}
+			return ""
+		})
+		location.prefix = "/_fabric/matrix"
+		t.Cleanup(func() { t.Log("the machines at the end:", location.send("GET", "/machines", nil)) })
+	}
+}
+
 func newWriteMatrix(t *testing.T) *writeMatrix {
 	port := testport.Take(t, 2**matrixMachines)
 	dev(t, t.TempDir(), port, "--locations", "fra,syd", "--api-key", apiKey, "--wan", "none", "--machines", fmt.Sprint(*matrixMachines))
 	port += 2 * (*matrixMachines - 1)
 	m := &writeMatrix{fra: restClient{port: port}, syd: restClient{port: port + 1}, all: matrixCells(t)}
+	if *matrixDelegated {
+		m.delegate(t)
+	}
 	m.cells = m.all
 	m.admin(t, "POST", "/collection", object{"name": "results"})
 	m.admin(t, "POST", "/collection", object{"name": "vertices"})

@@ -178,7 +178,7 @@ func sendMultipart(c restClient, w *matrixWrite) restReply {
 	for pair := range slices.Chunk(c.headers, 2) {
 		headers += pair[0] + ": " + pair[1] + "\r\n"
 	}
-	r := restClient{port: c.port}.with("Content-Type", "multipart/form-data; boundary=part").send("POST", "/batch",
+	r := c.withoutHeaders().with("Content-Type", "multipart/form-data; boundary=part").send("POST", "/batch",
 		fmt.Sprintf("--part\r\nContent-Type: application/x-c8-batchpart\r\n\r\n%s %s HTTP/1.1\r\n%s\r\n%s\r\n--part--\r\n", method, path, headers, body))
 	_, parameters, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
 	part, err := multipart.NewReader(strings.NewReader(r.body), parameters["boundary"]).NextPart()
@@ -235,10 +235,10 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 			return c.send("PUT", "/transaction/"+w.transaction, nil)
 		}
 		// The durability and deadline of c are for the commit. During a cut the steps have no deadline, so that they are refused at once.
-		patient := restClient{port: c.port}.with("Selvedge-Deadline", "1m")
+		patient := c.withoutHeaders().with("Selvedge-Deadline", "1m")
 		steps := patient
 		if w.cut {
-			steps = restClient{port: c.port}
+			steps = c.withoutHeaders()
 		}
 		r := beginTransaction(steps, w.collection)
 		var begun struct{ Result struct{ ID string } }

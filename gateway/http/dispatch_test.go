@@ -36,6 +36,7 @@ func (w *machinesWorld) answeredBy(machine string, status int, method, path, bod
 func TestWhichMachineAnswers(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
+	w.settles.Store(true)
 	for _, spec := range []string{`"c"`, `"bank","strong":true`, `"fast","allowAsync":true`, `"agreed","consistency":"stable"`} {
 		w.good(200, "POST", base+"/collection", `{"name":`+spec+`}`)
 	}

@@ -58,7 +58,7 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 	for _, name := range []string{routing.Owner, "b", "c"} {
 		w.machines[name] = w.startMachine(name)
 	}
-	w.server = w.machines["c"].server
+	w.server, w.owner = w.machines["c"].server, w.machines[routing.Owner].server
 	w.runs.Store(w.machines[routing.Owner])
 	return w
 }

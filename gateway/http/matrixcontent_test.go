@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -163,6 +164,6 @@ func (m *matrix) batched(method, path, body string, p *party) *httptest.Response
 // behind lets a request run in the background, and takes its answer.
 func (m *matrix) behind(method, path, body string, p *party) *httptest.ResponseRecorder {
 	begun := m.quiet(method, path, body, append(slices.Clone(p.header), asyncHeader, "store")...)
-	m.server.jobs.Wait()
+	cmp.Or(m.owner, m.server).jobs.Wait()
 	return m.quiet("PUT", base+"/job/"+begun.Header().Get(asyncIDHeader), "", p.header...)
 }

@@ -51,6 +51,7 @@ type world struct {
 	upkeep   atomic.Pointer[chan struct{}]
 	t        testing.TB
 	server   *Server
+	owner    *Server // nil unless server is a follower
 	config   api.Config
 	shared   *fabrictest.Store
 	access   *access.Access
