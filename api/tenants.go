@@ -202,7 +202,7 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 		return u, AsError(err)
 	}
 	if s.FlushFollowers != nil {
-		s.FlushFollowers()
+		c.work.Wait(context.Background(), s.FlushFollowers)
 	}
 	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUse(s, tenant)}
 	u.History, err = s.planet.History(tenant, span)

@@ -43,7 +43,7 @@ type MachinePlacement struct {
 type FabricMove struct {
 	Tenant string `json:"tenant,omitempty"` // the caller's if empty
 	Fabric string `json:"fabric"`
-	Force  bool   `json:"force,omitempty"` // ends open transactions and cursors, which otherwise prevent the move
+	Force  bool   `json:"force,omitempty"` // ends what otherwise prevents the move: transactions, cursors, pulls, and MQTT connections with wills
 }
 
 // Machines manages the machines of a location. Its client needs a single URL, and the credentials of the planet's root.

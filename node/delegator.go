@@ -18,7 +18,7 @@ type delegator struct {
 	node     *Node
 	routes   *routing.Table
 	balancer *balancer
-	listings listingCache
+	recalls  chan struct{} // has an element for each one under way
 	links    sync.WaitGroup
 	stopping context.Context
 	stop     context.CancelFunc
@@ -34,7 +34,7 @@ type delegator struct {
 
 func newDelegator(owner *Node) *delegator {
 	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[routing.Fabric]string{}, moving: map[routing.Fabric]bool{}, pins: map[routing.Fabric]int{}}
-	d.moved.L, d.balancer = &d.mu, &balancer{delegator: d}
+	d.recalls, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
 	d.stopping, d.stop = context.WithCancel(context.Background())
 	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Peers: owner.shared.owned.Machine, Readable: func(f routing.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
@@ -219,14 +219,22 @@ func (d *delegator) recallAll(from *followerLink) {
 	d.mu.Unlock()
 	var recalls sync.WaitGroup
 	for _, f := range fabrics {
-		recalls.Go(func() {
-			_ = d.exclusive(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops
-				if from != nil && !from.runs(h) {
-					return nil
-				}
-				return d.recall(h, true)
-			})
-		})
+		recalls.Go(func() { d.recallIf(f, func(h *hosted) bool { return from == nil || from.runs(h) }) })
 	}
 	recalls.Wait()
+}
+
+// maxRecalls run at once, so that a fabric goes on serving until its turn.
+const maxRecalls = 16
+
+// recallIf checks its condition after the moves that are under way.
+func (d *delegator) recallIf(f routing.Fabric, wanted func(*hosted) bool) {
+	d.recalls <- struct{}{}
+	defer func() { <-d.recalls }()
+	_ = d.exclusive(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops
+		if !wanted(h) {
+			return nil
+		}
+		return d.recall(h, true)
+	})
 }

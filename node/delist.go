@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -130,7 +131,6 @@ func (h *hosted) depart(ctx context.Context) error {
 // first. One that cannot do so stays, and the error says what would be lost. force removes
 // it anyway.
 func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
-	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err
@@ -276,6 +276,8 @@ func (h *hosted) askToLeave(ctx context.Context, location, method string) error 
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
+	defer h.node.delegator.pinID(h.reg.ID)()
+	h = cmp.Or(h.node.fabricByID(h.reg.ID), h) // a recall has opened it again
 	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
@@ -305,7 +307,6 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 	if err := n.awaitAdopted(ctx, id); err != nil {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
-	defer n.delegator.pinID(id)()
 	// Without the fabric there is nothing to hand over. If it arrives later, reconciliation makes this location leave it.
 	if h := n.fabricByID(id); h != nil {
 		err := h.awaitCopied(ctx)

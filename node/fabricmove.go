@@ -83,12 +83,13 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		carried.Restore(n.web.service)
 		return d.revoke(h)
 	}
-	n.making.Lock() // keeps a replacement of the incarnation from beginning
-	reason := d.needsOwner(h)
-	if reason == "" {
-		h.end()
+	reason := "another fabric is being created or dropped"
+	if n.making.TryLock() { // keeps a replacement of the incarnation from beginning
+		if reason = d.needsOwner(h); reason == "" {
+			h.end()
+		}
+		n.making.Unlock()
 	}
-	n.making.Unlock()
 	if reason != "" {
 		d.routes.Set(f, "")
 		return stayError(reason)
@@ -196,7 +197,7 @@ func (d *delegator) needsOwner(h *hosted) string {
 	if err := cmp.Or(system.fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
 		return err.Error()
 	}
-	l := d.listings.get(system.fabric.Seen(), n.listings)[h.reg.ID]
+	l := n.directory.get(system, n.listings)[h.reg.ID]
 	unsent, _, err := firstUnsent(n.db, h.reg.ID)
 	switch {
 	case !h.holdsAll() || h.copying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
@@ -213,14 +214,18 @@ func (d *delegator) needsOwner(h *hosted) string {
 	return ""
 }
 
-// listingCache keeps the directory until the system fabric changes, because each report checks each delegated fabric against it.
+// listingCache keeps the directory until the system fabric changes, because each fabric that opens or is reported on is checked against it.
 type listingCache struct {
 	mu       sync.Mutex
 	seen     clock.Vector
 	listings map[string]listing.Listing
 }
 
-func (c *listingCache) get(seen clock.Vector, read func() map[string]listing.Listing) map[string]listing.Listing {
+func (c *listingCache) get(system *hosted, read func() map[string]listing.Listing) map[string]listing.Listing {
+	if system == nil || !system.fabric.Here() {
+		return read()
+	}
+	seen := system.fabric.Seen()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !seen.Equal(c.seen) {

@@ -20,7 +20,7 @@ import (
 // follower is the services of a machine that does not own its location. They last as long as its connection to the owner.
 // Its Node has gateways and fabrics, but no transport, and takes no part in membership or backups.
 type follower struct {
-	machine.Following
+	machine.FollowerConfig
 	node      *Node
 	readIndex *rpc.Batcher
 	fabrics   *followerFabrics
@@ -32,8 +32,8 @@ type follower struct {
 	flush     func(context.Context)
 }
 
-func newFollower(cfg Config, s shared, following machine.Following, url string) *follower {
-	f := &follower{Following: following, events: make(chan meshEvent, 2*maxRelayedFrames)}
+func newFollower(cfg Config, s shared, following machine.FollowerConfig, url string) *follower {
+	f := &follower{FollowerConfig: following, events: make(chan meshEvent, 2*maxRelayedFrames)}
 	f.dismissed, f.dismiss = context.WithCancel(f.Owner.Context())
 	f.readIndex = rpc.NewBatcher(f.Owner.Context(), f.catchUp)
 	s.follower, s.notables = f, newNotables(s.env.Clock)
@@ -42,7 +42,7 @@ func newFollower(cfg Config, s shared, following machine.Following, url string) 
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
 	n.registry = newRegistry(n.db)
 	n.last = func() { closeFunctions(s.functions) }
-	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, sync: f.readIndex.Do}
+	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, sync: f.readIndex.Do, await: f.await}
 	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.readable, Peers: f.Machine})
 	return f
 }
@@ -77,7 +77,10 @@ func (f *follower) start(ctx context.Context) error {
 	n.started.Store(true)
 	n.web.server.Open()
 	close(n.serving)
-	return spoolFolder(&n.cfg).Clear()
+	if err := spoolFolder(&n.cfg).Clear(); err != nil {
+		n.log.Warn("the temporary files of an earlier run cannot be removed", "error", err)
+	}
+	return nil
 }
 
 func (f *follower) handleOwner() {
@@ -113,20 +116,21 @@ func (f *follower) catchUp(ctx context.Context) error {
 		return err
 	}
 	f.fabrics.catalog.Store(binary.BigEndian.Uint64(reply))
-	if err := awaitCommit(ctx, f.Replica, commit); err != nil {
-		f.fail(err)
-		return err
-	}
-	return f.Err()
+	return f.await(commit)
 }
 
 // maxFollowerLag is how long a follower waits for the shared log. Beyond that, the owner serves its clients better.
-const maxFollowerLag = 3 * time.Second
+const maxFollowerLag = 10 * time.Second
 
-func awaitCommit(ctx context.Context, r *replicated.Replica, commit replicated.Commit) error {
-	ctx, cancel := context.WithTimeout(ctx, maxFollowerLag)
+// await ends the follower unless a commit is applied in time. A disk that hangs can block the wait beyond its deadline.
+func (f *follower) await(commit replicated.Commit) error {
+	ctx, cancel := context.WithTimeout(f.Owner.Context(), maxFollowerLag)
 	defer cancel()
-	return r.Await(ctx, commit)
+	defer context.AfterFunc(ctx, func() { f.fail(errors.New("it is too far behind the shared log; check its disk")) })()
+	if err := f.Replica.Await(ctx, commit); err != nil {
+		f.fail(err)
+	}
+	return f.Err()
 }
 
 // queueEvent runs on the connection's reader, which must not wait for a fabric.
@@ -172,6 +176,9 @@ func (f *follower) report(ctx context.Context, planetLevel uint32) (followerRepo
 	case <-n.serving:
 	case <-ctx.Done():
 		return followerReport{}, ctx.Err()
+	}
+	if refusal := n.guard.trust(); refusal != "" { // the machine follows again if its clock agrees with the owner's
+		f.fail(errors.New(refusal))
 	}
 	f.fabrics.planetLevel.Store(planetLevel)
 	r := followerReport{Fabrics: f.fabrics.reports(), Load: n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all())}

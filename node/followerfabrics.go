@@ -23,6 +23,7 @@ type followerFabrics struct {
 	owner       *rpc.Conn
 	replica     *replicated.Replica
 	sync        func(context.Context) error
+	await       func(replicated.Commit) error
 	planetLevel atomic.Uint32
 	catalog     atomic.Uint64 // the owner's Node.catalog at the last read index
 	checked     sync.Map      // routing.Fabric to the catalog at which the owner has last confirmed it
@@ -138,6 +139,7 @@ func (f *followerFabrics) closeDropped() error {
 			continue
 		}
 		f.checked.Delete(h.reg.route())
+		f.node.routes.Forget(h.reg.route())
 		if err := h.close(); err != nil {
 			return err
 		}
@@ -145,10 +147,13 @@ func (f *followerFabrics) closeDropped() error {
 	return nil
 }
 
+// maxTransitTime is how old the owner's clock reading in a request may be.
+const maxTransitTime = time.Second
+
 // adopt begins to run a fabric that the owner has closed.
 func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error) {
 	n, reg := f.node, r.Registration
-	if offset := time.Duration(n.env.Clock.WallMs()-r.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset || n.guard.trust() != "" {
+	if offset := time.Duration(n.env.Clock.WallMs()-r.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
 		return nil, errors.New("its clock differs from the owner's")
 	}
 	name := routing.Fabric{Tenant: reg.Tenant, Name: reg.Name}
@@ -181,7 +186,11 @@ func (f *followerFabrics) sender(number uint32) func(context.Context, []byte) (r
 		if err != nil {
 			return replicated.Commit{}, err
 		}
-		return replicated.DecodeCommit(reply)
+		commit, err := replicated.DecodeCommit(reply)
+		if err != nil {
+			return commit, err
+		}
+		return commit, f.await(commit)
 	}
 }
 

@@ -122,8 +122,9 @@ func (l *followerLink) poll() {
 	defer recalls.Wait()
 	defer l.conn.Close()
 	for ; ; _ = env.Sleep(ctx, n.env.Clock, reportInterval) {
-		report, err := rpc.CallJSON[followerReport](ctx, l.conn, callReport, n.fabricByID(systemID).feature())
-		if err != nil {
+		limited, cancel := context.WithTimeout(ctx, 2*maxFollowerLag)
+		report, err := rpc.CallJSON[followerReport](limited, l.conn, callReport, n.fabricByID(systemID).feature())
+		if cancel(); err != nil {
 			return
 		}
 		l.load.Store(&report.Load)
@@ -136,9 +137,9 @@ func (l *followerLink) poll() {
 				continue
 			}
 			r.mirrorInto(h)
-			if reason := n.delegator.needsOwner(h); reason != "" && !h.remote.recalled.Swap(true) {
+			if reason := n.delegator.needsOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
 				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
-				recalls.Go(func() { n.delegator.pinID(id)() })
+				recalls.Go(func() { n.delegator.recallIf(h.reg.route(), func(now *hosted) bool { return now == h }) })
 			}
 		}
 	}

@@ -291,7 +291,9 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if from != request.Name {
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("location %s cannot ask for %s", from, request.Name)}
 	}
-	defer n.delegator.pinID(request.Fabric)()
+	if h := n.fabricByID(request.Fabric); h != nil && anchorOf(h.fabric.Status().Members) == n.cfg.Location.Name { // other members only redirect
+		defer n.delegator.pinID(request.Fabric)()
+	}
 	h, err := n.requestedFabric(request.Fabric)
 	if err != nil {
 		return nil, err

@@ -31,6 +31,11 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	}
 	leaving := []*hosted{h}
 	if h.reg.ID == systemID {
+		if n.delegator != nil && !force { // a refusal must not recall every fabric
+			if err := checkNoLocalData(n.all()); err != nil {
+				return err
+			}
+		}
 		defer n.delegator.pinAll()()
 		leaving = n.all()
 	}

@@ -123,7 +123,7 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 }
 
 // StartFollower implements machine.Host.
-func (h *machineHost) StartFollower(ctx context.Context, following machine.Following) (machine.Follower, error) {
+func (h *machineHost) StartFollower(ctx context.Context, following machine.FollowerConfig) (machine.Follower, error) {
 	f := newFollower(h.cfg, h.newShared(), following, h.url)
 	if err := f.start(ctx); err != nil {
 		return nil, errors.Join(err, f.Close(context.WithoutCancel(ctx)))

@@ -105,6 +105,7 @@ type Node struct {
 	level       uint32         // of features, which all machines of the location have
 	routes      *routing.Table // nil in a location of one machine
 	delegator   *delegator     // nil unless shared.owned is set
+	directory   listingCache
 	memories    streamMemories
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard

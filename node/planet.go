@@ -457,6 +457,9 @@ func (n *Node) Health() api.Health {
 		h.Ready = false // the fabrics tell why
 	}
 	for _, f := range n.all() {
+		if n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
+			continue // it is moving to another machine, and its requests wait
+		}
 		forwarder := f.forwarder.Load()
 		forwards := !forwarder.Local() && forwarder.Serving()
 		select {

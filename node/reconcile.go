@@ -206,6 +206,10 @@ func (h *hosted) dropNow() {
 		return
 	}
 	n.forget(h.reg.ID, h.reg.Number)
+	if n.routes != nil {
+		n.routes.Forget(h.reg.route())
+		n.memories.forget(h.reg.ID)
+	}
 	if h.reg.Name == systemID { // it goes with its tenant alone
 		n.usage.forget(n, h.reg.Tenant)
 	}

@@ -44,6 +44,14 @@ func (m *streamMemory) reserveGeneration() uint32 { return m.generation.Add(2) -
 // exhausted keeps some generations for the runners that the owner starts.
 func (m *streamMemory) exhausted() bool { return m.generation.Load() > replication.MaxGeneration-1000 }
 
+// forget keeps only the generation of a dropped fabric, because its id may return on the same streams.
+func (m *streamMemories) forget(id string) {
+	generation := m.of(id).generation.Load()
+	if m.byID.Delete(id); generation > 0 {
+		m.of(id).generation.Store(generation)
+	}
+}
+
 func (m *streamMemories) down(peer string) {
 	for _, entry := range m.byID.Range {
 		entry.(*streamMemory).guests.Down(peer)

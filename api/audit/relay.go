@@ -8,12 +8,12 @@ import (
 
 // Batch is what a follower sends to the owner of its location.
 type Batch struct {
-	Entries []relayed
+	Entries []relayedEntry
 	Now     time.Duration // on the follower's monotonic clock, because its wall clock may be wrong
 	Lost    uint64        // entries that found no room since the last batch
 }
 
-type relayed struct {
+type relayedEntry struct {
 	Entry
 	At    time.Duration
 	Count int64
@@ -55,7 +55,7 @@ func (r *Relay) record(e Entry) {
 		if e.Coalesce {
 			r.counting[e] = len(r.batch.Entries)
 		}
-		r.batch.Entries = append(r.batch.Entries, relayed{e, r.log.cfg.Clock.Monotonic(), 1})
+		r.batch.Entries = append(r.batch.Entries, relayedEntry{e, r.log.cfg.Clock.Monotonic(), 1})
 	}
 	select {
 	case r.ready <- struct{}{}:

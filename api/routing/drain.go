@@ -8,7 +8,7 @@ import (
 )
 
 // ErrBusy is the error of a Drain that would have to fail a request.
-var ErrBusy = errors.New("the fabric has open transactions, cursors or pulls, or a long request")
+var ErrBusy = errors.New("the fabric has open transactions, cursors, pulled messages, MQTT wills or long requests")
 
 // Leases is the transactions, cursors and pulled messages that a machine keeps between requests.
 type Leases interface {
@@ -19,13 +19,13 @@ type Leases interface {
 // SetLeases must be called before the first Drain, if at all.
 func (t *Table) SetLeases(l Leases) { t.leases = l }
 
-// Hold makes a Drain fail with ErrBusy until release, unless it is forced.
-func (t *Table) Hold(f Fabric) (release func()) {
+// MarkBusy makes a Drain fail with ErrBusy until release, unless it is forced.
+func (t *Table) MarkBusy(f Fabric) (release func()) {
 	add := func(n int) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		r := t.route(f)
-		r.holds += n
+		r.busy += n
 		t.prune(r)
 	}
 	add(1)
@@ -34,9 +34,9 @@ func (t *Table) Hold(f Fabric) (release func()) {
 
 func (t *Table) leased(f Fabric) bool {
 	t.mu.Lock()
-	held := t.routes[f] != nil && t.routes[f].holds > 0
+	marked := t.routes[f] != nil && t.routes[f].busy > 0
 	t.mu.Unlock()
-	return held || t.leases != nil && t.leases.Any(f)
+	return marked || t.leases != nil && t.leases.Any(f)
 }
 
 const (

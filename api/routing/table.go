@@ -56,7 +56,7 @@ type route struct {
 	load    time.Duration
 	visits  map[*Visit]struct{}
 	short   int             // visits that end by themselves
-	holds   int             // see Hold
+	busy    int             // see MarkBusy
 	moving  chan struct{}   // non-nil while requests are held; closed to release them
 	left    chan struct{}   // wakes Drain
 	lasts   context.Context // of the long-lived visits
@@ -81,7 +81,7 @@ func (t *Table) route(f Fabric) *route {
 
 // prune removes a route that says nothing. The caller holds t.mu.
 func (t *Table) prune(r *route) {
-	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && r.holds == 0 && t.routes[r.fabric] == r {
+	if !r.exists && r.machine == Owner && r.moving == nil && len(r.visits) == 0 && r.busy == 0 && t.routes[r.fabric] == r {
 		delete(t.routes, r.fabric)
 	}
 }
@@ -101,6 +101,15 @@ func (t *Table) Set(f Fabric, machine string) {
 		delete(t.delegated, f.Name)
 	}
 	t.release(r)
+}
+
+// Forget frees the route of a fabric that has left the location.
+func (t *Table) Forget(f Fabric) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.route(f)
+	r.exists, r.load = false, 0
+	t.prune(r)
 }
 
 // release ends a move. The caller holds t.mu.

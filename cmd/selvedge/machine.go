@@ -59,11 +59,11 @@ func (m *machineCommands) command() *cobra.Command {
 		Use:   "move FABRIC MACHINE",
 		Short: "Move a fabric to another machine of the location",
 		Long: "Make a machine run a fabric; write TENANT/FABRIC for that of another tenant. No data is copied. Requests wait during the\n" +
-			"move, and feeds, sockets and MQTT clients must reconnect. A fabric with open transactions or cursors moves only with --force.",
+			"move, and feeds, sockets and MQTT clients must reconnect. A fabric with open transactions, cursors, pulls or MQTT wills moves only with --force.",
 		Example: "  selvedge machine move shop c",
 		Args:    cobra.ExactArgs(2),
 	})
-	move.Flags().BoolVar(&m.force, "force", false, "end the fabric's open transactions and cursors")
+	move.Flags().BoolVar(&m.force, "force", false, "end the fabric's open transactions, cursors and pulls, and publish its MQTT wills")
 	for _, c := range []*cobra.Command{drain, remove} {
 		c.Flags().DurationVar(&m.timeout, "timeout", 30*time.Second, "how long to wait for another machine to own the location")
 	}

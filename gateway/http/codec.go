@@ -30,7 +30,8 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
 	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // WriteError has answered
-	if q.api.Detour == nil {                                                                                          // otherwise the attempt that answers exports the span
+	// After a detour, the attempt that answers exports the span.
+	if q.api.Detour == nil {
 		endSpan(span, &q.call, q.status, err)
 	}
 }

@@ -78,8 +78,7 @@ func (d *dispatch) run() (forwarded bool) {
 		stop()
 		cancel()
 		if err != nil {
-			d.giveUp()
-			return false
+			return d.giveUp()
 		}
 		if explicit {
 			d.hr = d.hr.Clone(d.hr.Context())
@@ -109,7 +108,7 @@ func (d *dispatch) attempt() {
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil && q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {
-		d.replacePassword(q.redeemed)
+		d.replaceOneTimePassword(q.redeemed)
 	}
 }
 
@@ -141,20 +140,25 @@ func (d *dispatch) leave(q *request) {
 	}
 }
 
-// replacePassword replaces a one-time password, which the attempt has used up, by the credential that it stands for.
-func (d *dispatch) replacePassword(authorization string) {
+// replaceOneTimePassword replaces a one-time password, which the attempt has used up, by the credential that it stands for.
+func (d *dispatch) replaceOneTimePassword(authorization string) {
 	d.hr = d.hr.Clone(d.hr.Context())
 	d.hr.Header.Set("Authorization", authorization)
 	others := slices.DeleteFunc(strings.Split(d.hr.URL.RawQuery, "&"), func(part string) bool { return strings.HasPrefix(part, "otp=") })
 	d.hr.URL.RawQuery = strings.Join(others, "&")
 }
 
-func (d *dispatch) giveUp() {
+// giveUp refuses a request that has waited, unless this machine stops and the next owner can answer it.
+func (d *dispatch) giveUp() (forwarded bool) {
 	code := api.DeadlineExceeded
 	if d.server.streams.Err() != nil {
+		if d.detour = (&routing.Elsewhere{Machine: routing.Owner}); d.forward() {
+			return true
+		}
 		code = api.ShuttingDown
 	}
 	d.refuse(api.Fail(code, "the fabric is moving to another machine, or its machine does not answer").WithHelp("Nothing was written. Repeat the request."))
+	return false
 }
 
 func (d *dispatch) refuse(err error) {
@@ -192,9 +196,22 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 		w.header.Del("Date")
 		w.header.Del("Content-Length")
 	}()
+	hr.Proto, hr.ProtoMajor, hr.ProtoMinor = "HTTP/1.1", 1, 1 // a recorder has no stream to flush
+	for name, values := range hr.Header {
+		if unsendable(name, values) {
+			d.refuse(api.Fail(api.BadParameter, "header %s has characters that HTTP forbids", quote(name)))
+			return true
+		}
+	}
 	hr.Header.Del("Expect")
 	hr.Header.Del("Upgrade")
 	return d.server.service.Routes.Peers().ForwardHTTP(w, hr, machine)
+}
+
+// unsendable reports whether HTTP forbids a header, which a part of a batch may still have.
+func unsendable(name string, values []string) bool {
+	return name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) ||
+		strings.ContainsFunc(strings.Join(values, ""), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
 }
 
 // onStop calls cancel when a long-lived request must end: at a shutdown, and when its fabric moves. The visit may be nil.

@@ -58,14 +58,14 @@ type machineRoute struct {
 }
 
 // extendSelf adds the machines, if there are several, to the reply of GET /mesh/self.
-func (machineRoute) extendSelf(q *request, self ...value.Member) value.Value {
-	if q.server.machines == nil {
+func (s *Server) extendSelf(admin bool, self ...value.Member) value.Value {
+	if s.machines == nil {
 		return value.Object(self...)
 	}
-	machines := each(q.server.machines.List(), func(m *Machine) value.Value {
+	machines := each(s.machines.List(), func(m *Machine) value.Value {
 		members := m.healthMembers()
-		if q.call.Identity.Admin() {
-			members = append(members, m.placementMembers(q.server.fabrics)...)
+		if admin {
+			members = append(members, m.placementMembers(s.fabrics)...)
 		}
 		return value.Object(members...)
 	})

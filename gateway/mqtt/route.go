@@ -70,7 +70,7 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 		if err == nil {
 			release := func() {}
 			if p.WillFlag { // a move would report the device as gone
-				release = routes.Hold(fabric)
+				release = routes.MarkBusy(fabric)
 			}
 			n.attachment = newAttachment(lasts, func() { release(); leave() }, shutDown)
 			return nil

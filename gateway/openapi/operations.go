@@ -248,6 +248,6 @@ var placeOperations = []Operation{
 	{Method: "PUT", Path: "/machines/{name}", ID: "addMachine", Summary: "Takes a machine back into service: a drained one by its name, a removed one by its HOST:PORT.", Replies: `200 Done`},
 	{Method: "POST", Path: "/machines/{name}/drain", ID: "drainMachine", Summary: "Makes a machine hand the location over and report that it is not ready.", Replies: `202 Done`},
 	{Method: "DELETE", Path: "/machines/{name}", ID: "removeMachine", Summary: "Takes a machine other than the owner out of this location.", Replies: `200 Done`},
-	{Method: "POST", Path: "/machines/{name}/fabrics", ID: "moveFabric", Names: "fabric", Summary: "Moves a fabric to a machine of this location. force ends its open transactions and cursors.", Body: `{tenant?: string, fabric: string, force?: boolean}`, Replies: `200 Done`},
+	{Method: "POST", Path: "/machines/{name}/fabrics", ID: "moveFabric", Names: "fabric", Summary: "Moves a fabric to a machine of this location. force ends its open transactions, cursors and pulls, and publishes its MQTT wills.", Body: `{tenant?: string, fabric: string, force?: boolean}`, Replies: `200 Done`},
 	{Method: "POST", Path: "/backup", ID: "backUp", Names: "path", Summary: "Writes a copy of everything into a new folder on the location's machine, or to s3://BUCKET/PATH.", Body: `{path: string}`, Replies: `200 {...Ok, path: string}`},
 }

@@ -91,7 +91,7 @@ func (c *clients) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 }
 
 func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
-	ctx := hr.Context()
+	ctx, reason := hr.Context(), noOwner
 	reached := c.state.hold(ctx, func(v *view) bool {
 		local, fence := v.gatewayFor(hr)
 		if local == nil {
@@ -106,7 +106,9 @@ func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
 		}
 		clear(w.Header())
 		if reply.forward != nil {
-			hr = reply.forward.WithContext(ctx)
+			if hr = reply.forward.WithContext(ctx); reply.machine != routing.Owner {
+				reason = "machine " + reply.machine + ", which runs the fabric, does not answer"
+			}
 			return c.forward(w, hr, c.peers.target(c.state.load(), reply.machine), hops, v.location != nil)
 		}
 		if gateway.OnlyReads(hr) {
@@ -116,7 +118,7 @@ func (c *clients) route(w http.ResponseWriter, hr *http.Request, hops int) {
 		return true
 	})
 	if !reached {
-		writeError(w, errcode.Fail(errcode.ShuttingDown, noOwner).WithHelp("Nothing was written. Repeat the request, or use another location."))
+		writeError(w, errcode.Fail(errcode.ShuttingDown, "%s", reason).WithHelp("Nothing was written. Repeat the request, or use another location."))
 	}
 }
 

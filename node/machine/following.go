@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Following is what the services of a follower run on.
-type Following struct {
+// FollowerConfig is what the services of a follower run on.
+type FollowerConfig struct {
 	Machine *Machine
 	Store   *pebble.DB
 	Replica *replicated.Replica
@@ -40,7 +40,7 @@ func (l *lifecycle) follow(ctx context.Context, s *stores) {
 	for failures := 0; ctx.Err() == nil; failures++ {
 		v := l.state.load()
 		if owner := l.peers.owner(v); owner != nil && !v.owning && v.unfit() == "" && l.machine.clients.notReady() == "" {
-			if err := l.followOwner(ctx, owner, Following{Machine: l.machine, Store: s.data, Replica: v.replica}); err != nil {
+			if err := l.followOwner(ctx, owner, FollowerConfig{Machine: l.machine, Store: s.data, Replica: v.replica}); err != nil {
 				l.cfg.Log.Debug("this machine passes all requests on to the owner", "reason", err)
 				l.state.pause(ctx, l.state.load(), backoff.Policy{Min: recheckInterval, Max: 5 * time.Second}.Delay(failures))
 				continue
@@ -51,7 +51,7 @@ func (l *lifecycle) follow(ctx context.Context, s *stores) {
 	}
 }
 
-func (l *lifecycle) followOwner(ctx context.Context, owner *peer, f Following) error {
+func (l *lifecycle) followOwner(ctx context.Context, owner *peer, f FollowerConfig) error {
 	stream, err := owner.dial(ctx, hello{Kind: followStream})
 	if err != nil {
 		return err

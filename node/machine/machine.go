@@ -89,7 +89,7 @@ type Host interface {
 	// StartLocation returns when the location serves.
 	StartLocation(context.Context, Ownership) (Location, error)
 	// StartFollower returns when the follower answers reads.
-	StartFollower(context.Context, Following) (Follower, error)
+	StartFollower(context.Context, FollowerConfig) (Follower, error)
 	// Intercept wraps each batch that reaches the store.
 	Intercept(batch iter.Seq[kv.Operation], apply func() error) error
 	// Restartable reports whether a location that ended with this error should be started again.
