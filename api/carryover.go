@@ -22,7 +22,7 @@ type endedTransaction struct {
 }
 
 // TakeCarryover must be called after the fabric is drained and its runners have stopped.
-func TakeCarryover(f routing.Fabric, s *Service) *Carryover {
+func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area()
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.functions.logOf(area).State()}
 	s.functions.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, its lines would be published again

@@ -42,9 +42,6 @@ func (s *Service) KeepJob(_ context.Context, c *Call, what any, bytes int64, can
 	}, nil
 }
 
-// endJob is the end of a job that is done.
-func (s *Service) endJob(j *Job) { s.jobMemory.Release(j.tenant, j.bytes) }
-
 // Entitled names what the caller may do in a fabric: equal names are equal rights.
 func (s *Service) Entitled(c *Call, fabric string) (string, error) {
 	if fabric == "" {

@@ -27,7 +27,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	c.followed = need == routing.Contents && r.Visit.Followed
-	err := e.openFabric(ctx, s, c)
+	err := s.openFabric(ctx, c, e)
 	if c.followed && (err != nil || !readableWhenFollowed(c.Fabric, r.Resource)) {
 		r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
 		return r.Detour

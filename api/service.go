@@ -211,7 +211,7 @@ func New(cfg Config) *Service {
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
-	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, s.endJob)
+	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, func(j *Job) { s.jobMemory.Release(j.tenant, j.bytes) })
 	s.functions = newFunctionRuntime(&cfg)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
 	if s.Routes != nil {
@@ -371,11 +371,11 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 	if err := s.identify(ctx, c, e); err != nil {
 		return err
 	}
-	return e.openFabric(ctx, s, c)
+	return s.openFabric(ctx, c, e)
 }
 
 // openFabric is the part of Begin after authentication.
-func (e *Envelope) openFabric(ctx context.Context, s *Service, c *Call) error {
+func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
 	c.FabricName, c.mqtt = e.Fabric, e.MQTT
 	if c.FabricName == "" {
 		c.FabricName = SystemFabric

@@ -151,15 +151,6 @@ func (c *Call) Sent(ctx context.Context, bytes int, began time.Duration) {
 	}
 }
 
-// SentBefore counts what a tenant was sent today before this location started.
-func (s *Service) SentBefore(tenant string, bytes int64) {
-	s.tenants.Each(func(t *metering.Tenant) {
-		if t.Name == tenant {
-			t.SentBefore(bytes)
-		}
-	})
-}
-
 // Accounting returns the meter of tenants and the audit log.
 func (s *Service) Accounting() (*metering.Meter, *audit.Log) { return s.tenants, s.audit }
 

@@ -132,7 +132,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	to.grants.Store(reg.Number, remote.grant)
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
-	request := adoptRequest{reg, remote.grant.Token(), n.memories.of(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), api.TakeCarryover(h.reg.route(), n.web.service)}
+	request := adoptRequest{reg, remote.grant.Token(), n.memories.of(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), n.web.service.TakeCarryover(h.reg.route())}
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
 		to.conn.Close()
@@ -222,7 +222,7 @@ type listingCache struct {
 }
 
 func (c *listingCache) get(system *hosted, read func() map[string]listing.Listing) map[string]listing.Listing {
-	if system == nil || !system.fabric.Here() {
+	if system == nil || system.node.routes == nil || !system.fabric.Here() { // on one machine, readers see commits that Seen lacks
 		return read()
 	}
 	seen := system.fabric.Seen()

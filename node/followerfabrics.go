@@ -212,7 +212,7 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		f.tokens.Delete(r.ID)
 		f.checked.Delete(name)
 		h.Demote() // its services still find the fabric while they stop
-		carried = api.TakeCarryover(name, n.web.service)
+		carried = n.web.service.TakeCarryover(name)
 		return errors.Join(h.close(), n.db.of(h.reg.Number).Close())
 	})
 	return carried, err

@@ -60,6 +60,7 @@ func (u *usage) take() {
 	now, old, list := u.node.env.Clock.WallMs(), u.before, usageFigures()
 	u.before = map[string]api.UsageCounters{}
 	service := u.node.web.service
+	tenants, _ := service.Accounting()
 	service.EachTenant(func(name string, counters api.UsageCounters) {
 		before, known := old[name]
 		if counters.Processor < before.Processor || counters.Out < before.Out {
@@ -67,7 +68,7 @@ func (u *usage) take() {
 		}
 		u.before[name] = counters
 		if !known {
-			service.SentBefore(name, u.sentToday(name, now))
+			tenants.SentBefore(name, u.sentToday(name, now))
 		}
 		if counters == before {
 			return

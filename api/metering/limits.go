@@ -264,3 +264,12 @@ func (m *Meter) setEpoch() {
 		m.epoch.Store(int64(time.Duration(m.UnixMs())*time.Millisecond - m.Now()))
 	}
 }
+
+// SentBefore counts what a tenant was sent today before this location started.
+func (m *Meter) SentBefore(tenant string, bytes int64) {
+	m.Each(func(t *Tenant) {
+		if t.Name == tenant {
+			t.SentBefore(bytes)
+		}
+	})
+}

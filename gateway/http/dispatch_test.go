@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -84,7 +85,13 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	if batch.Header().Get("X-C8-Errors") != "0" {
 		t.Errorf("a batch: %s", batch.Body)
 	}
-	job := w.quiet("POST", base+"/document/c", `{}`, asyncHeader, "store", "Expect", "100-continue").Header().Get(asyncIDHeader)
+	if batch = w.quiet("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
+		t.Errorf("a part with a malformed header: %s", batch.Body)
+	}
+	hr, accepted := httptest.NewRequest("POST", "http://localhost"+base+"/document/c", strings.NewReader(`{}`)), httptest.NewRecorder()
+	hr.ProtoMajor, hr.Header = 2, http.Header{"Authorization": {"apikey " + rootKey}, asyncHeader: {"store"}, "Expect": {"100-continue"}}
+	owner.ServeHTTP(accepted, hr)
+	job := accepted.Header().Get(asyncIDHeader)
 	owner.jobs.Wait()
 	w.answeredBy(routing.Owner, 202, "PUT", "/job/"+job, "")
 

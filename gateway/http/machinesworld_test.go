@@ -119,7 +119,7 @@ func (w *machinesWorld) move(name string, force bool) {
 		}
 	}
 	var carried api.Carryover
-	text, _ := json.Marshal(api.TakeCarryover(worldFabric, from.server.service))
+	text, _ := json.Marshal(from.server.service.TakeCarryover(worldFabric))
 	if err := json.Unmarshal(text, &carried); err != nil {
 		w.t.Fatal(err)
 	}
