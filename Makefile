@@ -99,13 +99,13 @@ LONGEST = ./gateway/http
 
 # All other packages, with the house rules of internal/lint.
 test-units: build
-	all=$$($(GO) list ./...) && $(GOTEST) $(SKIP_RACED) -timeout 15m $(LONGEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS))")
+	all=$$($(GO) list ./...) && $(GOTEST) -timeout 15m $(LONGEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS))")
 	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' $(MODELS)
 
 # These stories of apptest take the most processor time. They run in CI and in test-full.
 LONG_STORIES = ^Test(Fleet|QueriesOverFlights)$$
 test-planets: build
-	$(GOTEST) $(SKIP_RACED) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
+	$(GOTEST) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
 
 # The timeout allows for the low priority that .ci/stages gives this target. The simulator's mutants run in CI and in test-full.
 test-models:
@@ -129,13 +129,10 @@ UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
 	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|RandomFaults|CheckersCatchMutants \
 	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
-export UNRACED_TESTS = ^Test($(subst $() ,,$(UNRACED)))$$
-# `make ci` names the packages in RACED whose other tests it runs only with the detector.
-SKIP_RACED = $(if $(RACED),-exec='"$(CURDIR)/.ci/unraced"')
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation anew, which costs page faults.
-RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '$(UNRACED_TESTS)'
+RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
 race: race-units race-node
 
 race-units:
@@ -154,8 +151,6 @@ ONE_CORE = console-check quickjs-check console-lint jsc8 arangojs openapi client
 # The longer run: CI makes a test that would skip fail instead. The background stages have no deadlines (.ci/stages).
 # Stages that saturate the processor come last, when the background has little work left to fill waits with.
 ci: export CI := true
-# These also run whole without the detector: gateway/http then checks that every route was answered, and Pebble has other code without cgo.
-ci: export RACED = $(filter-out ./gateway/http ./store/%,$(RACE)) ./node
 ci: export SELVEDGE_KILLS ?= 20
 ci:
 	@MAKE='$(MAKE)' .ci/stages \
