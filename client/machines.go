@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -94,7 +95,7 @@ func (m Machines) Add(ctx context.Context, nameOrAddress string) error {
 	return m.do(ctx, http.MethodPut, "/"+url.PathEscape(nameOrAddress), repeatSafe, nil, nil)
 }
 
-// Drain takes a machine out of service until its restart or Add. It waits until another machine owns the location, and returns that machine's name.
+// Drain takes a machine out of service until its restart or Add. It waits until the machine neither owns the location nor runs a fabric, and returns the owner's name.
 func (m Machines) Drain(ctx context.Context, name string) (owner string, err error) {
 	if err := m.do(ctx, http.MethodPost, "/"+url.PathEscape(name)+"/drain", repeatSafe, nil, nil); err != nil {
 		return "", err
@@ -102,9 +103,11 @@ func (m Machines) Drain(ctx context.Context, name string) (owner string, err err
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.HandoverTimeout, defaultHandoverTimeout))
 	defer cancel()
 	for err == nil {
-		owner, err = m.owner(ctx)
-		if owner != "" && owner != name {
-			return owner, nil
+		var list []MachinePlacement
+		list, err = m.Placements(ctx)
+		next := slices.IndexFunc(list, func(p MachinePlacement) bool { return p.State == MachineOwner && p.Name != name })
+		if next >= 0 && !slices.ContainsFunc(list, func(p MachinePlacement) bool { return p.Name == name && len(p.Fabrics) > 0 }) {
+			return list[next].Name, nil
 		}
 		if err == nil || StatusOf(err) == http.StatusServiceUnavailable {
 			err = env.Sleep(ctx, m.Client.machine.Clock, handoverPollInterval)

@@ -79,10 +79,10 @@ func TestAccountsOfDelegatedFabric(t *testing.T) {
 		return text
 	}
 	const shop = "/_fabric/shop/_api"
+	g.moveFabric("shop", 1-owner)
 	for _, name := range []string{"open", "secret"} {
 		send("PUT", shop+"/pipelines/"+name, `{"active": false, "text": "CREATE STREAM a (n LONG); INSERT INTO b SELECT n FROM a;"}`)
 	}
-	g.moveFabric("shop", 1-owner)
 	send("POST", shop+"/streams/a/messages", `[{"value": {"n": 1}}, {"value": {"n": 2}}]`)
 	send("POST", shop+"/cursor", `{"query": "RETURN 1"}`)
 	send("POST", shop+"/collection", `{"name": "relayed"}`)

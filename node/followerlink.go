@@ -112,8 +112,12 @@ func (l *followerLink) announce(change routeChange) {
 	_ = l.conn.Notify(topicRoute, body) // the next connection gets all routes
 }
 
-// reportInterval is how old the owner's view of a delegated fabric's replication may be.
-const reportInterval = 250 * time.Millisecond
+// reportInterval is how old the owner's view of a delegated fabric's replication may be. It counts once more for each
+// fabricsPerInterval, so that the reports of many fabrics cost no more than those of a few.
+const (
+	reportInterval     = 250 * time.Millisecond
+	fabricsPerInterval = 25
+)
 
 // poll takes the follower's reports until the connection ends, and recalls the fabrics that need the owner.
 func (l *followerLink) poll() {
@@ -121,12 +125,13 @@ func (l *followerLink) poll() {
 	var recalls sync.WaitGroup
 	defer recalls.Wait()
 	defer l.conn.Close()
-	for ; ; _ = env.Sleep(ctx, n.env.Clock, reportInterval) {
+	for pause := time.Duration(0); ; _ = env.Sleep(ctx, n.env.Clock, pause) {
 		limited, cancel := context.WithTimeout(ctx, 2*maxFollowerLag)
 		report, err := rpc.CallJSON[followerReport](limited, l.conn, callReport, n.fabricByID(systemID).feature())
 		if cancel(); err != nil {
 			return
 		}
+		pause = min(reportInterval*time.Duration(1+len(report.Fabrics)/fabricsPerInterval), balanceInterval/2)
 		l.load.Store(&report.Load)
 		for _, e := range report.Events {
 			n.shared.notables.add(e)

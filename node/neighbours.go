@@ -231,7 +231,7 @@ func peerNames(n *Node) map[string]bool {
 // whose claims are relayed.
 func (h *hosted) heard() map[string]bool {
 	out := map[string]bool{}
-	for _, p := range h.node.transport.Peers() {
+	for _, p := range h.node.streams.Peers() {
 		out[p.Name] = p.State == "up"
 	}
 	for _, m := range h.runner().Status().Members {

@@ -107,6 +107,7 @@ func (r machineRoute) move(q *request) error {
 	if f.err != nil {
 		return f.err
 	}
+	q.call.Tenant = tenant // so that the audit entry names it
 	if err := q.server.fabrics.Move(q.ctx, tenant, fabric, q.path.at(1), force); err != nil {
 		return err
 	}
