@@ -19,7 +19,7 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 	if c.Fabric == nil {
 		return dst
 	}
-	reply := session.Reply{Tenant: c.Tenant, Name: c.FabricName, Core: c.Fabric.Core(), Seen: c.seen, Others: c.others, Lost: len(c.lost) > 0}
+	reply := session.Reply{Tenant: c.Tenant, Name: c.FabricName, Fabric: c.Fabric, Seen: c.seen, Others: c.others, Lost: len(c.lost) > 0}
 	return session.Append(dst, reply, func() bool { // a client may take its token to any location
 		system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
 		return err == nil && system.FeatureLevel() >= feature.PackedSessions

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 
+	sessiontoken "github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/sim/check"
@@ -148,7 +149,13 @@ func (c *client) read() {
 // saw takes the token of an answer.
 func (c *client) saw(s *site, v clock.Vector) {
 	c.seen = c.seen.Max(v)
-	c.token = c.w.tamperToken(s.core.Frontier(c.seen))
+	token := s.core.Frontier(c.seen)
+	for _, row := range sessiontoken.EvictionRows(s.core.Members()) {
+		if row.Time <= s.core.Stable().At(row.Origin) { // a later one is implied by the frontier, or not durable yet
+			token = token.Max(clock.VectorOf(row))
+		}
+	}
+	c.token = c.w.tamperToken(token)
 }
 
 // giveUp makes the client go on when a crash took its request.

@@ -73,13 +73,17 @@ type sight struct {
 const sessionFabric = "company"
 
 func newCompany(t *testing.T, seed uint64, names ...string) *company {
+	return newCompanyOn(t, seed, func() kv.DB { return slowDisk{memory.New(memory.Options{Manual: true})} }, names...)
+}
+
+func newCompanyOn(t *testing.T, seed uint64, newDisk func() kv.DB, names ...string) *company {
 	c := &company{t: t, rng: random{seed}}
 	var clocks []env.Clock
 	for i, name := range names {
-		p, disk := &place{name: name}, memory.New(memory.Options{Manual: true})
+		p := &place{name: name}
 		around := env.Real()
 		around.Clock = env.Offset(around.Clock, int64(i)*300-300)
-		f, err := fabric.Open(fabric.Config{Name: sessionFabric, DB: slowDisk{disk}, Env: around, Options: fabric.Options{Number: fabricNumber},
+		f, err := fabric.Open(fabric.Config{Name: sessionFabric, DB: newDisk(), Env: around, Options: fabric.Options{Number: fabricNumber},
 			OnDurable: func() {
 				if r := p.runner.Load(); r != nil {
 					r.Durable()

@@ -9,8 +9,8 @@
 //	+---------+----------+----------------------------------------------+
 //
 // Rows at or below the fabric's stable vector are left out, as every
-// location has those. Eight fabrics have a section each; older ones share
-// the overflow.
+// member has those; EvictionRows are the exception. Eight fabrics have a
+// section each; older ones share the overflow.
 package session
 
 import (
@@ -80,7 +80,7 @@ func (o Others) Floor() clock.Time {
 // Reply is the state of a session at the end of a request.
 type Reply struct {
 	Tenant, Name string // of the fabric
-	Core         *fabric.Core
+	Fabric       *fabric.Fabric
 	Seen         clock.Vector // of that fabric
 	Others       Others
 	Lost         bool // writes that the session had seen are gone, so even an empty token has to replace the client's
@@ -91,10 +91,15 @@ type Reply struct {
 func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
 	var rowsBuf [shortRows + 1]clock.Row
 	var sectionsBuf [maxFabrics + 1]section
-	rows := appendUnstable(rowsBuf[:0], r.Core.Stable(), r.Seen)
+	core := r.Fabric.Core()
+	rows := appendUnstable(rowsBuf[:0], core.Stable(), r.Seen)
 	if len(rows) > shortRows {
-		frontier := r.Core.Frontier(r.Seen)
-		rows = appendUnstable(rows[:0], r.Core.Stable(), frontier)
+		frontier := core.Frontier(r.Seen)
+		rows = appendUnstable(rows[:0], core.Stable(), frontier)
+	}
+	// The members are read last, so that they include every eviction that let the stable vector advance.
+	if _, members := r.Fabric.Membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 {
+		rows = rows.Max(EvictionRows(members))
 	}
 	all := append(sectionsBuf[:0], r.Others.sections...)
 	if len(rows) > 0 {

@@ -1,0 +1,74 @@
+package sim
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	sessiontoken "github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// stableToken waits until all that a place has is stable, and returns the rows in the token of a read there.
+func (p *place) stableToken(t *testing.T) (rows clock.Vector) {
+	t.Helper()
+	<-time.After(30 * time.Second) // of the bubble's clock
+	reply := sessiontoken.Reply{Name: sessionFabric, Fabric: p.fabric, Seen: p.fabric.Seen()}
+	if stable := p.fabric.Core().Stable(); !stable.Dominates(reply.Seen) {
+		t.Fatalf("%s has %s, of which %s is stable", p.name, reply.Seen, stable)
+	}
+	text := sessiontoken.Append(nil, reply, nil)
+	if len(text) == 0 {
+		return nil
+	}
+	rows, _, err := sessiontoken.Parse(string(text), "", sessionFabric)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rows
+}
+
+// TestEvictedLocationServesNoNewerSession evicts a location that is cut off, one that is connected, and then the anchor that evicted both.
+func TestEvictedLocationServesNoNewerSession(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		// A slowDisk would sleep under a mutex, which stops the bubble's clock.
+		c := newCompanyOn(t, 1, func() kv.DB { return memory.New(memory.Options{}) }, "fra", "syd", "tok", "sao", "nyc")
+		fra, syd, tok, sao, nyc := c.places[0], c.places[1], c.places[2], c.places[3], c.places[4]
+		if _, err := fra.fabric.CreateCollection(within(t), fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, nil); err != nil {
+			t.Fatal(err)
+		}
+		if token := tok.stableToken(t); len(token) > 0 {
+			t.Errorf("the token is %s without an eviction", token)
+		}
+		change := func(by *place, kind member.Kind, of *place, epoch uint16) {
+			origin, _ := of.fabric.Membership()
+			if err := by.fabric.AppendMember(within(t), member.Change{Kind: kind, Origin: origin, Epoch: epoch}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var evicted []*place
+		evict := func(anchor, target *place) {
+			change(anchor, member.Evict, target, 0)
+			evicted = append(evicted, target)
+			tok.commit(t, "after-"+target.name)
+			token := tok.stableToken(t)
+			for _, p := range evicted {
+				p.waits(t, token, "after the eviction of "+target.name)
+			}
+			if has := nyc.fabric.Seen(); len(token) != 1 || !has.Dominates(token) {
+				t.Errorf("the token is %s; want one row that a member with %s has", token, has)
+			}
+		}
+		c.cut(syd)
+		evict(fra, syd)
+		evict(fra, sao)
+		c.cut(syd, fra)
+		change(tok, member.Anchor, tok, 1)
+		evict(tok, fra)
+	})
+}
