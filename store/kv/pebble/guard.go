@@ -56,6 +56,8 @@ type guard struct {
 	syncTime atomic.Int64
 	log      atomic.Pointer[file] // the newest one
 	reserved reservations
+	// lastWrite is the monotonic time at which a write or a sync last succeeded.
+	lastWrite atomic.Int64
 	// unnamed are the tables that were made while the store is being opened and that no manifest can name yet: when
 	// opening fails they go, as they take room.
 	unnamed struct {
@@ -344,7 +346,11 @@ func (f *file) do(op string, run func() error) error {
 		}
 		return nil
 	}
-	return f.g.judge(f.name, op, run())
+	err := run()
+	if err == nil {
+		f.g.lastWrite.Store(int64(f.g.clock.Monotonic()))
+	}
+	return f.g.judge(f.name, op, err)
 }
 
 func (f *file) Write(p []byte) (n int, err error) {

@@ -157,13 +157,21 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 		}
 	}
 	return &pebble.EventListener{
-		BackgroundError: d.warn,
+		BackgroundError: func(err error) {
+			d.warn(err)
+			d.backoff.pauseIn(tableStatsFrame, d.guard.clock)
+		},
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
 			d.reportDamage(Damage{o.FS.PathBase(i.Path), i.Details})
+			d.backoff.pauseIn(compactionFrame, d.guard.clock)
 		},
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { d.stalls.Add(1) },
 		WALCreated:      func(pebble.WALCreateInfo) { d.rotated.Store(true) },
 		FlushEnd:        func(i pebble.FlushInfo) { room(i.Err) },
-		CompactionEnd:   func(i pebble.CompactionInfo) { room(i.Err) },
+		CompactionEnd: func(i pebble.CompactionInfo) {
+			if room(i.Err); i.Err == nil {
+				d.backoff.reset()
+			}
+		},
 	}
 }

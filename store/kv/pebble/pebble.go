@@ -54,6 +54,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -77,6 +78,7 @@ type DB struct {
 	onWarning func(error)
 	discarded []Tail
 	damaged   damagedFiles
+	backoff   backoff
 	shared    *Shared     // nil if the store has its own cache
 	rotated   atomic.Bool // it has begun a memtable that the cache has not been charged for
 
@@ -334,6 +336,11 @@ func (d *DB) Metrics() kv.Metrics {
 	return m
 }
 
+// SinceDiskWrite returns how long ago a write or a sync of any file last succeeded. Unlike Metrics, it answers while the disk hangs.
+func (d *DB) SinceDiskWrite() time.Duration {
+	return d.guard.clock.Monotonic() - time.Duration(d.guard.lastWrite.Load())
+}
+
 // Close implements kv.DB. A dead store can be closed too; it returns what
 // killed it.
 func (d *DB) Close() error {
@@ -341,6 +348,7 @@ func (d *DB) Close() error {
 		return kv.ErrClosed
 	}
 	d.encryption.stopRewriter()
+	d.backoff.stop()
 	if d.poisoned.Load() {
 		return errors.Join(d.guard.fatal(), d.lock.Close())
 	}

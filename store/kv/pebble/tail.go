@@ -357,16 +357,12 @@ func (c *tailCheck) trimLog() (recordScan, error) {
 
 // DiscardDamagedLog truncates the newest log of the closed store in dir at its first damaged record, so that the store opens with the earlier
 // writes. It returns the discarded tail, whose Bytes is 0 if nothing was discarded.
-func DiscardDamagedLog(dir string, o Options) (Tail, error) {
+func DiscardDamagedLog(dir string, o Options) (_ Tail, err error) {
 	d, err := inspect(dir, o.withDefaults())
 	if err != nil {
 		return Tail{}, err
 	}
-	tail, err := d.discardDamagedLog()
-	return tail, errors.Join(mark(err), d.lock.Close())
-}
-
-func (d *DB) discardDamagedLog() (Tail, error) {
+	defer func() { err = errors.Join(mark(err), d.lock.Close()) }()
 	version, err := readFormat(d.disk, d.dir)
 	if err == nil {
 		err = d.encryption.saveKeysAndFormat(d.disk, d.dir, version) // the trimmed log is a new file, whose key must be on disk
