@@ -101,7 +101,7 @@ func (c *cluster) ownerAmong(machines ...*machine) (w *writer) {
 
 func (c *cluster) heal() {
 	for _, m := range c.machines {
-		for _, fault := range []*atomic.Bool{&m.off, &m.full, &m.slow, &m.hangs, &m.appliesLate} {
+		for _, fault := range []*atomic.Bool{&m.off, &m.full, &m.slow, &m.hangs, &m.appliesLate, &m.storeBlocks} {
 			fault.Store(false)
 		}
 		for i := range m.cutOff {

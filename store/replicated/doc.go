@@ -10,7 +10,7 @@
 //   - If Owner.Confirm returns nil, no later Owner existed when it was called. This assumes that the monotonic clocks
 //     of two machines differ by less than a tenth in speed. Writes assume nothing about clocks.
 //   - An Owner never reads a batch of a later one: its reads fail once it has ended.
-//   - A replica whose disk has failed sends nothing more. A leader whose log hangs for ten seconds is replaced.
+//   - A replica whose disk has failed sends nothing more. A leader whose log or store hangs for ten seconds is replaced.
 //
 // # Reads at followers
 //

@@ -28,8 +28,8 @@ type machine struct {
 	copies  atomic.Int64            // received
 
 	// Faults that the package must survive.
-	off, full, slow, hangs, appliesLate atomic.Bool
-	cutOff                              [maxMachines]atomic.Bool
+	off, full, slow, hangs, appliesLate, storeBlocks atomic.Bool
+	cutOff                                           [maxMachines]atomic.Bool
 
 	// Defects for mutants.
 	lies, clockStands, skipsWaits, dropsFrames atomic.Bool
@@ -180,6 +180,8 @@ func (p *process) follow() (err error) {
 func (p *process) intercept(_ iter.Seq[kv.Operation], apply func() error) error {
 	if p.appliesLate.Load() {
 		pause(p.ctx, 10*tick)
+	}
+	for p.storeBlocks.Load() && pause(p.ctx, tick) {
 	}
 	return apply()
 }

@@ -16,8 +16,9 @@ import (
 type stateMachine struct {
 	replica *Replica
 	store   *pebble.DB
-	applied atomic.Uint64          // the index up to which the store needs no entry
-	latest  atomic.Pointer[Commit] // the last change of the store, set before it is visible
+	applied atomic.Uint64              // the index up to which the store needs no entry
+	latest  atomic.Pointer[Commit]     // the last change of the store, set before it is visible
+	writing atomic.Pointer[storeWrite] // nil between batches
 
 	applying semaphore // guards the fields below
 	fences   fences
@@ -116,6 +117,8 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 
 // advance writes the new position together with an encoded batch, if there is one.
 func (m *stateMachine) advance(entry *raft.Log, epoch uint64, batch []byte) (err error) {
+	m.writing.Store(&storeWrite{m.replica.cfg.Clock.Monotonic(), len(batch)})
+	defer m.writing.Store(nil)
 	m.parts = nil
 	b := m.store.NewBatch()
 	if batch != nil {

@@ -8,12 +8,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 )
 
 func newStateMachine(t testing.TB) *stateMachine {
-	r := &Replica{cfg: Config{Store: openStore(t)}}
+	r := &Replica{cfg: Config{Store: openStore(t), Clock: env.RealClock()}}
 	r.ctx, r.stop = context.WithCancelCause(t.Context())
 	return resumeStateMachine(r, Position{Group: testGroup, Index: 2, Epoch: 2}, 0)
 }

@@ -3,7 +3,6 @@ package replicated
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"slices"
@@ -20,8 +19,6 @@ const (
 	// pooledConns are kept open to each member.
 	pooledConns = 3
 )
-
-var errDiskHangs = errors.New("the disk of the log does not answer")
 
 // transport is raft's own over the connections of the configuration.
 type transport struct {
@@ -70,10 +67,7 @@ func (t transport) sendAsLeader(term uint64, to raft.ServerAddress, send func() 
 	r := t.replica
 	<-r.started
 	for r.IsLeader() && r.raft.CurrentTerm() == term { // otherwise the request may mix entries of two leaders
-		err := errDiskHangs // silence makes the others elect a leader that can write
-		if since := r.writingSince.Load(); since == nil || r.cfg.Clock.Monotonic()-*since < callTimeout {
-			err = send()
-		}
+		err := r.unlessHanging(send)
 		if err == nil || env.Sleep(r.ctx, r.cfg.Clock, retryDelay) != nil || !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.raftAddress() == to }) {
 			return err
 		}
@@ -83,12 +77,16 @@ func (t transport) sendAsLeader(term uint64, to raft.ServerAddress, send func() 
 
 // RequestPreVote implements raft.WithPreVote.
 func (t transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, request *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
-	return skipBrokenConns(func() error { return t.NetworkTransport.RequestPreVote(id, to, request, reply) })
+	return t.sendAsCandidate(func() error { return t.NetworkTransport.RequestPreVote(id, to, request, reply) })
 }
 
 // RequestVote implements raft.Transport.
 func (t transport) RequestVote(id raft.ServerID, to raft.ServerAddress, request *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
-	return skipBrokenConns(func() error { return t.NetworkTransport.RequestVote(id, to, request, reply) })
+	return t.sendAsCandidate(func() error { return t.NetworkTransport.RequestVote(id, to, request, reply) })
+}
+
+func (t transport) sendAsCandidate(send func() error) error {
+	return t.replica.unlessHanging(func() error { return skipBrokenConns(send) })
 }
 
 // skipBrokenConns gets past the pooled connections to a machine that has restarted. Each would cost a round of the election.

@@ -1,0 +1,30 @@
+package replicated
+
+import (
+	"errors"
+	"time"
+)
+
+// applyTimePerMiB is the extra time of a large batch, which is sorted and synced without a sign of progress.
+const applyTimePerMiB = time.Second
+
+var errDiskHangs = errors.New("the disk of the log or of the store does not answer")
+
+// storeWrite describes the batch that the state machine is applying.
+type storeWrite struct {
+	began time.Duration // monotonic
+	bytes int
+}
+
+// unlessHanging sends nothing while the log or the store hangs. The silence makes the others elect a leader that can write.
+func (r *Replica) unlessHanging(send func() error) error {
+	now := r.cfg.Clock.Monotonic()
+	if since := r.writingSince.Load(); since != nil && now-*since >= callTimeout {
+		return errDiskHangs
+	}
+	// A write stall may last longer, but its flushes and compactions keep writing.
+	if w := r.state.writing.Load(); w != nil && min(now-w.began, r.cfg.Store.SinceDiskWrite()) >= callTimeout+time.Duration(w.bytes>>20)*applyTimePerMiB {
+		return errDiskHangs
+	}
+	return send()
+}

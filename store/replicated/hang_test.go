@@ -1,0 +1,52 @@
+package replicated
+
+import (
+	"testing"
+	"time"
+)
+
+var patientMachines = layout{3, time.Second, time.Millisecond}
+
+func TestOwnerWhoseStoreHangsIsReplaced(t *testing.T) {
+	t.Parallel()
+	simulate(t, patientMachines, func(c *cluster) {
+		w := c.owner()
+		w.storeBlocks.Store(true)
+		c.work.Go(func() { _ = w.write(0) })
+		c.converge(c.machines[1:]...)
+		wantError(c.t, w.owner.Confirm())
+
+		_ = c.owner().replica.Transfer(c.ctx, w.self)
+		for range 20 {
+			if pause(c.ctx, tick) && w.replica.IsLeader() {
+				c.t.Fatal("the machine was elected while its store hangs")
+			}
+		}
+		c.verify()
+	})
+}
+
+func TestWriteStallDoesNotDeposeTheOwner(t *testing.T) {
+	t.Parallel()
+	simulate(t, patientMachines, func(c *cluster) {
+		w := c.owner()
+		w.storeBlocks.Store(true)
+		c.work.Go(func() {
+			defer c.heal()
+			for i := 0; i < 4 && pause(c.ctx, callTimeout/2); i++ {
+				_ = applySynced(w.store, w.store.NewBatch()) // stands for the writes of a compaction
+			}
+		})
+		must(c.t, w.write(0))
+	})
+}
+
+func TestLargeBatchDoesNotDeposeTheOwner(t *testing.T) {
+	t.Parallel()
+	simulate(t, threeMachines, func(c *cluster) {
+		w := c.owner()
+		w.storeBlocks.Store(true)
+		time.AfterFunc(callTimeout+3*time.Second/2, c.heal)
+		must(c.t, w.write(2<<20))
+	})
+}
