@@ -53,3 +53,34 @@ func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
 		t.Errorf("not in doubt: %v", err)
 	}
 }
+
+func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 2, "fra", "syd")
+	fra := s.nodes["fra"]
+	if err := fra.CreateFabric(within(t), "other", api.FabricSpec{Name: "_system"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range s.names {
+		s.awaitMembers(name, "other", "_system", s.names...)
+	}
+	tenant, err := fra.Fabric("other", "_system")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = fra.EvictSlowly(within(t), "syd", func() {
+		eventually(t, "syd joins the tenant again", func() bool {
+			members := tenant.Status().Members
+			_, joined := members.ByName("syd")
+			return joined && members.Evicted() > 0
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "only fra counts for stability", func() bool { return len(tenant.Status().Members.Counted()) == 1 })
+
+	s.stop("syd")
+	s.startEmpty("syd", "fra")
+	s.awaitMembers("syd", "other", "_system", s.names...)
+}

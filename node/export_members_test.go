@@ -41,3 +41,19 @@ func (n *Node) ReplacePartly(ctx context.Context, locations ...string) error {
 	e.steps = e.steps[:1]
 	return e.run(ctx)
 }
+
+// EvictSlowly evicts a location from the planet, and calls pause before the step for the system fabric.
+func (n *Node) EvictSlowly(ctx context.Context, location string, pause func()) error {
+	e := evictor{node: n, request: api.Eviction{Locations: []string{location}}}
+	if err := e.plan(ctx); err != nil {
+		return err
+	}
+	steps, last := e.steps, len(e.steps)-1
+	e.steps = steps[:last]
+	if err := e.run(ctx); err != nil {
+		return err
+	}
+	pause()
+	e.steps = steps[last:]
+	return e.run(ctx)
+}

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -91,6 +93,28 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 		}
 	}
 	return nil
+}
+
+// completeEvictions runs at the anchor of a fabric. If that is a tenant's _system, it evicts the members that the planet has evicted: no list
+// keeps a running location from joining again before the last step of its eviction. It reports whether there were none.
+func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
+	if h.reg.Name != systemID {
+		return true
+	}
+	status := h.fabric.Status()
+	planet := p.system.fabric.Status().Members // read second, so that it has every location that checkJoin has let in
+	done = true
+	for _, former := range planet.Closed() {
+		m, joined := status.Members.ByName(former.Name)
+		if !joined || m.Origin == status.Self || slices.ContainsFunc(planet.Counted(), func(c member.Member) bool { return c.Name == m.Name }) {
+			continue
+		}
+		done = false
+		if err := p.node.evict(ctx, h, m.Name, m.Origin); err != nil {
+			p.node.log.Debug("not evicted yet", "fabric", h.reg.ID, "location", m.Name, "error", err)
+		}
+	}
+	return done
 }
 
 // awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics, which would answer 404 until then.

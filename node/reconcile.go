@@ -229,7 +229,8 @@ func (h *hosted) governListed(ctx context.Context, l listing.Listing) (done bool
 			n.log.Debug("not listed as anchor yet", "fabric", h.reg.ID, "error", err)
 		}
 	}
-	return h.bury(ctx, l) && l.Anchor == here
+	buried, evicted := h.bury(ctx, l), n.placement().completeEvictions(ctx, h)
+	return buried && evicted && l.Anchor == here
 }
 
 // succeed makes the first founder that still stands the anchor, when the anchor is one that dropped the fabric before it
