@@ -23,6 +23,7 @@ type backups struct {
 	cfg        *Config
 	net        env.Net
 	log        *slog.Logger
+	unrecorded kv.DB // the store below the shipper
 	shipper    *backup.Shipper
 	repository *backup.Repository // nil without backup.to
 	bucket     *s3.Bucket         // of the repository
@@ -30,7 +31,7 @@ type backups struct {
 
 // openBackups routes the writes of a store through a shipper. It makes no request, so an object store that is down does not delay a start.
 func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backups, err error) {
-	b, c := &backups{cfg: cfg, net: e.Net, log: log}, cfg.Backup
+	b, c := &backups{cfg: cfg, net: e.Net, log: log, unrecorded: db.writer}, cfg.Backup
 	if c.To != "" {
 		if b.repository, b.bucket, err = c.ObjectStore.open(c.To, cfg.Location.Name, cfg.Encryption, e.Net); err != nil {
 			return nil, fmt.Errorf("%w: backup: %w", ErrConfiguration, err)
@@ -52,6 +53,9 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 			}
 		}})
 	db.writer = b.shipper.DB()
+	if err := b.resume(db); err != nil {
+		return nil, err
+	}
 	return b, nil
 }
 
@@ -119,20 +123,26 @@ func (b *backups) snapshot(ctx context.Context, address string) error {
 // flushTimeout fits into the time that a process has to stop, after the handover of its fabrics.
 const flushTimeout = 1500 * time.Millisecond
 
-// close ships the last writes. The store must be open, and have no writers left.
-func (b *backups) close(ctx context.Context) {
+// close ships the last writes and closes the store, which must have no writers left.
+func (b *backups) close(ctx context.Context, db *store) error {
 	if b == nil {
-		return
+		return db.Close()
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
+	var handoff *backup.Handoff
 	// A requested snapshot that was cancelled may still be reading the store.
-	if err := b.shipper.Exclusive(ctx, func() error { return b.shipper.Flush(ctx) }); err != nil {
+	err := b.shipper.Exclusive(ctx, func() (err error) {
+		handoff, err = b.shipper.Close(ctx)
+		return err
+	})
+	if err != nil {
 		b.log.Warn("the backup lacks the last writes until the next start", "error", err)
 	}
 	if b.bucket != nil {
 		b.bucket.Close()
 	}
+	return b.closeStore(db, handoff)
 }
 
 var (

@@ -26,6 +26,27 @@ func useObjectStore(t testing.TB, cfg *node.Config, handler http.Handler) {
 		S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
 }
 
+func TestHandoverLinksTheBackup(t *testing.T) {
+	t.Parallel()
+	var links atomic.Int64
+	var shipping node.Config
+	useObjectStore(t, &shipping, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, _ = io.Copy(io.Discard, r.Body); r.Method != http.MethodPut {
+			w.WriteHeader(http.StatusForbidden)
+		} else if strings.Contains(r.URL.Path, "-after-") {
+			links.Add(1)
+		}
+	}))
+	g := newMachineGroup(t, func(c *node.Config) {
+		c.Backup.To, c.Backup.ObjectStore = shipping.Backup.To, shipping.Backup.ObjectStore
+	})
+	g.start(0, 1, 2)
+	eventually(t, "a handover without a gap", func() bool { // a busy machine may miss the last upload
+		g.moveTo((g.owner(0, 1, 2) + 1) % 3)
+		return links.Load() > 0
+	})
+}
+
 // BenchmarkShipping compares the processor time of inserts over HTTP at a location that ships its log and at one that does not. They take
 // turns, so that other load on the machine affects both alike. The times include the clients, and a server that discards the uploads.
 func BenchmarkShipping(b *testing.B) {

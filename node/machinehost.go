@@ -15,6 +15,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -29,13 +30,15 @@ type machineHost struct {
 	url    string
 	// forgetting is held while a location runs here. That destroys data keys itself, at moments when it takes no backup.
 	forgetting sync.Mutex
+	handoff    handoffWatch
 }
 
 // ownership is what a Node runs on in a location of several machines.
 type ownership struct {
 	machine.Ownership
-	url   string
-	level uint32 // of features
+	url     string
+	level   uint32 // of features
+	handoff *backup.Handoff
 }
 
 func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
@@ -46,6 +49,7 @@ func (h *machineHost) storeOptions(failed func(error)) pebble.Options {
 
 // OpenStore implements machine.Host.
 func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
+	h.handoff.current.Store(nil) // a copy from another machine may follow, which Intercept does not see
 	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
 	if err != nil {
 		return nil, err
@@ -105,7 +109,7 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 
 // StartLocation implements machine.Host.
 func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (machine.Location, error) {
-	owned := &ownership{Ownership: o, url: h.url}
+	owned := &ownership{Ownership: o, url: h.url, handoff: h.handoff.current.Swap(nil)}
 	if err := owned.chooseLevel(h.cfg.Machine.featureLevel()); err != nil {
 		return nil, err
 	}
@@ -141,6 +145,9 @@ func (h *machineHost) newShared() shared {
 
 // Intercept implements machine.Host.
 func (h *machineHost) Intercept(batch iter.Seq[kv.Operation], apply func() error) error {
+	if h.cfg.Backup.To != "" {
+		h.handoff.observe(batch)
+	}
 	return h.shared.followed.Apply(batch, apply)
 }
 

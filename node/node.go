@@ -304,7 +304,7 @@ func (n *Node) go_(work func(context.Context)) {
 func (n *Node) openStore() error {
 	var err error
 	if owned := n.shared.owned; owned != nil {
-		n.db = &store{DB: owned.Store.DB, writer: owned.Store}
+		n.db = &store{DB: owned.Store.DB, writer: owned.Store, handoff: owned.handoff}
 	} else if n.db, err = openOwnStore(n); err != nil {
 		return err
 	} else {
@@ -485,9 +485,8 @@ func (n *Node) end(ctx context.Context) error {
 	for _, h := range n.all() {
 		failed = append(failed, h.close())
 	}
-	n.backups.close(ctx)
 	if n.db != nil {
-		failed = append(failed, n.db.Close())
+		failed = append(failed, n.backups.close(ctx, n.db))
 	}
 	n.traces.close(ctx)
 	if n.last != nil {

@@ -65,6 +65,7 @@ var (
 	identityKey  = []byte("nl")
 	backupKey    = []byte("nb") // see healthmetrics.go
 	backupGapKey = []byte("nc") // see backups.go
+	handoffKey   = []byte("nk") // see backuphandoff.go
 	levelKey     = []byte("nv") // see machinelevel.go
 	numberKey    = []byte("nn")
 	droppedKeys  = []byte("nd")

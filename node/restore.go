@@ -75,7 +75,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 		return nil, err
 	}
 	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool {
-		return name == engineFolder || name == spoolName || name == machine.LogFolder || name == machine.DamagedFolder
+		return name == engineFolder || name == spoolName || name == handoffFile || name == machine.LogFolder || name == machine.DamagedFolder
 	})
 	size, err := r.copyFiles(ctx, fs, names)
 	if err == nil {

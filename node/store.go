@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -16,6 +17,8 @@ type store struct {
 	writer kv.DB // takes the batches: DB itself, or what passes them on to it
 	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
 	delegated sync.Map
+	handoff   *backup.Handoff // of the last shipper, if the store was opened as that left it
+	folder    *handoffFolder  // nil in a location of several machines
 }
 
 // of returns the store that a fabric writes to.
@@ -62,6 +65,8 @@ func (s *store) Close() error { return s.writer.Close() }
 
 // openOwnStore opens the store of a location that has one machine.
 func openOwnStore(n *Node) (*store, error) {
+	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
+	closed := folder.fingerprint()
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
@@ -75,5 +80,5 @@ func openOwnStore(n *Node) (*store, error) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
-	return &store{DB: db, writer: db}, nil
+	return &store{DB: db, writer: db, handoff: folder.take(closed), folder: folder}, nil
 }

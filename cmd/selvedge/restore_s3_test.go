@@ -97,9 +97,9 @@ type s3Story struct {
 // serve starts the location with this index on a folder.
 func (s *s3Story) serve(index int, folder, settings string) *node.Node {
 	s.Helper()
-	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+2)}[index]
+	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+1)}[min(index, 1)]
 	cfg, err := node.LoadConfig(fmt.Appendf(nil, "location: {name: %s}\ndata: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-both-of-them, %s\n%s",
-		[]string{"fra", "syd"}[index], filepath.Join(s.dir, folder), s.port+index, s.port+2+index, role, settings), s.environment)
+		[]string{"fra", "syd", "tok"}[index], filepath.Join(s.dir, folder), s.port+2*index, s.port+2*index+1, role, settings), s.environment)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -112,6 +112,15 @@ func (s *s3Story) serve(index int, folder, settings string) *node.Node {
 	return n
 }
 
+func (s *s3Story) stop(nodes ...*node.Node) {
+	s.Helper()
+	for _, n := range nodes {
+		if err := n.Close(s.Context()); err != nil {
+			s.Fatal(err)
+		}
+	}
+}
+
 // run runs a line of the page at fra.
 func (s *s3Story) run(line string) result {
 	s.Helper()
@@ -122,8 +131,14 @@ func (s *s3Story) run(line string) result {
 // await repeats a command that depends on replication.
 func (s *s3Story) await(line string, code int, text string) {
 	s.Helper()
+	var r result
+	defer func() {
+		if s.Failed() {
+			s.Log(r.out, r.err)
+		}
+	}()
 	awaitTrue(s.T, line, func() bool {
-		r := s.run(line)
+		r = s.run(line)
 		return r.code == code && strings.Contains(r.out+r.err, text)
 	})
 }
@@ -192,11 +207,7 @@ func TestBackupToS3(t *testing.T) {
 	s.run("restore s3://backups/once --data ./once --encryption-key-file backup.key").want(t, exitDone)
 	s.run("verify ./once --encryption-key-file backup.key").want(t, exitDone)
 
-	for _, n := range []*node.Node{syd, fra} {
-		if err := n.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	s.stop(syd, fra)
 	if err := os.RemoveAll(s.dir); err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +215,23 @@ func TestBackupToS3(t *testing.T) {
 	s.run(verify+" --location syd").want(t, exitFailed, "backups of fra")
 	s.run(at(blocks[4][1], second.Add(time.Hour))).want(t, exitFailed, "does not cover", "it covers")
 	s.run(at(blocks[4][1], second)).want(t, exitDone, "ready to start")
-	if got := s.digest(s.serve(0, "restored", settings)); got != want {
+	fra = s.serve(0, "restored", settings)
+	if got := s.digest(fra); got != want {
 		t.Errorf("the restored digest is %q, want %q", got, want)
 	}
+	s.restoreDowntime(fra, settings, backUp, blocks[3][1])
+}
+
+// restoreDowntime restores a time at which the location did not run. It repeats the restart if a busy machine has missed the last upload.
+func (s *s3Story) restoreDowntime(fra *node.Node, settings, backUp, restore string) {
+	s.run(backUp).want(s.T, exitDone)
+	s.await(`put customers/last {"email":"last"} --fabric shop`, exitDone, "")
+	awaitTrue(s.T, "a restart without a gap", func() bool {
+		s.stop(fra)
+		time.Sleep(2 * time.Millisecond)
+		down := time.Now().Format(time.RFC3339Nano)
+		fra = s.serve(0, "restored", settings)
+		s.run(backUp).want(s.T, exitDone)
+		return strings.Contains(s.run(strings.Replace(restore, "2026-01-31T14:05:00Z", down, 1)+" --as down --replace").out, "imported 3")
+	})
 }

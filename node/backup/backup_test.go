@@ -171,8 +171,7 @@ func TestCrashAndStop(t *testing.T) {
 		w.bucket.down.Store(nil)
 		w.pass(2 * time.Minute)
 		last := w.write(1, 8, 0)[0]
-		w.crash()
-		w.must(w.shipper.Flush(w.Context()))
+		w.stop()
 		w.wantCovered(shipped, last)
 		w.wantRefused(&unshipped.at, ErrNotCovered)
 		w.wantDamage(0)

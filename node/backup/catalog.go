@@ -27,6 +27,8 @@ type snapshotEntry struct {
 	serial int64     // orders snapshots even if a clock was set back
 	next   segmentID // has the first batch after the snapshot
 	timeMs int64
+	// parent is set if the object is a link. The state is then the one at the end of the parent's log.
+	parent *snapshotEntry
 }
 
 const (
@@ -38,6 +40,8 @@ const (
 type catalog struct {
 	snapshots []snapshotEntry // by serial
 	segments  map[segmentID]segmentEntry
+	links     []link
+	starts    []snapshotEntry // the snapshots, and each usable link after its parent
 }
 
 // Locations lists the locations that have a snapshot in a bucket.
@@ -75,14 +79,17 @@ func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
 	}
 	c := &catalog{segments: map[segmentID]segmentEntry{}}
 	for _, o := range objects {
-		id, s := segmentID{}, segmentEntry{Object: o}
+		id, s, l := segmentID{}, segmentEntry{Object: o}, link{Object: o}
 		if _, err := fmt.Sscanf(o.Name[len(prefix):], segmentPattern+"\n", &id.generation, &id.number, &s.untilMs); err == nil {
 			c.segments[id] = s
+		} else if _, err := fmt.Sscanf(o.Name[len(prefix):], linkPattern+"\n", &l.generation, &l.after.generation, &l.after.number); err == nil {
+			c.links = append(c.links, l)
 		}
 	}
 	if c.snapshots, err = r.snapshots(ctx); err == nil && len(c.snapshots) == 0 {
 		err = fmt.Errorf("there is no complete snapshot of the location %s", r.Location)
 	}
+	c.resolveLinks()
 	return c, err
 }
 
@@ -115,7 +122,7 @@ func (r Range) String() string {
 
 func (c *catalog) ranges() (all []Range) {
 	reached := map[uint64]int64{} // by generation, the first segment that no earlier range has
-	for _, s := range c.snapshots {
+	for _, s := range c.starts {
 		if s.next.number < reached[s.next.generation] {
 			continue
 		}

@@ -62,6 +62,8 @@ type recorder struct {
 	latest [len(stripeLocks{})]kv.Pending
 	// bypassed means that writers use the store directly, so latest is empty.
 	bypassed bool
+	// closed refuses writes, which the log would lack. It changes under applying.
+	closed bool
 }
 
 type recordedBatch struct {
@@ -117,6 +119,9 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	}
 	r.applying.RLock()
 	defer r.applying.RUnlock()
+	if r.closed {
+		return nil, kv.ErrClosed
+	}
 	r.stripes.each(b.stripes, (*sync.Mutex).Lock)
 	defer r.stripes.each(b.stripes, (*sync.Mutex).Unlock)
 	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.

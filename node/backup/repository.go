@@ -3,6 +3,7 @@
 // A snapshot is a copy of all keys and values in chunks. Chunks are named by their content and end where the keys say, so
 // snapshots share what has not changed, whichever files the store keeps it in. A generation is an unbroken run of the
 // store's batches, shipped in numbered segments. The state of a time is a snapshot plus the following batches of its generation.
+// After a clean stop, a link lets the next generation begin with the last state of the one before, until it has its own snapshot.
 //
 // # Guarantees
 //
@@ -17,6 +18,7 @@
 //	snapshots/LOCATION/SERIAL-GENERATION-SEGMENT-TIME   a manifest in JSON
 //	chunks/LOCATION/HMAC                                operations
 //	log/LOCATION/GENERATION-SEGMENT-UNTIL               batches: time (8 bytes), length (uvarint), operations
+//	log/LOCATION/GENERATION-after-GENERATION-SEGMENTS   a link, without content
 //
 // Times are Unix milliseconds. An operation is a kind (1 byte) and two byte strings, each after its length (uvarint).
 // An object is the version (1 byte), the name of a key (16), a salt (32), and its content in S2 under AES-256-GCM.

@@ -59,8 +59,9 @@ func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 	case len(bases) > 1:
 		return nil, c.ambiguityError()
 	}
-	p.segments, _ = c.follow(bases[0], p.beforeMs)
-	if p.manifest, err = r.manifest(ctx, bases[0]); err != nil {
+	var snapshot snapshotEntry
+	snapshot, p.segments = c.chain(bases[0], p.beforeMs)
+	if p.manifest, err = r.manifest(ctx, snapshot); err != nil {
 		return nil, err
 	}
 	p.Store = p.manifest.Store
@@ -71,10 +72,10 @@ func (c *catalog) ambiguityError() error {
 	return fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
 }
 
-// currentGeneration returns the generation of the last snapshot, and the end of any other log that seems newer. The times of the uploads
+// currentGeneration returns the generation of the last snapshot or its last successor, and the end of any other log that seems newer. The times of the uploads
 // tell a second writer, which is an error, from a predecessor whose clock was ahead.
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
-	last := c.snapshots[len(c.snapshots)-1]
+	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
 	name = last.next.generationName()
 	endMs, firstUploadMs, lastUploadMs := c.newest(name), last.Modified.UnixMilli(), last.Modified.UnixMilli()
 	for id, s := range c.segments {
@@ -117,10 +118,10 @@ func (c *catalog) newest(generation string) (timeMs int64) {
 	return timeMs
 }
 
-// bases returns the last snapshot before a time for each generation that covers it.
+// bases returns the last start before a time for each generation that covers it.
 func (c *catalog) bases(timeMs int64, generation string) (found []snapshotEntry) {
 	tried := map[uint64]bool{}
-	for _, s := range slices.Backward(c.snapshots) {
+	for _, s := range slices.Backward(c.starts) {
 		if s.timeMs > timeMs || tried[s.next.generation] || !s.next.matches(generation) {
 			continue
 		}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"time"
 )
@@ -29,7 +30,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
 }
 
-// expire returns the snapshots that stay, and the names of the manifests and segments that no time after the cutoff needs.
+// expire returns the snapshots that stay, and the names of the manifests (with the links) and segments that no time after the cutoff needs.
 // Generations can overlap, so each one that reaches the cutoff keeps its own base.
 func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
 	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
@@ -39,11 +40,23 @@ func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segme
 			needsBase[id.generation] = true
 		}
 	}
+	needsLink := maps.Clone(needsBase)
+	for _, s := range c.snapshots {
+		if isOld(s.Object, s.timeMs) {
+			delete(needsLink, s.next.generation)
+		}
+	}
+	linked := c.neededByLinks(needsLink)
+	for _, l := range c.links {
+		if l.stale || isOld(l.Object, 0) && !linked[l.Name] { // a stale link must not outlast the log that shows it to be stale
+			manifests = append(manifests, l.Name)
+		}
+	}
 	firstNeeded := map[uint64]int64{} // segment numbers, by generation
 	keptOld := false
 	for _, s := range slices.Backward(c.snapshots) {
 		if isOld(s.Object, s.timeMs) {
-			if keptOld && !needsBase[s.next.generation] {
+			if keptOld && !needsBase[s.next.generation] && !linked[s.Name] {
 				manifests = append(manifests, s.Name)
 				continue
 			}
@@ -52,7 +65,7 @@ func (c *catalog) expire(cutoffMs int64) (kept []snapshotEntry, manifests, segme
 		kept, firstNeeded[s.next.generation] = append(kept, s), s.next.number
 	}
 	for id, s := range c.segments {
-		if first, hasBase := firstNeeded[id.generation]; isOld(s.Object, s.untilMs) && (!hasBase || id.number < first) {
+		if first, hasBase := firstNeeded[id.generation]; isOld(s.Object, s.untilMs) && (!hasBase || id.number < first) && !linked[s.Name] {
 			segments = append(segments, s.Name)
 		}
 	}

@@ -64,7 +64,7 @@ type sealedSegment struct {
 // size estimates the memory of a segment in the queue.
 func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 64) }
 
-// NewShipper returns a shipper that records nothing until Run is called.
+// NewShipper returns a shipper that records nothing until Resume or Run is called.
 func NewShipper(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, snapshotTurn: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
 	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, limit: cfg.BufferBytes, due: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
@@ -107,8 +107,8 @@ func (s *Shipper) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// Flush ships the last writes, after Run has returned. It does not wait for an object store that is known to fail.
-func (s *Shipper) Flush(ctx context.Context) error {
+// flush ships the last writes. It does not wait for an object store that is known to fail.
+func (s *Shipper) flush(ctx context.Context) error {
 	if s.failing.Load() {
 		return errors.New("the object store does not take uploads")
 	}
@@ -144,15 +144,18 @@ func (s *Shipper) seal() {
 	if err != nil {
 		s.recorder.abandon()
 	} else if open.untilMs > 0 { // otherwise none of it is durable
-		sealed := sealedSegment{open.generation, name, data, open.untilMs}
-		s.recorder.buffered.Add(sealed.size())
-		s.mu.Lock()
-		s.queue = append(s.queue, sealed)
-		s.mu.Unlock()
+		s.enqueue(sealedSegment{open.generation, name, data, open.untilMs})
 	}
 	if cause := errors.Join(open.end, err); cause != nil {
 		s.cfg.Log.Warn("the backup has a gap from now until its next snapshot, which begins as soon as possible", "cause", cause)
 	}
+}
+
+func (s *Shipper) enqueue(sealed sealedSegment) {
+	s.recorder.buffered.Add(sealed.size())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = append(s.queue, sealed)
 }
 
 // drain uploads the queue in order, so that the log in the bucket never has a hole.

@@ -24,9 +24,11 @@ func (r *Repository) Verify(ctx context.Context, progress func(done, total int64
 	var objects []Object
 	listed := map[string]bool{}
 	first := map[uint64]int64{} // by generation, the first segment that a snapshot needs
-	for _, s := range slices.Backward(c.snapshots) {
+	for _, s := range slices.Backward(c.starts) {
 		first[s.next.generation] = s.next.number
-		objects = append(objects, s.Object)
+		if objects = append(objects, s.Object); s.parent != nil {
+			continue
+		}
 		m, err := r.manifest(ctx, s)
 		if err != nil && !isUnreadable(err) { // an unreadable one is reported with the other objects
 			return report, err

@@ -112,10 +112,23 @@ func (w *world) useKeys(text string) {
 	w.cfg.Repository = &Repository{Bucket: w.bucket, Location: "fra", Keys: keys}
 }
 
-func (w *world) start() {
+func (w *world) stop() *Handoff {
+	w.crash()
+	h, err := w.shipper.Close(w.Context())
+	w.must(err)
+	return h
+}
+
+func (w *world) start() { w.resume(nil) }
+
+func (w *world) resume(from *Handoff) {
 	ctx, cancel := context.WithCancel(w.Context())
 	w.cfg.GapStartMs = w.gapStartMs.Load()
 	shipper := NewShipper(w.cfg)
+	if from != nil {
+		shipper.Resume(*from)
+		kvtest.Put(w, shipper.DB(), fmt.Sprint("start-", w.random.Uint64()), "written before Run")
+	}
 	var running sync.WaitGroup
 	running.Go(func() { shipper.Run(ctx) })
 	w.shipper, w.crash = shipper, func() {

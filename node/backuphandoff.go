@@ -1,0 +1,147 @@
+package node
+
+import (
+	"bytes"
+	"encoding/json"
+	"iter"
+	"strings"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// A backup continues across a stop only with proof that the store was not written in between. The proof must not need the help of
+// the writer, which may be an older version. A single machine takes it from the store's files, and several from their shared log.
+
+const (
+	handoffFile     = "SELVEDGE-BACKUP"
+	maxHandoffBytes = 64 << 10
+)
+
+// storeFingerprint changes whenever a store is opened for writing, because that begins a new write-ahead log.
+type storeFingerprint struct {
+	NewestLog string `json:"newestLog"`
+	Clean     string `json:"clean"` // the content of pebble.CleanFile, empty unless the store is closed
+}
+
+type savedHandoff struct {
+	backup.Handoff
+	Fingerprint storeFingerprint `json:"fingerprint"`
+}
+
+// handoffFolder keeps the handoff of a single machine. What it cannot read counts as no proof.
+type handoffFolder struct {
+	fs  disk.FS
+	dir string
+}
+
+func (f handoffFolder) fingerprint() storeFingerprint {
+	names, _ := f.fs.List(f.dir)
+	newest := ""
+	for _, name := range names {
+		if strings.TrimLeft(name, "0123456789") == ".log" && (len(name) > len(newest) || len(name) == len(newest) && name > newest) {
+			newest = name
+		}
+	}
+	clean, _ := disk.ReadFile(f.fs, f.fs.PathJoin(f.dir, pebble.CleanFile), maxHandoffBytes)
+	return storeFingerprint{newest, string(clean)}
+}
+
+// save follows the closing of the store. lastLog is from before that, because another process may have had the store since.
+func (f handoffFolder) save(h backup.Handoff, lastLog string) error {
+	closed := f.fingerprint()
+	if closed.Clean == "" || lastLog == "" || closed.NewestLog != lastLog {
+		return nil
+	}
+	data, err := json.Marshal(savedHandoff{h, closed})
+	if err != nil {
+		return err
+	}
+	return disk.WriteAtomic(f.fs, f.fs.PathJoin(f.dir, handoffFile), data)
+}
+
+// take removes the handoff, and returns it if it matches the fingerprint from before the store was opened.
+func (f handoffFolder) take(closed storeFingerprint) *backup.Handoff {
+	var saved savedHandoff
+	file := f.fs.PathJoin(f.dir, handoffFile)
+	data, err := disk.ReadFile(f.fs, file, maxHandoffBytes)
+	if err != nil || f.fs.Remove(file) != nil || json.Unmarshal(data, &saved) != nil || saved.Fingerprint != closed {
+		return nil
+	}
+	return &saved.Handoff
+}
+
+// announceHandoff tells the other machines through a batch that leaves the store unchanged.
+func announceHandoff(db kv.DB, h backup.Handoff) error {
+	data, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	batch := db.NewBatch()
+	batch.Set(handoffKey, data)
+	batch.Delete(handoffKey)
+	return newRegistry(db).apply(batch)
+}
+
+// handoffWatch holds an announced handoff until the next write to this machine's store.
+type handoffWatch struct {
+	current atomic.Pointer[backup.Handoff]
+}
+
+// observe must see every batch. It lets the feature level pass, which a new owner stores before it has a shipper.
+func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
+	for op := range batch {
+		switch {
+		case op.Kind == kv.OpSet && bytes.Equal(op.Key, handoffKey):
+			h := &backup.Handoff{}
+			if json.Unmarshal(op.Value, h) != nil {
+				h = nil
+			}
+			w.current.Store(h)
+		case op.Kind == kv.OpDelete && bytes.Equal(op.Key, handoffKey), op.Kind == kv.OpSet && bytes.Equal(op.Key, levelKey):
+		default:
+			w.current.Store(nil)
+			return
+		}
+	}
+}
+
+// resume continues the history of the previous shipper, if the store is as that left it.
+func (b *backups) resume(db *store) error {
+	if db.handoff == nil || !b.shipper.Resume(*db.handoff) {
+		return nil
+	}
+	b.log.Info("the backup continues without a gap")
+	if db.folder != nil {
+		return nil
+	}
+	level, found, err := db.Get(levelKey)
+	if err != nil || !found {
+		return err
+	}
+	return newRegistry(db).put(levelKey, json.RawMessage(level)) // so that the shipped log has it too
+}
+
+// closeStore closes the store, and leaves the handoff, if there is one, to the next shipper.
+func (b *backups) closeStore(db *store, h *backup.Handoff) (err error) {
+	var lost error
+	switch {
+	case h == nil:
+		err = db.Close()
+	case db.folder == nil:
+		lost = announceHandoff(b.unrecorded, *h)
+		err = db.Close()
+	default:
+		lastLog := db.folder.fingerprint().NewestLog
+		if err = db.Close(); err == nil {
+			lost = db.folder.save(*h, lastLog)
+		}
+	}
+	if lost != nil {
+		b.log.Warn("the backup has a gap from now until the snapshot after the next start", "error", lost)
+	}
+	return err
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// handoffSample has version 1 of the format.
+const handoffSample = `{"version":1,"generation":7,"segments":2,"untilMs":9,"store":{"format":3,"encrypted":false},"fingerprint":{"newestLog":"000002.log","clean":"{}"}}`
+
+var sampledHandoff = backup.Handoff{Version: 1, Generation: 7, Segments: 2, UntilMs: 9, Store: backup.StoreInfo{Format: 3}}
+
+func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, b := &handoffFolder{disk.Real(), t.TempDir()}, &backups{log: slog.New(slog.DiscardHandler)}
+	openAndClose := func(h *backup.Handoff) {
+		db, err := pebble.Open(f.dir, pebble.Options{})
+		must(err)
+		must(b.closeStore(&store{DB: db, writer: db, folder: f}, h))
+	}
+	if openAndClose(&sampledHandoff); f.take(f.fingerprint()) == nil || f.take(f.fingerprint()) != nil {
+		t.Error("the handoff must count once")
+	}
+	openAndClose(&sampledHandoff)
+	clean := f.fingerprint().Clean
+	openAndClose(nil)
+	must(os.WriteFile(filepath.Join(f.dir, pebble.CleanFile), []byte(clean), 0o600)) // early versions leave it as it was
+	if f.take(f.fingerprint()) != nil {
+		t.Error("the handoff has outlasted another process")
+	}
+	must(os.WriteFile(filepath.Join(f.dir, handoffFile), []byte(handoffSample), 0o600))
+	if h := f.take(storeFingerprint{"000002.log", "{}"}); h == nil || *h != sampledHandoff {
+		t.Errorf("the sample reads as %v", h)
+	}
+}
+
+func TestHandoffEndsWithTheNextWrite(t *testing.T) {
+	t.Parallel()
+	var w handoffWatch
+	holdsAfter := func(batch ...kv.Operation) bool {
+		w.observe(slices.Values(batch))
+		return w.current.Load() != nil
+	}
+	level := kv.Operation{Kind: kv.OpSet, Key: levelKey}
+	if !holdsAfter(kv.Operation{Kind: kv.OpSet, Key: handoffKey, Value: []byte(handoffSample)}, kv.Operation{Kind: kv.OpDelete, Key: handoffKey}) || !holdsAfter(level) {
+		t.Error("the handoff is lost")
+	}
+	if holdsAfter(level, kv.Operation{Kind: kv.OpDelete, Key: numberKey}) {
+		t.Error("the handoff has outlasted a write")
+	}
+}
