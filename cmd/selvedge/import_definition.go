@@ -21,6 +21,7 @@ restores the collection with its indexes, CRDT types, schema and promises. It wr
 type definitionFlags struct {
 	name           string
 	none, rowsOnly bool
+	withSeals      bool            // the caller restores the seals after the import
 	file           *definitionFile // nil if there is none
 }
 

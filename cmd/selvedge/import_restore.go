@@ -32,7 +32,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 		return nil, nil
 	}
 	r := &collectionRestore{client: c, file: d.name, create: missing, extend: missing}
-	want := a.adaptDefinition(d.file, o.to)
+	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
 	if !missing {
 		if err := r.compare(ctx, &want, resumed); err != nil {
@@ -48,7 +48,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 }
 
 // adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
-func (a *app) adaptDefinition(file *definitionFile, target string) client.Definition {
+func (a *app) adaptDefinition(file *definitionFile, target string, withSeals bool) client.Definition {
 	d := file.Collection
 	d.Name, d.Properties = target, maps.Clone(d.Properties)
 	if !strings.HasPrefix(target, "_") {
@@ -62,7 +62,7 @@ func (a *app) adaptDefinition(file *definitionFile, target string) client.Defini
 		}
 	}
 	setInvariants(&d, invariants)
-	if len(invariants.Increasing) > 0 {
+	if len(invariants.Increasing) > 0 && !withSeals {
 		fmt.Fprintf(a.err, "warning: an export has no seals: seal again those values of %s that were sealed\n", plain([]string{strings.Join(invariants.Increasing, ", ")})[0])
 	}
 	var keys map[string]json.RawMessage

@@ -31,6 +31,7 @@ func TestRestoreOneCollection(t *testing.T) {
 	l.send(t, `PATCH /document/declared/k {"email":"damaged","stock":3}`)
 	restore("declared", "--overwrite").want(t, exitDone)
 	wantState("declared", states["declared"])
+	restore("series", "--overwrite").want(t, exitFailed, "duplicate")
 	restore("tree", "--as", "copy").want(t, exitDone)
 	wantState("copy", strings.ReplaceAll(states["tree"], `"tree"`, `"copy"`))
 	l.send(t, `POST /document/tree {"_key":"later"}`)
@@ -38,6 +39,37 @@ func TestRestoreOneCollection(t *testing.T) {
 		restore(kind, "--replace").want(t, exitDone)
 		wantState(kind, want)
 	}
+}
+
+func TestRestoreBringsSealsBack(t *testing.T) {
+	t.Parallel()
+	l := startExportLocation(t)
+	l.send(t, `POST /collection {"name":"lots","invariants":{"increasing":["top.bid","views"]}}`,
+		`POST /document/lots [{"_key":"sold","top":{"by":"<ana>","bid":5}},{"_key":"open","top":{"bid":5}},{"_key":"unsold"}]`,
+		`PUT /document/lots/sold/seal {"field":"top.bid"}`, `PUT /document/lots/unsold/seal {"field":"top.bid"}`)
+	folder := filepath.Join(t.TempDir(), "backup")
+	l.command(t, "backup", folder).want(t, exitDone)
+	restore := func(args ...string) result {
+		return l.command(t, append([]string{"restore", folder, "--collection", "lots", "--as", "copy"}, args...)...)
+	}
+	bid := func(key string) result { return l.command(t, "put", "copy/"+key, `{"top":{"bid":9}}`) }
+
+	// An interrupted restore has left a document without its seal, and a late bid has changed it.
+	l.send(t, `POST /collection {"name":"copy","invariants":{"increasing":["top.bid","views"]}}`, `POST /document/copy {"_key":"sold","top":{"bid":6}}`)
+	restore().want(t, exitFailed, "interrupted", "--replace")
+	restore("--overwrite").want(t, exitFailed, "incomplete")
+	if r := restore("--overwrite", "--on-error", "skip"); !strings.Contains(r.err, `in "sold" is not restored`) {
+		t.Errorf("no warning: %s", r.err)
+	}
+	bid("sold").want(t, exitDone)
+
+	for _, flag := range []string{"--replace", "--overwrite"} {
+		restore(flag).want(t, exitDone, "imported 3")
+		bid("sold").want(t, exitFailed, "sealed")
+		bid("unsold").want(t, exitFailed, "sealed")
+	}
+	bid("open").want(t, exitDone)
+	l.send(t, `PATCH /document/copy/sold {"views":1}`)
 }
 
 func TestRestoreReadsTheCallersTenant(t *testing.T) {

@@ -87,13 +87,20 @@ func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error 
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
 func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
-	_, err = planet.Collection(ctx, o.target)
+	existing, err := planet.Collection(ctx, o.target)
 	switch {
 	case client.NumOf(err) == client.NumCollectionNotFound:
 		return false, nil
 	case err == nil && !o.replace && !o.overwrite:
 		return true, advise(fmt.Errorf("the collection %s exists", o.target),
-			"--as NAME restores beside it, --replace drops it first, and --overwrite writes the documents into it")
+			"--as NAME restores beside it, --replace drops it first, and --overwrite writes the documents into it; "+
+				"if an interrupted restore has left it, it is incomplete: use --replace")
+	case err == nil && o.overwrite && !o.rowsOnly && existing.Timeseries != nil:
+		var points int64
+		if points, err = planet.Count(ctx, o.target); err == nil && points > 0 {
+			err = advise(fmt.Errorf("%s is a time series, so --overwrite would duplicate the points that it has", o.target),
+				"use --replace or --as NAME; with --rows-only, all points of the backup are appended")
+		}
 	}
 	return true, err
 }
@@ -133,6 +140,9 @@ func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fa
 	if client.NumOf(err) == client.NumCollectionNotFound {
 		return advise(fmt.Errorf("the backup has no collection %s in the fabric %s", o.name, fabric), "if it was dropped, use an earlier backup, or a time before the drop with --at")
 	}
+	if err == nil {
+		err = o.extractSeals(ctx, a, source, file)
+	}
 	if err != nil {
 		return fmt.Errorf("read %s from the backup: %w", o.name, err)
 	}
@@ -158,8 +168,19 @@ func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client,
 		return err
 	}
 	a.in = documents
-	return a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
-		reading: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly}})
+	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
+		reading: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
+	if err == nil {
+		err = o.loadSeals(ctx, a, planet, file)
+	}
+	if err != nil {
+		flag := "--replace"
+		if exists && o.overwrite || o.rowsOnly {
+			flag = "--overwrite"
+		}
+		fmt.Fprintf(a.err, "warning: the restore of %s is incomplete; to finish it, repeat the command with %s\n", o.target, flag)
+	}
+	return err
 }
 
 // drop removes the target, unless the import would then refuse to create it.
