@@ -45,7 +45,9 @@ func (r *Request) audit(err error) {
 		return
 	}
 	status := r.statusOf(err)
-	if r.Codec != nil {
+	if r.unfinished {
+		status = http.StatusInternalServerError
+	} else if r.Codec != nil {
 		status = r.Codec.Status()
 	}
 	if !r.isAudited(r.Operation, status) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -66,6 +67,17 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 		}
 		return c.reach(collection, write)
 	})
+	if c.speculative {
+		var b Batch
+		cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
+		err := s.Offload.Run(ctx, &offload.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
+			Fetch: func(ctx context.Context, run *query.Execution) (more bool, err error) {
+				cu.run = run
+				b, err = s.fetch(ctx, c, cu)
+				return b.More, err
+			}})
+		return b, err
+	}
 	run, err := s.start(ctx, c, asked)
 	if err != nil {
 		return Batch{}, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
@@ -27,8 +28,9 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	c.followed = need == routing.Contents && r.Visit.Followed
+	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
 	err := s.openFabric(ctx, c, e)
-	if c.followed && (err != nil || !readableWhenFollowed(c.Fabric, r.Resource)) {
+	if c.followed && (err != nil || !r.fitsFollowed()) {
 		r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
 		return r.Detour
 	}
@@ -59,6 +61,11 @@ func (r *Request) need() routing.Need {
 	switch r.Operation.Machine {
 	case operation.OnOwner, operation.OnOwnerRecalling:
 		return routing.Settings
+	case operation.OnAnyMachineIfShort:
+		if !r.Replayable {
+			break
+		}
+		fallthrough
 	case operation.OnAnyMachine:
 		if r.Transaction == "" && e.Durability == "" && !e.Routing.Forwarded && waitsForNoLocation(e.Consistency) {
 			return routing.Contents
@@ -67,14 +74,53 @@ func (r *Request) need() routing.Need {
 	return routing.Running
 }
 
+// fitsFollowed checks the collections that are known before the verb. A query may read the definitions of graphs and saved queries.
+func (r *Request) fitsFollowed() bool {
+	f := r.Call.Fabric
+	if !r.Call.speculative {
+		coll, ok := f.Collection(r.Resource)
+		return ok && readableWhenFollowed(coll)
+	}
+	for _, name := range [...]string{GraphsCollection, queryworker.Collection} {
+		if coll, ok := f.Collection(name); ok && coll.AllowAsync {
+			return false
+		}
+	}
+	return true
+}
+
+// admitSpeculative is admit for a query on a followed copy. It waits only briefly for a turn, because a move would cut it off.
+func (r *Request) admitSpeculative(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, r.service.Offload.Budget)
+	defer cancel()
+	return r.service.tenants.BeginSpeculative(ctx, &r.Call.work, r.Call.Tenant, r.Operation.Class)
+}
+
+// acceptSpeculative counts a query that this machine is about to answer.
+func (r *Request) acceptSpeculative() error {
+	c := r.Call
+	if err := c.work.Accept(); err != nil {
+		return err
+	}
+	c.speculative = false
+	c.Received(r.BodyBytes)
+	r.service.counts.started.Add(1)
+	return nil
+}
+
+// abandonSpeculative leaves a query to the fabric's machine, which also reports its errors.
+func (r *Request) abandonSpeculative() {
+	r.service.tenants.End(&r.Call.work)
+	r.Detour = &routing.Elsewhere{Machine: r.Visit.Machine}
+}
+
 func waitsForNoLocation(consistency string) bool {
 	return consistency == "" || consistency == "session" || consistency == "eventual"
 }
 
 // readableWhenFollowed reports whether the store alone has all that a read of a collection needs. An asynchronous write may be
 // acknowledged before other machines have it.
-func readableWhenFollowed(f *fabric.Fabric, collection string) bool {
-	coll, ok := f.Collection(collection)
-	return ok && coll.HoldsDocuments() && !coll.Derived && !coll.AllowAsync && !coll.Promises.Strong() &&
-		!strings.HasPrefix(collection, "_") && waitsForNoLocation(coll.Extra[extraConsistency])
+func readableWhenFollowed(coll *fabric.Collection) bool {
+	return coll.HoldsDocuments() && !coll.Derived && !coll.AllowAsync && !coll.Promises.Strong() &&
+		!strings.HasPrefix(coll.Name, "_") && waitsForNoLocation(coll.Extra[extraConsistency])
 }

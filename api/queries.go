@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -205,9 +206,13 @@ func (s *Service) QueryTracking(_ context.Context, c *Call) Tracking {
 }
 
 // SetQueryTracking changes it, until the process ends. The lists grow no longer than the configuration allows.
-func (s *Service) SetQueryTracking(_ context.Context, c *Call, t Tracking) Tracking {
-	s.queries.SetTracking(c.area(), t)
-	return s.queries.Tracking(c.area())
+func (s *Service) SetQueryTracking(_ context.Context, c *Call, t Tracking) (Tracking, error) {
+	if s.Offload == nil {
+		s.queries.SetTracking(c.area(), t)
+	} else if err := s.Offload.Properties.Set(offload.Change{Fabric: c.area(), Tracking: t}); err != nil {
+		return t, Wrap(ShuttingDown, err)
+	}
+	return s.queries.Tracking(c.area()), nil
 }
 
 // Function describes a function of the query language, Rule one of the planner.
@@ -247,7 +252,9 @@ func (s *Service) start(ctx context.Context, c *Call, r query.Request) (*query.E
 
 // failedQuery is the error of a query. One that has written in a transaction dooms it, as that is not taken back.
 func (s *Service) failedQuery(ctx context.Context, c *Call, in rows.Transaction, err error) *Error {
-	s.counts.failed.Add(1)
+	if !c.speculative {
+		s.counts.failed.Add(1)
+	}
 	e := AsError(err)
 	if e.Code == QueryKilled && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		e = Fail(DeadlineExceeded, "the query was ended; Selvedge-Deadline gives it more time")

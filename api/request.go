@@ -32,8 +32,10 @@ type Request struct {
 
 	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must leave it after Do.
 	Visit *routing.Visit
-	// Detour is routing.ErrMoving or a *routing.Elsewhere if Do has not run the request. Nothing is then read, answered, metered or audited.
+	// Detour is routing.ErrMoving or a *routing.Elsewhere if Do has not run the request. Nothing is then answered, counted or audited.
 	Detour error
+	// Replayable says that the gateway can forward the request even after its body was read. Otherwise a Detour leaves the body unread.
+	Replayable bool
 
 	service    *Service
 	ctx        context.Context // the context passed to Do; it has no deadline if there is a Codec
@@ -42,6 +44,7 @@ type Request struct {
 	ticketFor  string // the feeds that the ticket covers
 	forwarded  bool   // another location has answered, and has written the audit entry
 	tentative  bool   // the gateway repeats the parts of a refused request, and those are audited
+	unfinished bool   // Do has not returned, so a Close comes from a panic
 	auditedErr error  // of a nested operation, whose entry stands for the whole request
 }
 
@@ -75,7 +78,18 @@ type Codec interface {
 func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
 	defer func() { r.Close(err) }()
-	if err = r.run(verb); r.Detour != nil {
+	r.unfinished = true
+	err = r.answer(verb)
+	r.unfinished = false
+	return err
+}
+
+func (r *Request) answer(verb Verb) error {
+	err := r.run(verb)
+	if err != nil && r.Call.speculative {
+		r.abandonSpeculative()
+	}
+	if r.Detour != nil {
 		return r.Detour
 	}
 	if err != nil && r.Call.remote != nil && r.Codec != nil {
@@ -280,6 +294,9 @@ func (r *Request) admit(ctx context.Context) error {
 	if op.Unmetered {
 		return nil
 	}
+	if c.speculative {
+		return r.admitSpeculative(ctx)
+	}
 	err := r.service.tenants.Begin(ctx, &c.work, c.Tenant, op.Class)
 	if err == nil && op.Grows() {
 		err = c.work.CheckStorage()
@@ -297,6 +314,9 @@ func (r *Request) admit(ctx context.Context) error {
 // locations must first have the data that the request read or wrote.
 func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	c := r.Call
+	if c.speculative {
+		return r.acceptSpeculative() // its level waits for no location
+	}
 	if !wrote {
 		if err := c.checkStrongRead(); err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
@@ -202,6 +203,7 @@ type Service struct {
 	Sessions SessionDirectory
 	Tracer   *tracing.Tracer // nil while tracing is off
 	Routes   *routing.Table  // nil in a location of one machine
+	Offload  *offload.Runner // nil in a location of one machine
 }
 
 // New makes a service. Close ends what it keeps between requests.
@@ -217,6 +219,9 @@ func New(cfg Config) *Service {
 	if s.Routes != nil {
 		s.leases = &fabricLeases{service: s, pulls: map[routing.Fabric][]stream.Holder{}}
 		s.Routes.SetLeases(s.leases)
+	}
+	if s.Routes != nil && cfg.Queries != nil {
+		s.Offload = offload.New(cfg.Queries, cfg.Env, readableWhenFollowed)
 	}
 	s.tenants = newMeter(s, &cfg)
 	s.audit = s.openAudit(&cfg)
@@ -298,6 +303,7 @@ type Call struct {
 	remote      *remote      // set when it has to run at another location
 	forwarded   bool         // it runs here for another location
 	followed    bool         // it reads the followed copy of a fabric that runs on another machine
+	speculative bool         // it is a query on such a copy, and is forwarded if it fails
 	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work

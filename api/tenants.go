@@ -124,7 +124,7 @@ func queryGrows(text string) bool {
 
 // Received counts bytes of the request's body.
 func (c *Call) Received(bytes int) {
-	if c.work.Tenant != nil {
+	if c.work.Tenant != nil && !c.speculative {
 		c.work.Tenant.Received(bytes)
 	}
 }

@@ -60,6 +60,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
 	l.handleFollower()
 	collectAccounts(d.node, conn)
+	publishQueryProperties(&d.node.web.service.Offload.Properties, conn)
 	conn.Start()
 	defer conn.Wait()
 	defer context.AfterFunc(d.stopping, func() {

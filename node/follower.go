@@ -53,6 +53,7 @@ func (f *follower) start(ctx context.Context) error {
 		return err
 	}
 	f.flush = reportAccounts(n, f.Owner)
+	followQueryProperties(&n.web.service.Offload.Properties, f.Owner)
 	f.handleOwner()
 	f.Owner.Start()
 	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), runtime.GOMAXPROCS(0)})

@@ -37,6 +37,32 @@ func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) er
 	return err
 }
 
+// BeginSpeculative is Begin for a request that may yet be left to another machine. It counts only at Accept, but the tenant is
+// charged for its processor time in any case.
+func (m *Meter) BeginSpeculative(ctx context.Context, w *Work, name string, class Class) error {
+	*w = Work{Tenant: m.enter(name), class: class, since: m.Now()}
+	if err := w.checkLimits(); err != nil {
+		return err
+	}
+	return w.takeTurn(ctx)
+}
+
+// Accept counts a speculative request. It fails with *LimitError if the tenant has reached a limit in the meantime.
+func (w *Work) Accept() error {
+	err := w.checkLimits()
+	if err == nil {
+		w.Tenant.requests[w.class].Add(1)
+	}
+	return err
+}
+
+func (w *Work) checkLimits() error {
+	if l := w.Tenant.limits(); l != nil {
+		return w.Tenant.checkLimits(w.class, w.Now(), l)
+	}
+	return nil
+}
+
 // BeginBackground starts background work and waits for its turn. The tenant is charged for it, and no limit refuses it.
 func (m *Meter) BeginBackground(ctx context.Context, w *Work, name string) {
 	*w = Work{Tenant: m.enter(name), since: m.Now()}

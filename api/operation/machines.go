@@ -13,6 +13,8 @@ const (
 	OnFabricMachine
 	// OnAnyMachine reads one collection and keeps no state, so a followed copy can usually answer it.
 	OnAnyMachine
+	// OnAnyMachineIfShort is a query. A machine may try it on a followed copy, and leaves it to the fabric's machine if that fails.
+	OnAnyMachineIfShort
 )
 
 func machineOf(s *Spec) Machine {
@@ -20,6 +22,8 @@ func machineOf(s *Spec) Machine {
 	case "getDocument", "headDocument", "readDocuments", "countDocuments", "listEdges", "getVertex", "getEdge",
 		"getValue", "headValue", "getValues", "countKeyValues", "listKeysOfValues":
 		return OnAnyMachine
+	case "runQuery", "runWorker":
+		return OnAnyMachineIfShort
 	case "getDigest": // it stops the sequencer to pair a snapshot with the watermark
 		return OnFabricMachine
 	case "createFabric", "dropFabric", "setFabricLocations", "setAnchor", "evictLocation", "leaveFabric":

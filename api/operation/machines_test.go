@@ -23,6 +23,8 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 			fits = !s.Data && s.Fabric
 		case OnFabricMachine:
 			fits = !s.WritesSystem && (s.Fabric || s.ID == "visitFunction")
+		case OnAnyMachineIfShort:
+			fits = s.Data && s.Class == Queries && !s.Unmetered
 		case OnAnyMachine:
 			fits = s.Data && s.ReadOnly() && s.Class == Reads && s.Scope == OfCollection
 		}
@@ -30,7 +32,7 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 			t.Errorf("%s: decide in machineOf where it runs, or list it here as reviewed", s.ID)
 		}
 	}
-	if counts[OnAnyMachine] != 12 || counts[OnOwnerRecalling] != 6 {
+	if counts[OnAnyMachine] != 12 || counts[OnAnyMachineIfShort] != 2 || counts[OnOwnerRecalling] != 6 {
 		t.Errorf("machineOf names other operations than there are: %v", counts)
 	}
 }

@@ -148,3 +148,15 @@ func TestAuditLogIsFollowed(t *testing.T) {
 	}
 	t.Errorf("nothing was told: %v", lines.Err())
 }
+
+func TestPanicIsAuditedAsFailed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.server.routes.byID["createCollection"].handle = func(*request) error { panic("boom") }
+	defer func() {
+		if p, got := recover(), w.entries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
+			t.Errorf("after the panic %v: %q", p, got)
+		}
+	}()
+	w.quiet("POST", base+"/collection", `{"name":"c"}`)
+}

@@ -231,7 +231,10 @@ func (q *request) setQueryProperties() error {
 	if err != nil {
 		return err
 	}
-	return q.tracking(q.server.service.SetQueryTracking(q.ctx, &q.call, t))
+	if t, err = q.server.service.SetQueryTracking(q.ctx, &q.call, t); err != nil {
+		return err
+	}
+	return q.tracking(t)
 }
 
 // tracking answers what is noted of queries.

@@ -31,6 +31,9 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 		return false
 	}
 	op, _, _ := s.routes.find(&q.path, hr.Method, q.query)
+	if op != nil && op.Machine == operation.OnAnyMachineIfShort {
+		return hasShortBody(hr) && q.transaction() == "" || s.service.Routes.AnyDelegated(q.path.fabric)
+	}
 	if op == nil || op.Machine != operation.OnFabricMachine {
 		return op != nil && op.Machine == operation.OnAnyMachine
 	}
@@ -47,7 +50,8 @@ type dispatch struct {
 	hr      *http.Request
 	cancel  context.CancelFunc
 	visit   routing.Visit
-	aborted bool // written under the lock of the routing table, and read after the visit
+	aborted bool   // written under the lock of the routing table, and read after the visit
+	body    []byte // non-nil if the request can be replayed
 
 	// Of the last attempt:
 	detour error // see api.Request.Detour
@@ -61,6 +65,12 @@ func (d *dispatch) run() (forwarded bool) {
 		d.acceptRelayed()
 		return false
 	}
+	if d.maySpeculate() {
+		if err := d.keepBody(); err != nil {
+			d.refuse(err)
+			return false
+		}
+	}
 	began := s.service.Monotonic()
 	if d.attempt(); d.detour == nil {
 		return false
@@ -71,6 +81,9 @@ func (d *dispatch) run() (forwarded bool) {
 		timeout = routeTimeout
 	}
 	remaining := func() time.Duration { return began + timeout - s.service.Monotonic() }
+	if explicit && d.body != nil {
+		d.setDeadline(remaining())
+	}
 	for d.detour != nil && !d.forward() {
 		ctx, cancel := context.WithTimeout(d.hr.Context(), remaining())
 		stop := context.AfterFunc(s.streams, cancel)
@@ -81,12 +94,16 @@ func (d *dispatch) run() (forwarded bool) {
 			return d.giveUp()
 		}
 		if explicit {
-			d.hr = d.hr.Clone(d.hr.Context())
-			d.hr.Header.Set("Selvedge-Deadline", max(remaining(), time.Millisecond).Truncate(time.Millisecond).String())
+			d.setDeadline(remaining())
 		}
 		d.attempt()
 	}
 	return d.detour != nil
+}
+
+func (d *dispatch) setDeadline(remaining time.Duration) {
+	d.hr = d.hr.Clone(d.hr.Context())
+	d.hr.Header.Set("Selvedge-Deadline", max(remaining, time.Millisecond).Truncate(time.Millisecond).String())
 }
 
 // attempt answers the request on this machine, or sets d.detour and leaves no trace.
@@ -102,11 +119,14 @@ func (d *dispatch) attempt() {
 	q := s.pool.Get().(*request)
 	q.start(s, d.w, d.hr.WithContext(ctx))
 	d.visit, d.aborted = routing.Visit{Abort: d.abort}, false
-	q.api.Visit = &d.visit
+	q.api.Visit, q.api.Replayable = &d.visit, d.body != nil
 	defer q.end()
 	defer d.leave(q)
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
+	if d.detour != nil {
+		d.rewind()
+	}
 	if d.detour != nil && q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {
 		d.replaceOneTimePassword(q.redeemed)
 	}
@@ -128,7 +148,7 @@ func (d *dispatch) leave(q *request) {
 	switch op := q.api.Operation; {
 	case q.call.Fabric == nil:
 		d.visit.Leave()
-	case op.Machine != operation.OnFabricMachine:
+	case d.visit.Followed || op.Machine != operation.OnFabricMachine && op.Machine != operation.OnAnyMachineIfShort:
 		d.visit.Finish(0)
 	case op.Class == operation.Queries || q.upload != nil:
 		d.visit.Finish(routing.RequestWork + d.server.service.Monotonic() - q.started)

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
@@ -21,10 +22,7 @@ import (
 	engine "github.com/selvedge-db/selvedge/query"
 )
 
-var (
-	matrixMachines  = flag.Int("matrix.machines", 1, "with 3, TestReadMatrix sends its HTTP requests to a follower")
-	matrixDelegated = flag.Bool("matrix.delegated", false, "with -matrix.machines 3, the other follower runs the fabric")
-)
+var matrixDelegated = flag.Bool("matrix.delegated", false, "in TestReadMatrixAtAFollower, the other follower runs the fabric")
 
 // worldFabric is the fabric that moves. Unlike a node, a world lets any machine run it.
 var worldFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
@@ -66,8 +64,14 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 func (w *machinesWorld) startMachine(name string) *testMachine {
 	m, cfg := &testMachine{Planet: w.world, location: w}, w.config
 	m.routes = routing.NewTable(routing.Config{Self: name, Clock: cfg.Env.Clock, Peers: m, Sync: m.sync, Readable: func(f routing.Fabric) bool { return f == worldFabric }})
-	cfg.Planet, cfg.Routes, cfg.Queries = m, m.routes, engine.New(engine.Config{Clock: cfg.Env.Clock, Random: cfg.Env.Rand})
+	cfg.Planet, cfg.Routes, cfg.Queries = m, m.routes, engine.New(engine.Config{Clock: cfg.Env.Clock, Random: cfg.Env.Rand, Limits: engine.Limits{SlowAfter: time.Hour}})
 	service := api.New(cfg)
+	service.Offload.Budget = time.Minute // so that a stall does not change which machine answers
+	if name != routing.Owner {
+		owner := &w.machines[routing.Owner].server.service.Offload.Properties
+		service.Offload.Properties.SendToOwner = owner.Set
+		owner.Watch(service.Offload.Properties.Apply)
+	}
 	var err error
 	if m.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{w.t}, nil))}); err != nil {
 		w.t.Fatal(err)
@@ -130,17 +134,4 @@ func (w *machinesWorld) move(name string, force bool) {
 		announcements.Go(func() { m.routes.Set(worldFabric, name) })
 	}
 	announcements.Wait()
-}
-
-// matrixWorld returns the world that the flags ask for, and the service that runs its fabric.
-func matrixWorld(t *testing.T) (*world, *api.Service) {
-	if *matrixMachines == 1 {
-		w := newWorld(t)
-		return w, w.server.service
-	}
-	w := newMachinesWorld(t)
-	if *matrixDelegated {
-		w.move("b", false)
-	}
-	return w.world, w.runs.Load().server.service
 }

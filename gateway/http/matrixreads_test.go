@@ -90,8 +90,7 @@ type readMatrix struct {
 	callers int
 }
 
-func newReadMatrix(t *testing.T) *readMatrix {
-	w, service := matrixWorld(t)
+func newReadMatrix(t *testing.T, w *world, service *api.Service) *readMatrix {
 	m := &readMatrix{service: service, matrix: &matrix{world: w, parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
 	m.settles.Store(true)
 	m.stock()
@@ -195,7 +194,27 @@ func (m *readMatrix) cells() []cell {
 
 func TestReadMatrix(t *testing.T) {
 	t.Parallel()
-	m := newReadMatrix(t)
+	w := newWorld(t)
+	checkReadMatrix(t, newReadMatrix(t, w, w.server.service))
+}
+
+func TestReadMatrixAtAFollower(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	if *matrixDelegated {
+		w.move("b", false)
+	}
+	m := newReadMatrix(t, w.world, w.runs.Load().server.service)
+	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the shop lists every query as slow
+	before := w.server.service.Figures().Started
+	checkReadMatrix(t, m)
+	answered := int(w.server.service.Figures().Started - before)
+	if t.Logf("the follower has answered %d queries", answered); answered < len(restrictions()) {
+		t.Error("too few queries have run on the followed fabric")
+	}
+}
+
+func checkReadMatrix(t *testing.T, m *readMatrix) {
 	cells := m.cells()
 	for _, r := range restrictions() {
 		p := m.holder(r)

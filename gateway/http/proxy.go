@@ -132,6 +132,9 @@ func (b *proxiedBody) Read(into []byte) (int, error) {
 	b.mu.Unlock()
 	n, err := b.body.Read(into)
 	b.mu.Lock()
+	if b.err == nil && errors.Is(err, io.EOF) {
+		_ = b.control.SetReadDeadline(time.Time{}) // after a replayed body, the deadline would cancel the request
+	}
 	b.err = cmp.Or(b.err, err)
 	return n, err
 }

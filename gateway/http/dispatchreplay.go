@@ -1,0 +1,53 @@
+package http
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+)
+
+// hasShortBody reports whether a request's body is small, and is sent without waiting for an answer.
+func hasShortBody(hr *http.Request) bool {
+	return hr.ContentLength >= 0 && hr.ContentLength <= shortBody && len(hr.Header["Expect"]) == 0
+}
+
+// maySpeculate reports whether the request is a query that this machine may try on a followed fabric.
+func (d *dispatch) maySpeculate() bool {
+	switch d.w.(type) {
+	case *relay, *recorder:
+		return false
+	}
+	var p path
+	if d.hr.Method != http.MethodPost || !hasShortBody(d.hr) || p.cut(d.hr.URL) != nil {
+		return false
+	}
+	if routes := d.server.service.Routes; !routes.Follower() && !routes.AnyDelegated(p.fabric) {
+		return false
+	}
+	op, _, _ := d.server.routes.find(&p, d.hr.Method, query(d.hr.URL.RawQuery))
+	return op != nil && op.Machine == operation.OnAnyMachineIfShort
+}
+
+// keepBody reads the body before the first attempt, so that a move does not wait for the client. The buffer is not pooled,
+// because the front forwards a request after the gateway has returned.
+func (d *dispatch) keepBody() error {
+	d.body = make([]byte, d.hr.ContentLength)
+	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {
+		return api.Fail(api.BadParameter, "the body ended early: %v", err)
+	}
+	_ = http.NewResponseController(d.w).SetReadDeadline(time.Time{}) // the reply reports a closed connection
+	d.hr = d.hr.WithContext(d.hr.Context())                          // a handler must not change the server's request
+	d.rewind()
+	return nil
+}
+
+// rewind lets the next attempt, or another machine, read a kept body.
+func (d *dispatch) rewind() {
+	if len(d.body) > 0 {
+		d.hr.Body = io.NopCloser(bytes.NewReader(d.body))
+	}
+}

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/selvedge-db/selvedge/api/offload"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+)
+
+// Both carry an offload.Change. The notification precedes the reply to any later read index, so a follower knows of a change before
+// it answers a later query.
+const (
+	callSetQueryProperties = "queries.set-properties" // to the owner
+	topicQueryProperties   = "queries.properties"     // to a follower
+)
+
+// publishQueryProperties keeps a follower informed until its connection ends. Call it before the connection starts.
+func publishQueryProperties(p *offload.Properties, follower *rpc.Conn) {
+	rpc.HandleJSON(follower, callSetQueryProperties, func(_ context.Context, c offload.Change) (any, error) { return nil, p.Set(c) })
+	context.AfterFunc(follower.Context(), p.Watch(func(c offload.Change) {
+		if body, err := json.Marshal(c); err != nil || follower.Notify(topicQueryProperties, body) != nil {
+			follower.Close()
+		}
+	}))
+}
+
+// followQueryProperties is the follower's side of publishQueryProperties.
+func followQueryProperties(p *offload.Properties, owner *rpc.Conn) {
+	p.SendToOwner = func(c offload.Change) error {
+		_, err := rpc.CallJSON[any](owner.Context(), owner, callSetQueryProperties, c)
+		return err
+	}
+	owner.Listen(topicQueryProperties, func(body []byte) {
+		var c offload.Change
+		if json.Unmarshal(body, &c) != nil {
+			owner.Close()
+			return
+		}
+		p.Apply(c)
+	})
+}
