@@ -43,7 +43,7 @@ func (s *Shipper) Resume(from Handoff) (resumed bool) {
 	}
 	g := &generation{id: s.cfg.Env.Rand.Uint64()}
 	name := r.prefix(logFolder) + fmt.Sprintf(linkPattern, g.id, from.Generation, from.Segments)
-	data, err := r.encode(name, nil, nil)
+	data, err := r.encode(name, nil, nil, nil)
 	if err != nil {
 		return false
 	}

@@ -52,6 +52,7 @@ var (
 
 // Bucket is a folder in an object store. Its calls end by themselves when the store does not answer.
 type Bucket interface {
+	// Put has no further use for the data when it has succeeded.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get marks the error for a missing object with fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
@@ -106,9 +107,9 @@ func (r *Repository) cipherOf(header []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// encode compresses and encrypts an object. scratch is optional memory for the compression.
-func (r *Repository) encode(name string, content, scratch []byte) ([]byte, error) {
-	header := make([]byte, headerBytes)
+// encode compresses and encrypts an object. scratch and out are optional memory for the compression and the result.
+func (r *Repository) encode(name string, content, scratch, out []byte) ([]byte, error) {
+	header := append(out[:0], make([]byte, headerBytes)...)
 	header[0] = formatVersion
 	copy(header[1:saltOffset], r.Keys.Names()[0])
 	_, _ = rand.Read(header[saltOffset:]) // never fails
@@ -154,7 +155,7 @@ func isUnreadable(err error) bool {
 
 // writeVerified stores an object and reads it back.
 func (r *Repository) writeVerified(ctx context.Context, name string, content []byte) (size int64, err error) {
-	data, err := r.encode(name, content, nil)
+	data, err := r.encode(name, content, nil, nil)
 	if err != nil {
 		return 0, err
 	}

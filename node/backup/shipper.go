@@ -50,8 +50,9 @@ type Shipper struct {
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
 
-	mu    sync.Mutex
-	queue []sealedSegment
+	mu       sync.Mutex
+	queue    []sealedSegment
+	uploaded []byte // memory of an uploaded segment, for the encryption of the next
 }
 
 type sealedSegment struct {
@@ -140,7 +141,11 @@ func (s *Shipper) seal() {
 	s.recorder.buffered.Add(-int64(len(open.data)))
 	r := s.cfg.Repository
 	name := r.prefix(logFolder) + fmt.Sprintf(segmentPattern, open.generation.id, open.number, open.untilMs)
-	data, err := r.encode(name, open.data, s.scratch)
+	s.mu.Lock()
+	out := s.uploaded
+	s.uploaded = nil
+	s.mu.Unlock()
+	data, err := r.encode(name, open.data, s.scratch, out)
 	if err != nil {
 		s.recorder.abandon()
 	} else if open.untilMs > 0 { // otherwise none of it is durable
@@ -171,6 +176,9 @@ func (s *Shipper) drain(ctx context.Context) error {
 			return err
 		}
 		s.queue[0], s.queue = sealedSegment{}, s.queue[1:]
+		if len(s.queue) == 0 && cap(next.data) <= 2*segmentBytes { // a backlog must not hold more memory than it counts
+			s.uploaded = next.data
+		}
 		s.failing.Store(false)
 		s.recorder.buffered.Add(-next.size())
 		next.generation.shippedMs.Store(next.untilMs)
