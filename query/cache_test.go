@@ -24,3 +24,11 @@ func TestPlanOfAnEmptyCollectionEndsWhenItGrows(t *testing.T) {
 		}
 	}
 }
+
+// A TTL index hides expired documents while it is still being built, and is not among the indexes then.
+func TestPlanEndsWhenDocumentsBeginToExpire(t *testing.T) {
+	t.Parallel()
+	if same(&rows.Collection{Number: 1}, &rows.Collection{Number: 1, Expires: true}) {
+		t.Error("the cached plan would return expired documents")
+	}
+}
