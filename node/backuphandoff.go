@@ -114,7 +114,7 @@ func (b *backups) resume(db *store) error {
 	if db.handoff == nil || !b.shipper.Resume(*db.handoff) {
 		return nil
 	}
-	b.log.Info("the backup continues without a gap")
+	b.log.Info("the store is as the last backup left it, so its history is continued")
 	if db.folder != nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 	"github.com/selvedge-db/selvedge/cluster/listing"
@@ -101,20 +102,37 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 	if h.reg.Name != systemID {
 		return true
 	}
-	status := h.fabric.Status()
-	planet := p.system.fabric.Status().Members // read second, so that it has every location that checkJoin has let in
-	done = true
-	for _, former := range planet.Closed() {
-		m, joined := status.Members.ByName(former.Name)
-		if !joined || m.Origin == status.Self || slices.ContainsFunc(planet.Counted(), func(c member.Member) bool { return c.Name == m.Name }) {
-			continue
-		}
-		done = false
-		if err := p.node.evict(ctx, h, m.Name, m.Origin); err != nil {
-			p.node.log.Debug("not evicted yet", "fabric", h.reg.ID, "location", m.Name, "error", err)
+	status, before := h.fabric.Status(), p.system.fabric.Status()
+	if len(evictedMembers(status.Members, status.Self, before.Members)) == 0 {
+		return true
+	}
+	// The member may be a replacement whose join of the planet has not arrived here. The planet's anchor has that join.
+	anchor := before.Members.Anchor()
+	waiting, cancel := context.WithTimeout(ctx, standingTimeout)
+	defer cancel()
+	if anchor != before.Self && p.system.runner().Await(waiting, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{anchor}}) != nil {
+		return false
+	}
+	planet := p.system.fabric.Status().Members
+	if planet.Anchor() != anchor {
+		return false
+	}
+	for _, m := range evictedMembers(status.Members, status.Self, planet) {
+		err := p.node.evict(ctx, h, m.Name, m.Origin)
+		p.node.log.Info("evicting a location that has left the planet", "fabric", h.reg.ID, "other", m.Name, "error", err)
+	}
+	return false
+}
+
+// evictedMembers returns the other members of a fabric that the planet has evicted and not admitted again.
+func evictedMembers(members member.Table, self clock.Origin, planet member.Table) (evicted []member.Member) {
+	for _, m := range members.Remaining() {
+		sameName := func(other member.Member) bool { return other.Name == m.Name }
+		if m.Origin != self && slices.ContainsFunc(planet.Closed(), sameName) && !slices.ContainsFunc(planet.Counted(), sameName) {
+			evicted = append(evicted, m)
 		}
 	}
-	return done
+	return evicted
 }
 
 // awaitFabrics delays the start of a location that has just joined the planet until it has joined its fabrics, which would answer 404 until then.

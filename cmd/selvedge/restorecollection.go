@@ -175,10 +175,12 @@ func (o *recoveryFlags) load(ctx context.Context, a *app, planet *client.Client,
 	}
 	if err != nil {
 		flag := "--replace"
-		if exists && o.overwrite || o.rowsOnly {
+		if _, series := definition.Collection.Properties["timeseries"]; series && o.rowsOnly {
+			flag = "--as and a new name, since --rows-only would append the points again"
+		} else if !series && (exists && o.overwrite || o.rowsOnly) {
 			flag = "--overwrite"
 		}
-		fmt.Fprintf(a.err, "warning: the restore of %s is incomplete; to finish it, repeat the command with %s\n", o.target, flag)
+		fmt.Fprintf(a.err, "warning: the restore of %s may be incomplete; when the error below is corrected, repeat the command with %s\n", o.target, flag)
 	}
 	return err
 }
