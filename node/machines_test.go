@@ -126,7 +126,11 @@ func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
 	others := []int{(old + 1) % 3, (old + 2) % 3}
 	g.isolated.Store(&g.configs[old].Machine.Listen)
 	<-time.After(300 * time.Millisecond) // the lease has run out, long before raft notices the cut
-	g.wantNoAnswer(g.client(old))
+	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if g.client(old).Ready(short) == nil { // a read could also be held up by a commit that the cut has caught
+		t.Error("an owner answers without a lease")
+	}
 	if _, err := g.client(old).Insert(within(t), "c", struct{}{}, client.WriteOptions{}); err == nil {
 		t.Fatal("a minority has acknowledged a write")
 	}
