@@ -70,7 +70,8 @@ type Log struct {
 	cancel        context.CancelFunc
 	writer        sync.WaitGroup
 
-	reported       uint64 // lost entries that were reported; only the writer uses it
+	reporting      sync.Mutex // a writer that ends may still report when the next one has begun
+	reported       uint64     // lost entries that were reported
 	reportedMinute int64
 }
 
@@ -254,6 +255,8 @@ func (l *Log) write() {
 
 // report reports failed commits and lost entries, at most once a minute and at the end.
 func (l *Log) report(err error, end bool) {
+	l.reporting.Lock()
+	defer l.reporting.Unlock()
 	lost, now := l.lost.Load(), l.cfg.Clock.WallMs()/minute
 	if err == nil && lost == l.reported || now == l.reportedMinute && !end {
 		return
