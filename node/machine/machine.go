@@ -198,7 +198,7 @@ func (m *Machine) Failed() <-chan error { return m.failed }
 // Members manages the machines of the location.
 func (m *Machine) Members() *Membership { return m.members }
 
-// drainTimeout is how long a machine that stops waits for the requests that it has passed on.
+// drainTimeout is how long a machine that stops waits for the requests that it has passed on, unless Config.Timeout allows for longer pauses.
 const drainTimeout = 2 * time.Second
 
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
@@ -208,7 +208,7 @@ func (m *Machine) Close(ctx context.Context) error {
 		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
 			m.state.pause(ctx, v, recheckInterval)
 		}
-		drain, cancel := context.WithTimeout(ctx, drainTimeout)
+		drain, cancel := context.WithTimeout(ctx, max(drainTimeout, m.cfg.silenceTimeout()))
 		defer cancel()
 		m.clients.direct.Shutdown(drain)
 		m.clients.forwarded.Shutdown(drain)

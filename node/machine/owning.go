@@ -119,19 +119,21 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 	if reason == "" || !replica.IsLeader() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	transfer, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	next := l.machine.members.successor(ctx, replica)
+	next := l.machine.members.successor(transfer, replica)
 	if next == nil {
 		return false
 	}
-	if err := replica.Transfer(ctx, next.member); err != nil {
+	if err := replica.Transfer(transfer, next.member); err != nil {
 		l.cfg.Log.Warn("the handover has failed", "to", nameOf(next.member.ID), "error", err)
 		return false
 	}
 	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
-	// Until the successor serves, other machines may still send their clients here.
-	for r := next.poll(ctx); r != nil && !r.Serving; r = next.poll(ctx) {
+	// Until the successor serves, other machines may still send their clients here. One that has many fabrics to open needs a while.
+	ctx, cancel = context.WithTimeout(ctx, holdTimeout)
+	defer cancel()
+	for r := next.poll(ctx); r != nil && !r.Serving && (r.Leader && r.Unfit == "" || transfer.Err() == nil); r = next.poll(ctx) {
 		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
 	}
 	return true
