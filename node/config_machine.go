@@ -19,6 +19,7 @@ type MachineConfig struct {
 	// Tests set these to play an earlier version or a busy machine.
 	level           uint32
 	balanceInterval time.Duration
+	queryBudget     time.Duration // replaces that of short queries
 	processorTime   func() time.Duration
 }
 

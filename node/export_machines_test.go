@@ -19,3 +19,6 @@ func (m *MachineConfig) PlayLoad(share float64) {
 		return time.Duration(share * float64(runtime.GOMAXPROCS(0)) * float64(time.Since(began)))
 	}
 }
+
+// SetQueryBudget keeps a slow test machine from passing short queries on.
+func (m *MachineConfig) SetQueryBudget(budget time.Duration) { m.queryBudget = budget }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 // keepQuerying writes and reads c with queries through each client. None may fail or miss the write before it.
@@ -41,7 +42,7 @@ func keepQuerying(t *testing.T, clients ...*client.Client) (stop func()) {
 
 func TestFollowerAnswersShortQueriesItself(t *testing.T) {
 	t.Parallel()
-	g := newMachineGroup(t, nil)
+	g := newMachineGroup(t, func(c *node.Config) { c.Machine.SetQueryBudget(900 * time.Millisecond) })
 	g.start(0, 1, 2)
 	g.createFabric("shop")
 	owner := g.owner(0, 1, 2)

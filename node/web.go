@@ -112,6 +112,9 @@ func (n *Node) openWeb() error {
 	service := api.New(api.Config{Planet: planet, Routes: n.routes, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy, Tracer: n.traces.tracer})
 	n.web.service = service
+	if budget := n.cfg.Machine.queryBudget; budget > 0 {
+		service.Offload.Budget = budget
+	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	service.FlushFollowers = n.web.flushFollowers

@@ -198,8 +198,8 @@ func (m *Machine) Failed() <-chan error { return m.failed }
 // Members manages the machines of the location.
 func (m *Machine) Members() *Membership { return m.members }
 
-// drainTimeout is how long a machine that stops waits for the requests that it has passed on, unless Config.Timeout allows for longer pauses.
-const drainTimeout = 2 * time.Second
+// handoverTimeout is how long a machine that stops waits for the transfer of the leadership, and then for the requests that it has passed on.
+func (c *Config) handoverTimeout() time.Duration { return max(2*time.Second, c.silenceTimeout()) }
 
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
 func (m *Machine) Close(ctx context.Context) error {
@@ -208,8 +208,12 @@ func (m *Machine) Close(ctx context.Context) error {
 		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
 			m.state.pause(ctx, v, recheckInterval)
 		}
-		drain, cancel := context.WithTimeout(ctx, max(drainTimeout, m.cfg.silenceTimeout()))
+		drain, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
 		defer cancel()
+		// This machine may not have heard of its successor yet. If it does not soon, a refusal is better than a broken connection.
+		holding, stopHolding := context.WithTimeout(drain, m.cfg.handoverTimeout()/2)
+		defer stopHolding()
+		context.AfterFunc(holding, func() { m.state.update(func(v *view) { v.refusing = true }) })
 		m.clients.direct.Shutdown(drain)
 		m.clients.forwarded.Shutdown(drain)
 		_ = m.control.Close() // its listener cannot fail to close

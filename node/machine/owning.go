@@ -119,7 +119,7 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 	if reason == "" || !replica.IsLeader() {
 		return false
 	}
-	transfer, cancel := context.WithTimeout(ctx, pollTimeout)
+	transfer, cancel := context.WithTimeout(ctx, l.cfg.handoverTimeout())
 	defer cancel()
 	next := l.machine.members.successor(transfer, replica)
 	if next == nil {
@@ -133,7 +133,7 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 	// Until the successor serves, other machines may still send their clients here. One that has many fabrics to open needs a while.
 	ctx, cancel = context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
-	for r := next.poll(ctx); r != nil && !r.Serving && (r.Leader && r.Unfit == "" || transfer.Err() == nil); r = next.poll(ctx) {
+	for r := next.poll(ctx); r != nil && !r.Serving && r.Unfit == "" && (r.Leader || transfer.Err() == nil); r = next.poll(ctx) {
 		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)
 	}
 	return true

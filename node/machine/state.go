@@ -30,6 +30,7 @@ type view struct {
 	badClock bool // it has disagreed with the last trusted clock of an owner
 	drained  bool
 	stopping bool
+	refusing bool // it stops, and no longer holds requests
 	lowDisk  bool
 	removed  bool // the leader does not list this machine
 
@@ -112,7 +113,7 @@ func (s *state) hold(ctx context.Context, attempt func(*view) bool) bool {
 		if attempt(v) {
 			return true
 		}
-		if v.stopping && !v.runsServices() {
+		if v.refusing {
 			return false
 		}
 		s.pause(ctx, v, recheckInterval)
