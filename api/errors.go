@@ -70,6 +70,14 @@ const (
 	StillReferenced           = errcode.StillReferenced
 	InvariantBroken           = errcode.InvariantBroken
 	UpgradeNeeded             = errcode.UpgradeNeeded
+	RegionNotFound            = errcode.RegionNotFound
+	RegionExists              = errcode.RegionExists
+	WrongScope                = errcode.WrongScope
+	OutsideRegion             = errcode.OutsideRegion
+	RegionUnreachable         = errcode.RegionUnreachable
+	SubjectMoving             = errcode.SubjectMoving
+	SubjectMoved              = errcode.SubjectMoved
+	SubjectErased             = errcode.SubjectErased
 	HomeUnreachable           = errcode.HomeUnreachable
 	OutOfBounds               = errcode.OutOfBounds
 	RightsUnreachable         = errcode.RightsUnreachable

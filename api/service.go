@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
@@ -160,6 +161,8 @@ type Config struct {
 	TenantLimits func(tenant string) *TenantLimits
 	// Routes is nil in a location of one machine.
 	Routes *routing.Table
+	// Regions is nil for a service without regions.
+	Regions regional.Directory
 }
 
 // Service runs the verbs of one location. It is safe for concurrent use.
@@ -202,6 +205,7 @@ type Service struct {
 
 	Sites         Sites
 	SubjectLimits SubjectLimits
+	Regions       regional.Directory // nil for a service without regions
 
 	// FlushFollowers, unless nil, fetches the usage, audit entries and counters that other machines of the location have not reported yet.
 	FlushFollowers func()
@@ -225,6 +229,7 @@ func New(cfg Config) *Service {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
+	s.Regions = cfg.Regions
 	s.functions = newFunctionRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes

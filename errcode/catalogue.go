@@ -202,7 +202,7 @@ const (
 
 // Catalogue returns every row, in the order of the documentation. The copy belongs to the caller.
 func Catalogue() []Row {
-	out := append(dataRows(), queryRows()...)
+	out := append(append(dataRows(), queryRows()...), regionRows()...)
 	return append(append(append(append(out, sessionRows()...), graphRows()...), tenantRows()...), fileRows()...)
 }
 

@@ -86,7 +86,7 @@ func fromFabric(c fabric.Code) Code {
 		return NotRaised
 	case fabric.Sealed:
 		return Sealed
-	case fabric.PromisePending, fabric.DerivedRows:
+	case fabric.PromisePending, fabric.DerivedRows, fabric.WrongScope, fabric.SubjectMoving, fabric.SubjectMoved, fabric.SubjectErased:
 		return Code(c) // both packages spell these codes alike
 	}
 	return Internal

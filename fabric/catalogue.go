@@ -141,6 +141,9 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if err := declarable(&spec, len(declarations) > 0); err != nil {
 			return nil, err
 		}
+		if err := checkNewPlacement(&spec, declarations); err != nil {
+			return nil, err
+		}
 		if err := checkNewPromises(s, &spec, declarations); err != nil {
 			return nil, err
 		}

@@ -41,6 +41,9 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 			}
 		}
 	}
+	if key, err = (placementCheck{c, p, collection}).document(&w, key); err != nil {
+		return err
+	}
 	if collection.Promises.Strong() {
 		if isHome, failed := (constraintCheck{c, p}).atHome(collection, key); failed != nil {
 			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(failed)
@@ -107,6 +110,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 		return err
 	}
 	if !w.admitted {
+		if err := d.checkPlacingField(next); err != nil {
+			return err
+		}
 		if err := admit(d, next, generated); err != nil {
 			return err
 		}

@@ -37,6 +37,8 @@ func (f *Fabric) JoinLevel() uint32 {
 	}
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	switch {
+	case f.Scope.Region != "" || f.Schema().HasPlaced():
+		return feature.Regions
 	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
 		return feature.Cells // a member may have begun to write cells, even if none has arrived here
 	case f.Core().state.Load().members.HasRoutes():

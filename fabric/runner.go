@@ -17,6 +17,7 @@ type Config struct {
 	DB      kv.DB
 	Env     env.Env
 	Options Options
+	Scope   Scope
 	// ApplyWaits says that DB.Apply returns only when its batch is durable.
 	ApplyWaits bool
 	// Trust is asked on the sequencing side, before anything is stamped or vouched for, why the clock in Env must not be
@@ -46,6 +47,8 @@ type Config struct {
 // Fabric is one database at one location, running: a Core with the goroutines that drive it. All that it writes goes through
 // the pipeline.
 type Fabric struct {
+	Scope Scope // never changes
+
 	cfg      Config
 	pipeline *commitPipeline
 	stop     context.CancelFunc // ends upkeep
@@ -66,6 +69,7 @@ func (cfg Config) withDefaults() Config {
 		// This is the newest entry of this location that readers can have seen.
 		cfg.Options.System = func() clock.Time { return system.Core().state.Load().own }
 	}
+	cfg.Options.Region = cfg.Scope.Region
 	cfg.Options.PointsApart, cfg.Options.Mixed = true, cfg.Feature != nil
 	return cfg
 }
@@ -78,7 +82,7 @@ func Open(cfg Config) (*Fabric, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	f := &Fabric{cfg: cfg, stop: stop}
+	f := &Fabric{Scope: cfg.Scope, cfg: cfg, stop: stop}
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
 	go f.pipeline.sequence()

@@ -132,6 +132,10 @@ func (c *Core) preparePoints(p *Prepared, writes []PointsWrite) *Error {
 			if total += len(writes[i].Series[k].Times); total > maxColumnPoints {
 				return failure(TooLarge, "the transaction brings more than %d points", maxColumnPoints).in(collection.Name, "")
 			}
+			if err := (placementCheck{c, p, collection}).series(writes[i].Series[k].Keys); err != nil {
+				err.Index = k
+				return err
+			}
 			if bad := g.AddColumns(&writes[i].Series[k]); bad != nil {
 				err := invalidPoint(collection, bad)
 				err.Message = fmt.Sprintf("series %d, point %d: %s", k, bad.Point, err.Message)

@@ -53,6 +53,9 @@ func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w
 	if err := pointWrite(collection, &w); err != nil {
 		return err
 	}
+	if err := (placementCheck{c, p, collection}).point(w.Document); err != nil {
+		return err
+	}
 	g := c.gathering(p, collection)
 	if bad := g.AddDocument(position, w.Document); bad != nil {
 		return invalidPoint(collection, bad)
@@ -64,6 +67,9 @@ func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w
 // writeTx adds a point to an interactive transaction. Later reads of the transaction see it.
 func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWritten, error) {
 	if err := pointWrite(collection, &w); err != nil {
+		return TxWritten{}, err
+	}
+	if err := (placementCheck{t.core, &t.state, collection}).point(w.Document); err != nil {
 		return TxWritten{}, err
 	}
 	if len(t.written)+len(t.points) >= t.core.limits.Writes {

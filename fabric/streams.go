@@ -175,6 +175,9 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 		}
 	}
 	count, bad := checkBatch(c, coll, m)
+	if bad == nil {
+		bad = placementCheck{c, p, coll}.messages(m.Batch)
+	}
 	if bad != nil {
 		return bad
 	}

@@ -31,6 +31,8 @@ type TxOptions struct {
 	Strong bool
 	// ConfirmReads is for a Strong transaction whose snapshot may be stale: it owns these homes even if it writes nothing or fails.
 	ConfirmReads bool
+	// IgnoreSubjects is as in Transaction.
+	IgnoreSubjects bool
 }
 
 // Tx is an interactive transaction: it reads one state and what it wrote itself, and writes to memory until it is
@@ -150,7 +152,7 @@ func (c *Core) BeginTx(wallMs int64, o TxOptions) *Tx {
 	t := &Tx{core: c, view: v, reader: overlay.New(v.reader, c.random()), written: map[*writing]*inTx{}, added: map[uint32]int64{},
 		counted: map[uint32]bool{}, limit: o.MaxBytes, options: o}
 	v.reader, v.tx = t.reader, t
-	t.state = Prepared{schema: v.state.schema, seen: v.state, wallMs: wallMs, judgedMs: v.wallMs, reader: t.reader}
+	t.state = Prepared{schema: v.state.schema, seen: v.state, wallMs: wallMs, judgedMs: v.wallMs, reader: t.reader, subjects: subjectChecks{ignored: o.IgnoreSubjects}}
 	// No hybrid time is that late, so that nothing else bears this stamp.
 	t.pending = clock.Stamp{Time: clock.Time(uint64(math.MaxUint32)<<32 | c.random()>>32), Origin: clock.Origin(c.random())}
 	t.marker = rows.FormatRev(t.pending, 0)[:rows.StampLen]
@@ -238,6 +240,12 @@ func (t *Tx) find(w *Write) (*writing, error) {
 		if key, bad = freshKey(t.core, collection, t.state.wallMs); bad != nil {
 			return nil, bad.in(w.Collection, "")
 		}
+	}
+	if key, bad = (placementCheck{t.core, &t.state, collection}).document(w, key); bad != nil {
+		return nil, bad
+	}
+	if _, named := w.Document.Get("_key"); named && collection.Placement != nil {
+		w.Document = w.Document.Without("_key") // it may lack the region
 	}
 	if w.Key = key; generated {
 		w.Key, w.Fresh = "", key

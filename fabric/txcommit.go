@@ -99,7 +99,7 @@ type txEnding struct {
 // conclude makes out what the transaction comes to, and says whether that is nothing.
 func (t *Tx) conclude(o TxCommit) (nothing bool) {
 	writes := append(t.net(), t.points...)
-	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: o.Idempotency, interactive: true}, scanned: t.readSet(),
+	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: o.Idempotency, IgnoreSubjects: t.options.IgnoreSubjects, interactive: true}, scanned: t.readSet(),
 		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
 	t.streams.into(&t.ending.request)
 	return t.ending.nothing()

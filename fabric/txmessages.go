@@ -37,6 +37,9 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 		return bad
 	}
 	count, bad := checkBatch(t.core, coll, &MessagesWrite{Batch: batch})
+	if bad == nil {
+		bad = placementCheck{t.core, &t.state, coll}.messages(batch)
+	}
 	switch {
 	case bad != nil:
 		return bad

@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -62,6 +63,8 @@ type Collection struct {
 	Stream   bool    // it holds messages: an Insert publishes its Document, with its Key as the key of the message, and nothing else is possible
 	Expires  bool    // documents can expire
 	Schema   string  // what documents must look like, as JSON; "" for anything
+	// Placement is nil unless the rows are stored in regions.
+	Placement *region.Placement
 }
 
 // Index is one index that can be used now.

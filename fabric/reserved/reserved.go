@@ -55,6 +55,9 @@ const (
 	Site        = "_system.site"        // static files
 	EndUsers    = "_system.endusers"    // trusted token issuers and the limits of subjects
 	Revocations = "_system.revocations" // subjects whose earlier tickets are refused
+
+	Subjects      = "_system.subjects"      // the data subjects of a region that are moving, have moved or were erased
+	Confirmations = "_system.confirmations" // which members of a region have purged an erased data subject
 )
 
 // collection is one row of the table.
@@ -98,6 +101,8 @@ var table = []collection{
 	{name: Site, level: feature.Applications},
 	{name: EndUsers, level: feature.Applications},
 	{name: Revocations, expires: true, level: feature.Applications},
+	{name: Subjects, strong: true},
+	{name: Confirmations},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }

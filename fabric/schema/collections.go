@@ -20,6 +20,8 @@ type Schema struct {
 	streams *btreemap.BTreeMap[uint32, *Collection]
 	// references has a row for each declared reference, whether or not the collection that it names exists.
 	references *btreemap.BTreeMap[reference, *Collection]
+	// placed counts the collections of byNumber that have a placement.
+	placed int
 }
 
 // nameEntry is what the schema knows of a name.
@@ -173,7 +175,7 @@ func NewBuilder() *Builder {
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
 	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(),
-		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone()}}
+		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone(), placed: s.placed}}
 }
 
 // Reserved finds a reserved collection.
@@ -185,6 +187,9 @@ func (b *Builder) Add(c *Collection) {
 	b.Remove(c.Identity())
 	b.Seen(c.StoredName(), c.Generation)
 	b.own[c] = true
+	if c.Placement != nil {
+		b.schema.placed++
+	}
 	if c.MovedFrom != "" {
 		from, _ := b.schema.named(c.MovedFrom)
 		from.moved = append(slices.Clone(from.moved), c)
@@ -219,6 +224,9 @@ func (b *Builder) Remove(id Identity) {
 		return
 	}
 	delete(b.own, c)
+	if c.Placement != nil {
+		b.schema.placed--
+	}
 	if c.EventStream != nil {
 		b.Remove(c.EventStream.Identity())
 	}

@@ -54,7 +54,7 @@ func (c *Collection) readEvents(numbers Numbers) {
 	}
 	c.Events = true
 	c.EventStream = &Collection{CollectionSpec: CollectionSpec{Name: rows.EventsOf(c.Name), Type: DocumentCollection, Model: "DOC", Local: c.Local, System: c.System,
-		AllowAsync: c.AllowAsync, Stream: stream}, Generation: c.Generation<<turnBits | uint32(turn)&(1<<turnBits-1), Publisher: c.Identity()}
+		AllowAsync: c.AllowAsync, Stream: stream}, Generation: c.Generation<<turnBits | uint32(turn)&(1<<turnBits-1), Publisher: c.Identity(), Placement: c.Placement}
 	c.EventStream.Number = numbers.CollectionNumber(c.EventStream.Identity())
 }
 

@@ -39,6 +39,7 @@ func (c *Collection) readExtra() {
 	c.Derived = c.Local && c.Extra[ExtraMaterialized] != ""
 	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)
+	c.Placement = readPlacement(c.Extra[ExtraPlacement])
 	c.readEscrow()
 	c.Promises, c.Activation = readPromises(c.Extra[ExtraPromises]), readActivation(c.Extra[ExtraActive])
 	c.Units = c.Promises.units()

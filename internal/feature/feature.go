@@ -66,9 +66,11 @@ const (
 	Cells = 22
 	// Applications runs actions and the newer options of functions, trusts token issuers, and enforces revocations, limits of subjects and membership rules.
 	Applications = 23
+	// Regions keeps the rows of placed collections in their regions.
+	Regions = 24
 
 	// Current is the level of this program.
-	Current = Applications
+	Current = Regions
 )
 
 // row describes a level in error messages.
@@ -104,6 +106,7 @@ var table = [Current + 1]row{
 	Cells:    {name: "state tables and the newer forms of pipelines", risk: "could not read the state or the program"},
 
 	Applications: {name: "applications, end users and the newer options of functions", risk: "would not enforce or run them"},
+	Regions:      {name: "regions", risk: "would store regional rows everywhere"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.

@@ -1,0 +1,46 @@
+// Package regional finds the regions of a fabric, and reaches their members.
+package regional
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Ref names a region. Fabric is its parent.
+type Ref struct{ Tenant, Fabric, Region string }
+
+// Info is a region as this location knows it.
+type Info struct {
+	region.Region
+	Member bool // this location is one
+}
+
+// Inbound is a call that has arrived at a member.
+type Inbound struct {
+	Ref
+	Fabric   *fabric.Fabric // of the region
+	From     string         // the calling location
+	Outsider bool           // that location is no member
+	Body     []byte
+}
+
+// Handler answers the calls of one method.
+type Handler func(context.Context, Inbound) ([]byte, error)
+
+// Directory is what the verbs need of their location to use regions.
+type Directory interface {
+	// List returns the regions of a fabric by name, or nil. It does not allocate, and the result must not be changed.
+	List(tenant, fabric string) []Info
+	// URLs returns the addresses of a region's members, the nearest first.
+	URLs(Ref) []string
+	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be followed.
+	Open(context.Context, Ref) (*fabric.Fabric, error)
+	// Call runs a handler at the nearest reachable member, which may be this location. A call in doubt is not repeated.
+	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)
+	// CallAt runs a handler at one member.
+	CallAt(ctx context.Context, location string, ref Ref, method string, body []byte) ([]byte, error)
+	// Handle registers the handler of a method.
+	Handle(method string, h Handler)
+}

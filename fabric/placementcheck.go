@@ -1,0 +1,181 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// placementCheck keeps the local writes of a placed collection in their region, and away from data subjects that are moving or
+// closed. All writes pass it, so a mistake in routing cannot store a row outside its region.
+type placementCheck struct {
+	core       *Core
+	prepared   *Prepared
+	collection *schema.Collection
+}
+
+// applies reports whether there is anything to check. The rows of a materialized query have keys of their own.
+func (c placementCheck) applies() bool {
+	return c.collection.Placement != nil && !c.collection.Derived
+}
+
+// document checks a write, and returns the whole key of its document.
+func (c placementCheck) document(w *Write, key string) (string, *Error) {
+	if !c.applies() {
+		return key, nil
+	}
+	placement := c.collection.Placement
+	switch w.Op {
+	case expel, expect, removeOrphanOp, removeExpiredOp:
+		return key, nil
+	case Insert, Upsert, UpsertPatch:
+		var err error
+		if key, err = placement.Key(c.core.region, key, w.Document); err != nil {
+			return "", c.fail(BadDocument, err)
+		}
+		if bad := c.core.checkKey(key); bad != nil {
+			return "", bad.in(c.collection.Name, "")
+		}
+	}
+	target, err := placement.RegionOfKey(key)
+	if err != nil && c.core.region != "" {
+		return "", c.fail(BadKey, err)
+	}
+	if bad := c.scope(target); bad != nil {
+		return "", bad
+	}
+	return key, c.subject(key)
+}
+
+// checkPlacingField refuses a new document that contradicts its key, and a change of the placing field.
+func (d *writing) checkPlacingField(next value.Value) *Error {
+	placement := d.collection.Placement
+	if placement == nil || placement.Field() == "" || d.collection.Derived {
+		return nil
+	}
+	if !d.exists {
+		if err := placement.CheckDocument(d.key, next); err != nil {
+			return failure(BadDocument, "%v", err)
+		}
+		return nil
+	}
+	before, _ := d.value.Get(placement.Field())
+	if after, _ := next.Get(placement.Field()); !value.Identical(before, after) {
+		return failure(BadDocument, "%s places the document and cannot change: keep its value, or move the data subject", placement.Field())
+	}
+	return nil
+}
+
+// point checks a point that is given as a document.
+func (c placementCheck) point(doc value.Value) *Error {
+	if !c.applies() {
+		return nil
+	}
+	keys := make([]value.Value, len(c.collection.Series.Keys))
+	for i, field := range c.collection.Series.Keys {
+		keys[i], _ = doc.Get(field)
+	}
+	return c.series(keys)
+}
+
+// series checks the values that name a series. Any of them may name a data subject.
+func (c placementCheck) series(keys []value.Value) *Error {
+	if !c.applies() {
+		return nil
+	}
+	var placing value.Value
+	fields := c.collection.Series.Keys
+	for i, key := range keys[:min(len(keys), len(fields))] {
+		if fields[i] == c.collection.Placement.Field() {
+			placing = key
+		}
+		if bad := c.subject(key.Str()); bad != nil {
+			return bad
+		}
+	}
+	return c.placingValue(placing)
+}
+
+// messages checks the keys of a well-formed batch.
+func (c placementCheck) messages(batch []byte) *Error {
+	if !c.applies() {
+		return nil
+	}
+	r, m := codec.ReadMessages(batch), codec.Message{}
+	for r.Next(&m) {
+		key := string(m.Key)
+		if bad := c.placingValue(value.String(key)); bad != nil {
+			return bad
+		}
+		if bad := c.subject(key); bad != nil {
+			return bad
+		}
+	}
+	return nil
+}
+
+func (c placementCheck) placingValue(v value.Value) *Error {
+	target, err := c.collection.Placement.RegionOfValue(v)
+	if err != nil {
+		return c.fail(BadArgument, err)
+	}
+	return c.scope(target)
+}
+
+// scope refuses a row unless this fabric is its region. An empty target is any region of the collection.
+func (c placementCheck) scope(target string) *Error {
+	var e *Error
+	switch here := c.core.region; {
+	case here == "":
+		e = failure(WrongScope, "the rows of this collection are stored in regions, and this write runs outside them")
+	case target != "" && target != here:
+		e = failure(WrongScope, "the row belongs to region %s, and this write runs in region %s", target, here)
+	case !c.collection.Placement.Includes(here):
+		e = failure(WrongScope, "the collection is not placed in region %s", here)
+	default:
+		return nil
+	}
+	e.Region = target
+	return e.in(c.collection.Name, "")
+}
+
+// subject checks the record of a key's data subject. The record counts as read, so the write cannot follow a change of it.
+func (c placementCheck) subject(key string) *Error {
+	p := c.prepared
+	subject, ok := subjectIn(c.core.region, key)
+	if !ok || p.subjects.ignored || subject == p.subjects.lastOpen {
+		return nil
+	}
+	records, ok := p.schema.Collection(SubjectsCollection)
+	if !ok {
+		return nil
+	}
+	storeKey := c.core.keys.Document(nil, records.Number, region.RecordKey(subject))
+	var record []byte
+	var err error
+	if p.reader != nil { // an interactive transaction checks again at its commit, and must not fetch the home of the record
+		record, _, err = c.core.db.Get(storeKey)
+	} else {
+		record, err = c.core.get(p, storeKey)
+	}
+	if err != nil {
+		return c.fail(Failed, err)
+	}
+	p.Reads = append(p.Reads, guard(storeKey))
+	if refusal := subjectRefusal(record); refusal != nil {
+		return refusal.in(c.collection.Name, "")
+	}
+	p.subjects.lastOpen = subject
+	return nil
+}
+
+// subjectChecks is what a transaction remembers between its checks of data subjects.
+type subjectChecks struct {
+	ignored  bool   // Transaction.IgnoreSubjects
+	lastOpen string // needs no second lookup
+}
+
+func (c placementCheck) fail(code Code, err error) *Error {
+	return failure(code, "%v", err).in(c.collection.Name, "").from(err)
+}

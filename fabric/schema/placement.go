@@ -1,0 +1,21 @@
+package schema
+
+import "github.com/selvedge-db/selvedge/region"
+
+// ExtraPlacement is the option of a collection whose rows are stored in regions. A creation without it does not write the
+// register, so a concurrent creation with it wins.
+const ExtraPlacement = "placement"
+
+func readPlacement(text string) *region.Placement {
+	if text == "" {
+		return nil
+	}
+	p, err := region.ParsePlacement([]byte(text))
+	if err != nil {
+		return &region.Placement{} // it includes no region, so no row is stored in the wrong place
+	}
+	return p
+}
+
+// HasPlaced reports whether any live collection has a placement.
+func (s *Schema) HasPlaced() bool { return s.placed > 0 }

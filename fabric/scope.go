@@ -1,0 +1,111 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// SubjectsCollection has the records of a region's data subjects that are moving, have moved or were erased.
+const SubjectsCollection = "_system.subjects"
+
+// The failures that concern regions.
+const (
+	WrongScope    Code = "wrong-scope" // the row belongs to a region, and this fabric is not that region
+	SubjectMoving Code = "subject-moving"
+	SubjectMoved  Code = "subject-moved"
+	SubjectErased Code = "subject-erased"
+)
+
+// Scope says which region a fabric is. It is zero for a fabric that is no region.
+type Scope struct {
+	Region string
+	Parent func() *Fabric // this machine's copy, which may be followed; it returns nil while there is none
+}
+
+// CheckSubject fails if the data subject of a key is moving, has moved or was erased in a view of the region.
+func (s Scope) CheckSubject(v *View, key string) error {
+	subject, ok := subjectIn(s.Region, key)
+	records, exists := v.state.schema.Collection(SubjectsCollection)
+	if !ok || !exists {
+		return nil
+	}
+	reader := v.reader
+	if v.tx != nil { // a strong transaction must not fetch the home of the record
+		reader = v.tx.reader.Base()
+	}
+	record, _, err := reader.Get(v.core.keys.Document(nil, records.Number, region.RecordKey(subject)))
+	if err != nil {
+		return err
+	}
+	if refusal := subjectRefusal(record); refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// subjectIn returns the data subject of a key of the region.
+func subjectIn(name, key string) (subject string, ok bool) {
+	if of, _ := region.OfKey(key); of != name {
+		return "", false
+	}
+	return region.SubjectOf(key)
+}
+
+// subjectRefusal returns the error for a subject with a stored record, or nil if the subject is open.
+func subjectRefusal(record []byte) *Error {
+	if record == nil || codec.RecordHidden(record) {
+		return nil
+	}
+	doc := value.Lazy(codec.RecordText(record))
+	state, _ := doc.Get("state")
+	to, _ := doc.Get("to")
+	switch {
+	case state.Str() == region.Moving:
+		return failure(SubjectMoving, "the data subject is moving to another region")
+	case state.Str() != region.Closed:
+		return nil
+	case to.Str() == "":
+		return failure(SubjectErased, "the data subject was erased")
+	}
+	e := failure(SubjectMoved, "the data subject has moved")
+	e.MovedTo = to.Str()
+	return e
+}
+
+// checkNewPlacement checks the placement of a new collection against its other options.
+func checkNewPlacement(spec *CollectionSpec, declarations map[string]value.Value) error {
+	text := spec.Extra[schema.ExtraPlacement]
+	if text == "" || spec.Extra[schema.ExtraMaterialized] != "" {
+		return nil
+	}
+	p, err := region.ParsePlacement([]byte(text))
+	if err != nil {
+		return failure(BadArgument, "%v", err).in(spec.Name, "")
+	}
+	options, _ := value.Parse([]byte(spec.Extra[schema.ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
+	field, refusal := p.Field(), ""
+	_, merged := declarations[field]
+	switch {
+	case spec.Local:
+		refusal = "a local collection stays at one location, so it cannot have a placement"
+	case schema.ParseKeyOptions(options).Type == schema.NumberedKeys:
+		refusal = "a placed collection cannot have numbered keys, because its keys begin with their region"
+	case field == "":
+	case field == region.KeyField && spec.Extra[schema.ExtraGeneratesKeys] != "":
+		refusal = "a collection that is placed by _key must allow user keys"
+	case merged:
+		refusal = "the placing field never changes, so it cannot have a merge type"
+	case spec.Series != nil && !slices.Contains(spec.Series.Keys, field):
+		refusal = "a time series is placed by one of the fields that name its series"
+	case (spec.Stream != nil || spec.Model == keyValueModel) && field != region.KeyField:
+		refusal = "the placing field of key-values and of streams is _key"
+	}
+	if refusal != "" {
+		return failure(BadArgument, "%s", refusal).in(spec.Name, "")
+	}
+	return nil
+}

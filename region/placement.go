@@ -1,0 +1,205 @@
+package region
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// MaxShards bounds the shards of a collection.
+const MaxShards = 256
+
+// KeyField is the placing field that stands for the key of a document, an entry or a message.
+const KeyField = "_key"
+
+// Placement says in which region each row of a collection is stored. Exactly one of By, Here and ShardBy is set.
+//
+// Its errors about rows quote no key or value, because they may reach the log of a location outside the region.
+type Placement struct {
+	By      string   `json:"by,omitempty"`      // the field that holds a region or a regional key
+	Here    []string `json:"here,omitempty"`    // the first of these that has the receiving location
+	ShardBy string   `json:"shardBy,omitempty"` // the field whose hash chooses a shard
+	Shards  int      `json:"shards,omitempty"`
+}
+
+// ParsePlacement decodes and checks the JSON form.
+func ParsePlacement(text []byte) (*Placement, error) {
+	var p Placement
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if d.Decode(&p) != nil {
+		return nil, errors.New(placementForms)
+	}
+	if err := p.Validate(); err != nil {
+		return nil, err
+	}
+	return &p, nil
+}
+
+const placementForms = `a placement is one of {"by": FIELD}, {"here": [REGION, ...]} and {"shardBy": FIELD, "shards": NUMBER}`
+
+// Validate checks the placement apart from its collection.
+func (p *Placement) Validate() error {
+	field := p.Field()
+	switch {
+	case (field == "") == (len(p.Here) == 0), p.By != "" && p.ShardBy != "", p.ShardBy == "" && p.Shards != 0:
+		return errors.New(placementForms)
+	case p.ShardBy != "" && (p.Shards < 2 || p.Shards > MaxShards):
+		return fmt.Errorf("a sharded collection has 2 to %d shards, not %d", MaxShards, p.Shards)
+	case field == "_id", field == "_rev", strings.ContainsAny(field, ".[`"):
+		return fmt.Errorf("%q cannot place rows: name a top-level field, or _key", field)
+	}
+	for i, name := range p.Here {
+		if err := CheckName(name); err != nil {
+			return err
+		}
+		if slices.Contains(p.Here[:i], name) {
+			return fmt.Errorf("the placement names region %s twice", name)
+		}
+	}
+	return nil
+}
+
+// String returns the JSON form.
+func (p *Placement) String() string {
+	text, _ := json.Marshal(p) // strings and numbers always encode
+	return string(text)
+}
+
+// Field returns the placing field, or "" if the location decides.
+func (p *Placement) Field() string {
+	if p.By != "" {
+		return p.By
+	}
+	return p.ShardBy
+}
+
+// Includes reports whether a region can hold rows of the collection.
+func (p *Placement) Includes(region string) bool {
+	if p.ShardBy != "" {
+		number, _, _ := strings.Cut(strings.TrimPrefix(region, "s"), "of")
+		i, err := strconv.Atoi(number)
+		return err == nil && i >= 1 && i <= p.Shards && region == ShardName(i, p.Shards)
+	}
+	return p.By != "" || slices.Contains(p.Here, region)
+}
+
+// RegionOfValue returns the region of rows whose placing field is v, or "" if the location decides.
+func (p *Placement) RegionOfValue(v value.Value) (string, error) {
+	switch {
+	case p.ShardBy != "":
+		return p.shardOf(v)
+	case p.By == "":
+		return "", nil
+	}
+	prefix, err := p.prefixOf(v)
+	region, _, _ := strings.Cut(prefix, ":")
+	return region, err
+}
+
+// prefixOf returns the region or the subject that a value of the field By names.
+func (p *Placement) prefixOf(v value.Value) (string, error) {
+	if v.Kind() == value.KindString {
+		text := v.Str()
+		if validName(text) {
+			return text, nil
+		}
+		if subject, ok := SubjectOf(text); ok {
+			return subject, nil
+		}
+		_, key, _ := strings.Cut(text, "/") // an _id
+		if subject, ok := SubjectOf(key); ok {
+			return subject, nil
+		}
+	}
+	return "", fmt.Errorf("the collection is placed by %s, which must hold a region in lower case, such as eu, or a regional key, such as eu:ana", p.By)
+}
+
+func (p *Placement) shardOf(v value.Value) (string, error) {
+	if v.Kind() != value.KindString && v.Kind() != value.KindNumber {
+		return "", fmt.Errorf("the collection is sharded by %s, which must hold a string or a number", p.ShardBy)
+	}
+	if p.ShardBy == KeyField {
+		if region, ok := p.ofKey(v.Str()); ok {
+			v = value.String(v.Str()[len(region)+1:])
+		}
+	}
+	sum := sha256.Sum256(value.AppendKey(nil, v)) // stored keys depend on this hash, so it never changes
+	return ShardName(1+int(binary.BigEndian.Uint64(sum[:])%uint64(p.Shards)), p.Shards), nil
+}
+
+func (p *Placement) ofKey(key string) (string, bool) {
+	region, ok := OfKey(key)
+	return region, ok && p.Includes(region)
+}
+
+// RegionOfKey returns the region of the stored row with a key.
+func (p *Placement) RegionOfKey(key string) (string, error) {
+	if region, ok := p.ofKey(key); ok {
+		return region, nil
+	}
+	return "", errors.New("a key of this collection begins with one of its regions, as in eu:ana: use the key that the insert returned")
+}
+
+// Target returns the region of a new document, or "" if the location decides. The key may be empty, or be in the document.
+// For a message or a point, use RegionOfValue.
+func (p *Placement) Target(key string, doc value.Value) (string, error) {
+	if named, ok := doc.Get(KeyField); ok && key == "" && named.Kind() == value.KindString {
+		key = named.Str()
+	}
+	if _, ok := p.ofKey(key); ok || p.By == KeyField {
+		return p.RegionOfKey(key)
+	}
+	return p.RegionOfValue(p.valueIn(key, doc))
+}
+
+func (p *Placement) valueIn(key string, doc value.Value) value.Value {
+	if p.Field() == KeyField && key != "" {
+		return value.String(key)
+	}
+	v, _ := doc.Get(p.Field())
+	return v
+}
+
+// Key returns the whole key of a new document that is written in a region, from the key that was given or generated.
+// The result begins with another region if the document belongs there.
+func (p *Placement) Key(region, key string, doc value.Value) (string, error) {
+	if _, whole := p.ofKey(key); whole {
+		return key, nil
+	}
+	prefix, err := region, error(nil)
+	switch {
+	case p.ShardBy != "":
+		prefix, err = p.shardOf(p.valueIn(key, doc))
+	case p.By != "" && p.By != KeyField:
+		prefix, err = p.prefixOf(p.valueIn(key, doc))
+	}
+	return prefix + ":" + key, err
+}
+
+// CheckDocument refuses a document whose placing field contradicts its whole key.
+func (p *Placement) CheckDocument(key string, doc value.Value) error {
+	if p.Field() == "" || p.By == KeyField {
+		return nil
+	}
+	prefixOf := p.prefixOf
+	if p.ShardBy != "" {
+		prefixOf = p.shardOf
+	}
+	prefix, err := prefixOf(p.valueIn(key, doc))
+	if err != nil {
+		return err
+	}
+	if rest, ok := strings.CutPrefix(key, prefix); !ok || rest != "" && rest[0] != ':' {
+		return fmt.Errorf("the key begins with another region or subject than %s gives: leave that part of the key out", p.Field())
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+// Package region has the names, keys and placement rules of regions. It is pure.
+//
+// A region is a hidden child of a fabric, held by some of that fabric's locations. The key of a regional row begins with
+// its region, so routing needs no directory:
+//
+//	eu:ana        a data subject
+//	eu:ana:0k3f   a row that is filed under it
+package region
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Header is the HTTP header that selects a region.
+const Header = "Selvedge-Region"
+
+// Policy says what a location outside a region may do with its data.
+type Policy string
+
+// The policies, from the strictest to the most open.
+const (
+	Refuse     Policy = "refuse"     // nothing
+	Aggregates Policy = "aggregates" // receive counts, sums and averages, grouped by public fields
+	Forward    Policy = "forward"    // pass requests and results through its memory
+)
+
+// Region is the definition of a region.
+type Region struct {
+	Name      string
+	Locations []string
+	Outside   Policy
+	Public    []string // each as "collection.field"
+}
+
+// FabricName returns the name of a region's fabric.
+func FabricName(parent, region string) string { return parent + "." + region }
+
+// SplitFabric reverses FabricName. For any other fabric it returns the name and no region.
+func SplitFabric(name string) (parent, region string) {
+	parent, region, _ = strings.Cut(name, ".")
+	return parent, region
+}
+
+const maxName = 32
+
+func validName(name string) bool {
+	for i, r := range name {
+		if !(r >= 'a' && r <= 'z' || i > 0 && (r >= '0' && r <= '9' || r == '-')) {
+			return false
+		}
+	}
+	return name != "" && len(name) <= maxName
+}
+
+// CheckName refuses what cannot be the name of a region.
+func CheckName(name string) error {
+	if !validName(name) {
+		return fmt.Errorf("region name %.40q: use 1 to %d lower-case letters, digits and -, beginning with a letter", name, maxName)
+	}
+	return nil
+}
+
+// ShardName returns the name of shard i of n. The first is 1.
+func ShardName(i, n int) string { return "s" + strconv.Itoa(i) + "of" + strconv.Itoa(n) }
+
+// OfKey returns the region with which a key begins. The region need not exist.
+func OfKey(key string) (region string, ok bool) {
+	region, rest, _ := strings.Cut(key, ":")
+	if !validName(region) || rest == "" || rest[0] == ':' {
+		return "", false
+	}
+	return region, true
+}
+
+// SubjectOf returns the data subject of a regional key: its first two parts.
+func SubjectOf(key string) (subject string, ok bool) {
+	region, ok := OfKey(key)
+	if !ok {
+		return "", false
+	}
+	name, _, _ := strings.Cut(key[len(region)+1:], ":")
+	return key[:len(region)+1+len(name)], true
+}
+
+// RecordKey returns the key of a subject's record. It is a hash, because the record outlives the subject's erasure.
+func RecordKey(subject string) string {
+	sum := sha256.Sum256([]byte(subject))
+	return hex.EncodeToString(sum[:16])
+}
+
+// The states of a subject's record that block requests.
+const (
+	Moving = "moving"
+	Closed = "closed"
+)
