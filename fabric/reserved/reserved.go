@@ -58,6 +58,8 @@ const (
 
 	Subjects      = "_system.subjects"      // the data subjects of a region that are moving, have moved or were erased
 	Confirmations = "_system.confirmations" // which members of a region have purged an erased data subject
+	Exports       = "_system.exports"       // the rows of a region that wait to be written to its parent
+	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region
 )
 
 // collection is one row of the table.
@@ -103,6 +105,8 @@ var table = []collection{
 	{name: Revocations, expires: true, level: feature.Applications},
 	{name: Subjects, strong: true},
 	{name: Confirmations},
+	{name: Exports},
+	{name: ExportCursors, strong: true},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }
