@@ -82,7 +82,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 func pendingOf(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
-		if !coll.Active(name) {
+		if !coll.Active(name) && !coll.DefinitionOnly() {
 			pending[name] = coll.Promises.Numbers[name]
 		}
 	}
@@ -243,7 +243,7 @@ func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 	until := f.cfg.Env.Clock.Monotonic() + activationWait
 	for {
 		coll, ok := f.Collection(collection)
-		if !ok || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
+		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
 			return
 		}
 		if ctx.Err() == nil && (buildsUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {

@@ -33,28 +33,28 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 	if err != nil {
 		return nil, err
 	}
+	needsOwners := false
 	for i := range writes {
-		if err := (constraintCheck{c, p}).prepareBounds(&writes[i]); err != nil {
+		w := schemaWrite{core: c, p: p, write: &writes[i]}
+		if err := w.prepare(); err != nil {
 			return nil, err
 		}
-		if err := c.promises.declareReferences(p, &writes[i]); err != nil {
-			return nil, err
-		}
-		expelled, err := c.expelled(p, &writes[i])
+		expelled, err := c.expelled(p, w.expels)
 		if err != nil {
 			return nil, err
 		}
-		writes = append(writes, expelled...)
-		writes = append(writes, ownersFor(p.schema, &writes[i])...)
+		writes, needsOwners = append(writes, expelled...), needsOwners || w.needsOwners
+	}
+	if needsOwners {
+		writes = append(writes, createOwners(p.schema)...)
 	}
 	return p, c.prepareInto(p, Transaction{Writes: writes})
 }
 
 // expelled lists the removals of expired documents that go with some changes of indexes. When a ttl index ends, they would
 // come back to life, but only where they have not been deleted yet. When a unique one begins, they would hold values in it.
-func (c *Core) expelled(p *Prepared, w *Write) ([]Write, error) {
-	collection, ok := expels(p.schema, w)
-	if !ok {
+func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, error) {
+	if collection == nil {
 		return nil, nil
 	}
 	p.alone = true

@@ -164,7 +164,7 @@ func (c constraintCheck) prepareBounds(w *Write) error {
 	if len(fields) == 0 {
 		return nil
 	}
-	if collection := changedBy(c.p.schema, w); collection != nil {
+	if collection := changedBy(c.p.schema, w); collection != nil && !schema.IsCopy(w.Document) {
 		if err := c.checkFieldsUnused(collection, fields); err != nil {
 			return err
 		}

@@ -330,12 +330,9 @@ func joined(members member.Table, o clock.Origin) bool {
 	return members.StateOf(o) == member.Joined
 }
 
-// ownersFor creates _owners together with the first promise.
-func ownersFor(s *schema.Schema, w *Write) []Write {
-	extra, _ := w.Document.Get("extra")
-	promises, _ := extra.Get(schema.ExtraPromises)
-	_, exists := s.Collection(OwnersCollection)
-	if promises.Str() == "" && !schema.HasEscrow(extra) || exists {
+// createOwners creates _owners together with the first promise.
+func createOwners(s *schema.Schema) []Write {
+	if _, exists := s.Collection(OwnersCollection); exists {
 		return nil
 	}
 	spec := CollectionSpec{Name: OwnersCollection, Type: DocumentCollection, Model: "DOC", System: true}

@@ -10,6 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+const notRepeated = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
+
 // redeclare repeats a schema change that only an ended incarnation had: a new collection or a new index. An existing one with
 // that name stays. Other changes are refused, because they affect what others have written since. Promises (declared constraints)
 // are refused too, because that incarnation owned them.
@@ -18,12 +20,18 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 		op := &d.ops[i]
 		var change SchemaChange
 		switch {
+		case len(op.Path) == 0 && op.Kind == crdt.OpInsert && schema.IsCopy(op.Value):
+			change = recreatePlaced(f.Scope, schema.ReadDefinition(op.Value))
+		case f.Scope.Region != "" && f.Schema().Definition(d.key) != nil:
+			continue // the region copies the definition from its parent again, and activates it again
+		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember:
+			change = repeatSetting(d.key, op.Path[1], op.Value)
 		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:
 			change = recreateCollection(d.key, op.Value)
 		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():
 			change = recreateIndex(d.key, op.Path[1], op.Value)
 		default:
-			return "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted", nil
+			return notRepeated, nil
 		}
 		err := f.SchemaUpdate(ctx, change)
 		if code := CodeOf(err); err != nil && (code == "" || code == Conflict || isTransient(code)) {

@@ -29,7 +29,7 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 			case err != nil || coll == nil:
 				return err
 			case dropped:
-				b.Seen(coll.Name, coll.Generation)
+				b.Record(coll)
 			default:
 				b.Add(coll)
 			}
@@ -192,7 +192,7 @@ func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) 
 	}
 	edit.Remove(document.identity)
 	if dropped {
-		edit.Seen(current.Name, current.Generation)
+		edit.Record(current)
 	}
 	return nil, nil
 }

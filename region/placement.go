@@ -28,6 +28,9 @@ type Placement struct {
 	Here    []string `json:"here,omitempty"`    // the first of these that has the receiving location
 	ShardBy string   `json:"shardBy,omitempty"` // the field whose hash chooses a shard
 	Shards  int      `json:"shards,omitempty"`
+
+	// Concurrent has the placements with which other locations created the collection at the same time. Their rows stay reachable.
+	Concurrent []*Placement `json:"-"`
 }
 
 // ParsePlacement decodes and checks the JSON form.
@@ -84,6 +87,11 @@ func (p *Placement) Field() string {
 
 // Includes reports whether a region can hold rows of the collection.
 func (p *Placement) Includes(region string) bool {
+	for _, other := range p.Concurrent {
+		if other.Includes(region) {
+			return true
+		}
+	}
 	if p.ShardBy != "" {
 		number, _, _ := strings.Cut(strings.TrimPrefix(region, "s"), "of")
 		i, err := strconv.Atoi(number)

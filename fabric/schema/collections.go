@@ -20,6 +20,8 @@ type Schema struct {
 	streams *btreemap.BTreeMap[uint32, *Collection]
 	// references has a row for each declared reference, whether or not the collection that it names exists.
 	references *btreemap.BTreeMap[reference, *Collection]
+	// definitions has those of placed collections, by the key of the schema document.
+	definitions *btreemap.BTreeMap[string, *Definition]
 	// placed counts the collections of byNumber that have a placement.
 	placed int
 }
@@ -160,10 +162,11 @@ type Builder struct {
 // NewBuilder starts a schema that holds the reserved collections.
 func NewBuilder() *Builder {
 	b := &Builder{own: map[*Collection]bool{}, schema: &Schema{
-		byName:   btreemap.New[string, nameEntry](treeDegree, strings.Compare),
-		byNumber: btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
-		upkeep:   btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
-		streams:  btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
+		byName:      btreemap.New[string, nameEntry](treeDegree, strings.Compare),
+		definitions: btreemap.New[string, *Definition](treeDegree, strings.Compare),
+		byNumber:    btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
+		upkeep:      btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
+		streams:     btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
 		references: btreemap.New[reference, *Collection](treeDegree, func(a, b reference) int {
 			return cmp.Or(strings.Compare(a.to, b.to), cmp.Compare(a.from, b.from))
 		})}}
@@ -174,7 +177,7 @@ func NewBuilder() *Builder {
 
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
-	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(),
+	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(), definitions: s.definitions.Clone(),
 		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone(), placed: s.placed}}
 }
 
@@ -182,10 +185,10 @@ func (s *Schema) Edit() *Builder {
 func (b *Builder) Reserved(name string) (*Collection, bool) { return b.schema.Collection(name) }
 
 // Add adds a live collection, replacing the one with the same identity. If several share a name, it resolves to the local one,
-// or else to the highest generation.
+// or else to a placed one, or else to the highest generation.
 func (b *Builder) Add(c *Collection) {
 	b.Remove(c.Identity())
-	b.Seen(c.StoredName(), c.Generation)
+	b.Record(c)
 	b.own[c] = true
 	if c.Placement != nil {
 		b.schema.placed++
@@ -198,6 +201,9 @@ func (b *Builder) Add(c *Collection) {
 	}
 	n, _ := b.schema.named(c.Name)
 	at := slices.IndexFunc(n.live, func(other *Collection) bool {
+		if placed := c.Placement != nil; !c.Local && !other.Local && placed != (other.Placement != nil) {
+			return placed
+		}
 		return c.Local && !other.Local || c.Local == other.Local && c.Generation > other.Generation
 	})
 	if at < 0 {

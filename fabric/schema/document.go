@@ -127,7 +127,10 @@ type Numbers interface {
 // Read turns a schema document into a collection. Dropped says that the generation has ended; the collection
 // then only names it. Members that a merge left unusable are passed over: they would be at every location.
 func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err error) {
-	c = &Collection{}
+	c = &Collection{Definition: ReadDefinition(doc)}
+	if c.Definition != nil {
+		doc = c.Definition.ordinary()
+	}
 	// Clones, as the collection would otherwise keep the text of the whole document in memory.
 	c.Name = strings.Clone(textAt(doc, "name"))
 	generation, ok := integer(doc, "generation")
@@ -159,6 +162,9 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	}
 	c.readMove()
 	c.readExtra()
+	if c.Definition != nil {
+		c.Placement = c.Definition.Placement
+	}
 	if c.Series, err = readSeries(textAt(doc, "series")); err != nil {
 		return nil, false, fmt.Errorf("points of %s: %w", c.Name, err)
 	}

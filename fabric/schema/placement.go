@@ -6,6 +6,11 @@ import "github.com/selvedge-db/selvedge/region"
 // register, so a concurrent creation with it wins.
 const ExtraPlacement = "placement"
 
+// PlacementOf reads the placement from the options in CollectionSpec.Extra. It returns nil for none.
+func PlacementOf(extra map[string]string) *region.Placement {
+	return readPlacement(extra[ExtraPlacement])
+}
+
 func readPlacement(text string) *region.Placement {
 	if text == "" {
 		return nil

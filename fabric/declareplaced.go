@@ -1,0 +1,130 @@
+package fabric
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// CopyDefinitions makes the change that adds what a fabric lacks of the definitions of placed collections from another scope. It
+// is one commit, so a reference arrives together with its target. Existing rows never make it fail: activation reports them.
+func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
+	return func(s *schema.Schema) (writes []Write, _ error) {
+		for _, d := range definitions {
+			if patch, needed := d.Patch(s.Definition(d.Text())); needed {
+				writes = append(writes, NewWrite(UpsertPatch, schema.Replicated, d.Text(), patch))
+			}
+		}
+		return writes, nil
+	}
+}
+
+// schemaWrite completes one write of a schema document.
+type schemaWrite struct {
+	core  *Core
+	p     *Prepared
+	write *Write
+
+	expels      *schema.Collection // whose expired documents the write must remove, or nil
+	needsOwners bool               // the write declares something that a location owns
+}
+
+func (s *schemaWrite) prepare() error {
+	if err := (constraintCheck{s.core, s.p}).prepareBounds(s.write); err != nil {
+		return err
+	}
+	if !schema.IsCopy(s.write.Document) {
+		if err := s.core.promises.declareReferences(s.p, s.write); err != nil {
+			return err
+		}
+	}
+	s.expels, _ = expels(s.p.schema, s.write)
+	extra, _ := s.write.Document.Get("extra")
+	s.needsOwners = textIn(extra, schema.ExtraPromises) != "" || schema.HasEscrow(extra)
+	_, places := extra.Get(schema.ExtraPlacement)
+	if places && s.write.Op != Insert && s.write.Collection == schema.Replicated {
+		return failure(BadArgument, "placement is set when a collection is created: create another collection, and copy the rows")
+	}
+	current := s.p.schema.Definition(s.write.Key)
+	if s.write.Collection == schema.Replicated && (current != nil || textIn(extra, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
+		s.preparePlaced(cmp.Or(current, &schema.Definition{}))
+	}
+	return nil
+}
+
+// preparePlaced gives the write the form that the definition of a placed collection has.
+func (s *schemaWrite) preparePlaced(current *schema.Definition) {
+	p, patch := s.p, s.write.Document
+	now := max(p.seen.now, clock.Time(s.core.vouched.Load()))
+	if !schema.IsCopy(patch) {
+		patch = current.Stamp(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
+	}
+	next, patch := current.Apply(patch)
+	if s.core.region != "" && !next.Dropped {
+		patch = current.AddScoped(patch, next, p.seen.members.Anchor(), now)
+		promises := next.Promises()
+		s.needsOwners = s.needsOwners || !promises.Empty()
+		// As in stampNew, now must be later than every commit before a new reference.
+		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
+		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
+		if coll, ok := p.schema.Identified(next.Identity); ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
+			s.expels = coll
+		}
+	}
+	s.write.Document, s.write.KeepNull = patch, false
+}
+
+// checkReferenceScope refuses a reference unless every scope that has rows of from also has the collection to.
+func checkReferenceScope(from, to *Collection, field string) error {
+	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
+	var sameScopes bool
+	switch {
+	case source == nil || target == nil:
+		sameScopes = source == nil && target == nil
+	case len(source.Here) > 0:
+		sameScopes = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
+	default:
+		sameScopes = len(target.Here) == 0 && source.Shards == target.Shards
+	}
+	if sameScopes {
+		return nil
+	}
+	return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents are not stored in the same regions, and a reference holds within one region: "+
+		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
+}
+
+// recreatePlaced repeats the creation of a placed collection, or its copy, that only an ended incarnation had. A collection that
+// has taken the name in the parent stays.
+func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		parent := s
+		if scope.Parent != nil && scope.Parent() != nil {
+			parent = scope.Parent().Schema()
+		}
+		if current := parent.Definition(d.Text()); current != nil {
+			return CopyDefinitions([]*schema.Definition{current})(s)
+		}
+		if parent.Newest(d.Name) >= d.Generation {
+			return nil, failure(CollectionExists, "another collection has taken the name since").in(d.Name, "")
+		}
+		return CopyDefinitions([]*schema.Definition{d})(s)
+	}
+}
+
+// repeatSetting repeats a setting of a placed collection that only an ended incarnation had, if it creates an index.
+func repeatSetting(key, member string, text value.Value) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(member)
+		if !missing || text.IsNull() {
+			return nil, nil // a region has kept the setting, or the operation removed a superseded one
+		}
+		declared, err := value.Parse([]byte(text.Str()), value.DefaultLimits)
+		if err != nil || index == "" || declared.IsNull() {
+			return nil, failure(BadArgument, notRepeated)
+		}
+		return recreateIndex(key, index, declared)(s)
+	}
+}

@@ -1,0 +1,262 @@
+package schema
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/RaduBerinde/btreemap"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The schema document of a placed collection exists in the parent fabric and in regions, and members copy it between them. A
+// register would merge by the stamp of the copy, so a late copy of an old value would win. Its settings are a set instead:
+//
+//	{"name": "orders", "generation": 1,
+//	 "settings": {"VERSION NAME": "the value's JSON as text"},
+//	 "extra":    {NAME: TEXT},   only the options that belong to one scope, see scoped.go
+//	 "crdt": ..., "dropped": true}   as in any schema document: they only grow, so they need no version
+//
+// NAME is a member of an ordinary schema document, "extra/OPTION", "indexes/INDEX" or "placement/JSON". VERSION has the time and
+// origin of the change and a hash of the value, in hexadecimal digits of fixed width. The highest version of a name counts, and the
+// next write removes the others. Ordinary members, which a concurrent creation without placement leaves, do not count.
+
+// SettingsMember is the member of a schema document that has the settings of a placed collection.
+const SettingsMember = "settings"
+
+const (
+	extraPrefix     = "extra/"
+	indexPrefix     = "indexes/"
+	placementPrefix = "placement/"
+	timeDigits      = 16
+)
+
+type setting struct{ name, version, text string }
+
+func newSetting(name string, v value.Value, stamp clock.Stamp) setting {
+	text := string(value.AppendJSON(nil, v))
+	return setting{name, fmt.Sprintf("%016x%08x%016x", uint64(stamp.Time), uint32(stamp.Origin), hashOf(text)), text}
+}
+
+func hashOf(text string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(text))
+	return h.Sum64()
+}
+
+func (s setting) member() value.Member {
+	return value.Member{Name: s.version + " " + s.name, Value: value.String(s.text)}
+}
+
+func (s setting) value() value.Value {
+	v, _ := value.Parse([]byte(s.text), value.DefaultLimits) // an absent setting is null
+	return v
+}
+
+func (s setting) time() clock.Time {
+	t, _ := strconv.ParseUint(s.version[:min(len(s.version), timeDigits)], 16, 64) // 0 for an absent setting
+	return clock.Time(t)
+}
+
+// Definition is the schema document of a placed collection, which may be dropped. It never changes.
+type Definition struct {
+	Identity
+	Dropped   bool
+	Placement *region.Placement // of the latest among concurrent creations
+
+	doc      value.Value
+	settings map[string]setting // the highest version of each name
+}
+
+// ReadDefinition returns nil unless the schema document is that of a placed collection.
+func ReadDefinition(doc value.Value) *Definition {
+	stored := members(doc, SettingsMember)
+	if len(stored) == 0 {
+		return nil
+	}
+	generation, _ := integer(doc, "generation")
+	d := &Definition{Identity: Identity{Name: textAt(doc, "name"), Generation: uint32(generation)}, Dropped: flag(doc, "dropped"),
+		doc: doc, settings: make(map[string]setting, len(stored))}
+	for _, m := range stored {
+		if version, name, ok := strings.Cut(m.Name, " "); ok && version > d.settings[name].version {
+			d.settings[name] = setting{name, version, m.Value.Str()}
+		}
+	}
+	for _, s := range slices.Backward(d.oldestFirst()) {
+		if text, ok := strings.CutPrefix(s.name, placementPrefix); ok {
+			if p := readPlacement(text); d.Placement == nil {
+				d.Placement = p
+			} else {
+				d.Placement.Concurrent = append(d.Placement.Concurrent, p)
+			}
+		}
+	}
+	return d
+}
+
+func (d *Definition) oldestFirst() []setting {
+	return slices.SortedFunc(maps.Values(d.settings), func(a, b setting) int {
+		return cmp.Or(strings.Compare(a.version, b.version), strings.Compare(a.name, b.name))
+	})
+}
+
+// Versions returns the version of each setting by name. A later change has a version that sorts higher.
+func (d *Definition) Versions() map[string]string {
+	out := make(map[string]string, len(d.settings))
+	for name, s := range d.settings {
+		out[name] = s.version
+	}
+	return out
+}
+
+func (d *Definition) header() value.Value {
+	return value.Object(value.Member{Name: "name", Value: value.String(d.Name)}, value.Member{Name: "generation", Value: value.Int(int64(d.Generation))})
+}
+
+// ordinary returns the schema document in the form that collections without placement have.
+func (d *Definition) ordinary() value.Value {
+	doc := d.header().With("crdt", value.Object(members(d.doc, "crdt")...)).With("dropped", value.Bool(d.Dropped))
+	for _, s := range d.oldestFirst() {
+		switch group, name, nested := strings.Cut(s.name, "/"); {
+		case strings.HasPrefix(s.name, placementPrefix):
+			doc = withNested(doc, "extra", ExtraPlacement, value.String(name))
+		case nested:
+			doc = withNested(doc, group, name, s.value())
+		default:
+			doc = doc.With(s.name, s.value())
+		}
+	}
+	return d.withScoped(doc)
+}
+
+func withNested(doc value.Value, group, name string, v value.Value) value.Value {
+	inner, _ := doc.Get(group)
+	if inner.Kind() != value.KindObject {
+		inner = value.Object()
+	}
+	return doc.With(group, inner.With(name, v))
+}
+
+// Patch returns what the schema document in another scope lacks of d. to is nil if that scope has no definition.
+func (d *Definition) Patch(to *Definition) (patch value.Value, needed bool) {
+	if to == nil {
+		to = &Definition{}
+	}
+	if to.Dropped {
+		return patch, false
+	}
+	var newer []value.Member
+	for name, s := range d.settings {
+		if s.version > to.settings[name].version {
+			newer = append(newer, s.member())
+		}
+	}
+	patch, needed = d.header().With(SettingsMember, value.Object(newer...)), len(newer) > 0
+	if d.Dropped {
+		return patch.With("dropped", value.Bool(true)), true
+	}
+	for _, field := range members(d.doc, "crdt") {
+		for _, declaration := range field.Value.Members() {
+			if _, has := to.doc.At(value.Path{"crdt", field.Name, declaration.Name}); !has {
+				patch, needed = withNested(patch, "crdt", field.Name, field.Value), true
+			}
+		}
+	}
+	return patch, needed
+}
+
+// IsCopy reports whether the write of a schema document comes from Patch.
+func IsCopy(patch value.Value) bool {
+	_, ok := patch.Get(SettingsMember)
+	return ok
+}
+
+// Stamp turns an ordinary write of a schema document into versioned settings. d is the zero Definition for a new collection.
+func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
+	for _, s := range d.settings {
+		stamp.Time = max(stamp.Time, s.time().Next()) // a copy can come from a location whose clock is ahead
+	}
+	patch := value.Object()
+	set := func(name string, v value.Value) {
+		if s := newSetting(name, v, stamp); s.text != d.settings[name].text {
+			m := s.member()
+			patch = withNested(patch, SettingsMember, m.Name, m.Value)
+		}
+	}
+	for _, m := range write.Members() {
+		switch m.Name {
+		case "name", "generation", "crdt", "dropped":
+			patch = patch.With(m.Name, m.Value)
+		case "indexes", "extra":
+		default:
+			set(m.Name, m.Value)
+		}
+	}
+	for _, m := range members(write, "indexes") {
+		set(indexPrefix+m.Name, m.Value)
+	}
+	for _, m := range members(write, "extra") {
+		switch {
+		case isScoped(m.Name):
+			patch = withNested(patch, "extra", m.Name, m.Value)
+		case m.Name == ExtraPlacement:
+			set(placementPrefix+m.Value.Str(), value.Bool(true))
+		default:
+			set(extraPrefix+m.Name, m.Value)
+		}
+	}
+	return patch
+}
+
+// Apply returns the definition after a patch, and the patch with a null for each setting that it supersedes.
+func (d *Definition) Apply(patch value.Value) (next *Definition, pruning value.Value) {
+	next = ReadDefinition(value.MergePatch(value.Object(d.doc.Members()...), patch, false, true))
+	for _, m := range members(d.doc, SettingsMember) {
+		if version, name, _ := strings.Cut(m.Name, " "); version < next.settings[name].version {
+			patch = withNested(patch, SettingsMember, m.Name, value.Null())
+		}
+	}
+	return next, patch
+}
+
+// SameIndex reports whether two definitions agree on an index.
+func (d *Definition) SameIndex(other *Definition, name string) bool {
+	return d.settings[indexPrefix+name].text == other.settings[indexPrefix+name].text
+}
+
+// Missing examines a member of SettingsMember. It reports whether d has only older versions of that setting, and names the index
+// if the setting is one.
+func (d *Definition) Missing(member string) (index string, missing bool) {
+	version, name, _ := strings.Cut(member, " ")
+	if rest, isIndex := strings.CutPrefix(name, indexPrefix); isIndex {
+		index = rest
+	}
+	return index, version > d.settings[name].version
+}
+
+// Definition finds the definition of a placed collection by the key of its schema document, or returns nil.
+func (s *Schema) Definition(key string) *Definition {
+	_, d, _ := s.definitions.Get(key)
+	return d
+}
+
+// Definitions visits the definitions of all placed collections, dropped ones included, in order of their keys.
+func (s *Schema) Definitions() iter.Seq2[string, *Definition] {
+	return s.definitions.Ascend(btreemap.Min[string](), btreemap.Max[string]())
+}
+
+// Record notes that a generation exists or existed. For a dropped collection it takes the place of Add.
+func (b *Builder) Record(c *Collection) {
+	b.Seen(c.StoredName(), c.Generation)
+	if c.Definition != nil {
+		b.schema.definitions.ReplaceOrInsert(c.Key(), c.Definition)
+	}
+}

@@ -1,0 +1,92 @@
+package schema
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Some options of a placed collection name origins, times or keys of one scope, and are never copied: the activation, the escrow
+// holders, and these, which replace parts of the promises in a region.
+const (
+	scopedPrefix = "region:"
+	// scopedOwner has Promises.Owner. It is the region's anchor, so that members that copy concurrently choose the same one.
+	scopedOwner = scopedPrefix + "owner"
+	// scopedSince, followed by a field, has Reference.Since.
+	scopedSince = scopedPrefix + "since:"
+	// scopedWithdrawn, followed by the name of a promise, has the version that last withdrew it. A concurrent declaration can bring
+	// the promise back with its old number, and it must then be activated again.
+	scopedWithdrawn = scopedPrefix + "withdrawn:"
+)
+
+const promisesSetting = extraPrefix + ExtraPromises
+
+func isScoped(option string) bool {
+	return option == ExtraActive || option == ExtraEscrowHolder || strings.HasPrefix(option, extraEscrow) || strings.HasPrefix(option, scopedPrefix)
+}
+
+// DefinitionOnly reports whether this is a placed collection in the parent fabric. It has no rows there, so its promises never
+// become active there, and the state of its indexes says nothing about the regions.
+func (c *Collection) DefinitionOnly() bool { return c.Definition != nil && c.Extra[scopedOwner] == "" }
+
+// Promises returns the promises as they were declared.
+func (d *Definition) Promises() Promises {
+	return readPromises(d.settings[promisesSetting].value().Str())
+}
+
+func (d *Definition) scoped(option string) string {
+	v, _ := d.doc.At(value.Path{"extra", option})
+	return v.Str()
+}
+
+func (d *Definition) scopedNumber(option string) uint64 {
+	n, _ := strconv.ParseUint(d.scoped(option), 10, 64) // 0 if it is absent
+	return n
+}
+
+// withScoped adds the options of this scope to an ordinary schema document.
+func (d *Definition) withScoped(doc value.Value) value.Value {
+	if d.scoped(scopedOwner) == "" {
+		return doc
+	}
+	for _, m := range members(d.doc, "extra") {
+		if isScoped(m.Name) {
+			doc = withNested(doc, "extra", m.Name, m.Value)
+		}
+	}
+	p := d.Promises()
+	p.Owner = clock.Origin(d.scopedNumber(scopedOwner))
+	for i, r := range p.Reference {
+		p.Reference[i].Since = clock.Time(d.scopedNumber(scopedSince + r.Field))
+	}
+	for name, number := range p.Numbers {
+		if version := d.scoped(scopedWithdrawn + name); version != "" {
+			p.Numbers[name] = (number ^ hashOf(version)>>12) | 1
+		}
+	}
+	return withNested(doc, "extra", ExtraPromises, value.String(p.Text()))
+}
+
+// AddScoped adds the options of a region to the patch that turns d into next. now is later than every entry that the member has.
+func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time) value.Value {
+	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
+	if d.scoped(scopedOwner) == "" {
+		set(scopedOwner, strconv.FormatUint(uint64(anchor), 10))
+	}
+	before, after := d.Promises(), next.Promises()
+	for name, number := range before.Numbers {
+		if after.Numbers[name] != number {
+			set(scopedWithdrawn+name, next.settings[promisesSetting].version)
+		}
+	}
+	for _, r := range after.Reference {
+		withCollection := r.Since == 0 && d.settings == nil
+		if !withCollection && !slices.Contains(before.Reference, r) {
+			set(scopedSince+r.Field, strconv.FormatUint(uint64(now), 10))
+		}
+	}
+	return patch
+}
