@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -40,6 +41,8 @@ type CollectionRequest struct {
 	// Materialized is a query whose rows the collection holds, "" for one with documents of its own.
 	Materialized string
 	Events       bool // each change is published to a stream, too
+	// Placement is nil unless the rows are stored in regions.
+	Placement *region.Placement
 }
 
 // CollectionInfo describes a collection.
@@ -170,7 +173,7 @@ func (r *CollectionRequest) checkKeys() error {
 func infoOf(c *fabric.Collection) CollectionInfo {
 	out := CollectionInfo{ID: c.ID(), IsStream: c.Stream != nil}
 	out.CollectionRequest = CollectionRequest{Name: c.Name, Type: uint8(c.Type), Model: c.Model, Local: c.Local, System: c.System,
-		WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.HasStream, Expires: c.Expires, CRDT: c.Declared.Value(), TimeSeries: declared(c), Events: c.Events}
+		WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.HasStream, Expires: c.Expires, CRDT: c.Declared.Value(), TimeSeries: declared(c), Events: c.Events, Placement: c.Placement}
 	if out.Model == "" {
 		out.Model = ModelDoc
 	}
@@ -229,6 +232,9 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 		return CollectionInfo{}, AsError(err)
 	}
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
+		return CollectionInfo{}, err
+	}
+	if err := place(ctx, &spec, r.Placement, s, c); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := r.addPromises(ctx, c, &spec); err != nil {
@@ -385,6 +391,7 @@ type PropertiesChange struct {
 	TimeSeries, KeyOptions value.Value
 	Type                   *int64
 	Local, System          *bool
+	Placement              *region.Placement
 }
 
 // same refuses to change what stays as the collection was made.
@@ -401,6 +408,8 @@ func (p *PropertiesChange) same(c *fabric.Collection) error {
 	switch {
 	case p.Type != nil && *p.Type != int64(c.Type):
 		return fail("type", c.Type)
+	case p.Placement != nil && p.Placement.String() != c.Placement.String():
+		return fail("placement", c.Placement.String())
 	case p.Local != nil && *p.Local != c.Local:
 		return fail("isLocal", c.Local)
 	case p.System != nil && *p.System != c.System:

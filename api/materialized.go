@@ -76,7 +76,7 @@ func (r *CollectionRequest) checkViewOptions() error {
 		name string
 		set  bool
 	}{{"type", r.Type != 0 && r.Type != uint8(fabric.DocumentCollection)}, {"isLocal", r.Local}, {"isSystem", r.System}, {"crdt", r.CRDT.Len() > 0},
-		{"timeseries", !r.TimeSeries.IsNull()}, {"schema", !r.Schema.IsNull()}, {"keyOptions", r.KeyOptions.Len() > 0}, {"consistency", r.Consistency != ""},
+		{"placement", r.Placement != nil}, {"timeseries", !r.TimeSeries.IsNull()}, {"schema", !r.Schema.IsNull()}, {"keyOptions", r.KeyOptions.Len() > 0}, {"consistency", r.Consistency != ""},
 		{"events", r.Events}, {"strong", r.Promises.Strong != nil}, {"invariants", r.Promises.Invariants != nil}} {
 		if o.set {
 			return Fail(BadParameter, "%s cannot be combined with materialized: the rows follow from the query alone", o.name)

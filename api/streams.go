@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/value"
@@ -98,10 +99,12 @@ type StreamInfo struct {
 	Local     bool
 	Retention time.Duration
 	Compact   bool // the last message of each key is kept beyond the retention
+	// Placement is nil unless the messages are stored in regions.
+	Placement *region.Placement
 }
 
 func streamInfo(coll *fabric.Collection) StreamInfo {
-	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.Kept(), Compact: coll.Stream.Compact != 0}
+	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.Kept(), Compact: coll.Stream.Compact != 0, Placement: coll.Placement}
 }
 
 // Publishes reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
@@ -159,6 +162,9 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	spec := fabric.CollectionSpec{Name: r.Name, Type: fabric.DocumentCollection, Model: ModelDoc, Local: r.Local, Stream: &fabric.StreamSpec{Retention: r.Retention}}
 	if r.Compact {
 		spec.Stream.Compact = fabric.CompactAll
+	}
+	if err := place(ctx, &spec, r.Placement, s.service, c); err != nil {
+		return r, err
 	}
 	if _, err := c.Fabric.CreateCollection(ctx, spec, nil); err != nil || implied {
 		return r, orNil(err)

@@ -70,6 +70,9 @@ type Config struct {
 	// cause when it cannot connect and keeps trying, and with nil when it has
 	// connected again. It may be nil.
 	Outage func(cause error)
+	// Regional makes the client fetch the fabric's regions before its first call, so that no key or document passes through a
+	// location outside its region. Otherwise it fetches them when such a location first refuses a call.
+	Regional bool
 }
 
 const defaultRetries = 4
@@ -85,6 +88,8 @@ type Client struct {
 	session   *session
 	// transaction is the id of the one that calls belong to, empty for none.
 	transaction string
+	region      string // see InRegion
+	regions     *regionTables
 }
 
 // New checks the configuration; it does not connect.
@@ -102,7 +107,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Retries == 0 {
 		cfg.Retries = defaultRetries
 	}
-	c := &Client{cfg: cfg, locations: places, http: cfg.HTTP, machine: env.Real(), pause: cfg.Pause, session: &session{}}
+	c := &Client{cfg: cfg, locations: places, http: cfg.HTTP, machine: env.Real(), pause: cfg.Pause, session: &session{}, regions: &regionTables{locations: places}}
 	if c.http == nil {
 		c.http = &http.Client{Transport: newTransport(len(places.list))}
 	}
@@ -177,7 +182,7 @@ func (c *Client) With(l Levels) *Client {
 // identity and session: a token names the fabrics that it speaks of.
 func (c *Client) InFabric(name string) *Client {
 	other := *c
-	other.cfg.Fabric = name
+	other.cfg.Fabric, other.region = name, ""
 	return &other
 }
 
@@ -190,7 +195,7 @@ func (c *Client) At(locationURL string) (*Client, error) {
 	}
 	other := *c
 	other.cfg.URL, other.locations, other.bound = locationURL, places, ""
-	other.session = &session{}
+	other.session, other.regions = &session{}, &regionTables{locations: places}
 	other.SetSession(c.Session())
 	return &other, nil
 }

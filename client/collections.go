@@ -62,6 +62,8 @@ type CollectionSpec struct {
 	Invariants *Invariants `json:"invariants,omitempty"`
 	// Materialized is a query whose rows the collection holds, kept up to date by each location. Nothing else but a name goes with it.
 	Materialized string `json:"materialized,omitempty"`
+	// Placement is nil unless the rows are stored in regions.
+	Placement *Placement `json:"placement,omitempty"`
 }
 
 // Collection is a collection as the server describes it.
@@ -90,6 +92,8 @@ type Collection struct {
 	Upkeep       *Upkeep `json:"upkeep,omitempty"` // of a materialized query, at the location that answered
 	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn, and for each misspelt property.
 	Warnings []string `json:"warnings,omitempty"`
+	// Placement is nil unless the rows are stored in regions.
+	Placement *Placement `json:"placement,omitempty"`
 }
 
 // Upkeep tells how far the rows of a materialized query are.
@@ -123,6 +127,9 @@ func (c *Client) Collections(ctx context.Context, system bool) ([]Collection, er
 
 // CreateCollection makes a collection.
 func (c *Client) CreateCollection(ctx context.Context, spec CollectionSpec) (Collection, error) {
+	if err := c.regions.require(ctx, c, spec.Placement != nil); err != nil {
+		return Collection{}, err
+	}
 	if spec.Type == 0 {
 		spec.Type = DocumentCollection
 	}

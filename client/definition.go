@@ -30,7 +30,7 @@ type KeyValueOptions struct {
 // DefinitionProperties lists the names that Definition.Properties can have.
 func DefinitionProperties() []string {
 	return []string{"type", "isLocal", "isSystem", "waitForSync", "allowAsync", "hasStream", "events", "keyOptions", "crdt", "timeseries",
-		"schema", "consistency", "strong", "invariants", "materialized"}
+		"schema", "consistency", "strong", "invariants", "materialized", "placement"}
 }
 
 // Definition reads the definition of a collection. The location refuses a caller who may see only a part of the collection.
@@ -98,6 +98,9 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 	}
 	defaults := []string{"", "null", "false", "{}", `"session"`, `{"allowUserKeys":true,"type":"traditional"}`}
 	declared := map[string]json.RawMessage{}
+	if properties["materialized"] != nil { // its placement follows from the query
+		delete(properties, "placement")
+	}
 	for _, name := range DefinitionProperties() {
 		if !slices.Contains(defaults, string(properties[name])) {
 			declared[name] = properties[name]
@@ -110,10 +113,17 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 }
 
 // CreateFromDefinition creates a collection with the name and the properties of d, without indexes and metadata. For a
-// key-value collection, the only property that it sets is isLocal; SetProperties sets the others.
+// key-value collection, it sets only isLocal and placement; SetProperties sets the others.
 func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
+	if err := c.regions.require(ctx, c, d.Properties["placement"] != nil); err != nil {
+		return err
+	}
 	if d.KeyValue != nil {
-		return c.do(ctx, &call{method: http.MethodPost, path: kvPath(d.Name), body: map[string]bool{"isLocal": string(d.Properties["isLocal"]) == "true"},
+		body := map[string]any{"isLocal": string(d.Properties["isLocal"]) == "true"}
+		if p := d.Properties["placement"]; p != nil {
+			body["placement"] = p
+		}
+		return c.do(ctx, &call{method: http.MethodPost, path: kvPath(d.Name), body: body,
 			query: url.Values{"expiration": {strconv.FormatBool(d.KeyValue.Expiration)}}}, nil)
 	}
 	body := map[string]any{"name": d.Name}

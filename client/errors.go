@@ -52,6 +52,10 @@ type Error struct {
 	Help string
 	// Function is set if a function has thrown a FunctionError. Status and Message are then the function's own, and say nothing about the server.
 	Function *FunctionError
+	// Region is the region that a location outside it has refused to serve.
+	Region string
+	// MovedTo is the new name of a data subject that has moved.
+	MovedTo string
 }
 
 // FunctionError holds the details of an error that a function has thrown for its caller.
@@ -133,6 +137,8 @@ func IsNotFound(err error) bool { return StatusOf(err) == http.StatusNotFound }
 // envelope is the server's form of an error. Some services answer with
 // `message` alone.
 type envelope struct {
+	Region       string `json:"region"`
+	MovedTo      string `json:"movedTo"`
 	Error        bool   `json:"error"`
 	Status       int    `json:"code"`
 	ErrorNum     int    `json:"errorNum"`
@@ -150,7 +156,7 @@ type envelope struct {
 
 func (e *envelope) asError(status int) *Error {
 	out := &Error{Status: status, ErrorNum: e.ErrorNum, Code: e.ErrorCode, Message: e.ErrorMessage, Help: e.ErrorHelp,
-		Index: -1, ID: e.ID, Key: e.Key, Rev: e.Rev, Function: e.Function}
+		Index: -1, ID: e.ID, Key: e.Key, Rev: e.Rev, Function: e.Function, Region: e.Region, MovedTo: e.MovedTo}
 	if e.Status >= 400 {
 		out.Status = e.Status
 	}

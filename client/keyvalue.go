@@ -49,7 +49,7 @@ func (c *Client) KVCollections(ctx context.Context) ([]KVCollection, error) {
 // KVSet writes entries, new or not. The error is of the call; each Item has
 // its own, also when none was written.
 func (c *Client) KVSet(ctx context.Context, collection string, pairs []Pair) ([]Item, error) {
-	return c.writeMany(ctx, WriteOptions{}.call(http.MethodPut, kvPath(collection)+"/value", pairs))
+	return routedCall{WriteOptions{}.call(http.MethodPut, kvPath(collection)+"/value", pairs), c}.writeMany(ctx)
 }
 
 // KVGet reads one entry.
@@ -62,7 +62,7 @@ func (c *Client) KVGet(ctx context.Context, collection, key string) (Pair, error
 
 // KVDelete removes entries.
 func (c *Client) KVDelete(ctx context.Context, collection string, keys ...string) ([]Item, error) {
-	return c.writeMany(ctx, WriteOptions{}.call(http.MethodDelete, kvPath(collection)+"/values", keys))
+	return routedCall{WriteOptions{}.call(http.MethodDelete, kvPath(collection)+"/values", keys), c}.writeMany(ctx)
 }
 
 // KVCount is the number of entries.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -263,6 +264,11 @@ func mayHaveHappened(err error) bool {
 
 // boundTo returns a client that calls only one location, for state that exists only there.
 func (c *Client) boundTo(address string) *Client {
+	if !slices.Contains(c.locations.list, address) { // a member of a region
+		other := *c
+		other.locations, other.bound = &locations{list: []string{address}, held: map[string]string{}}, ""
+		return &other
+	}
 	if len(c.locations.list) == 1 {
 		return c
 	}

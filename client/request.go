@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // repeat says when a call may be sent again.
@@ -72,7 +74,7 @@ func (c *Client) do(ctx context.Context, k *call, out any) error {
 // doHeader is do for callers that need the answer's headers too.
 func (c *Client) doHeader(ctx context.Context, k *call, out any) (http.Header, error) {
 	var text []byte
-	response, err := c.send(ctx, k, func(response *http.Response) error {
+	response, err := routedCall{k, c}.send(ctx, func(response *http.Response) error {
 		defer drain(response.Body)
 		var err error
 		if text, err = io.ReadAll(io.LimitReader(response.Body, maxAnswer)); err != nil {
@@ -99,7 +101,7 @@ func (c *Client) doHeader(ctx context.Context, k *call, out any) (http.Header, e
 // stream sends the call and leaves the answer's body to the caller, who
 // closes it.
 func (c *Client) stream(ctx context.Context, k *call) (*http.Response, error) {
-	return c.send(ctx, k, func(*http.Response) error { return nil })
+	return routedCall{k, c}.send(ctx, func(*http.Response) error { return nil })
 }
 
 // send repeats tries until one gives an answer with a status below 400 that
@@ -145,7 +147,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			}
 		}
 		if ctx.Err() != nil || !again || late && overdue || try >= c.cfg.Retries {
-			return nil, c.gaveUp(err, moves)
+			return nil, c.locations.gaveUp(err, moves)
 		}
 		late = late || overdue
 		if moved && moves < len(c.locations.list)-1 && c.cfg.Retries > 0 { // another location need not be waited for
@@ -154,7 +156,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			continue
 		}
 		if !c.pauseBeforeRetry(ctx, k, max(c.backoff(try), atLeast)) {
-			return nil, c.gaveUp(err, moves)
+			return nil, c.locations.gaveUp(err, moves)
 		}
 	}
 }
@@ -183,7 +185,7 @@ func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response
 			c.cfg.SessionLost(strings.Split(lost, ", "))
 		}
 	}
-	if response.StatusCode < http.StatusBadRequest {
+	if response.StatusCode < http.StatusBadRequest && response.StatusCode != http.StatusPermanentRedirect {
 		c.session.served(k.at)
 		return response, nil
 	}
@@ -246,20 +248,23 @@ func (c *Client) request(ctx context.Context, k *call, body []byte) (*http.Reque
 	if c.transaction != "" && !k.absolute {
 		request.Header.Set("x-gdn-trxid", c.transaction)
 	}
+	if c.region != "" && !k.absolute {
+		request.Header.Set(region.Header, c.region)
+	}
 	if !k.anonymous {
-		c.authorise(request)
+		c.cfg.authorise(request)
 	}
 	return request, nil
 }
 
-func (c *Client) authorise(request *http.Request) {
+func (cfg *Config) authorise(request *http.Request) {
 	switch {
-	case c.cfg.APIKey != "":
-		request.Header.Set("Authorization", "apikey "+c.cfg.APIKey)
-	case c.cfg.Token != "":
-		request.Header.Set("Authorization", "bearer "+c.cfg.Token)
-	case c.cfg.User != "":
-		request.SetBasicAuth(c.cfg.User, c.cfg.Password)
+	case cfg.APIKey != "":
+		request.Header.Set("Authorization", "apikey "+cfg.APIKey)
+	case cfg.Token != "":
+		request.Header.Set("Authorization", "bearer "+cfg.Token)
+	case cfg.User != "":
+		request.SetBasicAuth(cfg.User, cfg.Password)
 	}
 }
 
@@ -328,10 +333,10 @@ func mayRepeat(err error, class repeat) (bool, time.Duration) {
 }
 
 // gaveUp is documented for a call that several locations were asked.
-func (c *Client) gaveUp(err error, moves int) error {
+func (l *locations) gaveUp(err error, moves int) error {
 	err = documented(err)
 	if e, ok := err.(*UnreachableError); ok && moves > 0 {
-		return &UnreachableError{URL: strings.Join(c.locations.list, ", "), Err: e.Err}
+		return &UnreachableError{URL: strings.Join(l.list, ", "), Err: e.Err}
 	}
 	return err
 }

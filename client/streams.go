@@ -44,6 +44,8 @@ type StreamInfo struct {
 	Local     bool   `json:"local"`     // it exists at one location only
 	Retention string `json:"retention"` // how long messages are kept, as 12h or 7d; empty for the default of 3 days
 	Compact   bool   `json:"compact"`   // the last message of each key is kept beyond the retention
+	// Placement is nil unless the rows are stored in regions.
+	Placement *Placement `json:"placement,omitempty"`
 }
 
 // Streams lists the streams of the fabric.
@@ -72,7 +74,14 @@ func (s Stream) Create(ctx context.Context, d StreamInfo) error {
 	if d.Compact {
 		q.Set("compact", "true")
 	}
-	return s.client.do(ctx, &call{method: http.MethodPost, path: s.path(), query: q}, nil)
+	if err := s.client.regions.require(ctx, s.client, d.Placement != nil); err != nil {
+		return err
+	}
+	k := &call{method: http.MethodPost, path: s.path(), query: q}
+	if d.Placement != nil {
+		k.body = map[string]any{"placement": d.Placement}
+	}
+	return s.client.do(ctx, k, nil)
 }
 
 // Keep changes how long messages are kept: a duration as 12h or 7d, empty for the default of 3 days.

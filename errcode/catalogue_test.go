@@ -68,7 +68,7 @@ func TestCatalogue(t *testing.T) {
 			t.Errorf("%s is twice in the catalogue", r.Code)
 		}
 		seen[r.Code] = true
-		if r.Status < 400 || r.Status > 599 || r.Num == 0 || r.Text == "" || r.Help == "" {
+		if r.Status < 400 && r.Code != SubjectMoved || r.Status > 599 || r.Num == 0 || r.Text == "" || r.Help == "" {
 			t.Errorf("row %+v lacks something", r)
 		}
 		e := Fail(r.Code, "because of %q", "x")

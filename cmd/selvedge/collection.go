@@ -115,6 +115,7 @@ func (s *shownCollection) write(w io.Writer) {
 	line("name", s.Name)
 	line("type", holds(&s.Collection))
 	line("local", yesNo(s.Local))
+	line("placed", describePlacement(s.Placement))
 	line("documents", strconv.FormatInt(s.Documents, 10))
 	for _, path := range slices.Sorted(maps.Keys(s.CRDT)) {
 		line("merges", path+" as "+describeCRDT(s.CRDT[path]))
@@ -175,6 +176,7 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 	var crdt []string
 	var points client.Timeseries
 	var promises promiseFlags
+	var placement *client.Placement
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create COLLECTION",
 		Short: "Create a collection",
@@ -204,7 +206,7 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			spec := client.CollectionSpec{Name: args[0], Type: client.DocumentCollection, Local: local, Events: events, CRDT: declared, Materialized: materialized}
+			spec := client.CollectionSpec{Name: args[0], Type: client.DocumentCollection, Local: local, Events: events, CRDT: declared, Materialized: materialized, Placement: placement}
 			if edges {
 				spec.Type = client.EdgeCollection
 			}
@@ -221,6 +223,7 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 			return a.print(made, func(w io.Writer) { fmt.Fprintf(w, "%s is created\n", made.Name) })
 		},
 	})
+	addPlacementFlags(c, &placement)
 	c.Flags().BoolVar(&edges, "edges", false, "for edges, documents with _from and _to")
 	c.Flags().BoolVar(&local, "local", false, "at this location only")
 	c.Flags().BoolVar(&events, "events", false, "publish each change to the stream COLLECTION:events, too")

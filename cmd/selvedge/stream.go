@@ -114,6 +114,7 @@ func (a *app) streamCreateCommand() *cobra.Command {
 			return a.done(map[string]any{"created": args[0]}, "stream %s is created", args[0])
 		},
 	})
+	addPlacementFlags(c, &d.Placement)
 	c.Flags().BoolVar(&d.Local, "local", false, "keep the stream at this location alone")
 	c.Flags().StringVar(&d.Retention, "retention", "", "how long messages are kept, such as 12h or 7d (default: 3d)")
 	c.Flags().BoolVar(&d.Compact, "compact", false, "keep the last message of each key beyond the retention")

@@ -100,7 +100,7 @@ func collectionMembers(c *api.CollectionInfo) []value.Member {
 		member("cacheEnabled", value.Bool(false)), member("keyOptions", c.KeyOptions), member("crdt", c.CRDT), member("schema", c.Schema),
 		str("consistency", c.Consistency),
 	}
-	out = append(out, promiseMembers(&c.Promised)...)
+	out = append(withPlacement(c.Placement, out...), promiseMembers(&c.Promised)...)
 	if !c.TimeSeries.IsNull() {
 		out = append(out, member("timeseries", c.TimeSeries))
 	}
@@ -138,7 +138,7 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 		System: f.flag("isSystem", false), WaitForSync: f.flag("waitForSync", false), AllowAsync: f.flag("allowAsync", false),
 		Stream: f.flag("stream", false) || f.flag("hasStream", false), Events: f.flag("events", false), KeyOptions: f.sub("keyOptions"), CRDT: f.sub("crdt"), TimeSeries: f.sub("timeseries")}
 	r.Schema, _ = body.Get("schema")
-	r.Consistency, r.Materialized = f.text("consistency"), f.text("materialized")
+	r.Consistency, r.Materialized, r.Placement = f.text("consistency"), f.text("materialized"), f.placement()
 	for _, m := range body.Members() { // what changes how documents are kept is not passed over for a capital letter
 		for _, name := range []string{"timeseries", "crdt", "schema", "strong", "invariants", "materialized"} {
 			if m.Name != name && strings.EqualFold(m.Name, name) {
@@ -178,7 +178,7 @@ func (q *request) createCollection() error {
 func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 	f := object(body)
 	p := api.PropertiesChange{WaitForSync: f.flagOr("waitForSync"), AllowAsync: f.flagOr("allowAsync"), Stream: f.flagOr("hasStream"), Events: f.flagOr("events"), CRDT: f.sub("crdt"),
-		TimeSeries: f.sub("timeseries"), KeyOptions: f.sub("keyOptions"), Local: f.flagOr("isLocal"), System: f.flagOr("isSystem")}
+		TimeSeries: f.sub("timeseries"), KeyOptions: f.sub("keyOptions"), Local: f.flagOr("isLocal"), System: f.flagOr("isSystem"), Placement: f.placement()}
 	if p.Stream == nil {
 		p.Stream = f.flagOr("stream")
 	}

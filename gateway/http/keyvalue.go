@@ -55,7 +55,7 @@ func (q *request) createKeyValueCollection() error {
 	}
 	f := object(body)
 	spec := api.CollectionRequest{Stream: f.flag("stream", false), WaitForSync: f.flag("waitForSync", false),
-		AllowAsync: f.flag("allowAsync", false), Local: f.flag("isLocal", false)}
+		AllowAsync: f.flag("allowAsync", false), Local: f.flag("isLocal", false), Placement: f.placement()}
 	spec.Schema, _ = body.Get("schema")
 	if f.err == nil && f.flag("blobs", false) {
 		f.err = api.Fail(api.NotAvailable, "blobs come later")

@@ -65,8 +65,8 @@ func (q *request) topic(s *api.StreamInfo) string {
 }
 
 func (q *request) streamValue(s *api.StreamInfo) value.Value {
-	return value.Object(str("_key", s.Name), str("topic", q.topic(s)), str("db", q.call.FabricName), str("tenant", q.call.Tenant),
-		member("local", value.Bool(s.Local)), member("type", value.Int(4)), str("retention", api.RetentionText(s.Retention)), member("compact", value.Bool(s.Compact)))
+	return value.Object(withPlacement(s.Placement, str("_key", s.Name), str("topic", q.topic(s)), str("db", q.call.FabricName), str("tenant", q.call.Tenant),
+		member("local", value.Bool(s.Local)), member("type", value.Int(4)), str("retention", api.RetentionText(s.Retention)), member("compact", value.Bool(s.Compact)))...)
 }
 
 func (q *request) listStreams() error {
@@ -100,7 +100,15 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: !global, Retention: retention, Compact: compact})
+	body, err := q.read()
+	if err != nil {
+		return err
+	}
+	placement, err := streamPlacement(body)
+	if err != nil {
+		return err
+	}
+	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: !global, Retention: retention, Compact: compact, Placement: placement})
 	if err != nil {
 		return err
 	}

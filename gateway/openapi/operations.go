@@ -44,7 +44,7 @@ var groups = []group{
 	}},
 	{"collections", "Collections of documents, edges and points.", []Operation{
 		{Method: "GET", Path: "/collection", ID: "listCollections", Summary: "Lists collections.", Query: `excludeSystem?: boolean`, Replies: `200 {...Ok, result: [Collection]}`},
-		{Method: "POST", Path: "/collection", ID: "createCollection", Names: "name", Summary: "Makes a collection: type 2 for documents, 3 for edges.", Body: `{name: string, type?: integer, isLocal?: boolean, crdt?: CRDT, timeseries?: TimeSeries, waitForSync?: boolean, allowAsync?: boolean, hasStream?: boolean, events?: boolean, schema?: any, consistency?: string, strong?: Strong, invariants?: Invariants, materialized?: string, ...}`, Replies: `200 CollectionReply`},
+		{Method: "POST", Path: "/collection", ID: "createCollection", Names: "name", Summary: "Makes a collection: type 2 for documents, 3 for edges.", Body: `{name: string, type?: integer, isLocal?: boolean, placement?: Placement, crdt?: CRDT, timeseries?: TimeSeries, waitForSync?: boolean, allowAsync?: boolean, hasStream?: boolean, events?: boolean, schema?: any, consistency?: string, strong?: Strong, invariants?: Invariants, materialized?: string, ...}`, Replies: `200 CollectionReply`},
 		{Method: "GET", Path: "/collection/{collection}", ID: "getCollection", Summary: "Shows a collection.", Replies: `200 CollectionReply`},
 		{Method: "DELETE", Path: "/collection/{collection}", ID: "dropCollection", Summary: "Drops a collection.", Replies: `200 {...Ok, id: string, name: string}`},
 		{Method: "GET", Path: "/collection/{collection}/properties", ID: "getCollectionProperties", Summary: "Shows a collection.", Replies: `200 CollectionReply`},
@@ -89,7 +89,7 @@ var groups = []group{
 	}},
 	{"key-values", "Values under keys, which may expire.", []Operation{
 		{Method: "GET", Path: "/kv", ID: "listKeyValueCollections", Summary: "Lists key-value collections.", Replies: `200 {...Ok, result: [{name: string, expiration: boolean}]}`},
-		{Method: "POST", Path: "/kv/{collection}", ID: "createKeyValueCollection", Summary: "Makes a key-value collection.", Query: `expiration?: boolean`, Replies: `200 {...Ok, name: string}`},
+		{Method: "POST", Path: "/kv/{collection}", ID: "createKeyValueCollection", Summary: "Makes a key-value collection. A body may give it a placement.", Query: `expiration?: boolean`, Replies: `200 {...Ok, name: string}`},
 		{Method: "DELETE", Path: "/kv/{collection}", ID: "dropKeyValueCollection", Summary: "Drops a key-value collection.", Replies: `200 {...Ok, name: string}`},
 		{Method: "GET", Path: "/kv/{collection}/count", ID: "countKeyValues", Summary: "Counts the entries.", Replies: `200 {...Ok, name: string, count: integer}`},
 		{Method: "GET", Path: "/kv/{collection}/keys", ID: "listKeysOfValues", Summary: "Lists keys.", Query: `offset?: integer, limit?: integer, order?: string`, Replies: `200 {...Ok, result: [string]}`},

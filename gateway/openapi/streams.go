@@ -11,7 +11,7 @@ const (
 // stream, alone or with c8globals. or c8locals. in front.
 var streamOperations = []Operation{
 	{Method: "GET", Path: "/streams", ID: "listStreams", Summary: "Lists streams.", Query: `global?: boolean`, Replies: `200 {...Ok, result: [Stream]}`},
-	{Method: "POST", Path: streamPath, ID: "createStream", Summary: "Makes a stream: at all locations, or with global=false at this one alone. With compact=true it keeps the last message of each key beyond the retention.", Query: `global?: boolean, retention?: string, compact?: boolean`, Replies: `202 {...Ok, result: {stream-id: string}}`},
+	{Method: "POST", Path: streamPath, ID: "createStream", Summary: "Makes a stream: at all locations, or with global=false at this one alone. With compact=true it keeps the last message of each key beyond the retention. A body may give it a placement.", Query: `global?: boolean, retention?: string, compact?: boolean`, Replies: `202 {...Ok, result: {stream-id: string}}`},
 	{Method: "GET", Path: streamPath, ID: "getStream", Summary: "Shows a stream.", Replies: `200 {...Ok, result: Stream}`},
 	{Method: "PUT", Path: streamPath, Also: "POST " + streamPath + "/expiry/{seconds}", ID: "keepStream", Summary: "Changes how long messages are kept, and whether the last one of each key is kept beyond that. What is left out stays; an empty retention is the default. Messages that are gone do not come back.", Query: `retention?: string, compact?: boolean`, Replies: `200 {...Ok, result: Stream}`},
 	{Method: "DELETE", Path: streamPath, ID: "dropStream", Summary: "Drops a stream with its messages and subscriptions.", Query: `global?: boolean, force?: boolean`, Replies: `202 Ok`},

@@ -1,0 +1,46 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// place adds a placement, unless it is nil, to the spec of a new collection or stream.
+func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement, s *Service, c *Call) error {
+	if p == nil {
+		return nil
+	}
+	if spec.Extra == nil {
+		spec.Extra = map[string]string{}
+	}
+	spec.Extra[schema.ExtraPlacement] = p.String()
+	if _, err := fabric.CreateCollection(*spec, nil)(c.Fabric.Schema()); err != nil {
+		return AsError(err) // before any shard is created
+	}
+	if err := c.Fabric.Require(ctx, feature.Regions); err != nil {
+		return AsError(err)
+	}
+	if s.Regions == nil { // a rehearsal, whose definition was checked against its regions
+		return nil
+	}
+	regions := s.Regions.List(c.Tenant, c.FabricName)
+	needed := slices.Clone(p.Here)
+	for i := range p.Shards {
+		needed = append(needed, region.ShardName(i+1, p.Shards))
+	}
+	for _, name := range needed {
+		if !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
+			return Fail(RegionNotFound, "%s; create it before the collection", quote(name))
+		}
+	}
+	if len(regions) == 0 {
+		return Fail(RegionNotFound, "fabric %s has no regions; create one before a placed collection", quote(c.FabricName))
+	}
+	return nil
+}

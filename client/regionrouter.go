@@ -1,0 +1,178 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Placement says in which regions the rows of a collection or stream are stored.
+type Placement = region.Placement
+
+// InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a member of it.
+// Calls about one row need no such client, because the row names its region.
+func (c *Client) InRegion(name string) *Client {
+	other := *c
+	other.region = name
+	return &other
+}
+
+const codeOutsideRegion = "outside-region"
+
+// routedCall sends a call to a member of the region that it concerns.
+type routedCall struct {
+	*call
+	client *Client
+}
+
+// pinned reports whether the call must go to the client's own location.
+func (r routedCall) pinned() bool {
+	first, rest, _ := strings.Cut(strings.TrimPrefix(r.path, "/"), "/")
+	return r.absolute || r.client.transaction != "" || first == "cursor" && rest != "" || strings.HasPrefix(r.path, "/restql/fetch/") ||
+		first == "transaction" && rest != "" && rest != "begin"
+}
+
+func (r routedCall) send(ctx context.Context, consume func(*http.Response) error) (*http.Response, error) {
+	c := r.client
+	if r.pinned() {
+		return c.send(ctx, r.call, consume)
+	}
+	table, err := c.regions.table(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	response, err := r.at(table, r.regionIn(table)).send(ctx, r.call, consume)
+	if err == nil {
+		if r.method == http.MethodPost && createsPlaced(r.path) {
+			c.regions.expire(c.cfg.Fabric)
+		}
+		return response, nil
+	}
+	var refusal *Error
+	if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
+		return nil, err
+	}
+	table, loadErr := c.regions.load(ctx, c)
+	if loadErr != nil {
+		return nil, err
+	}
+	name := r.regionIn(table)
+	if name == "" {
+		name = refusal.Region
+	}
+	if member := r.at(table, name); member != c {
+		return member.send(ctx, r.call, consume)
+	}
+	return nil, err
+}
+
+// createsPlaced reports whether a POST to the path may add a region or a placed collection.
+func createsPlaced(path string) bool {
+	first, rest, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	return rest == "" && (first == "collection" || first == "regions") || (first == "kv" || first == "streams") && !strings.Contains(rest, "/")
+}
+
+// regionIn returns the one region of the call, or "".
+func (r routedCall) regionIn(table *regionTable) string {
+	if r.client.region != "" || table == nil {
+		return r.client.region
+	}
+	if regions, _ := table.regionsOf(r.call); len(slices.Compact(regions)) == 1 {
+		return regions[0]
+	}
+	return ""
+}
+
+// at returns the client for the members of a region. It is the call's own client if that needs no detour.
+func (r routedCall) at(table *regionTable, name string) *Client {
+	if table == nil || table.members[name] == nil {
+		return r.client
+	}
+	member := *r.client
+	member.locations, member.bound = table.members[name], ""
+	if strings.HasPrefix(r.path, "/streams/") && (strings.Contains(r.path, "/subscriptions") || strings.HasSuffix(r.path, "/backlog")) {
+		member.bound = slices.Min(member.locations.list) // a subscription and its leases may exist at one location only
+	}
+	return &member
+}
+
+// writeMany sends the items of a bulk write to their regions.
+func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
+	c := r.client
+	if r.pinned() || c.region != "" || r.query.Has("transaction") {
+		return c.writeMany(ctx, r.call)
+	}
+	table, err := c.regions.table(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	original := routedCall{new(*r.call), c}
+	if regions, bodies := table.regionsOf(r.call); len(bodies) > 0 && len(table.members) > 0 {
+		return original.writeParts(ctx, table, regions, bodies, nil)
+	}
+	items, err := c.writeMany(ctx, r.call)
+	if err != nil || !slices.ContainsFunc(items, outsideRegion) {
+		return items, err
+	}
+	table, _ = c.regions.load(ctx, c) // without it the items keep their errors
+	if regions, bodies := table.regionsOf(r.call); len(bodies) == len(items) {
+		return original.writeParts(ctx, table, regions, bodies, items)
+	}
+	return items, nil
+}
+
+func outsideRegion(item Item) bool { return item.Err != nil && item.Err.Code == codeOutsideRegion }
+
+// writeParts sends one call for each region. Given the results of an earlier attempt, it sends only what an outsider has refused.
+func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions []string, bodies []json.RawMessage, earlier []Item) ([]Item, error) {
+	items, parts := make([]Item, len(bodies)), map[string][]int{}
+	copy(items, earlier)
+	for i, name := range regions {
+		if table.members[name] == nil {
+			name = "" // the client's own location takes these together
+		}
+		if earlier == nil || outsideRegion(earlier[i]) {
+			parts[name] = append(parts[name], i)
+		}
+	}
+	for name, indexes := range parts {
+		part, body := *r.call, make([]json.RawMessage, len(indexes))
+		for j, i := range indexes {
+			body[j] = bodies[i]
+		}
+		part.body = body
+		results, err := r.at(table, name).writeMany(ctx, &part)
+		if slices.ContainsFunc(results, outsideRegion) {
+			r.client.regions.expire(r.client.cfg.Fabric)
+		}
+		if len(indexes) == len(items) {
+			return results, err
+		}
+		if err == nil && len(results) != len(indexes) {
+			err = fmt.Errorf("the reply has %d items instead of %d", len(results), len(indexes))
+		}
+		for j, i := range indexes {
+			if err != nil {
+				items[i] = Item{Err: partError(err)}
+			} else {
+				items[i] = results[j]
+			}
+		}
+	}
+	return items, nil
+}
+
+// partError is the error of each item of a failed part. Without a reply their outcome is undecided.
+func partError(err error) *Error {
+	var refusal *Error
+	if errors.As(err, &refusal) {
+		return refusal
+	}
+	return &Error{Status: http.StatusGatewayTimeout, Message: err.Error(), Index: -1}
+}

@@ -1,0 +1,160 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const regionTableTTL = time.Minute
+
+// regionTables has the routing table of each fabric. Copies of a client with the same locations share it.
+type regionTables struct {
+	locations *locations // of that client; they are asked for the tables
+	byFabric  sync.Map   // of *regionTable
+}
+
+// regionTable says where the rows of a fabric are. It is never changed.
+type regionTable struct {
+	placements map[string]*Placement
+	members    map[string]*locations // of the regions that the client's own location does not serve
+	expires    time.Duration
+}
+
+// table returns nil until a client has a reason to know the regions, so that other programs make no further request.
+func (ts *regionTables) table(ctx context.Context, c *Client) (*regionTable, error) {
+	known := ts.known(c.cfg.Fabric)
+	if known == nil && !c.cfg.Regional && c.region == "" || known != nil && c.machine.Clock.Monotonic() < known.expires {
+		return known, nil
+	}
+	table, err := ts.load(ctx, c)
+	if err != nil && known != nil { // the members may be up while the client's own location is down
+		return ts.store(c.cfg.Fabric, *known, c.machine.Clock.Monotonic()+regionTableTTL), nil
+	}
+	return table, err
+}
+
+func (ts *regionTables) known(fabric string) *regionTable {
+	entry, _ := ts.byFabric.Load(fabric)
+	table, _ := entry.(*regionTable)
+	return table
+}
+
+func (ts *regionTables) store(fabric string, table regionTable, expires time.Duration) *regionTable {
+	table.expires = expires
+	ts.byFabric.Store(fabric, &table)
+	return &table
+}
+
+func (ts *regionTables) expire(fabric string) {
+	if known := ts.known(fabric); known != nil {
+		ts.store(fabric, *known, 0)
+	}
+}
+
+// require fails if the location does not know regions. An older one would ignore a placement, and store the rows everywhere.
+func (ts *regionTables) require(ctx context.Context, c *Client, placed bool) error {
+	if !placed {
+		return nil
+	}
+	_, err := ts.load(ctx, c)
+	return err
+}
+
+func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, error) {
+	var answer struct {
+		Placements map[string]*Placement
+		Result     []struct {
+			Name    string
+			Outside region.Policy
+			Member  bool
+			URLs    []string
+		}
+	}
+	own, k := c.With(Levels{}), &call{method: http.MethodGet, path: "/regions", repeat: repeatSafe}
+	own.region, own.transaction, own.bound, own.locations = "", "", "", ts.locations
+	_, err := own.send(ctx, k, func(response *http.Response) error {
+		defer drain(response.Body)
+		return json.NewDecoder(response.Body).Decode(&answer)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing the regions: %w", err)
+	}
+	table, before := regionTable{placements: answer.Placements, members: map[string]*locations{}}, ts.known(c.cfg.Fabric)
+	for _, r := range answer.Result {
+		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !usable(k.at, u) })
+		members, err := parseLocations(strings.Join(urls, ","))
+		if err != nil || r.Member || r.Outside == region.Forward && !c.cfg.Regional {
+			continue
+		}
+		if before != nil && before.members[r.Name].sameAs(members) {
+			members = before.members[r.Name] // it knows which are down, and where writes are in doubt
+		}
+		table.members[r.Name] = members
+	}
+	return ts.store(c.cfg.Fabric, table, c.machine.Clock.Monotonic()+regionTableTTL), nil
+}
+
+func (l *locations) sameAs(other *locations) bool {
+	return l != nil && slices.Equal(slices.Sorted(slices.Values(l.list)), slices.Sorted(slices.Values(other.list)))
+}
+
+// regionsOf returns the region of each row that a call names, or "" where it cannot tell. For a body that is an array it also
+// returns the items. The table may be nil.
+func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMessage) {
+	if t == nil {
+		return nil, nil
+	}
+	var path [5]string // the empty one, the route, the collection, and two more
+	for i, part := range strings.SplitN(k.path, "/", len(path)) {
+		path[i], _ = url.PathUnescape(part)
+	}
+	route, key, p := path[1], path[3], t.placements[path[2]]
+	switch {
+	case route == "regions" && key != "":
+		return path[2:3], nil
+	case p == nil:
+		return nil, nil
+	case route == "kv", route == "streams" && key == "messages":
+		key = path[4]
+	case route == "edges":
+		_, key, _ = strings.Cut(k.query.Get("vertex"), "/")
+	case route != "document" && route != "why" && route != "home":
+		return nil, nil
+	}
+	if key != "" {
+		name, _ := p.RegionOfKey(key)
+		return []string{name}, nil
+	}
+	body, _ := encodeBody(k.body) // send reports the error
+	if json.Unmarshal(body, &items) != nil {
+		return []string{regionOfItem(p, route, body)}, nil
+	}
+	for _, item := range items {
+		regions = append(regions, regionOfItem(p, route, item))
+	}
+	return regions, items
+}
+
+// regionOfItem returns the region of a key, a document or a message. The server explains what is wrong with one that has none.
+func regionOfItem(p *Placement, route string, text []byte) (name string) {
+	switch item, _ := value.Parse(text, value.DefaultLimits); {
+	case item.Kind() == value.KindString:
+		name, _ = p.RegionOfKey(item.Str())
+	case route == "streams":
+		key, _ := item.Get("key")
+		name, _ = p.RegionOfValue(key)
+	default:
+		name, _ = p.Target("", item)
+	}
+	return name
+}

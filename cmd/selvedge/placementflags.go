@@ -1,0 +1,45 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// addPlacementFlags adds the flags that place a new collection or stream. Before the command runs, *placement is set if one was given.
+func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
+	var p client.Placement
+	flags := c.Flags()
+	flags.StringVar(&p.By, "place-by", "", "store each row in the region that this field names, or under its regional key; _key for a stream")
+	flags.StringSliceVar(&p.Here, "place-here", nil, "store each row in the first of these regions that has the receiving location")
+	flags.StringVar(&p.ShardBy, "shard-by", "", "spread the rows over --shards by a hash of this field")
+	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 256; it cannot change")
+	c.MarkFlagsMutuallyExclusive("place-by", "place-here", "shard-by")
+	c.MarkFlagsRequiredTogether("shard-by", "shards")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if flags.Changed("place-by") || flags.Changed("place-here") || flags.Changed("shard-by") {
+			if err := p.Validate(); err != nil {
+				return usagef("%v", err)
+			}
+			*placement = &p
+		}
+		return run(cmd, args)
+	}
+}
+
+// describePlacement returns "" for a global collection.
+func describePlacement(p *client.Placement) string {
+	switch {
+	case p == nil:
+		return ""
+	case p.By != "":
+		return "by " + p.By
+	case p.ShardBy != "":
+		return fmt.Sprintf("in %d shards by %s", p.Shards, p.ShardBy)
+	}
+	return "where written: " + strings.Join(p.Here, ", ")
+}

@@ -1,0 +1,51 @@
+package http
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// placement reads the placement of a collection or stream, or returns nil. Other spellings are refused, because the rows would
+// otherwise be stored at all locations.
+func (f *fields) placement() *region.Placement {
+	for _, m := range f.of.Members() {
+		switch strings.ToLower(m.Name) {
+		case "placement", "placeby", "placehere", "shardby":
+			if m.Name != "placement" {
+				f.fail(`%q is not known: want placement, as in "placement": {"by": "region"}`, m.Name)
+			}
+		}
+	}
+	v := f.sub("placement")
+	if v.IsNull() {
+		return nil
+	}
+	p, err := region.ParsePlacement(value.AppendJSON(nil, v))
+	if err != nil {
+		f.fail("%v", err)
+	}
+	return p
+}
+
+// withPlacement adds a placement, unless it is nil, to the members of a description.
+func withPlacement(p *region.Placement, members ...value.Member) []value.Member {
+	if p == nil {
+		return members
+	}
+	v, _ := value.Parse([]byte(p.String()), value.DefaultLimits) // String returns JSON
+	return append(members, member("placement", v))
+}
+
+// streamPlacement reads the body of a request that creates a stream. Clients of the reference system send other bodies, which
+// have no meaning.
+func streamPlacement(body []byte) (*region.Placement, error) {
+	if text := strings.ToLower(string(body)); !strings.Contains(text, "place") && !strings.Contains(text, "shardby") {
+		return nil, nil
+	}
+	v, _ := value.Parse(body, value.DefaultLimits) // object refuses the null of a malformed body
+	f := object(v)
+	p := f.placement()
+	return p, f.err
+}
