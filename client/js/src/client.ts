@@ -8,6 +8,7 @@ import { KeyValues } from './keyvalue.js'
 import { backoff, byAnswer, Locations, pause, usable } from './locations.js'
 import type { Operation } from './operation.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
+import type { Region, RegionList } from './regions.js'
 import { Session } from './session.js'
 import { Stream } from './stream.js'
 
@@ -26,6 +27,11 @@ export interface ConnectOptions extends Credentials, Levels {
   sessionLost?: (locations: string[]) => void
   /** Whether live queries and change feeds use WebSockets. They do in browsers, which open few other connections to a host. */
   webSocket?: boolean
+  /**
+   * Fetch the database's regions before the first call, so that no key or document passes through a location outside its region. Otherwise the
+   * client fetches them when such a location first refuses a call.
+   */
+  regional?: boolean
 }
 
 export interface TransactionOptions {
@@ -45,7 +51,7 @@ export function connect(urls: string | string[], options: ConnectOptions = {}): 
   const { fabric = '_system', retries = 4, allowStale = false, session = '', sessionLost, consistency, durability, deadline } = options
   const inBrowser = 'WebSocket' in globalThis && !(globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node
   const levels = Object.fromEntries(Object.entries({ consistency, durability, deadline }).filter(([, level]) => level !== undefined))
-  const settings = { tenant: options.tenant, fabric, retries, allowStale, sessionLost, webSocket: options.webSocket ?? inBrowser, ...levels }
+  const settings = { tenant: options.tenant, regional: options.regional, fabric, retries, allowStale, sessionLost, webSocket: options.webSocket ?? inBrowser, ...levels }
   const seen = new Session()
   seen.text = session
   return new Selvedge(new Core(settings, new Locations(urls), seen, new Authorization(options)))
@@ -127,7 +133,17 @@ export class Selvedge {
 
   /** inFabric returns a client for another database, with the same session. */
   inFabric(fabric: string): Selvedge {
-    return new Selvedge(this.core.with({ fabric }))
+    return new Selvedge(this.core.with({ fabric, region: undefined }))
+  }
+
+  /** inRegion returns a client whose calls run in one region, at a member of it. Calls about one row need none, because the row names its region. */
+  inRegion(region: string): Selvedge {
+    return new Selvedge(this.core.with({ region }))
+  }
+
+  /** regions lists the regions of the database. */
+  async regions(): Promise<Region[]> {
+    return (await this.core.with({ region: undefined }).call<RegionList>({ method: 'GET', path: '/regions' })).result
   }
 
   /** with returns a client whose calls use other levels: `db.with({ consistency: 'bounded=500ms' })`. */
@@ -230,7 +246,7 @@ export class Selvedge {
    * `connect` in the page as `token`.
    */
   async ticket(options: { roles?: string[], attributes?: Record<string, unknown>, seconds?: number } = {}): Promise<string> {
-    return (await this.core.call<{ ticket: string }>({ method: 'POST', path: '/ticket', body: options, repeat: 'read' })).ticket
+    return (await this.core.with({ region: undefined }).call<{ ticket: string }>({ method: 'POST', path: '/ticket', body: options, repeat: 'read' })).ticket
   }
 
   /** request calls any operation of the server's reference: a path below `/_api`. Not all operations heed an `idempotencyKey`, so the key causes no retries. */

@@ -2,6 +2,7 @@ import { type Call, type Core, path, type Query } from './core.js'
 import { SelvedgeError } from './errors.js'
 import type { Follower } from './follower.js'
 import { changes, type Changes, type ChangesOptions, live, type LiveOptions } from './query.js'
+import type { Placement } from './regions.js'
 
 /** Meta names a version of a document. */
 export interface Meta {
@@ -74,6 +75,8 @@ export interface CollectionOptions {
   consistency?: string
   /** The JSON Schema of its documents. */
   schema?: object
+  /** The regions in which its documents are stored. */
+  placement?: Placement
   [property: string]: unknown
 }
 
@@ -106,7 +109,7 @@ export class Collection<T extends object = Record<string, unknown>> {
   /** create creates the collection. It returns false if the collection existed. */
   async create(options: CollectionOptions = {}): Promise<boolean> {
     const call: Call = { method: 'POST', path: '/collection', body: { ...options, name: this.collectionName }, repeat: 'safe' }
-    return unless(this.core.call(call).then(() => true), [1207], false)
+    return unless(this.core.create(call, options.placement), [1207], false)
   }
 
   /** drop removes the collection with its documents. It returns false if the collection did not exist. */

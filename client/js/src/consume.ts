@@ -77,11 +77,17 @@ async function declare(core: Core, { stream, name, place }: Subscription, option
 export async function consume<T>(core: Core, subscription: Subscription, handle: Handler<T>, acknowledge: boolean, options: ConsumeOptions<T>): Promise<void> {
   const { place } = subscription
   const { limit = 100, lease = 60, signal = new AbortController().signal, onError = reporter(place), ...more } = options
-  const declared = await insist(() => declare(core, subscription, more, signal), signal)
+  let member = core
+  const declared = await insist(async () => {
+    member = await core.route({ method: 'PUT', path: place, signal })
+    // Every run must find a subscription of one location at the same member.
+    const fixed = member !== core && options.scope !== 'global'
+    return declare(fixed ? member.with({ bound: [...member.locations.list].sort()[0] }) : member, subscription, more, signal)
+  }, signal)
   if (!declared) return
   let at = declared[0]
   const keyed = declared[1] === 'key-shared'
-  const { list } = core.locations
+  const { list } = member.locations
   const leave = (): void => { // a global subscription continues at another location
     if (options.scope === 'global') at = core.with({ bound: list[(list.indexOf(at.settings.bound!) + 1) % list.length]! })
   }

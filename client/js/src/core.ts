@@ -1,6 +1,7 @@
 import type { Authorization } from './credentials.js'
-import { FunctionError, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import { FunctionError, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import { backoff, type Locations, pause } from './locations.js'
+import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
 import type { Session } from './session.js'
 
 const answerTime = 10_000
@@ -24,8 +25,10 @@ export interface Settings extends Levels {
   sessionLost: ((locations: string[]) => void) | undefined
   webSocket: boolean
   /** Pins all calls to one location, for state that exists only there. */
-  bound?: string
-  transaction?: string
+  bound?: string | undefined
+  transaction?: string | undefined
+  region?: string | undefined
+  regional?: boolean | undefined
 }
 
 /**
@@ -84,20 +87,94 @@ async function refusalOf(call: Call, response: Response): Promise<SelvedgeError>
 
 /** Core sends calls to the current location, and retries them when that is safe. */
 export class Core {
-  constructor(readonly settings: Settings, readonly locations: Locations, readonly session: Session, readonly authorization: Authorization) {}
+  constructor(readonly settings: Settings, readonly locations: Locations, readonly session: Session, readonly authorization: Authorization,
+    private readonly tables = new RegionTables(locations)) {}
 
-  with(settings: Partial<Settings>): Core {
-    return new Core({ ...this.settings, ...settings }, this.locations, this.session, this.authorization)
+  with(settings: Partial<Settings>, locations = this.locations): Core {
+    return new Core({ ...this.settings, ...settings }, locations, this.session, this.authorization, this.tables)
+  }
+
+  /** loadRegions fetches the regions of the fabric. It fails at a location of an older version, which would ignore a placement. */
+  async loadRegions(signal?: AbortSignal): Promise<RegionTable> {
+    const { fabric, regional = false } = this.settings
+    const own = this.with({ region: undefined, transaction: undefined, bound: undefined, consistency: '', durability: 0 }, this.tables.locations)
+    const call: Call = { method: 'GET', path: '/regions', signal }
+    const list = await own.send(call, async (response) => response.json() as Promise<RegionList>)
+    const table = new RegionTable(list, call.at!, regional, this.tables.get(fabric))
+    this.tables.set(fabric, table)
+    return table
+  }
+
+  /** regionTable is undefined until the client has a reason to know the regions, so that other programs make no further request. */
+  private async regionTable(call: Call): Promise<RegionTable | undefined> {
+    const { fabric, region, regional, bound } = this.settings
+    const known = this.tables.get(fabric)
+    if (bound || call.absolute) return undefined
+    if (call.anonymous || (known ? Date.now() < known.expires : !regional && !region)) return known
+    if (!known) return this.loadRegions(call.signal)
+    known.expires = Date.now() + tableLifetimeMs
+    return this.loadRegions(call.signal).catch(() => known) // the members may be up while the client's own location is down
+  }
+
+  /** route returns the core that reaches a member of the call's region. It is this one if the call needs no detour. */
+  async route(call: Call, otherwise?: string): Promise<Core> {
+    const table = await this.regionTable(call)
+    const regions = [...new Set(table?.regionsOf(call))]
+    const members = table?.members.get(this.settings.region ?? (regions.length === 1 ? regions[0] : undefined) ?? otherwise)
+    return members ? this.with({}, members) : this
+  }
+
+  /** create sends a call that creates a collection or stream. */
+  async create(call: Call, placed: unknown): Promise<true> {
+    const table = placed ? await this.loadRegions() : undefined
+    await this.call(call)
+    if (table) table.expires = 0
+    return true
   }
 
   /** call returns the answer's JSON. */
   async call<T>(call: Call): Promise<T> {
-    const text = await this.send(call, (response) => response.text())
+    const at = async (core: Core): Promise<string> => core.send(call, (response) => response.text())
+    const text = await at(await this.route(call)).catch(async (error: unknown) => {
+      if (!outsideRegion(error) || call.held || call.anonymous || this.settings.bound) throw error
+      const member = await this.loadRegions(call.signal).then(() => this.route(call, error.region), () => this)
+      if (member === this) throw error
+      return at(member)
+    })
     return (text ? JSON.parse(text) : undefined) as T
   }
 
-  /** many sends a bulk call, and retries while some items are undecided. No item is written twice. */
+  /** many sends the items of a bulk call to their regions. */
   async many<T>(call: Call): Promise<(T | SelvedgeError)[]> {
+    const { bound, region } = this.settings
+    if (bound || region || call.query?.transaction) return this.manyAtOne(call)
+    let table = await this.regionTable(call)
+    let items: (T | SelvedgeError)[] = []
+    if (!table?.members.size || table.regionsOf(call).length === 0) {
+      items = await this.manyAtOne<T>({ ...call })
+      table = items.some(outsideRegion) ? await this.loadRegions(call.signal).catch(() => undefined) : undefined
+    }
+    const parts = new Map<Locations | undefined, number[]>()
+    table?.regionsOf(call).forEach((name, i) => {
+      if (items.length > 0 && !outsideRegion(items[i])) return
+      const members = table.members.get(name)
+      if (!parts.has(members)) parts.set(members, [])
+      parts.get(members)!.push(i)
+    })
+    const bodies = call.body as unknown[]
+    await Promise.all([...parts].map(async ([members, indexes]) => {
+      const results = await this.with({}, members).manyAtOne<T>({ ...call, body: indexes.map((i) => bodies[i]) }).catch((error: unknown) => {
+        if (!(error instanceof SelvedgeError) || indexes.length === bodies.length) throw error
+        return indexes.map(() => error) // other parts may have been written
+      })
+      indexes.forEach((i, j) => { items[i] = results[j]! })
+    }))
+    if (table && items.some(outsideRegion)) table.expires = 0
+    return items
+  }
+
+  /** manyAtOne sends a bulk call, and retries while some items are undecided. No item is written twice. */
+  private async manyAtOne<T>(call: Call): Promise<(T | SelvedgeError)[]> {
     type Told = T & { error?: boolean, errorNum?: number }
     const once = async (): Promise<(T | SelvedgeError)[]> => {
       const items = await this.call<Told[]>(call).catch((error: unknown) => {
@@ -212,7 +289,7 @@ export class Core {
   }
 
   private headers(call: Call): Record<string, string> {
-    const { consistency, durability, deadline, transaction } = this.settings
+    const { consistency, durability, deadline, transaction, region } = this.settings
     return {
       ...(call.as && { Authorization: call.as }),
       ...(call.body !== undefined && { 'Content-Type': 'application/json' }),
@@ -221,6 +298,7 @@ export class Core {
       ...(durability && { 'Selvedge-Durability': String(durability) }),
       ...(deadline && { 'Selvedge-Deadline': `${deadline - (call.spent ?? 0)}ms` }),
       ...(transaction && !call.absolute && { 'x-gdn-trxid': transaction }),
+      ...(region && !call.absolute && { 'Selvedge-Region': region }),
       ...call.headers,
     }
   }

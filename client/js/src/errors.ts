@@ -11,6 +11,10 @@ export class SelvedgeError extends Error {
   help = ''
   /** The operation of a batch that failed. */
   index: number | undefined
+  /** The region that a location outside it has refused to serve. */
+  region: string | undefined
+  /** The new name of a data subject that has moved. */
+  movedTo: string | undefined
   /**
    * Whether a write may have happened despite the error. To find out, repeat the call with the same `idempotencyKey` at the same
    * location.
@@ -41,7 +45,7 @@ export class FunctionError<Data = unknown> extends SelvedgeError {
 
 interface Envelope {
   error?: boolean, code?: number, errorNum?: number, errorMessage?: string, message?: string, errorCode?: string, errorHelp?: string,
-  index?: number, inDoubt?: boolean, result?: unknown, functionError?: { code?: string, data?: unknown }
+  index?: number, region?: string, movedTo?: string, inDoubt?: boolean, result?: unknown, functionError?: { code?: string, data?: unknown }
 }
 
 /** refusal builds the error for an answer with a failure status. */
@@ -61,6 +65,8 @@ export function refusal(status: number, body: string | object, retryAfter: strin
   error.code = e?.errorCode ?? ''
   error.help = e?.errorHelp ?? ''
   error.index = e?.index
+  error.region = e?.region
+  error.movedTo = e?.movedTo
   error.items = e?.result
   // A 503 has no effect unless its body says otherwise. After a timeout or an internal error, a write may still happen.
   error.inDoubt = e?.inDoubt ?? [500, 502, 504].includes(status)
@@ -70,7 +76,8 @@ export function refusal(status: number, body: string | object, retryAfter: strin
 }
 
 /** The items of a bulk call carry a number and no status. */
-const statusOf: Record<number, number> = { 30: 503, 1004: 503, 1200: 409, 1202: 404, 1203: 404, 1210: 409, 30001: 503, 30004: 504 }
+const statusOf: Record<number, number> = { 30: 503, 1004: 503, 1200: 409, 1202: 404, 1203: 404, 1210: 409, 30001: 503, 30004: 504,
+  30150: 404, 30153: 421, 30154: 503, 30155: 503, 30156: 308, 30157: 410 }
 
 export function refused(item: { errorNum?: number }): SelvedgeError {
   return refusal(statusOf[item.errorNum ?? 0] ?? 400, item)
@@ -101,6 +108,9 @@ export function withoutToken(cause: unknown): SelvedgeError {
 
 /** reportsOutage reports whether a refusal names an unreachable location that must decide the call. */
 export const reportsOutage = (error: SelvedgeError): boolean => error.code === 'home-unreachable' || error.code === 'rights-unreachable'
+
+/** outsideRegion reports whether a location has refused a call or an item because it is no member of the region. */
+export const outsideRegion = (error: unknown): error is SelvedgeError => error instanceof SelvedgeError && error.number === 30153
 
 /** After these errors an item of a bulk call is undecided: it may still be written, or the location was temporarily unable to take it. */
 const undecidedNumbers = [30, 1004, 30001, 30004]

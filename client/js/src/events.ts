@@ -87,9 +87,11 @@ async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, sta
     let got = false
     let renew = false
     let after = 0
+    let member = core
     socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < maxQueryLength
     try {
-      for await (const event of (source ?? (socket ? overSocket : overFetch))(core, asked, connection)) {
+      member = await core.route(asked)
+      for await (const event of (source ?? (socket ? overSocket : overFetch))(member, asked, connection)) {
         got = true
         state.report(true)
         moves = limited = 0
@@ -103,7 +105,7 @@ async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, sta
       if (error.code === 'caller-limit' && limited++ < core.settings.retries) after = error.after
       else if (!renew && ![0, 503, 504].includes(error.status)) throw error
       renewed ||= renew
-      if (renew || (core.failed(asked, error) && moves++ < core.locations.list.length - 1)) continue
+      if (renew || (member.failed(asked, error) && moves++ < member.locations.list.length - 1)) continue
     } finally {
       signal.removeEventListener('abort', connection.end)
       // Only the next request shows whether the server has closed a connection because its token expired.
@@ -193,9 +195,9 @@ async function address(core: Core, call: Call): Promise<string> {
   const { collection, since, ...rest } = call.query ?? {}
   const given = await ticket(core, call, { collection, since })
   const { query, bindVars } = (call.body ?? {}) as { query?: string, bindVars?: object }
-  const { consistency } = core.settings
+  const { consistency, region } = core.settings
   const parameters = since === undefined ? { ...rest, query, bindVars: bindVars && JSON.stringify(bindVars) } : { ...rest, collection, since: given.since, opening: true }
-  return core.url(call.at!, { path: call.path, query: { ...parameters, consistency, heartbeat: true, ticket: given.ticket } }, '_ws').replace(/^http/, 'ws')
+  return core.url(call.at!, { path: call.path, query: { ...parameters, consistency, region, heartbeat: true, ticket: given.ticket } }, '_ws').replace(/^http/, 'ws')
 }
 
 /**

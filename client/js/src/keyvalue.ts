@@ -1,6 +1,7 @@
 import { type Item, type Meta, unless, write } from './collection.js'
 import { type Call, type Core, path } from './core.js'
 import { SelvedgeError } from './errors.js'
+import type { Placement } from './regions.js'
 
 /** Entry is a key with its value. `expireAt` is in Unix seconds. */
 export interface Entry<T> {
@@ -19,9 +20,9 @@ export class KeyValues<T = unknown> {
   }
 
   /** create creates the collection. It returns false if the collection existed. With `expiration`, entries may expire. */
-  async create({ expiration = false } = {}): Promise<boolean> {
-    const call: Call = { method: 'POST', path: this.kv, query: { expiration }, repeat: 'safe' }
-    return unless(this.core.call(call).then(() => true), [1207], false)
+  async create({ expiration = false, placement }: { expiration?: boolean | undefined, placement?: Placement } = {}): Promise<boolean> {
+    const call: Call = { method: 'POST', path: this.kv, query: { expiration }, body: placement && { placement }, repeat: 'safe' }
+    return unless(this.core.create(call, placement), [1207], false)
   }
 
   /** get reads a value; undefined if there is none. */

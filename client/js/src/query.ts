@@ -22,6 +22,8 @@ export interface QueryOptions {
   maxRuntime?: number
   /** Count the rows that there would be without the last LIMIT: `cursor.stats.fullCount`. */
   fullCount?: boolean
+  /** Leave out regions that cannot be reached or that refuse, and name them in `cursor.warnings`. */
+  partial?: boolean
   signal?: AbortSignal
 }
 
@@ -63,8 +65,8 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
 
   /** @internal */
   constructor(core: Core, statement: Statement, private readonly options: QueryOptions = {}) {
-    const { batchSize, memoryLimit, maxRuntime, stream, fullCount, signal } = options
-    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount } }, signal }
+    const { batchSize, memoryLimit, maxRuntime, stream, fullCount, partial, signal } = options
+    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount, partial } }, signal }
     this.first = core.call<Batch<T>>(call).then((batch) => [this.took(batch), core.with({ bound: call.at! })])
   }
 

@@ -5,6 +5,7 @@ import { Follower } from './follower.js'
 import type { Message, PublishOptions } from './message.js'
 import type { Operation } from './operation.js'
 import { Room, type RoomEvents } from './room.js'
+import type { Placement } from './regions.js'
 
 /** ChangeEvent is a message of the stream `NAME:events`, to which a collection with `events` publishes each change of a document. */
 export interface ChangeEvent<T> {
@@ -27,9 +28,9 @@ export class Stream<T = unknown> {
    * create creates the stream. It returns false if the stream existed. `retention` is a duration such as `12h` or `7d`. With `compact` the
    * last message of each key is kept beyond it.
    */
-  async create({ retention, local = false, compact }: { retention?: string, local?: boolean, compact?: boolean } = {}): Promise<boolean> {
-    const call: Call = { method: 'POST', path: this.stream, query: { retention, compact, global: !local }, repeat: 'safe' }
-    return unless(this.core.call(call).then(() => true), [1207], false)
+  async create({ retention, local = false, compact, placement }: { retention?: string, local?: boolean, compact?: boolean, placement?: Placement } = {}): Promise<boolean> {
+    const call: Call = { method: 'POST', path: this.stream, query: { retention, compact, global: !local }, body: placement && { placement }, repeat: 'safe' }
+    return unless(this.core.create(call, placement), [1207], false)
   }
 
   async drop(): Promise<void> {

@@ -42,3 +42,29 @@ test('only a line feed ends a line of an event', async (t) => {
   }
   assert.fail('the live query gave no result')
 })
+
+for (const regional of [false, true]) {
+  test(`calls reach a member of their region, with regional: ${regional}`, async (t) => {
+    const seen = { eu: [], us: [] }
+    const refusal = { error: true, errorNum: 30153, errorCode: 'outside-region', region: 'eu' }
+    const location = (own) => async (request, response) => {
+      const body = (await request.toArray()).join('')
+      if (request.url.endsWith('/regions')) {
+        return response.end(JSON.stringify({ result: [{ name: 'eu', outside: 'refuse', urls: [eu] }, { name: 'us', member: true, urls: [us] }], placements: { c: { by: 'region' } } }))
+      }
+      seen[own].push(request.url + body)
+      if (body.startsWith('[')) return response.end(JSON.stringify(JSON.parse(body).map((d) => (d.region === own ? { _key: `${own}:${d._key}` } : refusal))))
+      return response.writeHead(own === 'eu' ? 200 : 421).end(JSON.stringify(own === 'eu' ? { result: [request.headers['selvedge-region']] } : refusal))
+    }
+    const eu = await serve(t, location('eu'))
+    const us = await serve(t, location('us'))
+    const db = connect(us, { regional })
+    const items = await db.collection('c').insertMany([{ _key: 'ana', region: 'eu' }, { _key: 'bob', region: 'us' }])
+    assert.deepEqual(items, [{ _key: 'eu:ana' }, { _key: 'us:bob' }])
+    assert.ok(await db.collection('c').get('eu:ana'))
+    assert.ok(await connect(us, { regional }).collection('c').get('eu:ana'))
+    assert.deepEqual(await connect(us).inRegion('eu').query('RETURN "ana"'), ['eu'])
+    assert.equal(new Set(seen.us.filter((text) => text.includes('ana'))).size, regional ? 0 : 2) // fetch itself repeats a request after a 421
+    assert.equal([...seen.us, ...seen.eu].filter((text) => text.includes('bob')).length, 1)
+  })
+}

@@ -1,0 +1,67 @@
+import { Locations, usable } from './locations.js'
+
+/** Placement says in which regions the rows of a collection or stream are stored. */
+export type Placement = { by: string } | { here: string[] } | { shardBy: string, shards: number }
+
+/** Region is a part of a database that only some locations store. */
+export interface Region {
+  name: string
+  locations: string[]
+  /** What other locations may do with its data. */
+  outside: 'refuse' | 'aggregates' | 'forward'
+  /** The addresses of its members, the nearest first. */
+  urls: string[]
+  /** Whether the location that answered is one of them. */
+  member: boolean
+}
+
+export interface RegionList { result: Region[], placements?: Record<string, Placement> }
+
+export const tableLifetimeMs = 60_000
+
+const sorted = (urls: string[] = []): string => String([...urls].sort())
+
+/** regionIn returns the region that a name, a key or an `_id` begins with. */
+const regionIn = (text: unknown): string | undefined => (typeof text === 'string' ? /^(?:[\w-]+\/)?([a-z][a-z\d-]*)(?::|$)/.exec(text)?.[1] : undefined)
+
+/** RegionTable says where the rows of one fabric are. */
+export class RegionTable {
+  expires = Date.now() + tableLifetimeMs
+  /** The members of each region that the client's own location does not serve. */
+  readonly members = new Map<string | undefined, Locations>()
+  private readonly placements: Map<string, Placement>
+
+  /** `at` is the location that gave the list. With `direct`, calls also go to the members of regions that allow forwarding. */
+  constructor(list: RegionList, at: string, direct: boolean, before?: RegionTable) {
+    this.placements = new Map(Object.entries(list.placements ?? {}))
+    for (const { name, outside, member, urls } of list.result) {
+      const addresses = urls.filter((url) => usable(at, url))
+      if (member || addresses.length === 0 || (outside === 'forward' && !direct)) continue
+      const known = before?.members.get(name) // it knows which are down, and where writes are in doubt
+      this.members.set(name, known && sorted(known.list) === sorted(addresses) ? known : new Locations(addresses))
+    }
+  }
+
+  /** regionsOf returns the region of each row that a call names. It is undefined where the server decides, as for the hash of a shard. */
+  regionsOf({ path, body }: { path: string, body?: unknown }): (string | undefined)[] {
+    const [, route = '', name = '', ...rest] = path.split('/').map((part) => part.replace(/%3A/gi, ':'))
+    if (route === 'regions' && rest.length > 0) return [name]
+    const placement = this.placements.get(name)
+    if (!placement || !(['document', 'kv', 'why', 'home'].includes(route) || rest[0] === 'messages')) return []
+    const key = rest[route === 'kv' || route === 'streams' ? 1 : 0]
+    return [key ?? body].flat().map((item: unknown) => {
+      const row = (typeof item === 'string' ? { _key: item } : item ?? {}) as Record<string, unknown>
+      if (route === 'streams') return 'by' in placement ? regionIn(row.key) : undefined
+      const ofKey = typeof row._key === 'string' && row._key.includes(':') ? regionIn(row._key) : undefined
+      if ('by' in placement) return ofKey ?? regionIn(row[placement.by])
+      return 'here' in placement ? placement.here.find((region) => region === ofKey) : ofKey
+    })
+  }
+}
+
+/** RegionTables has the tables of the clients that share `locations`, by fabric. */
+export class RegionTables extends Map<string, RegionTable> {
+  constructor(readonly locations: Locations) {
+    super()
+  }
+}
