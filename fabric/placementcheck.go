@@ -1,6 +1,8 @@
 package fabric
 
 import (
+	"strings"
+
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
@@ -45,7 +47,36 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	if bad := c.scope(target); bad != nil {
 		return "", bad
 	}
-	return key, c.subject(key)
+	if bad := c.subject(key); bad != nil {
+		return "", bad
+	}
+	return key, c.links(w.Document)
+}
+
+// The removals of an erasure, which also reach documents that no reader sees.
+const (
+	Expel        = expel          // removes a document, even if it has expired
+	RemoveOrphan = removeOrphanOp // removes a document that is hidden because its parent is gone
+)
+
+// links refuses references and edges to a data subject that is moving or closed, because its removal would break them.
+func (c placementCheck) links(doc value.Value) (bad *Error) {
+	for _, f := range c.collection.References {
+		if key, ok := f.Target(doc); ok && bad == nil {
+			bad = c.subject(key)
+		}
+	}
+	for _, end := range [...]string{"_from", "_to"} {
+		if c.collection.Type == EdgeCollection && bad == nil {
+			id, _ := doc.Get(end)
+			_, key, _ := strings.Cut(id.Str(), "/")
+			bad = c.subject(key)
+		}
+	}
+	if bad != nil && (bad.Code == SubjectMoved || bad.Code == SubjectErased) {
+		return failure(ReferenceMissing, "the document refers to a data subject that has moved or was erased").in(c.collection.Name, "")
+	}
+	return bad
 }
 
 // checkPlacingField refuses a new document that contradicts its key, and a change of the placing field.

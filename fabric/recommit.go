@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // Recommit commits again the transactions of an ended incarnation that no other location has, in the order of EachUnsent. Each
@@ -29,6 +28,8 @@ type Recommit struct {
 	Fabric *Fabric
 	// Own reports whether a collection belongs to the system.
 	Own func(collection string) bool
+	// Dropped counts the documents, messages and points that were left out because their data subjects are closed.
+	Dropped int
 	// redone holds the documents that only this run has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.
 	redone map[documentID]clock.Stamp
@@ -70,9 +71,8 @@ func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) 
 	return r.transaction(ctx, old)
 }
 
-// transaction commits an old transaction again, or stores it among the conflicts.
-func (r *Recommit) transaction(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
-	refusal := ""
+// commitOrRefuse commits an old transaction again, or stores it among the conflicts if there is a refusal or one is found.
+func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.plan(old)
 		if err != nil || p.done {
@@ -101,7 +101,8 @@ func (r *Recommit) transaction(ctx context.Context, old *unsentTransaction) (Rec
 
 // isTransient reports whether an error is caused by the state of a location and not by the transaction.
 func isTransient(code Code) bool {
-	return slices.Contains([]Code{Overloaded, ReadOnly, Closed, Failed, Timeout, UpgradeNeeded, HomeUnreachable, RightsUnreachable}, code)
+	return slices.Contains([]Code{Overloaded, ReadOnly, Closed, Failed, Timeout, UpgradeNeeded, HomeUnreachable, RightsUnreachable,
+		SubjectMoving, SubjectMoved, SubjectErased}, code) // the next attempt drops the writes to a closed subject
 }
 
 // unsentTransaction is a transaction of an ended incarnation that no other location received.
@@ -142,7 +143,7 @@ func (r *Recommit) read(stamp clock.Stamp, record []byte) (*unsentTransaction, e
 	if err != nil {
 		return nil, err
 	}
-	if advancesPartition(changes) {
+	if advancesPartition(changes) || WritesSubjectRecord(changes) {
 		return nil, nil
 	}
 	before, err := codec.DecodeChanges(e.Local)
@@ -264,7 +265,7 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 			p.batches = append(p.batches, MessagesWrite{Stream: ch.Collection, Batch: ch.Data, Stored: true})
 			continue
 		}
-		w, err := pointWrites(r.Fabric, ch)
+		w, err := pointWrites(r.Fabric, v, ch)
 		if err != nil {
 			p.refusal = err.Error()
 			return p, nil
@@ -301,10 +302,11 @@ func (r *Recommit) recordCommit(p recommitPlan, stamp clock.Stamp) {
 }
 
 // pointWrites returns the points of a change as writes. Points merge by union, so they need no conflict check.
-func pointWrites(f *Fabric, ch *codec.Change) ([]Write, error) {
-	list, err := value.Parse(f.AppendPoints(nil, *ch), storedLimits)
-	if err != nil {
-		return nil, err
+func pointWrites(f *Fabric, v *View, ch *codec.Change) ([]Write, error) {
+	filter := subjectFilter{fabric: f, view: v}
+	list := filter.points(ch)
+	if filter.err != nil {
+		return nil, filter.err
 	}
 	coll, ok := f.Core().state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok || coll.Series == nil {

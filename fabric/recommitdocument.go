@@ -194,7 +194,10 @@ func (r *Recommit) conflicts(old *unsentTransaction) (out []ConflictRecord, err 
 		var payload []byte
 		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
 		case codec.Points:
-			payload = r.Fabric.AppendPoints(nil, old.other[i])
+			filter := subjectFilter{fabric: r.Fabric, view: v}
+			if c.Lost.Value, c.Lost.Present = filter.points(&old.other[i]), true; filter.err != nil {
+				return nil, filter.err
+			}
 		case codec.Messages:
 			payload = AppendMessages(nil, old.other[i].Data)
 		}

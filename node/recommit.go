@@ -72,6 +72,10 @@ func (h *hosted) commitAgain() {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
+			if title, tenant := h.titled(); recommit.Dropped > 0 {
+				n.note(api.EventWarn, "salvage", tenant, "of what only this location had of %s, %s dropped: their data subjects have moved or were erased",
+					title, counted(int64(recommit.Dropped), "write"))
+			}
 			return
 		}
 		outcome, ended, err := h.recommitEntry(ctx, &recommit, key, value)
@@ -171,7 +175,8 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 // rights.
 func skipsRecommit(collection string) bool {
 	switch collection {
-	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners, reserved.EndUsers:
+	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners, reserved.EndUsers,
+		reserved.Subjects, reserved.Confirmations:
 		return true
 	case reserved.Site: // a deploy is several transactions, and its removals without its head would destroy the current site
 		return true

@@ -131,6 +131,9 @@ func (s *salvage) take(h *hosted, after clock.Time) error {
 	var err error
 	if !h.departure.sent.Load() {
 		err = h.fabric.OwnLog(after, func(stamp clock.Stamp, changes []codec.Change) error {
+			if fabric.WritesSubjectRecord(changes) {
+				return nil
+			}
 			return s.add(stamp, salvagedChanges(changes, h.fabric.AppendPoints))
 		})
 	}

@@ -1,0 +1,115 @@
+package subject
+
+import (
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
+
+// Purge asks this member to remove a closed subject from its files.
+type Purge struct {
+	Hash  string
+	Round int
+	Stamp clock.Stamp // a stable entry that follows all entries with the subject's data
+	Now   bool
+}
+
+// Confirmation is a member's statement that its files no longer hold a subject.
+type Confirmation struct {
+	Location string `json:"location"`
+	AtMs     int64  `json:"at"`
+}
+
+// roundConfirmation is the document under confirmationPrefix.
+type roundConfirmation struct {
+	Round int   `json:"round"`
+	AtMs  int64 `json:"at"`
+}
+
+func confirmationKey(hash string, by clock.Origin) string {
+	return confirmationPrefix + hash + ":" + by.String()
+}
+
+// confirmedAt returns when an incarnation confirmed the current round, or 0.
+func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
+	var c roundConfirmation
+	if _, err := s.read(reserved.Confirmations, confirmationKey(r.hash, by), &c); err != nil || c.Round != r.Round {
+		return 0, err
+	}
+	return c.AtMs, nil
+}
+
+// confirmations lists the members that have confirmed, and the others. A location that copied a member before its purge is among
+// them, because that member had applied the join before it confirmed.
+func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []string, err error) {
+	if len(r.Confirmed) > 0 {
+		return r.Confirmed, nil, nil
+	}
+	for _, m := range s.members.Counted() {
+		at, err := s.confirmedAt(r, m.Origin)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case at == 0:
+			missing = append(missing, m.Name)
+		default:
+			confirmed = append(confirmed, Confirmation{Location: m.Name, AtMs: at})
+		}
+	}
+	return confirmed, missing, nil
+}
+
+// Purges returns the purges that this member owes, and the transactions that end those which all members have confirmed.
+func (s *State) Purges() (due []Purge, endings []*fabric.Transaction, err error) {
+	hashes, err := s.listed(purgePrefix)
+	for _, hash := range hashes {
+		r, err := s.record(hash)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !r.Removed || !s.Stable.Covers(r.stamp) {
+			continue
+		}
+		at, err := s.confirmedAt(r, s.self)
+		if err != nil {
+			return nil, nil, err
+		}
+		if at == 0 {
+			due = append(due, Purge{Hash: hash, Round: r.Round, Stamp: r.stamp, Now: r.Now})
+		} else if t, err := s.ending(r); err != nil {
+			return nil, nil, err
+		} else if t != nil {
+			endings = append(endings, t)
+		}
+	}
+	return due, endings, err
+}
+
+// ending moves the confirmations into the record once they are complete.
+func (s *State) ending(r *record) (*fabric.Transaction, error) {
+	if home, err := s.isHome(r.hash); err != nil || !home {
+		return nil, err
+	}
+	confirmed, missing, err := s.confirmations(r)
+	if err != nil || len(missing) > 0 {
+		return nil, err
+	}
+	writes := []fabric.Write{remove(purgePrefix + r.hash)}
+	for _, m := range s.members.Members() {
+		writes = append(writes, remove(confirmationKey(r.hash, m.Origin)))
+	}
+	r.Confirmed = confirmed
+	return r.store(writes...), nil
+}
+
+// Confirm returns this member's confirmation of finished purges.
+func (s *State) Confirm(done []Purge) *fabric.Transaction {
+	if len(done) == 0 {
+		return nil
+	}
+	t := &fabric.Transaction{}
+	for _, p := range done {
+		t.Writes = append(t.Writes, put(confirmationKey(p.Hash, s.self), roundConfirmation{Round: p.Round, AtMs: max(s.wallMs, 1)}))
+	}
+	return t
+}

@@ -1,0 +1,26 @@
+// Package subject moves data subjects between regions and erases them.
+//
+// A State plans each step from what the region has stored, and returns a transaction or a message. It keeps nothing in memory, so
+// a crash or an eviction loses no progress. A Runner commits and sends them in production; the simulator does so in virtual time.
+//
+//	open ──Move──> moving ──stable──> Offer ──> the target imports or refuses, once, and answers when that is stable
+//	 │ ^                                          │
+//	 │ └────────────── refused ───────────────────┤
+//	 └──Erase──> closed <────── imported ─────────┘
+//	               │ remove documents until a removal is stable and none is left
+//	            removed ──stable──> each member purges and confirms ──> purged
+//
+// # Stored form
+//
+// HASH is region.RecordKey of the subject's name.
+//
+//	reserved.Subjects       HASH           the record, a strong document; its home takes the steps
+//	reserved.Confirmations  a:HASH         the home has steps to take; holds the name until the documents are removed
+//	                        p:HASH         members have to purge
+//	                        c:HASH:ORIGIN  an incarnation has purged
+//
+// Only the record outlives the work. Every transaction but a confirmation is conditional on the record's revision, so a plan
+// from a stale state fails.
+//
+// The record of a moved subject holds its new name. An erasure clears that name and begins another round of purges.
+package subject

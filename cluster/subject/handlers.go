@@ -1,0 +1,193 @@
+package subject
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// The methods that regions call at each other.
+const (
+	importMethod = "subject.import"
+	closeMethod  = "subject.close"
+	partMethod   = "subject.part"
+)
+
+// Handler answers a call with a JSON body. Every call can be repeated.
+type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
+
+// Handlers returns the handlers by method. The verbs of package api call the first three.
+func Handlers() map[string]Handler {
+	return map[string]Handler{
+		"subject.move":  handler((*Member).Move),
+		"subject.erase": handler((*Member).Erase),
+		"subject.list":  handler((*Member).list),
+		importMethod:    handler((*Member).receive),
+		closeMethod:     handler((*Member).close),
+		partMethod:      handler((*Member).part),
+	}
+}
+
+func handler[Request, Reply any](verb func(*Member, context.Context, Request) (Reply, error)) Handler {
+	return func(ctx context.Context, m *Member, body []byte) ([]byte, error) {
+		var request Request
+		if err := json.Unmarshal(body, &request); err != nil {
+			return nil, err
+		}
+		reply, err := verb(m, ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
+}
+
+// MoveRequest asks to move a subject of this region.
+type MoveRequest struct {
+	Subject string `json:"subject"`
+	To      string `json:"to"`
+	ID      string `json:"id"` // of an earlier reply; a refusal of that move is reported, and no other move begins
+}
+
+// MoveProgress is the state of a move.
+type MoveProgress struct {
+	ID       string `json:"id"`
+	Complete bool   `json:"complete"`
+	MovedTo  string `json:"movedTo,omitempty"` // withheld until the import, because erasing that name earlier would erase nothing
+	Problem  string `json:"problem,omitempty"`
+}
+
+// Move begins a move unless it has begun, and waits a few seconds for its end.
+func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err error) {
+	hash := region.RecordKey(q.Subject)
+	newName := fmt.Sprintf("%s:%016x%08x", q.To, m.Rand.Uint64(), uint32(m.Rand.Uint64()))
+	err = m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
+		r, err := s.unrefused(hash, Link{q.To, q.ID})
+		if err != nil {
+			return nil, err
+		}
+		p.ID = region.RecordKey(cmp.Or(r.To, newName))
+		return s.Move(q.Subject, newName)
+	})
+	if err != nil {
+		return p, err
+	}
+	_, err = m.await(ctx, func(s *State) (bool, error) {
+		r, err := s.unrefused(hash, Link{q.To, p.ID})
+		if err != nil {
+			return false, err
+		}
+		if p.Problem = r.Problem; r.State == region.Closed && r.To != "" {
+			p.MovedTo, p.Complete = r.To, r.Removed
+		}
+		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) {
+			p.Problem = "waiting for all members of region " + s.region
+		}
+		return p.Complete, nil
+	})
+	return p, err
+}
+
+// unrefused returns a record, or the refusal of its move to a name.
+func (s *State) unrefused(hash string, to Link) (*record, error) {
+	r, err := s.record(hash)
+	if err == nil && slices.Contains(r.Links, to) {
+		err = notMoved("region " + to.Region + " did not accept it: " + cmp.Or(r.Refusal, "its new name is closed"))
+	}
+	return r, err
+}
+
+func (m *Member) receive(ctx context.Context, o Offer) (answer *Answer, err error) {
+	decide := func(s *State) (*fabric.Transaction, error) {
+		t, _, err := s.Import(&o)
+		return t, err
+	}
+	err = m.commit(ctx, decide)
+	if reason := Refusal(err); reason != "" {
+		o.Refusal = reason
+		err = m.commit(ctx, decide)
+	}
+	if err != nil {
+		return nil, err
+	}
+	answered, err := m.await(ctx, func(s *State) (_ bool, err error) {
+		_, answer, err = s.Import(&o)
+		return answer != nil, err
+	})
+	if err == nil && !answered {
+		err = m.unsettled()
+	}
+	return answer, err
+}
+
+// EraseRequest asks to erase a subject of this region.
+type EraseRequest struct {
+	Subject string `json:"subject"`
+	Now     bool   `json:"now"`
+}
+
+// Erase closes the last name of a subject unless it is closed, and returns the receipt so far.
+func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
+	e := Erasure{Link: LinkTo(q.Subject), Name: q.Subject, Now: q.Now}
+	p, err := m.close(ctx, e)
+	for err == nil && p.Next != (Link{}) {
+		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
+		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isDropped(err) {
+			e.Earlier = true // the subject ended with its region
+			_, err = call[Part](ctx, m, e.Region, closeMethod, e)
+			break
+		}
+		e = next
+	}
+	if err != nil {
+		return Receipt{}, err
+	}
+	return Collect(e.Link, func(l Link) Part {
+		p, err := call[Part](ctx, m, l.Region, partMethod, l)
+		if isDropped(err) {
+			return Part{Link: l, State: Dropped}
+		} else if err != nil {
+			return Part{Link: l, State: Pending, Problem: problemOf(err)}
+		}
+		return p
+	}), nil
+}
+
+func (m *Member) close(ctx context.Context, e Erasure) (Part, error) {
+	closed := false
+	err := m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
+		t, err := s.Erase(e)
+		closed = t != nil
+		return t, err
+	})
+	switch {
+	case err != nil:
+	case e.Earlier:
+		err = m.awaitSettled(ctx, e.Record)
+	case closed && e.Name != "": // the caller's next query should not find the documents
+		_, err = m.await(ctx, func(s *State) (bool, error) {
+			left, err := removals(s.view, e.Name, 1)
+			return len(left) == 0, err
+		})
+	}
+	if err != nil {
+		return Part{}, err
+	}
+	return m.part(ctx, e.Link)
+}
+
+func (m *Member) part(ctx context.Context, l Link) (Part, error) {
+	return inspect(ctx, m, func(s *State) (Part, error) { return s.Part(l.Record) })
+}
+
+const listPage = 10_000
+
+// list returns the next page of closed records. The last page is empty.
+func (m *Member) list(ctx context.Context, after string) ([]ClosedRecord, error) {
+	return inspect(ctx, m, func(s *State) ([]ClosedRecord, error) { return s.ClosedRecords(after, listPage) })
+}

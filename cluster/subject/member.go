@@ -1,0 +1,113 @@
+package subject
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Member is a running region at one location. It has no state of its own.
+type Member struct {
+	Fabric *fabric.Fabric
+	Clock  env.Clock
+	Rand   env.Rand
+	// Call runs one of Handlers at a member of a region of the same parent.
+	Call func(ctx context.Context, region, method string, body []byte) ([]byte, error)
+}
+
+const (
+	// replyWait is how long a call waits for other members before it reports what it has.
+	replyWait    = 5 * time.Second
+	maxReplyPoll = 100 * time.Millisecond
+)
+
+// inspect reads the current state, and returns when that is durable.
+func inspect[T any](ctx context.Context, m *Member, read func(*State) (T, error)) (result T, err error) {
+	s := openView(m.Fabric.Core(), m.Fabric.Scope.Region, m.Clock.WallMs())
+	defer s.Close()
+	if err := m.Fabric.Settle(ctx, s.view.Number()); err != nil {
+		return result, err
+	}
+	// The members are read last, so they include every join that precedes a visible confirmation.
+	if s.self, s.members = m.Fabric.Membership(); s.self == 0 || s.core != m.Fabric.Core() {
+		return result, errcode.Fail(errcode.RegionUnreachable, "region %s is being copied to this location", s.region)
+	}
+	return read(s)
+}
+
+// isStale reports whether a commit failed because its plan is out of date.
+func isStale(err error) bool {
+	var e *fabric.Error
+	return errors.As(err, &e) && (e.Code == fabric.RevConflict || e.Code == fabric.Conflict || e.Code == fabric.KeyExists && e.Collection == reserved.Subjects)
+}
+
+// commit plans and commits a transaction, again after a concurrent change.
+func (m *Member) commit(ctx context.Context, plan func(*State) (*fabric.Transaction, error)) error {
+	for {
+		t, err := inspect(ctx, m, plan)
+		if err != nil || t == nil {
+			return err
+		}
+		for _, name := range []string{reserved.Confirmations, reserved.Subjects} {
+			if err := reserved.Ensure(ctx, m.Fabric, name); err != nil {
+				return err
+			}
+		}
+		if _, err = m.Fabric.Commit(ctx, *t); !isStale(err) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// await polls a condition for up to replyWait.
+func (m *Member) await(ctx context.Context, holds func(*State) (bool, error)) (bool, error) {
+	end := m.Clock.Monotonic() + replyWait
+	for delay := minPoll; ; delay = nextPoll(delay, maxReplyPoll) {
+		if ok, err := inspect(ctx, m, holds); ok || err != nil || m.Clock.Monotonic() >= end {
+			return ok, err
+		}
+		if err := env.Sleep(ctx, m.Clock, delay); err != nil {
+			return false, err
+		}
+	}
+}
+
+func (m *Member) awaitSettled(ctx context.Context, hash string) error {
+	settled, err := m.await(ctx, func(s *State) (bool, error) { return s.Settled(hash) })
+	if err == nil && !settled {
+		return m.unsettled()
+	}
+	return err
+}
+
+func (m *Member) unsettled() error {
+	return errcode.Fail(errcode.RegionUnreachable, "a member of region %s has not received the change yet", m.Fabric.Scope.Region)
+}
+
+// callError is the failure of a call to a region.
+type callError struct {
+	region string
+	error
+}
+
+func (e *callError) Unwrap() error { return e.error }
+
+func isDropped(err error) bool { return err != nil && errcode.From(err).Code == errcode.RegionNotFound }
+
+func call[Reply any](ctx context.Context, m *Member, region, method string, request any) (reply Reply, err error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return reply, err
+	}
+	if body, err = m.Call(ctx, region, method, body); err != nil {
+		return reply, &callError{region, err}
+	}
+	err = json.Unmarshal(body, &reply)
+	return reply, err
+}

@@ -1,0 +1,190 @@
+package subject
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Offer carries a subject to its target. The source has rewritten the documents, so the target never sees the old name.
+type Offer struct {
+	From      Link       `json:"from"`
+	To        string     `json:"to"`
+	Documents []Document `json:"documents,omitempty"`
+	// Refusal asks the target to refuse. The source cannot give up alone, because an earlier offer may have been accepted.
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// Document is one document of an offer.
+type Document struct {
+	Collection string   `json:"collection"`
+	Generation uint32   `json:"generation"`
+	Key        string   `json:"key"`
+	Text       []byte   `json:"text"`
+	Sealed     []string `json:"sealed,omitempty"` // increasing fields
+}
+
+// Answer is the stable decision of a target.
+type Answer struct {
+	Imported bool   `json:"imported"`
+	Refusal  string `json:"refusal,omitempty"`
+}
+
+// obstacle is a reason not to move a subject. It is stored in both regions, so it quotes no key or value.
+type obstacle string
+
+func (o obstacle) Error() string { return string(o) }
+
+func obstaclef(format string, args ...any) error { return obstacle(fmt.Sprintf(format, args...)) }
+
+// Refusal returns the reason to refuse an offer whose import failed, or "" if another attempt may succeed.
+func Refusal(err error) string {
+	var e *fabric.Error
+	if !errors.As(err, &e) || reserved.Hidden(e.Collection) {
+		return ""
+	}
+	switch e.Code {
+	case fabric.Conflict, fabric.Overloaded, fabric.ReadOnly, fabric.Closed, fabric.Failed, fabric.Timeout, fabric.UpgradeNeeded,
+		fabric.HomeUnreachable, fabric.RightsUnreachable, fabric.PromisePending:
+		return ""
+	}
+	if e.Collection == "" {
+		return fmt.Sprintf("its documents are refused (%s)", e.Code)
+	}
+	return fmt.Sprintf("a document of %s is refused (%s)", e.Collection, e.Code)
+}
+
+func notMoved(reason string) error {
+	return errcode.Fail(errcode.Refused, "the data subject was not moved: %s", reason).WithHelp("It stays where it was. Remove the cause and repeat the move.")
+}
+
+// Move begins to move a subject to a newly generated name. It plans nothing if the subject is moving or has moved to that region.
+func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
+	r, err := s.record(region.RecordKey(name))
+	if err != nil {
+		return nil, err
+	}
+	if r.To != "" && LinkTo(r.To).Region == LinkTo(newName).Region {
+		return nil, nil
+	}
+	if r.State == region.Closed && r.To != "" {
+		return nil, notMoved("it is now " + r.To + ", so move that name")
+	}
+	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
+		return nil, err
+	}
+	offer, err := s.offer(name, newName)
+	switch {
+	case err != nil:
+		return nil, err
+	case offer.Refusal != "":
+		return nil, notMoved(offer.Refusal)
+	case len(offer.Documents) == 0:
+		return nil, errcode.Fail(errcode.DocumentNotFound, "region %s has no document of this data subject", s.region)
+	}
+	r.State, r.To = region.Moving, newName
+	return r.store(put(activePrefix+r.hash, task{Name: name})), nil
+}
+
+func (s *State) offer(name, newName string) (*Offer, error) {
+	e := export{view: s.view, from: name, to: newName}
+	o, err := &Offer{From: LinkTo(name), To: newName}, e.run()
+	var reason obstacle
+	switch {
+	case errors.As(err, &reason):
+		o.Refusal = string(reason)
+	case err != nil:
+		return nil, err
+	default:
+		o.Documents = e.documents
+	}
+	return o, nil
+}
+
+// Import returns the transaction that decides on an offer, or the answer once the decision is stable. If the commit fails with a
+// Refusal, the caller puts that into the offer and calls Import again.
+func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
+	r, err := s.record(region.RecordKey(o.To))
+	if err != nil || !s.Stable.Covers(r.stamp) {
+		return nil, nil, err
+	}
+	if r.rev != "" {
+		return nil, &Answer{Imported: r.Arrived, Refusal: r.Refusal}, nil
+	}
+	if r.Refusal = o.Refusal; r.Refusal == "" {
+		writes, err := s.inserts(o.Documents)
+		if err == nil {
+			r.Arrived, r.Links = true, []Link{o.From}
+			return r.store(writes...), nil, nil
+		}
+		r.Refusal = err.Error()
+	}
+	r.State, r.ClosedMs = region.Closed, s.wallMs
+	return r.store(put(activePrefix+r.hash, task{Name: o.To})), nil, nil
+}
+
+// inserts returns the writes of an import, or an obstacle.
+func (s *State) inserts(documents []Document) (writes []fabric.Write, err error) {
+	for _, d := range documents {
+		c, ok := s.view.Collection(d.Collection)
+		if !ok || c.Generation != d.Generation || c.Placement == nil {
+			return nil, obstaclef("region %s does not have the collection %s", s.region, d.Collection)
+		}
+		doc, err := value.Parse(d.Text, value.DefaultLimits)
+		if err != nil {
+			return nil, obstaclef("a document of %s is too large or too deep", c.Name)
+		}
+		w := fabric.NewWrite(fabric.Insert, c.Name, d.Key, s.withLocalHome(c, doc))
+		if c.GeneratesKeys {
+			w.Key, w.Fresh = "", d.Key
+		}
+		writes = append(writes, w)
+		for _, field := range d.Sealed {
+			writes = append(writes, fabric.NewWrite(fabric.SealField, c.Name, d.Key, value.Object().With("field", value.String(field))))
+		}
+	}
+	return writes, nil
+}
+
+// withLocalHome makes this location the home of a strong document whose home field names no member of the region.
+func (s *State) withLocalHome(c *fabric.Collection, doc value.Value) value.Value {
+	if slices.Contains([]string{"", schema.HomeDocument, schema.HomeCollection}, c.Promises.Home) {
+		return doc
+	}
+	path, _, err := schema.FieldPath(c.Promises.Home)
+	home, _ := doc.At(path)
+	if _, isMember := s.members.ByName(home.Str()); isMember || err != nil {
+		return doc
+	}
+	self, _ := s.members.ByOrigin(s.self)
+	return value.MergePatch(doc, patchAt(path, value.String(self.Name)), true, true)
+}
+
+// patchAt returns the patch that sets one field.
+func patchAt(path value.Path, v value.Value) value.Value {
+	for _, name := range slices.Backward(path) {
+		v = value.Object(value.Member{Name: name, Value: v})
+	}
+	return v
+}
+
+// Answered closes the old name after an import, and reopens it after a refusal. It ignores the answer to an earlier offer.
+func (s *State) Answered(o *Offer, a *Answer) (*fabric.Transaction, error) {
+	r, err := s.record(o.From.Record)
+	if err != nil || r.State != region.Moving || r.To != o.To {
+		return nil, err
+	}
+	if a.Imported {
+		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
+		return r.store(), nil
+	}
+	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
+	return r.store(put(activePrefix+r.hash, task{})), nil
+}

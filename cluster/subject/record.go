@@ -1,0 +1,169 @@
+package subject
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	recordVersion = 1
+
+	activePrefix       = "a:"
+	purgePrefix        = "p:"
+	confirmationPrefix = "c:"
+)
+
+// Link identifies a subject without its name.
+type Link struct {
+	Region string `json:"region"`
+	Record string `json:"record"`
+}
+
+// LinkTo returns the link to the subject with a name.
+func LinkTo(name string) Link {
+	of, _ := region.OfKey(name)
+	return Link{Region: of, Record: region.RecordKey(name)}
+}
+
+// record is the stored state of a subject.
+type record struct {
+	Version int    `json:"version"`
+	Writes  int    `json:"writes"` // makes each step change the revision
+	State   string `json:"state"`  // region.Moving, region.Closed, or empty while the subject is open
+	// To is the new name. It is cleared by assignment, because a removed field keeps its value until it is folded.
+	To      string `json:"to"`
+	Next    Link   `json:"next,omitzero"`     // where the subject moved
+	Links   []Link `json:"links,omitempty"`   // where it came from, and where it was refused
+	Arrived bool   `json:"arrived,omitempty"` // an import created it
+	Refusal string `json:"refusal,omitempty"` // of this name's import, or of its last move
+	Problem string `json:"problem,omitempty"` // why the last step failed
+
+	ClosedMs  int64          `json:"closed,omitempty"`
+	Now       bool           `json:"now,omitempty"`      // the purge does not wait for the history
+	Notified  bool           `json:"notified,omitempty"` // the Links know of the erasure, and of Now
+	Removed   bool           `json:"removed,omitempty"`  // documents and name are gone
+	Round     int            `json:"round,omitempty"`    // of purges
+	Confirmed []Confirmation `json:"confirmed,omitempty"`
+
+	hash  string
+	rev   string // empty if there is no record
+	stamp clock.Stamp
+}
+
+func (r *record) erased() bool { return r.State == region.Closed && r.To == "" }
+
+// task is the document under activePrefix.
+type task struct {
+	Name string `json:"name"`
+}
+
+// State is one state of a region at one member. Its methods change nothing. A nil transaction means that there is nothing to commit.
+type State struct {
+	// Stable is what all members have. It is older than the view, which therefore has every write that is concurrent to it.
+	Stable clock.Vector
+
+	core    *fabric.Core
+	view    *fabric.View
+	region  string
+	wallMs  int64
+	self    clock.Origin
+	members member.Table
+}
+
+// Open returns the state of a core that the caller drives. The collections of the package must exist before a plan is committed.
+func Open(core *fabric.Core, regionName string, wallMs int64) *State {
+	s := openView(core, regionName, wallMs)
+	s.self, s.members = core.Self(), core.Members()
+	return s
+}
+
+func openView(core *fabric.Core, regionName string, wallMs int64) *State {
+	stable := core.Stable()
+	return &State{Stable: stable, core: core, view: core.NewView(wallMs), region: regionName, wallMs: wallMs}
+}
+
+// Close releases the state.
+func (s *State) Close() { _ = s.view.Close() }
+
+// read decodes a document. It returns the zero document if that or its collection is absent.
+func (s *State) read(collection, key string, into any) (fabric.Document, error) {
+	if _, ok := s.view.Collection(collection); !ok {
+		return fabric.Document{}, nil
+	}
+	d, found, err := s.view.Get(collection, key)
+	if err != nil || !found {
+		return fabric.Document{}, err
+	}
+	return d, json.Unmarshal(d.Text, into)
+}
+
+func (s *State) record(hash string) (*record, error) {
+	r := &record{hash: hash}
+	d, err := s.read(reserved.Subjects, hash, r)
+	if d.Key != "" {
+		r.rev, r.stamp = d.Rev(), d.Stamp
+	}
+	if r.Version > recordVersion {
+		return nil, fmt.Errorf("the record of a data subject has version %d: upgrade this location", r.Version)
+	}
+	return r, err
+}
+
+// listed returns the keys of reserved.Confirmations that have a prefix, without it.
+func (s *State) listed(prefix string) (keys []string, err error) {
+	if _, ok := s.view.Collection(reserved.Confirmations); !ok {
+		return nil, nil
+	}
+	err = s.view.Each(reserved.Confirmations, prefix, false, func(d fabric.Document) bool {
+		key, ok := strings.CutPrefix(d.Key, prefix)
+		if ok {
+			keys = append(keys, key)
+		}
+		return ok
+	})
+	return keys, err
+}
+
+func (s *State) isHome(hash string) (bool, error) {
+	home, err := s.core.Promises().Home(reserved.Subjects, hash)
+	return home == s.self, err
+}
+
+// store returns the transaction that writes the record after a successful step, with other writes.
+func (r *record) store(with ...fabric.Write) *fabric.Transaction {
+	r.Problem = ""
+	return &fabric.Transaction{Writes: append([]fabric.Write{r.write()}, with...), IgnoreSubjects: true}
+}
+
+func (r *record) write() fabric.Write {
+	r.Version = recordVersion
+	r.Writes++
+	w := fabric.NewWrite(fabric.Replace, reserved.Subjects, r.hash, encode(r))
+	if w.IfRev = r.rev; r.rev == "" {
+		w.Op = fabric.Insert
+	}
+	return w
+}
+
+func put(key string, content any) fabric.Write {
+	return fabric.NewWrite(fabric.Upsert, reserved.Confirmations, key, encode(content))
+}
+
+func remove(key string) fabric.Write {
+	return fabric.Write{Op: fabric.Remove, Collection: reserved.Confirmations, Key: key, IgnoreAbsent: true}
+}
+
+// encode converts one of the package's structs, which cannot fail.
+func encode(content any) value.Value {
+	text, _ := json.Marshal(content)
+	v, _ := value.Parse(text, value.DefaultLimits)
+	return v
+}

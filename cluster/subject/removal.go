@@ -1,0 +1,122 @@
+package subject
+
+import (
+	"errors"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// One removal ends after this many writes, or bytes of documents.
+const (
+	removalWrites = 10_000
+	removalBytes  = 32 << 20
+)
+
+// removals returns the next writes that remove a subject's documents. Edges of other subjects that touch it are removed too, and
+// their declared references to it become null.
+func removals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
+	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}
+	err := b.fill()
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return append(b.updates, b.removals...), err
+}
+
+type documentID struct{ collection, key string }
+
+// removalBatch walks references depth first, so that a batch which ends early removes no document that is still referred to.
+type removalBatch struct {
+	view     *fabric.View
+	name     string
+	limit    int
+	bytes    int
+	planned  map[documentID]bool // false while the document waits for the root of the walk
+	updates  []fabric.Write
+	removals []fabric.Write
+	cycle    []fabric.Write // these can go only together with the root of the walk
+}
+
+func (b *removalBatch) fill() error {
+	placed := placedCollections(b.view)
+	for _, c := range placed {
+		if err := eachStored(b.view, c, b.name, func(key string) error { return b.addRoot(c, key) }); err != nil {
+			return err
+		}
+	}
+	return eachEdgeOfOthers(b.view, placed, b.name, b.addRoot)
+}
+
+func (b *removalBatch) addRoot(c *fabric.Collection, key string) error {
+	if _, err := b.add(c, key); err != nil {
+		return err
+	}
+	for _, w := range b.cycle {
+		b.planned[documentID{w.Collection, w.Key}] = true
+	}
+	b.removals, b.cycle = append(b.removals, b.cycle...), nil
+	return nil
+}
+
+func (b *removalBatch) full() bool {
+	writes := len(b.updates) + len(b.removals)
+	return writes >= b.limit || writes > 0 && b.bytes >= removalBytes
+}
+
+// add plans the removal of a document after those that refer to it. planned is false if it is part of a cycle.
+func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err error) {
+	id := documentID{c.Name, key}
+	if planned, visited := b.planned[id]; visited {
+		return planned, nil
+	}
+	if b.full() {
+		return false, errEnough
+	}
+	b.planned[id], planned = false, true
+	for _, f := range c.ReferencedBy {
+		if err := eachReferrer(b.view, f, key, func(child string) error {
+			released, err := b.release(f, child)
+			planned = planned && released
+			return err
+		}); err != nil {
+			return false, err
+		}
+	}
+	ground := b.view.Ground()
+	record, _, err := ground.Reader.Get(ground.Keys.Document(nil, c.Number, key))
+	b.bytes += len(record)
+	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key}
+	if codec.RecordOrphaned(record) {
+		w.Op = fabric.RemoveOrphan
+	}
+	if b.planned[id] = planned; planned {
+		b.removals = append(b.removals, w)
+	} else {
+		b.cycle = append(b.cycle, w)
+	}
+	return planned, err
+}
+
+// release plans the write that ends one reference.
+func (b *removalBatch) release(f *schema.ForeignKey, child string) (planned bool, err error) {
+	if filedUnder(b.name, child) || f.From.Type == fabric.EdgeCollection && (f.Field == "_from" || f.Field == "_to") {
+		return b.add(f.From, child)
+	}
+	d, found, err := b.view.Get(f.From.Name, child)
+	switch {
+	case err != nil:
+		return false, err
+	case !found: // it has expired
+		return b.add(f.From, child)
+	case b.full():
+		return false, errEnough
+	}
+	path, _, err := schema.FieldPath(f.Field)
+	w := fabric.NewWrite(fabric.Update, f.From.Name, child, patchAt(path, value.Null()))
+	w.IfRev = d.Rev()
+	b.updates, b.bytes = append(b.updates, w), b.bytes+len(d.Text)
+	return true, err
+}

@@ -1,0 +1,233 @@
+package subject
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+const (
+	concurrentSteps = 16 // bounds the memory of offers and removals
+	stepTimeout     = time.Minute
+	minPoll         = 10 * time.Millisecond
+	maxStepPoll     = 2 * time.Second
+	maxPurgePoll    = time.Minute
+	// purgePause lets subjects share a pass over the region.
+	purgePause = 100 * time.Millisecond
+)
+
+// Runner takes the steps of one member of a region.
+type Runner struct {
+	Member
+	// Sweep removes the messages, events and points of erased subjects here, without waiting for other members.
+	Sweep func(ctx context.Context, hashes []string) error
+	// Purge removes subjects from the files of the location, and returns those that are gone.
+	Purge func(ctx context.Context, hashes []string, now bool) (done []string, err error)
+	Log   *slog.Logger
+}
+
+// Run works until the context ends. It sets no timer while no subject is pending.
+func (r *Runner) Run(ctx context.Context) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	workers.Go(func() { r.purgeLoop(ctx) })
+	wake, ended := make(chan struct{}, 1), make(chan string)
+	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
+	running, slots := map[string]bool{}, make(chan struct{}, concurrentSteps)
+	for {
+		active, err := inspect(ctx, &r.Member, (*State).Active)
+		if err != nil && env.Sleep(ctx, r.Clock, maxStepPoll) == nil {
+			continue
+		}
+		for _, hash := range slices.DeleteFunc(active, func(hash string) bool { return running[hash] }) {
+			running[hash] = true
+			workers.Go(func() {
+				r.drive(ctx, hash, slots)
+				select {
+				case ended <- hash:
+				case <-ctx.Done():
+				}
+			})
+		}
+		select {
+		case <-wake:
+		case hash := <-ended:
+			delete(running, hash)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// nextPoll lengthens a wait slowly, so that polling adds at most a quarter to the time that a condition takes.
+func nextPoll(last, most time.Duration) time.Duration { return min(max(last+last/4, minPoll), most) }
+
+// drive takes the steps of one record while it is active.
+func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
+	for delay := time.Duration(0); ctx.Err() == nil; {
+		slots <- struct{}{} // the holders end with the context
+		step, err := inspect(ctx, &r.Member, func(s *State) (Step, error) { return s.Step(hash) })
+		progressed := false
+		if err == nil {
+			progressed, err = r.take(ctx, hash, step)
+		}
+		<-slots
+		switch {
+		case step.Done:
+			return
+		case err == nil && progressed:
+			delay = 0
+			continue
+		case err != nil && ctx.Err() == nil && !isStale(err):
+			delay = max(delay, maxStepPoll/8)
+			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.failed(hash, problemOf(err)) })
+		}
+		delay = nextPoll(delay, maxStepPoll)
+		_ = env.Sleep(ctx, r.Clock, delay)
+	}
+}
+
+func (r *Runner) take(ctx context.Context, hash string, step Step) (progressed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	switch {
+	case step.Commit != nil:
+		_, err := r.Fabric.Commit(ctx, *step.Commit)
+		return true, err
+	case step.Offer != nil:
+		answer, err := call[Answer](ctx, &r.Member, LinkTo(step.Offer.To).Region, importMethod, step.Offer)
+		if err != nil {
+			return false, err
+		}
+		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.Answered(step.Offer, &answer) })
+	case len(step.Notify) > 0:
+		for _, e := range step.Notify {
+			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isDropped(failure) {
+				err = failure
+			}
+		}
+		if err != nil {
+			return false, err
+		}
+		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.Notified(hash, step.Notify[0].Now) })
+	}
+	return false, nil
+}
+
+// problemOf describes an error without its message, which may quote a key.
+func problemOf(err error) string {
+	code := string(errcode.From(err).Code)
+	var remote *callError
+	var local *fabric.Error
+	switch {
+	case errors.As(err, &remote):
+		return "region " + remote.region + ": " + code
+	case errors.As(err, &local) && local.Collection != "":
+		return "collection " + local.Collection + ": " + code
+	}
+	return code
+}
+
+func (r *Runner) purgeLoop(ctx context.Context) {
+	wake := make(chan struct{}, 1)
+	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
+	defer r.Fabric.Observers().Watch(reserved.Subjects, wake)()
+	var swept map[string]bool
+	for delay := purgePause; ctx.Err() == nil; {
+		var sweepErr error
+		swept, sweepErr = r.sweep(ctx, swept)
+		pending, err := r.purgeRound(ctx)
+		if err = errors.Join(sweepErr, err); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
+			r.Log.Warn("closed data subjects are not purged yet; the location tries again", "error", problemOf(err))
+		}
+		timer := r.Clock.Timer(delay)
+		if !pending && err == nil {
+			timer.Stop()
+		}
+		select {
+		case <-wake:
+			delay = purgePause
+			_ = env.Sleep(ctx, r.Clock, purgePause)
+		case <-timer.C():
+			delay = nextPoll(delay, maxPurgePoll)
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+// sweep sweeps the pending erasures that are not among the earlier ones, and returns all that are swept.
+func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
+	erased, err := inspect(ctx, &r.Member, (*State).removing)
+	swept := map[string]bool{}
+	for _, hash := range erased {
+		swept[hash] = true
+	}
+	if fresh := slices.DeleteFunc(erased, func(hash string) bool { return earlier[hash] }); err == nil && len(fresh) > 0 {
+		err = r.Sweep(ctx, fresh)
+	}
+	if err != nil {
+		return earlier, err
+	}
+	return swept, nil
+}
+
+func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
+	var due []Purge
+	var endings []*fabric.Transaction
+	core := r.Fabric.Core()
+	hashes, err := inspect(ctx, &r.Member, func(s *State) (_ []string, err error) {
+		if due, endings, err = s.Purges(); err != nil {
+			return nil, err
+		}
+		return s.listed(purgePrefix)
+	})
+	if err != nil {
+		return true, err
+	}
+	for _, t := range endings {
+		if _, err := r.Fabric.Commit(ctx, *t); err != nil && !isStale(err) {
+			return true, err
+		}
+	}
+	return len(hashes) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
+}
+
+// purge purges and confirms the due subjects with one value of Now.
+func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now bool) error {
+	var hashes []string
+	byHash := map[string]Purge{}
+	for _, p := range due {
+		if p.Now == now {
+			hashes, byHash[p.Hash] = append(hashes, p.Hash), p
+		}
+	}
+	if len(hashes) == 0 {
+		return nil
+	}
+	gone, err := r.Purge(ctx, hashes, now)
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(gone, removalWrites) {
+		var done []Purge
+		for _, hash := range batch {
+			done = append(done, byHash[hash])
+		}
+		err = errors.Join(err, r.commit(ctx, func(s *State) (*fabric.Transaction, error) {
+			if s.core != core {
+				return nil, nil // a snapshot has replaced what was purged
+			}
+			return s.Confirm(done), nil
+		}))
+	}
+	return err
+}

@@ -1,0 +1,132 @@
+package subject
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// These scans read the store, because a view hides expired documents and orphans, which an erasure must find.
+
+// errEnough ends a scan early.
+var errEnough = errors.New("the scan has found enough")
+
+// filedUnder reports whether a key belongs to the subject with a name.
+func filedUnder(name, key string) bool {
+	rest, ok := strings.CutPrefix(key, name)
+	return ok && (rest == "" || rest[0] == ':')
+}
+
+func placedCollections(v *fabric.View) (placed []*fabric.Collection) {
+	for _, name := range v.Listed() {
+		if c, ok := v.Collection(name); ok && c.Placement != nil && c.HoldsDocuments() && !c.Derived {
+			placed = append(placed, c)
+		}
+	}
+	return placed
+}
+
+func scan(v *fabric.View, lower, upper []byte, visit func(key, data []byte) error) error {
+	it, err := v.Ground().Reader.Scan(lower, upper)
+	if err != nil {
+		return err
+	}
+	for err == nil && it.Next() {
+		err = visit(it.Key(), it.Value())
+	}
+	return errors.Join(err, it.Close())
+}
+
+// eachStored visits the keys of a subject's documents that are not removed.
+func eachStored(v *fabric.View, c *fabric.Collection, name string, visit func(key string) error) error {
+	storeKey := func(key string) []byte { return v.Ground().Keys.Document(nil, c.Number, key) }
+	start := len(storeKey(""))
+	stored := func(key, record []byte) error {
+		if codec.RecordHidden(record) && !codec.RecordOrphaned(record) {
+			return nil
+		}
+		return visit(string(key[start:]))
+	}
+	if err := scan(v, storeKey(name), storeKey(name+"\x00"), stored); err != nil {
+		return err
+	}
+	return scan(v, storeKey(name+":"), layout.End(storeKey(name+":")), stored)
+}
+
+// findName returns the name with a hash, or "" if no key has it. It reads all keys of the region.
+func findName(v *fabric.View, hash string) (name string, err error) {
+	for _, c := range placedCollections(v) {
+		space := v.Ground().Keys.DocumentSpace(c.Number)
+		err := scan(v, space, layout.End(space), func(key, _ []byte) error {
+			previous := name
+			if name, _ = region.SubjectOf(string(key[len(space):])); name != previous && region.RecordKey(name) == hash {
+				return errEnough
+			}
+			return nil
+		})
+		if errors.Is(err, errEnough) {
+			return name, nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+	return "", nil
+}
+
+// eachIndexed visits the keys of the documents whose index entries have one of the prefixes.
+func eachIndexed(v *fabric.View, x *fabric.Index, visit func(key string) error, prefixes ...[]byte) error {
+	space := v.Ground().Keys.IndexSpace(nil, x.Number)
+	for _, prefix := range prefixes {
+		lower := append(bytes.Clone(space), prefix...)
+		if err := scan(v, lower, layout.End(lower), func(entry, _ []byte) error {
+			key, err := index.Key(x, entry[len(space):])
+			if err != nil {
+				return err
+			}
+			return visit(key)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(key string) error) error {
+	forms := f.Forms(key)
+	return eachIndexed(v, f.Index, visit, value.AppendKey(nil, forms[0]), value.AppendKey(nil, forms[1]))
+}
+
+// eachEdgeOfOthers visits the edges of other subjects that begin or end at a key of this one.
+func eachEdgeOfOthers(v *fabric.View, placed []*fabric.Collection, name string, visit func(edges *fabric.Collection, key string) error) error {
+	var prefixes [][]byte
+	terminator := value.AppendKeyString(nil, "")
+	for _, vertices := range placed {
+		for _, direction := range []byte{index.Outbound, index.Inbound} {
+			id := vertices.Name + "/" + name
+			prefixes = append(prefixes, index.AdjacencyPrefix(direction, id), bytes.TrimSuffix(index.AdjacencyPrefix(direction, id+":"), terminator))
+		}
+	}
+	for _, edges := range placed {
+		x, ok := edges.IndexNamed(schema.Edge)
+		if !ok || edges.Type != fabric.EdgeCollection {
+			continue
+		}
+		if err := eachIndexed(v, &x, func(key string) error {
+			if filedUnder(name, key) {
+				return nil
+			}
+			return visit(edges, key)
+		}, prefixes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package subject
+
+import (
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Step is what a member does next for a subject. At most one field is set; none means that it waits.
+type Step struct {
+	Commit *fabric.Transaction
+	Offer  *Offer    // for Import at the target; its answer is for Answered
+	Notify []Erasure // each for Erase at its region; Notified follows when all are Settled there
+	Done   bool      // the subject is no longer active
+}
+
+// Active lists the records whose homes have steps to take.
+func (s *State) Active() ([]string, error) { return s.listed(activePrefix) }
+
+// removing lists the erased subjects that are active.
+func (s *State) removing() (hashes []string, err error) {
+	active, err := s.Active()
+	for _, hash := range active {
+		r, err := s.record(hash)
+		if err != nil {
+			return nil, err
+		}
+		if r.erased() {
+			hashes = append(hashes, hash)
+		}
+	}
+	return hashes, err
+}
+
+// Step plans the next step for an active record.
+func (s *State) Step(hash string) (step Step, err error) {
+	var t task
+	if d, err := s.read(reserved.Confirmations, activePrefix+hash, &t); err != nil || d.Key == "" {
+		return Step{Done: err == nil}, err
+	}
+	if home, err := s.isHome(hash); err != nil || !home {
+		return step, err
+	}
+	r, err := s.record(hash)
+	switch {
+	case err != nil:
+	case r.State == region.Moving:
+		if s.Stable.Covers(r.stamp) {
+			step.Offer, err = s.offer(t.Name, r.To)
+		}
+	case r.State == region.Closed && !r.Removed:
+		step.Commit, err = s.removal(r, t.Name)
+	case r.erased() && !r.Notified && len(r.Links) > 0:
+		for _, link := range r.Links {
+			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true})
+		}
+	default:
+		step.Commit = r.store(remove(activePrefix + hash))
+	}
+	return step, err
+}
+
+// removal removes documents of a closed subject. A concurrent update brings a removed document back, so the name is dropped only
+// when the last removal is stable and nothing is left.
+func (s *State) removal(r *record, name string) (*fabric.Transaction, error) {
+	if name != "" {
+		if writes, err := removals(s.view, name, removalWrites); err != nil {
+			return nil, err
+		} else if len(writes) > 0 {
+			return r.store(writes...), nil
+		}
+	}
+	if !s.Stable.Covers(r.stamp) {
+		return nil, nil
+	}
+	if name == "" { // a restore closes subjects by their hashes
+		if name, err := findName(s.view, r.hash); err != nil {
+			return nil, err
+		} else if name != "" {
+			return r.store(put(activePrefix+r.hash, task{Name: name})), nil
+		}
+	}
+	r.Removed = true
+	return r.store(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil
+}
+
+// Erasure asks a region to erase a subject.
+type Erasure struct {
+	Link
+	Name string `json:"name,omitempty"` // spares the search for it
+	Now  bool   `json:"now,omitempty"`
+	// Earlier says that this is an earlier name of a subject whose erasure is stable. Without it, a moved name is left alone,
+	// and the caller follows Part.Next.
+	Earlier bool `json:"earlier,omitempty"`
+}
+
+// Erase closes a subject. It can be repeated.
+func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
+	r, err := s.record(e.Record)
+	if err != nil {
+		return nil, err
+	}
+	var t task
+	if _, err := s.read(reserved.Confirmations, activePrefix+r.hash, &t); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.State == region.Moving:
+		return nil, errcode.Fail(errcode.SubjectMoving, "the data subject is moving out of region %s, and can be erased afterwards", s.region)
+	case r.Next != Link{} && !e.Earlier:
+		return nil, nil
+	case !r.erased() || r.Version == 0: // a restore writes records without a version
+		if r.State != region.Closed {
+			t.Name = e.Name
+		}
+		r.State, r.To, r.ClosedMs, r.Refusal = region.Closed, "", s.wallMs, ""
+		r.Round, r.Confirmed = r.Round+1, nil
+	case !e.Now || r.Now:
+		return nil, nil
+	}
+	r.Now, r.Notified = r.Now || e.Now, false
+	writes := []fabric.Write{put(activePrefix+r.hash, t)}
+	if r.Removed && len(r.Confirmed) == 0 {
+		writes = append(writes, put(purgePrefix+r.hash, struct{}{}))
+	}
+	return r.store(writes...), nil
+}
+
+// Settled reports whether a record is stable, so that no eviction can undo it.
+func (s *State) Settled(hash string) (bool, error) {
+	r, err := s.record(hash)
+	return err == nil && r.rev != "" && s.Stable.Covers(r.stamp), err
+}
+
+// Notified records that all erasures of Step.Notify, which had this value of Now, are settled.
+func (s *State) Notified(hash string, now bool) (*fabric.Transaction, error) {
+	r, err := s.record(hash)
+	if err != nil || !r.erased() || r.Notified || r.Now != now {
+		return nil, err
+	}
+	r.Notified = true
+	return r.store(), nil
+}
+
+// failed stores why a step failed, for the progress that any member reports.
+func (s *State) failed(hash, problem string) (*fabric.Transaction, error) {
+	r, err := s.record(hash)
+	if err != nil || r.rev == "" || r.Problem == problem {
+		return nil, err
+	}
+	if home, err := s.isHome(hash); err != nil || !home {
+		return nil, err
+	}
+	r.Problem = problem
+	return &fabric.Transaction{Writes: []fabric.Write{r.write()}}, nil
+}

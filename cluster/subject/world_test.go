@@ -1,0 +1,210 @@
+package subject
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// world has the regions eu and us, with one member each. The simulator covers several members.
+type world struct {
+	*testing.T
+	eu, us   *site
+	unstable atomic.Bool // as if another member were cut off
+	losses   atomic.Int32
+}
+
+type site struct {
+	Member
+	w    *world
+	name string
+	db   *memory.DB
+}
+
+func inWorld(t *testing.T, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t}
+		w.eu, w.us = w.newSite("eu", 1), w.newSite("us", 1)
+		test(w)
+	})
+}
+
+func (w *world) check(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) parse(text string) value.Value {
+	w.Helper()
+	v, err := value.Parse([]byte(text), value.DefaultLimits)
+	w.check(err)
+	return v
+}
+
+func (w *world) site(name string) *site { return map[string]*site{"eu": w.eu, "us": w.us}[name] }
+
+func (w *world) call(ctx context.Context, name, method string, body []byte) ([]byte, error) {
+	reply, err := Handlers()[method](ctx, &w.site(name).Member, body)
+	if method == importMethod && w.losses.Add(-1) >= 0 {
+		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
+	}
+	return reply, err
+}
+
+func (w *world) newSite(name string, origin clock.Origin) *site {
+	s := &site{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call}}
+	s.open()
+	w.Cleanup(func() { _ = s.Fabric.Close() })
+	w.check(s.Fabric.Create(w.Context(), member.Change{Kind: member.Create, Origin: origin, Fabric: name, Name: name + "1"}))
+	s.create(fabric.CollectionSpec{Name: "people", Events: true}, "region", `{"invariants":{"unique":[["mail"]]}}`)
+	s.create(fabric.CollectionSpec{Name: "orders"}, "of", `{"invariants":{"reference":{"of":"people","gift":"people","pair":"orders"}}}`)
+	return s
+}
+
+func (s *site) open() {
+	var err error
+	s.Fabric, err = fabric.Open(fabric.Config{Name: s.name, DB: s.db, Env: env.Real(), Options: fabric.Options{Number: 1}, Scope: fabric.Scope{Region: s.name}})
+	s.w.check(err)
+}
+
+func (s *site) create(spec fabric.CollectionSpec, by, options string) {
+	s.w.Helper()
+	spec.Type, spec.Extra = max(spec.Type, fabric.DocumentCollection), map[string]string{schema.ExtraPlacement: `{"by":"` + by + `"}`}
+	var strong, invariants *value.Value
+	types := map[string]value.Value{}
+	for _, m := range s.w.parse(options).Members() {
+		switch m.Name {
+		case "strong":
+			strong = &m.Value
+		case "invariants":
+			invariants = &m.Value
+		case "crdt":
+			for _, field := range m.Value.Members() {
+				types[field.Name] = field.Value
+			}
+		default:
+			spec.Extra[m.Name] = m.Value.String()
+		}
+	}
+	d, err := s.Fabric.Promises().Declare(strong, invariants)
+	s.w.check(err)
+	if promises := new(schema.Promises).Declared(d); !promises.Empty() {
+		spec.Extra[schema.ExtraPromises] = promises.Text()
+	}
+	_, err = s.Fabric.CreateCollection(s.w.Context(), spec, types)
+	s.w.check(err)
+}
+
+// write commits lines of the form "COLLECTION KEY PATCH".
+func (s *site) write(lines ...string) error {
+	var t fabric.Transaction
+	for _, line := range lines {
+		parts := strings.SplitN(line, " ", 3)
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, parts[0], parts[1], s.w.parse(parts[2])))
+	}
+	_, err := s.Fabric.Commit(s.w.Context(), t)
+	return err
+}
+
+// dump returns the documents of either the system's or the users' collections, in the form that write takes.
+func (s *site) dump(system bool) string {
+	v := s.Fabric.View()
+	defer func() { _ = v.Close() }()
+	var lines []string
+	for _, c := range v.Collections() {
+		if c.System == system && c.HoldsDocuments() {
+			s.w.check(v.Each(c.Name, "", false, func(d fabric.Document) bool {
+				lines = append(lines, c.Name+" "+d.Key+" "+string(d.Text))
+				return true
+			}))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (s *site) want(lines ...string) {
+	s.w.Helper()
+	if got, want := s.dump(false), strings.Join(lines, "\n"); got != want {
+		s.w.Fatalf("%s has\n%s\nwant\n%s", s.name, got, want)
+	}
+}
+
+func (s *site) runner() *Runner {
+	return &Runner{Member: s.Member, Log: slog.Default(), Sweep: func(context.Context, []string) error { return nil },
+		Purge: func(_ context.Context, hashes []string, now bool) ([]string, error) {
+			if !now {
+				return nil, nil
+			}
+			return hashes, nil
+		}}
+}
+
+// start stands in for replication, and runs the runners.
+func (w *world) start() (stop func()) {
+	ctx, cancel := context.WithCancel(w.Context())
+	var group sync.WaitGroup
+	for _, s := range []*site{w.eu, w.us} {
+		group.Go(func() { s.runner().Run(ctx) })
+		group.Go(func() {
+			for env.Sleep(ctx, s.Clock, 50*time.Millisecond) == nil {
+				if !w.unstable.Load() {
+					s.Fabric.SetStable(s.Fabric.Seen())
+				}
+			}
+		})
+	}
+	return func() {
+		cancel()
+		group.Wait()
+	}
+}
+
+func (w *world) move(name, to string) (string, error) {
+	w.Helper()
+	q := MoveRequest{Subject: name, To: to}
+	for range 5 {
+		p, err := w.site(LinkTo(name).Region).Move(w.Context(), q)
+		if q.ID = p.ID; err != nil || p.Complete {
+			return p.MovedTo, err
+		}
+	}
+	w.Fatal("the move does not end:\n", w.eu.dump(true))
+	return "", nil
+}
+
+func (w *world) erase(name string, now bool) (receipt Receipt) {
+	w.Helper()
+	for i := 0; i < 5 && !receipt.Complete; i++ {
+		var err error
+		receipt, err = w.site(LinkTo(name).Region).Erase(w.Context(), EraseRequest{Subject: name, Now: now})
+		w.check(err)
+		w.check(env.Sleep(w.Context(), w.eu.Clock, time.Second))
+	}
+	return receipt
+}
+
+// wantOnlyHashes checks that no name and no pending work is stored.
+func (w *world) wantOnlyHashes() {
+	w.Helper()
+	for _, unwanted := range []string{"eu:", "us:", "confirmations"} {
+		if stored := w.eu.dump(true) + w.us.dump(true); strings.Contains(stored, unwanted) {
+			w.Fatalf("%q is in\n%s", unwanted, stored)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// WritesSubjectRecord reports whether a log entry is a step of a move or an erasure. Such an entry is never salvaged: the
+// remaining members take the step again, and may decide otherwise.
+func WritesSubjectRecord(changes []codec.Change) bool {
+	return slices.ContainsFunc(changes, func(ch codec.Change) bool { return ch.Collection == SubjectsCollection })
+}
+
+// subjectFilter takes the writes to closed data subjects out of an unsent transaction.
+type subjectFilter struct {
+	fabric  *Fabric
+	view    *View
+	dropped int
+	err     error // SubjectMoving if the transaction has to wait
+}
+
+func (s *subjectFilter) closed(key string) bool {
+	err := s.fabric.Scope.CheckSubject(s.view, key)
+	if code := CodeOf(err); code == SubjectErased || code == SubjectMoved {
+		s.dropped++
+		return true
+	}
+	if s.err == nil {
+		s.err = err
+	}
+	return false
+}
+
+// apply filters a transaction. If it loses a document that it wrote or depended on, the rest cannot be committed.
+func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
+	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.closed(d.key) })
+	documents := s.dropped
+	if documents > 0 || slices.ContainsFunc(old.reads, func(r strongRead) bool { return s.closed(r.key) }) {
+		refusal = "it involved a data subject that has moved or was erased since"
+	}
+	s.dropped = documents // reads are not counted
+	kept := old.other[:0]
+	for _, ch := range old.other {
+		left := 1
+		if ch.Kind == codec.Messages {
+			ch.Data, left = s.messages(ch.Data)
+		} else if before := s.dropped; ch.Kind == codec.Points && s.points(&ch).Len() == 0 && s.dropped > before {
+			left = 0
+		}
+		if left > 0 {
+			kept = append(kept, ch)
+		}
+	}
+	old.other = kept
+	return refusal, len(old.docs)+len(old.other) == 0
+}
+
+func (s *subjectFilter) messages(batch []byte) (filtered []byte, left int) {
+	before := s.dropped
+	r, m := codec.ReadMessages(batch), codec.Message{}
+	for r.Next(&m) {
+		if !s.closed(string(m.Key)) {
+			filtered, left = codec.AppendMessage(filtered, &m), left+1
+		}
+	}
+	if s.dropped == before {
+		return batch, left
+	}
+	return append(codec.AppendMessagesHead(nil, codec.Producer{}, left), filtered...), left
+}
+
+// points returns the points of a change that name no closed subject.
+func (s *subjectFilter) points(ch *codec.Change) value.Value {
+	list, err := value.Parse(s.fabric.AppendPoints(nil, *ch), storedLimits)
+	if s.err = errors.Join(s.err, err); s.fabric.Scope.Region == "" {
+		return list
+	}
+	return value.Array(slices.DeleteFunc(slices.Clone(list.Items()), func(point value.Value) bool {
+		// The points of a dropped collection cannot be decoded, so they may be of any subject.
+		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return s.closed(m.Value.Str()) })
+	})...)
+}
+
+// transaction commits an old transaction again, or stores it among the conflicts. It drops the writes to closed data subjects,
+// and fails while one of its subjects is moving.
+func (r *Recommit) transaction(ctx context.Context, old *unsentTransaction) (outcome RecommitOutcome, err error) {
+	if r.Fabric.Scope.Region == "" {
+		return r.commitOrRefuse(ctx, old, "")
+	}
+	filter := subjectFilter{fabric: r.Fabric, view: r.Fabric.View()}
+	refusal, empty := filter.apply(old)
+	if err = errors.Join(filter.err, filter.view.Close()); err == nil && !empty {
+		outcome, err = r.commitOrRefuse(ctx, old, refusal)
+	}
+	if err == nil {
+		r.Dropped += filter.dropped
+	}
+	return outcome, err
+}
