@@ -56,7 +56,7 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 		w.check(w.eu.write(`types eu:ana {"credit":12,"n":6}`))
 		_, err := w.eu.Fabric.Commit(w.Context(), fabric.Transaction{Writes: []fabric.Write{{Op: fabric.Insert, Collection: "keyed", Document: w.parse(`{"of":"eu:ana"}`)}}})
 		w.check(err)
-		w.check(env.Sleep(w.Context(), w.eu.Clock, 3 * time.Second))
+		w.check(env.Sleep(w.Context(), w.eu.Clock, 3*time.Second))
 		_, err = w.eu.Fabric.Promises().Seal(w.Context(), "types", "eu:ana", "bid")
 		w.check(err)
 		before := w.eu.dump(false)
