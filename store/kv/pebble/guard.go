@@ -55,6 +55,8 @@ type guard struct {
 	// syncTime is how many nanoseconds the syncs of the log have taken.
 	syncTime atomic.Int64
 	log      atomic.Pointer[file] // the newest one
+	manifest atomic.Pointer[file] // the newest one
+	purges   atomic.Int32         // while there are any, logs are not reused, because they would keep old records
 	reserved reservations
 	// lastWrite is the monotonic time at which a write or a sync last succeeded.
 	lastWrite atomic.Int64
@@ -181,11 +183,13 @@ func (g *guard) nameManifest(marker string) error {
 	return g.judge(g.dir, "sync", disk.SyncDir(g.FS, g.dir))
 }
 
-// track wraps a new file, and remembers it if it is the store's next log.
+// track wraps a new file, and remembers it if it is the store's next log or manifest.
 func (g *guard) track(below vfs.File, name string) *file {
 	f := &file{File: below, g: g, name: name}
 	if g.ours(name) && strings.HasSuffix(name, ".log") {
 		g.log.Store(f)
+	} else if g.ours(name) && g.isManifest(name) {
+		g.manifest.Store(f)
 	}
 	return f
 }
@@ -216,6 +220,12 @@ func (g *guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (g *guard) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if g.purges.Load() > 0 {
+		if err := g.judge(oldname, "remove", g.Remove(oldname)); err != nil {
+			return nil, err
+		}
+		return g.Create(newname, c)
+	}
 	if g.fatal() == nil {
 		f, err := g.FS.ReuseForWrite(oldname, newname, c)
 		if err == nil {

@@ -120,6 +120,7 @@ func (o Options) engine(d *DB) *pebble.Options {
 		L0CompactionThreshold:       4,
 		L0CompactionFileThreshold:   500,
 		L0StopWritesThreshold:       24,
+		MaxManifestFileSize:         manifestBytes,
 		LBaseMaxBytes:               64 << 20,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1) },
 		CacheSize:                   o.CacheBytes,

@@ -1,0 +1,137 @@
+// Package canary searches the files of a data folder for texts, so that tests can prove that data is absent.
+//
+// It looks at names and raw bytes, at logs and manifests without their block headers, and at the decompressed contents of tables,
+// including overwritten versions and the keys of deletions. A test should first find its canaries, as a positive control.
+package canary
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+)
+
+// Match is a canary in a file.
+type Match struct{ File, Canary string }
+
+// Search returns the matches in a folder and below it. The store may be running; the search starts again when it deletes a file.
+func Search(folder string, canaries ...string) ([]Match, error) {
+	return SearchIn(disk.Real(), folder, canaries...)
+}
+
+// SearchIn is Search on another disk, such as the decrypting one of an encrypted store.
+func SearchIn(files disk.FS, folder string, canaries ...string) (matches []Match, err error) {
+	const attempts = 100
+	for range attempts {
+		s := search{files: files, canaries: canaries}
+		if err = s.path(folder); !errors.Is(err, fs.ErrNotExist) {
+			return s.matches, err
+		}
+	}
+	return nil, err
+}
+
+type search struct {
+	files    disk.FS
+	canaries []string
+	matches  []Match
+}
+
+func (s *search) look(file string, data []byte) {
+	for _, canary := range s.canaries {
+		if m := (Match{file, canary}); bytes.Contains(data, []byte(canary)) && !slices.Contains(s.matches, m) {
+			s.matches = append(s.matches, m)
+		}
+	}
+}
+
+func (s *search) path(path string) error {
+	if s.files.PathBase(path) == "LOCK" { // closing it would release the lock of a store in this process
+		return nil
+	}
+	info, err := s.files.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return s.file(path)
+	}
+	names, err := s.files.List(path)
+	for _, name := range names {
+		child := s.files.PathJoin(path, name)
+		s.look(child, []byte(name))
+		err = errors.Join(err, s.path(child))
+	}
+	return err
+}
+
+// Each block of a log or a manifest begins with a header, which may interrupt a canary.
+const blockBytes, manifestHeader, logHeader = 32 << 10, 7, 19
+
+// tableMagic ends a table that is completely written.
+const tableMagic = "\xf0\x9f\xaa\xb3\xf0\x9f\xaa\xb3"
+
+func (s *search) file(path string) error {
+	f, err := s.files.Open(path)
+	if err != nil {
+		return err
+	}
+	data, err := io.ReadAll(f)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	s.look(path, data)
+	switch name := s.files.PathBase(path); {
+	case strings.HasSuffix(name, ".log"):
+		s.look(path, withoutHeaders(data, logHeader))
+	case strings.HasPrefix(name, "MANIFEST-"):
+		s.look(path, withoutHeaders(data, manifestHeader))
+	case strings.HasSuffix(name, ".blob"):
+		return fmt.Errorf("%s is a blob file, which the search cannot decode", path)
+	case bytes.HasSuffix(data, []byte(tableMagic)):
+		return s.table(path, data)
+	}
+	return nil
+}
+
+func withoutHeaders(data []byte, header int) (joined []byte) {
+	for block := range slices.Chunk(data, blockBytes) {
+		joined = append(joined, block[min(header, len(block)):]...)
+	}
+	return joined
+}
+
+func (s *search) table(path string, data []byte) (err error) {
+	readable, err := sstable.NewSimpleReadable(vfs.NewMemFile(data))
+	if err != nil {
+		return err
+	}
+	r, err := sstable.NewReader(context.Background(), readable, sstable.ReaderOptions{})
+	if err != nil {
+		return fmt.Errorf("decode %s: %w", path, err)
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	it, err := r.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for pair := it.First(); pair != nil; pair = it.Next() { // ranges are not compressed, so the raw search has seen them
+		value, _, err := pair.Value(nil)
+		if err != nil {
+			return err
+		}
+		s.look(path, pair.K.UserKey)
+		s.look(path, value)
+	}
+	return it.Error()
+}
