@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -153,8 +154,13 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	sum, counted, err := p.Digest(c.StoredName())
-	if err != nil {
+	var closed points.Selector // members erase the points of closed subjects at different times
+	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	if v.core.region != "" {
+		closed = func(text string) bool { return isClosedSubject(records.stateOfKey(text)) }
+	}
+	sum, counted, err := p.DigestWithout(c.StoredName(), closed)
+	if err = cmp.Or(err, records.err); err != nil {
 		return 0, fmt.Errorf("digest of the points of %s: %w", c.Name, err)
 	}
 	stored, err := k.count(v, c)

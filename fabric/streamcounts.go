@@ -15,9 +15,10 @@ type MessageCount struct {
 
 // streamCounter is the counter that all views of a stream share.
 type streamCounter struct {
-	mu      sync.Mutex
-	spec    StreamSpec // the counter starts again when it changes, because compaction may have run in between
-	counter messages.Counter
+	mu       sync.Mutex
+	spec     StreamSpec // the counter starts again when it changes, because compaction may have run in between
+	erasedAt uint64     // likewise after an erasure
+	counter  messages.Counter
 }
 
 // Run counts in a view. It reads the messages that no count has read since the fabric was opened, and few others.
@@ -30,8 +31,9 @@ func (q MessageCount) Run(v *View, stream *Collection) ([]int64, error) {
 	c := shared.(*streamCounter)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.counter.Log.Collection != stream.Number || c.counter.Truncated != r.truncated || c.spec != *stream.Stream {
-		c.spec, c.counter = *stream.Stream, messages.Counter{Log: r.Log, Truncated: r.truncated}
+	erasedAt := min(v.core.streams.erasedAt.Load(), v.Number()) // the sums of an older view must not serve newer ones
+	if c.counter.Log.Collection != stream.Number || c.counter.Truncated != r.truncated || c.spec != *stream.Stream || c.erasedAt != erasedAt {
+		c.spec, c.erasedAt, c.counter = *stream.Stream, erasedAt, messages.Counter{Log: r.Log, Truncated: r.truncated}
 	}
 	return c.counter.Count(r.Reader, q.From, q.Selections)
 }

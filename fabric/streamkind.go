@@ -196,7 +196,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 		sum += xxhash.Sum64(layout.Long(buffer, g.Hash))
 	}
 	err = r.each(0, func(b *Batch) bool {
-		if inRetention(b.Stamp) {
+		if inRetention(b.Stamp) && !b.Divided() { // an erasure leaves a tombstone for the batch that it divides
 			add(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)})
 		}
 		return ctx.Err() == nil

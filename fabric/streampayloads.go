@@ -137,7 +137,7 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 
 // stripFromLog removes the messages of an expired batch from the log.
 func (k *retentionRound) stripFromLog(b *Batch) error {
-	if !k.expiredEverywhere(b.Stamp) {
+	if !k.expiredEverywhere(b.Stamp) && !b.Divided() {
 		k.work.Puts = append(k.work.Puts, k.log.PutTombstone(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)}))
 	}
 	key := k.core.keys.LogRecord(nil, b.Stamp.Origin, b.Stamp.Time)

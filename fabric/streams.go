@@ -28,7 +28,8 @@ type Streams struct {
 	core     *Core
 	fabric   *Fabric // nil for a Core that the caller drives itself
 	watchers streamWatchers
-	counters sync.Map // a *streamCounter by the number of its stream
+	counters sync.Map      // a *streamCounter by the number of its stream
+	erasedAt atomic.Uint64 // the number of the last commit that erased messages
 	// awaitsWatermark is set while expired messages wait for the watermark, which keeps the fabric from being idle.
 	awaitsWatermark atomic.Bool
 	// strippable is set once every member reads log entries whose messages can be stripped.
@@ -181,7 +182,13 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	if bad != nil {
 		return bad
 	}
-	p.addBatch(c, coll, p.spans.mark(m.Batch, m.causes), count)
+	batch := p.spans.mark(m.Batch, m.causes)
+	if c.region != "" && coll.Placement == nil {
+		if batch, count, bad = p.subjectRecords(c).withoutErased(batch); bad != nil || count == 0 {
+			return bad
+		}
+	}
+	p.addBatch(c, coll, batch, count)
 	return nil
 }
 

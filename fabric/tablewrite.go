@@ -60,6 +60,12 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err := ts.checkOwner(p, w); err != nil {
 			return err
 		}
+		if ts.core.region != "" && w.Table.parksMessages() {
+			var bad *Error
+			if w, bad = p.subjectRecords(ts.core).withoutErasedCopies(*w); bad != nil {
+				return bad
+			}
+		}
 		if w.Changes.Empty() && !w.Drop {
 			continue
 		}

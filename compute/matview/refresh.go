@@ -48,6 +48,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		return err
 	}
 	defer watch.Close()
+	v.status.setWatch(watch)
 	clock := v.views.cfg.Clock
 	var reads map[string]bool
 	for {

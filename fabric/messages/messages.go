@@ -45,7 +45,7 @@ func (b *Batch) End() uint32 {
 	return b.First + uint32(r.Messages)
 }
 
-// Divided reports whether compaction has split the batch, so that more records with the same number may follow.
+// Divided reports whether compaction or an erasure has split the batch, so that more records with the same number may follow.
 func (b *Batch) Divided() bool { return b.part }
 
 // Position is the position of a message in a stream at this location.
@@ -195,8 +195,10 @@ func (l Log) each(r kv.Reader, from []byte, visit func(*Batch) bool) error {
 
 const numberAt = layout.PrefixLen + 1 + 4 + 1 // in the key of a batch
 
-func read(it kv.Iterator) (Batch, error) {
-	key, data := it.Key(), it.Value()
+func read(it kv.Iterator) (Batch, error) { return ReadBatch(it.Key(), it.Value()) }
+
+// ReadBatch decodes a stored record.
+func ReadBatch(key, data []byte) (Batch, error) {
 	b := Batch{Number: binary.BigEndian.Uint64(key[numberAt:])}
 	if rest := key[numberAt+8:]; len(rest) == 4 {
 		b.First, b.part = binary.BigEndian.Uint32(rest), true

@@ -139,10 +139,17 @@ func (v *View) EachText(visit func(text []byte) bool) error {
 
 // Digest gives a sum over the points that show, the same however they lie, and how many there are.
 func (v *View) Digest(name string) (sum uint64, counted int64, err error) {
+	return v.DigestWithout(name, nil)
+}
+
+// DigestWithout is Digest, but leaves some series out of the sum. It still counts their points.
+func (v *View) DigestWithout(name string, omitted Selector) (sum uint64, counted int64, err error) {
 	var buffer []byte
 	err = v.Each(func(c *Cursor) error {
 		times, values := c.Times(), c.Values()
-		counted += int64(len(times))
+		if counted += int64(len(times)); omitted.has(c.key) {
+			return nil
+		}
 		buffer = codec.AppendBytes(codec.AppendBytes(buffer[:0], name), c.key)
 		head := len(buffer)
 		for i, at := range times {

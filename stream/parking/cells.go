@@ -24,7 +24,7 @@ import (
 // Only the first message of a queue has a timer, so a retry costs the same however many messages wait behind it.
 const (
 	headerCell  = 'h'
-	copyCells   = 'm'
+	copyCells   = 'm' // an erasure deletes these, as fabric.ParkedCopyCells
 	timerCells  = 't'
 	queueCells  = 'k'
 	queuedCells = 'q'

@@ -7,7 +7,7 @@ import (
 
 // parked returns the table with the parked messages of a partition.
 func (s *Subscription) parked(p Partition) stream.ParkedTable {
-	return stream.ParkedTable{Log: s.Log, ID: fabric.SubscriptionTable(s.key, s.ID, "parked/"+p.Name), Replicated: true}
+	return stream.ParkedTable{Log: s.Log, ID: fabric.SubscriptionTable(s.key, s.ID, fabric.ParkedTablePrefix+p.Name), Replicated: true}
 }
 
 // ReadOverdue sets Overdue. The checkpoint has passed parked messages, so it does not show that they wait for a consumer.

@@ -1,0 +1,43 @@
+package matview
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// AwaitAll returns when the rows and state of every materialized query include all that was durable here at the time of the
+// call. Unlike Await, it waits for builds and full refreshes. The error names a query that has failed or is still behind.
+func (v *Views) AwaitAll(ctx context.Context) error {
+	const poll = 10 * time.Millisecond
+	f := v.cfg.Fabric
+	core, order := f.Core(), f.NewestOrder()
+	v.wakeIdle()
+	for _, coll := range f.Schema().All() {
+		for coll.Derived && !v.includes(coll.Name, core, order) {
+			if state, _ := v.State(coll.Name); state.Fault != "" { // its text may quote data
+				return fmt.Errorf("the materialized query %s has failed: repair or drop it", coll.Name)
+			}
+			if env.Sleep(ctx, v.cfg.Clock, poll) != nil {
+				return fmt.Errorf("the materialized query %s is not up to date yet", coll.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// includes reports whether a query has all commit groups of a core up to order, or has no rows any more.
+func (v *Views) includes(name string, core *fabric.Core, order uint64) bool {
+	w := v.find(name)
+	if w == nil {
+		_, exists := v.cfg.Fabric.Collection(name)
+		return !exists
+	}
+	s := w.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Complete && s.state.Fault == "" && s.core == core && (s.order >= order || s.watch != nil && !s.watch.Lacks(s.order, order))
+}

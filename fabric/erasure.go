@@ -1,0 +1,228 @@
+package fabric
+
+import (
+	"bytes"
+	"errors"
+	"net/url"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The system collections that can hold data of a subject.
+const (
+	timersCollection  = "_timers"
+	exportsCollection = "_system.exports"
+	repliesCollection = "_functionreplies"
+)
+
+// Erasure names data subjects of a region by region.RecordKey, because their names must not outlive them.
+//
+// Documents are removed by commits (Removals). Each member deletes everything else by itself, without a log entry (Sweep, Purge).
+// Digests do not depend on how far it has come.
+type Erasure struct {
+	Subjects []string
+	Now      bool // cut the history instead of waiting until it has passed
+}
+
+// SubjectSet recognises some data subjects of a region. Its methods return the record key of the subject, or "".
+// It belongs to one goroutine.
+type SubjectSet struct {
+	region         string
+	records        map[string]bool
+	last, lastHash string // keys mostly come in order, so one subject is hashed once
+}
+
+// In returns the subjects as a set.
+func (e Erasure) In(regionName string) *SubjectSet {
+	s := &SubjectSet{region: regionName, records: make(map[string]bool, len(e.Subjects))}
+	for _, record := range e.Subjects {
+		s.records[record] = true
+	}
+	return s
+}
+
+// OfKey finds the subject of a key.
+func (s *SubjectSet) OfKey(key string) string {
+	subject, ok := subjectIn(s.region, key)
+	if ok && subject != s.last {
+		s.last, s.lastHash = strings.Clone(subject), region.RecordKey(subject)
+	}
+	if !ok || !s.records[s.lastHash] {
+		return ""
+	}
+	return s.lastHash
+}
+
+// OfDocumentKey is OfKey, and also reads the escaped keys of retained messages.
+func (s *SubjectSet) OfDocumentKey(key string) string {
+	if rest, ok := strings.CutPrefix(key, s.region); ok && strings.HasPrefix(rest, "=3A") {
+		name, _, _ := strings.Cut(rest[len("=3A"):], "=3A")
+		name, _ = url.PathUnescape(strings.ReplaceAll(strings.ReplaceAll(name, ":", "/"), "=", "%"))
+		key = s.region + ":" + name
+	}
+	return s.OfKey(key)
+}
+
+// NamedIn finds a subject whose name occurs in JSON or prose.
+func (s *SubjectSet) NamedIn(text []byte) string {
+	const maxName = 1024
+	prefix := []byte(s.region + ":")
+	for from := 0; ; {
+		at := bytes.Index(text[from:], prefix)
+		if at < 0 {
+			return ""
+		}
+		at += from
+		if from = at + len(prefix); at > 0 && text[at-1] >= 'a' && text[at-1] <= 'z' {
+			continue // the end of a longer word
+		}
+		quoted := upToAny(text[at:min(len(text), at+maxName)], `"\`)
+		word := upToAny(quoted, " \t\r\n/?&]}")
+		for _, name := range [][]byte{quoted, word, bytes.TrimRight(word, ").,;!'")} {
+			if record := s.OfKey(string(name)); record != "" {
+				return record
+			}
+		}
+	}
+}
+
+func upToAny(text []byte, ends string) []byte {
+	if at := bytes.IndexAny(text, ends); at >= 0 {
+		return text[:at]
+	}
+	return text
+}
+
+// OfCopy finds the subject of something that the database has derived, such as a fault or a conflict. Its texts decide
+// unless its key belongs to a subject.
+func (s *SubjectSet) OfCopy(key string, texts ...[]byte) string {
+	record := s.OfDocumentKey(key)
+	if _, filed := subjectIn(s.region, key); filed {
+		return record
+	}
+	for i := 0; record == "" && i < len(texts); i++ {
+		record = s.NamedIn(texts[i])
+	}
+	return record
+}
+
+// ofDocument finds the subject of a stored document.
+func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []byte) string {
+	switch {
+	case coll.Extra[RetainsOption] != "" && !codec.RecordHidden(record):
+		messageKey, _ := value.Lazy(codec.RecordText(record)).Get("key")
+		return s.OfKey(messageKey.Str())
+	case (coll.Name == timersCollection || coll.Name == exportsCollection) && !codec.RecordHidden(record):
+		subject, _ := value.Lazy(codec.RecordText(record)).Get("subject")
+		return s.OfCopy(subject.Str(), codec.RecordText(record))
+	case coll.Name == OwnersCollection: // a request for escrow names its document
+		return s.NamedIn(record)
+	case coll.Derived || coll.System && coll.Placement == nil:
+		return ""
+	}
+	return s.OfDocumentKey(key)
+}
+
+// isStaleReply reports whether a document has the result of a function call from before a time. Nothing tells whose data that is.
+func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) bool {
+	if coll.Name != repliesCollection || codec.RecordHidden(record) {
+		return false
+	}
+	stamp, _ := codec.RecordRev(record)
+	_, kept := value.Lazy(codec.RecordText(record)).Get("result")
+	return kept && stamp.Time <= before
+}
+
+// errEnough ends a scan early.
+var errEnough = errors.New("the scan has found enough")
+
+// Removals returns up to limit writes that remove what is left of the subjects' documents, retained messages and timers. With Now, they also
+// drop the results of earlier idempotent function calls. The caller commits them with IgnoreSubjects. It reads all documents.
+func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
+	return e.removals(v, limit, func(*schema.Collection) bool { return true })
+}
+
+// UnplacedRemovals is Removals without the placed collections, and so reads little.
+func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
+	return e.removals(v, limit, func(coll *schema.Collection) bool { return coll.Placement == nil })
+}
+
+func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
+	set, records := e.In(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	closedAt := records.lastChange(e.Subjects)
+	for _, coll := range v.state.schema.All() {
+		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil {
+			continue
+		}
+		space := v.core.keys.DocumentSpace(coll.Number)
+		err = each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
+			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])}
+			switch {
+			case e.Now && isStaleReply(coll, record, closedAt):
+				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
+			case set.ofDocument(coll, w.Key, record) == "":
+				return nil
+			case codec.RecordOrphaned(record):
+				w.Op = removeOrphanOp
+			case codec.RecordHidden(record):
+				return nil
+			}
+			if writes = append(writes, w); len(writes) >= limit {
+				return errEnough
+			}
+			return nil
+		})
+	}
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return writes, errors.Join(err, records.err)
+}
+
+// HasMessagesOrPoints reports whether a subject has what a move cannot take along: messages in a placed stream, points, retained
+// messages or timers. Events do not count. It reads all placed streams and time series.
+func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
+	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
+		return err == nil, err
+	}
+	s := sweep{core: v.core, reader: v.reader, set: e.In(v.core.region)}
+	for _, coll := range v.state.schema.All() {
+		if coll.Placement == nil || coll.Publisher.Name != "" {
+			continue
+		}
+		scans, err := s.scansOf(coll)
+		if err != nil {
+			return false, err
+		}
+		for _, scan := range scans {
+			for scan.from != nil {
+				if err := scan.round(scan); err != nil || s.changes() > 0 { // the changes are not committed
+					return err == nil, err
+				}
+			}
+		}
+	}
+	return false, nil
+}
+
+// WithErased returns the erasure with all subjects that a view of a region has as erased.
+func (e Erasure) WithErased(v *View) (Erasure, error) {
+	coll, ok := v.state.schema.Collection(SubjectsCollection)
+	if !ok {
+		return e, nil
+	}
+	space := v.core.keys.DocumentSpace(coll.Number)
+	err := each(v.reader, space, layout.End(space), func(key, record []byte) error {
+		if refusal := subjectRefusal(record); refusal != nil && refusal.Code == SubjectErased {
+			e.Subjects = append(e.Subjects, string(key[len(space):]))
+		}
+		return nil
+	})
+	return e, err
+}

@@ -1,0 +1,319 @@
+package fabric
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/messages"
+	"github.com/selvedge-db/selvedge/fabric/points"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The limits of one round, during which commits wait.
+const (
+	sweepRecords = 2048
+	sweepBytes   = 2 << 20
+)
+
+// sweep finds what the store has of some subjects, and collects the changes that delete it.
+type sweep struct {
+	core     *Core
+	reader   kv.Reader
+	set      *SubjectSet
+	final    bool              // all members have the removals, so hidden state and copies without a key go too
+	closedAt clock.Time        // when the newest of the subjects' records was written
+	blocked  map[string]string // what a subject waits for, by its record key
+	cut      purgeMark         // the latest mark of the subjects
+	work     sequencer.Prepared
+}
+
+// sweepScan is the progress of a sweep through the keys with a prefix.
+type sweepScan struct {
+	space   []byte
+	from    []byte             // nil at the end
+	coll    *schema.Collection // nil if the keys belong to none
+	round   func(*sweepScan) error
+	changed bool
+}
+
+func newSweepScan(space []byte, coll *schema.Collection, round func(*sweepScan) error) *sweepScan {
+	return &sweepScan{space: space, from: space, coll: coll, round: round}
+}
+
+// next visits the records of one round.
+func (s *sweep) next(scan *sweepScan, visit func(key, data []byte) error) error {
+	from, records, size := scan.from, 0, 0
+	scan.from = nil
+	err := each(s.reader, from, layout.End(scan.space), func(key, data []byte) error {
+		if records == sweepRecords || size >= sweepBytes {
+			scan.from = bytes.Clone(key)
+			return errEnough
+		}
+		records, size = records+1, size+len(data)
+		return visit(key, data)
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+// eachRecord returns a scan that handles each record by itself.
+func (s *sweep) eachRecord(space []byte, visit func(key, data []byte) error) *sweepScan {
+	return newSweepScan(space, nil, func(scan *sweepScan) error { return s.next(scan, visit) })
+}
+
+func (s *sweep) changes() int { return len(s.work.Puts) + len(s.work.Deletes) }
+
+func (s *sweep) put(key, data []byte) {
+	s.work.Puts = append(s.work.Puts, sequencer.Put{Key: bytes.Clone(key), Value: data, Guard: guard(key)})
+}
+
+func (s *sweep) delete(key []byte) {
+	s.work.Deletes = append(s.work.Deletes, sequencer.Put{Key: bytes.Clone(key), Guard: guard(key)})
+}
+
+// scans lists all the work. It runs on the sequencing side.
+func (s *sweep) scans() (list []*sweepScan, err error) {
+	c := s.core
+	for _, coll := range c.schema.All() {
+		own, err := s.scansOf(coll)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, own...)
+	}
+	tables := c.keys.Space(nil, layout.Tables)
+	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
+		if id.parksMessages() {
+			list = append(list, s.eachRecord(append(id.cellSpace(c.keys), ParkedCopyCells), s.parkedCopy))
+		}
+		return true, nil
+	})
+	list = append(list, s.eachRecord(c.keys.Space(nil, layout.Conflicts), s.conflict))
+	if s.final {
+		// Folding drops the removed rows of materialized queries, whose keys name no subject.
+		fold := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
+		list = append(list, s.eachRecord(c.keys.Space(nil, layout.Idempotency), s.idempotency), s.eachRecord(c.keys.Space(nil, layout.Folding), fold))
+	}
+	return list, err
+}
+
+// scansOf covers all kinds of data, because concurrent creations can leave a collection with several.
+func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
+	keys := s.core.keys
+	list := []*sweepScan{newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.messages)}
+	layouts, err := points.Layouts(s.reader, keys, coll.Number)
+	for _, hash := range layouts {
+		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.points))
+	}
+	if s.final && !coll.Derived {
+		list = append(list, newSweepScan(keys.DocumentSpace(coll.Number), coll, s.documents))
+	}
+	return list, err
+}
+
+// ofMessage finds the subject of a message. Faults, logs and queued requests are derived, and may have no key.
+func (s *sweep) ofMessage(m *codec.Message, derived bool) string {
+	if derived && s.final {
+		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
+	}
+	return s.set.OfKey(string(m.Key))
+}
+
+func (s *sweep) messages(scan *sweepScan) error {
+	coll := scan.coll
+	round := messages.Compaction{Log: logOf(s.core, coll), Reader: s.reader}
+	err := s.next(scan, func(key, data []byte) error {
+		b, err := messages.ReadBatch(key, data)
+		if err != nil {
+			return err
+		}
+		var subjects []string
+		erased, err := round.Erase(&b, func(m *codec.Message) bool {
+			subject := s.ofMessage(m, coll.Placement == nil)
+			if subject != "" {
+				subjects = append(subjects, subject)
+			}
+			return subject != ""
+		})
+		if erased == 0 || err != nil {
+			return err
+		}
+		s.work.Counts = append(s.work.Counts, sequencer.Count{Collection: coll.Number, Delta: -int64(erased)})
+		if !s.final || s.cut.vector.Covers(b.Stamp) {
+			return nil
+		}
+		return s.stripEntry(b.Stamp, coll, subjects)
+	})
+	if err != nil {
+		return err
+	}
+	return round.AddWrites(&s.work)
+}
+
+// stripEntry removes the messages of a stream from a log entry after the cut. If it cannot, the subjects wait for a later cut.
+func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subjects []string) error {
+	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
+	record, found, err := s.reader.Get(key)
+	if err != nil || !found {
+		return err
+	}
+	id := stream.Identity()
+	record, stripped, err := codec.StripRecord(stamp.Time, record, id.Name, id.Generation)
+	if err != nil {
+		return corrupt(key, err)
+	}
+	if stripped && s.core.pub.stable.Covers(stamp) {
+		s.put(key, record)
+		return nil
+	}
+	for _, subject := range subjects {
+		s.block(subject, "a recent message of "+stream.Name+" to leave the history")
+	}
+	return nil
+}
+
+// block makes the purge of a subject start again, because entries after its mark hold its data, or will.
+func (s *sweep) block(subject, waitsFor string) {
+	if s.blocked[subject] == "" {
+		s.blocked[subject] = waitsFor
+		s.delete(purgeMarkKey(s.core.keys, subject))
+	}
+}
+
+// emptyEntry removes all changes from a stable log entry, unless it is trimmed. The entry keeps its chain hash and gets its dependencies
+// whole, so the log can begin with it. As one without its cells, it is never sent.
+func (s *sweep) emptyEntry(stamp clock.Stamp) error {
+	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
+	record, found, err := s.reader.Get(key)
+	if err != nil || !found {
+		return err
+	}
+	head, err := s.core.loadHead(clock.Row{Origin: stamp.Origin, Time: stamp.Time})
+	if err != nil {
+		return err
+	}
+	e := codec.Entry{Stamp: stamp, Deps: head.Past.Deps, System: head.Past.System, Strippable: true}
+	if e.Prev, e.Chain, err = codec.RecordChain(stamp.Time, record); err == nil {
+		record, err = codec.StripCells(stamp.Time, codec.AppendLogRecord(nil, &e, head.Past, true))
+	}
+	if err != nil {
+		return corrupt(key, err)
+	}
+	s.put(key, record)
+	return nil
+}
+
+func (s *sweep) points(scan *sweepScan) error {
+	eraser := points.NewEraser(s.reader, scan.space, func(text string) bool { return s.set.OfKey(text) != "" })
+	if err := s.next(scan, eraser.Visit); err != nil {
+		return err
+	}
+	round, err := eraser.Finish()
+	if err != nil {
+		return err
+	}
+	if !round.Empty() {
+		scan.changed = true
+		s.work.Puts, s.work.Deletes = append(s.work.Puts, round.Puts...), append(s.work.Deletes, round.Deletes...)
+		s.work.Changes = []changelog.Change{{Type: changelog.Points, Collection: scan.coll.Number, Name: scan.coll.Name}}
+	}
+	if scan.from == nil && scan.changed { // upkeep may have moved some of it behind the scan
+		scan.from, scan.changed = scan.space, false
+	}
+	return nil
+}
+
+func (s *sweep) parkedCopy(key, cell []byte) error {
+	if m := parkedMessage(cell); s.ofMessage(&m, true) != "" {
+		s.delete(key)
+	}
+	return nil
+}
+
+func (s *sweep) conflict(key, data []byte) error {
+	r, err := decodeConflict(data)
+	switch {
+	case err != nil:
+		return corrupt(key, err)
+	case r.Collection == repliesCollection, s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
+		s.delete(key)
+	case s.set.NamedIn([]byte(r.Reason)) != "":
+		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"
+		s.put(key, appendConflict(nil, &r))
+	}
+	return nil
+}
+
+// idempotency overwrites the keys in a record. The record stays, so that a repeated request does not write other subjects' documents twice.
+func (s *sweep) idempotency(key, data []byte) error {
+	r := codec.NewReader("idempotency record", data)
+	receipt, _ := readResults(&r, r.Stamp())
+	if r.Err() != nil {
+		return corrupt(key, r.Err())
+	}
+	var masked []byte
+	from := codec.StampSize
+	for _, result := range receipt.Results {
+		if s.set.OfDocumentKey(result.Key) == "" {
+			continue
+		}
+		if masked == nil {
+			masked = bytes.Clone(data)
+		}
+		encoded := codec.AppendBytes(nil, result.Key)
+		from += bytes.Index(data[from:], encoded) + len(encoded)
+		copy(masked[from-len(result.Key):], bytes.Repeat([]byte{'-'}, len(result.Key)))
+	}
+	if masked != nil {
+		s.put(key, masked)
+	}
+	return nil
+}
+
+// documents deletes tombstones, including those that folding keeps for their bounded counters.
+func (s *sweep) documents(scan *sweepScan) error {
+	coll := scan.coll
+	return s.next(scan, func(dkey, record []byte) error {
+		if isStaleReply(coll, record, s.closedAt) {
+			for subject := range s.set.records {
+				s.block(subject, "the stored results of function calls to expire")
+			}
+		}
+		key := string(dkey[len(scan.space):])
+		subject := s.set.ofDocument(coll, key, record)
+		if subject == "" {
+			return nil
+		}
+		gone, err := s.removedForGood(&writing{collection: coll, key: key, dkey: dkey}, record)
+		if gone {
+			s.delete(dkey)
+			s.delete(s.core.keys.Hidden(coll.Number, key))
+		} else {
+			s.block(subject, "the removal of a document of "+coll.Name)
+		}
+		return err
+	})
+}
+
+func (s *sweep) removedForGood(d *writing, record []byte) (bool, error) {
+	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) {
+		return false, nil
+	}
+	doc, err := codec.DecodeDocument(record)
+	if err != nil {
+		return false, corrupt(d.dkey, err)
+	}
+	if len(d.collection.ReferencedBy) > 0 {
+		return canFoldRemoved(s.core, d, doc)
+	}
+	return doc.Stable(s.core.pub.foldable(d.collection)), nil
+}

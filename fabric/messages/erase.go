@@ -1,0 +1,58 @@
+package messages
+
+import (
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// BatchSpace returns the key prefix of the records that ReadBatch decodes.
+func (l Log) BatchSpace() []byte { return l.key(byNumber) }
+
+// Erase deletes the messages of a record that a function selects, and returns how many. The others keep their indexes. A tombstone
+// stands for the original batch in digests, so they agree while some locations have erased and others have not.
+func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, error) {
+	var list []codec.Message
+	var erased []int
+	r, m := codec.ReadMessages(b.Data), codec.Message{}
+	for r.Next(&m) {
+		if selects(&m) {
+			erased = append(erased, len(list))
+		}
+		list = append(list, m)
+	}
+	if r.Err() != nil {
+		return 0, fmt.Errorf("batch %d: %w: %w", b.Number, kv.ErrCorrupt, r.Err())
+	}
+	if len(erased) == 0 {
+		return 0, nil
+	}
+	if c.delete(c.Log.keyOf(b)); !b.part {
+		tombstone := c.Log.PutTombstone(Tombstone{b.Stamp, HashOf(b.Data)})
+		c.set(tombstone.Key, tombstone.Value)
+	}
+	if len(erased) == len(list) {
+		return len(erased), c.leaveEmpty(b)
+	}
+	from := 0
+	for _, to := range append(erased, len(list)) {
+		if from < to {
+			c.put(b, r.Producer.Name, uint32(from), list[from:to])
+		}
+		from = to + 1
+	}
+	return len(erased), nil
+}
+
+// leaveEmpty replaces a record by one without messages, so that a reader can still resume after the id of an erased message.
+// It leaves none where compaction has passed, because nothing would delete it.
+func (c *Compaction) leaveEmpty(b *Batch) error {
+	head, err := c.Log.Head(c.Reader)
+	if at := head.Compacted; b.Number < at.Number || b.Number == at.Number && b.First < at.Index {
+		c.markShrunk(b.Number, b.Stamp)
+	} else {
+		c.put(b, "", 0, nil)
+	}
+	return err
+}

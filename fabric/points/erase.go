@@ -1,0 +1,95 @@
+package points
+
+import (
+	"bytes"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Selector selects the series that have a certain text among the values that name them.
+type Selector func(text string) bool
+
+func (s Selector) has(name []byte) bool {
+	for s != nil && len(name) > 0 {
+		v, rest, err := value.DecodeStableKey(name)
+		if err != nil {
+			return false // readers report the damage
+		}
+		if name = rest; v.Kind() == value.KindString && s(v.Str()) {
+			return true
+		}
+	}
+	return false
+}
+
+// Eraser is a round that deletes whole series with their roll-ups. It needs no declaration, so it serves every layout.
+type Eraser struct {
+	round   *Round
+	selects Selector
+}
+
+// NewEraser begins a round over records whose keys begin with a Space.
+func NewEraser(r kv.Reader, space []byte, selects Selector) Eraser {
+	return Eraser{(&Table{space: space}).round(r, 0), selects}
+}
+
+// Visit removes the selected series from a record.
+func (e Eraser) Visit(key, data []byte) error {
+	rest := key[len(e.round.table.space):]
+	before, after := 1, timeBytes // the bytes around the name of the series
+	switch rest[0] {
+	case counted:
+		return nil
+	case arrivals:
+		return e.arrival(key, data)
+	case settling, rollups:
+		before += 8
+	case reached:
+		after = 0
+	}
+	if len(rest) < before+after {
+		return corrupt(key, codec.ErrMalformed)
+	}
+	if !e.selects.has(rest[before : len(rest)-after]) {
+		return nil
+	}
+	if rest[0] == chunks {
+		chunk, err := codec.DecodePointChunk(data)
+		if err != nil {
+			return corrupt(key, err)
+		}
+		e.round.Shown -= int64(chunk.Shown)
+	}
+	e.round.delete(bytes.Clone(key))
+	return nil
+}
+
+func (e Eraser) arrival(key, data []byte) error {
+	r := codec.ReadPoints(data)
+	var kept []codec.PointPart
+	parts := r.Parts
+	for p := (codec.PointPart{}); r.Next(&p); {
+		if !e.selects.has(p.Key) {
+			kept = append(kept, p)
+		}
+	}
+	switch {
+	case r.Err() != nil:
+		return corrupt(key, r.Err())
+	case len(kept) == parts:
+	case len(kept) == 0:
+		e.round.delete(bytes.Clone(key))
+	default:
+		batch := codec.AppendPointsHead(nil, r.Layout, r.Fields, len(kept))
+		for i := range kept {
+			batch = codec.AppendPointPart(batch, &kept[i])
+		}
+		e.round.put(bytes.Clone(key), batch)
+	}
+	return nil
+}
+
+// Finish returns the changes.
+func (e Eraser) Finish() (*Round, error) { return e.round.counting() }

@@ -1,0 +1,247 @@
+package fabric
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+// Purge is one pass that deletes what this location has of closed data subjects. It never waits: the caller makes a new pass later for the
+// subjects that are not done. Deleted data stays in the store's files until the store purges them.
+type Purge struct {
+	Done     []string // the subjects of which the pass has left nothing
+	WaitsFor string   // what one of the others waits for
+
+	erasure Erasure
+	sweep   sweep
+	due     []string
+	scans   []*sweepScan
+}
+
+// Sweep returns a pass that deletes messages, events, points and conflicts. It can run as soon as the subjects are closed. It skips
+// those that have moved, whose events subscribers may not have read yet.
+func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
+
+// Purge returns a pass that also deletes hidden state and cuts the history. The first pass for a subject notes where to cut, so all its
+// Removals must be applied here by then, also to materialized queries. Passes read little until the cut is due.
+func (e Erasure) Purge() *Purge { return &Purge{erasure: e, sweep: sweep{final: true}} }
+
+// Run takes all steps of the pass, and returns when they are durable.
+func (p *Purge) Run(ctx context.Context, f *Fabric) error {
+	for more := true; more; {
+		err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) (err error) {
+			more, err = p.Step(core, wall)
+			return err
+		})
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Step does a bounded round in the open group, which must hold nothing else.
+func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
+	if err := c.usable(); err != nil {
+		return false, err
+	}
+	s := &p.sweep
+	s.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+	switch {
+	case s.core == nil:
+		s.core, s.reader, s.blocked = c, c.db, map[string]string{}
+		err = p.begin(wallMs)
+		more = len(p.due) > 0
+	case s.core != c:
+		p.WaitsFor = "another pass, because a snapshot has replaced the region"
+	case len(p.scans) > 0:
+		more, err = true, p.scan()
+	default:
+		err = p.finish()
+	}
+	if err != nil {
+		return false, err
+	}
+	return more, c.breaks(c.quietly(&s.work))
+}
+
+func (p *Purge) begin(wallMs int64) (err error) {
+	s := &p.sweep
+	records := subjectRecords{core: s.core, reader: s.reader, schema: s.core.schema}
+	for _, subject := range p.erasure.Subjects {
+		state := records.state(subject)
+		due := state == SubjectErased
+		if !isClosedSubject(state) {
+			p.WaitsFor = "the record that closes the data subject"
+		} else if s.final {
+			if due, err = p.advance(&records, subject, wallMs); err != nil {
+				return err
+			}
+		}
+		if due {
+			p.due = append(p.due, subject)
+		}
+	}
+	s.set, s.closedAt = Erasure{Subjects: p.due}.In(s.core.region), records.lastChange(p.due)
+	if len(p.due) > 0 {
+		p.scans, err = s.scans()
+	}
+	return cmp.Or(records.err, err)
+}
+
+// advance moves the mark of a subject on, and reports whether the history can be cut there.
+func (p *Purge) advance(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
+	c := p.sweep.core
+	mark, found, err := records.purgeMark(subject, c.pub.self)
+	if err != nil {
+		return false, err
+	}
+	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) {
+		head, _, err := sequencer.ReadHead(c.db, c.keys)
+		if err != nil {
+			return false, err
+		}
+		mark = purgeMark{self: c.pub.self, line: c.line, final: found || c.pub.stable.Dominates(c.pub.seen), atMs: wallMs, order: head.Order, vector: c.pub.seen}
+		p.sweep.put(purgeMarkKey(c.keys, subject), mark.encode())
+	}
+	switch dueMs := mark.atMs + c.limits.History.AgeMs; {
+	case !mark.final || !c.pub.stable.Dominates(mark.vector):
+		p.WaitsFor = "all members to have the removals"
+	case !p.erasure.Now && wallMs < dueMs:
+		p.WaitsFor = "the history to pass, at " + time.UnixMilli(dueMs).UTC().Format(time.RFC3339)
+	default:
+		cut := &p.sweep.cut
+		cut.order, cut.vector = max(cut.order, mark.order), cut.vector.Max(mark.vector)
+		return true, nil
+	}
+	return false, nil
+}
+
+func (p *Purge) scan() error {
+	s, scan := &p.sweep, p.scans[0]
+	c := s.core
+	if scan.coll != nil {
+		var exists bool
+		if scan.coll, exists = c.schema.Numbered(scan.coll.Number); !exists {
+			p.scans = p.scans[1:]
+			return nil
+		}
+	}
+	if err := scan.round(scan); err != nil {
+		return err
+	}
+	if scan.from == nil {
+		p.scans = p.scans[1:]
+	}
+	if len(s.work.Counts) > 0 {
+		c.streams.cleaned = true
+		c.streams.erasedAt.Store(c.seq.Number() + 1)
+	}
+	if len(s.work.Changes) > 0 {
+		c.seq.Record(s.work.Changes) // live and materialized queries read the points again
+		c.upkeep.pointsMoved = true
+		c.upkeep.pointsTurn++
+	}
+	return nil
+}
+
+func (p *Purge) finish() error {
+	s := &p.sweep
+	done := slices.DeleteFunc(p.due, func(subject string) bool {
+		p.WaitsFor = cmp.Or(s.blocked[subject], p.WaitsFor)
+		return s.blocked[subject] != ""
+	})
+	if s.final && len(done) > 0 {
+		if err := p.cutHistory(); err != nil {
+			return err
+		}
+	}
+	p.Done = done
+	return nil
+}
+
+// cutHistory differs from trim in that it keeps none of the entries back to a whole record.
+func (p *Purge) cutHistory() error {
+	s := &p.sweep
+	c := s.core
+	for _, row := range s.cut.vector {
+		if err := s.emptyEntry(clock.Stamp{Time: row.Time, Origin: row.Origin}); err != nil {
+			return err
+		}
+	}
+	for _, row := range s.cut.vector {
+		c.seq.DeleteRange(c.keys.LogSpace(row.Origin), c.keys.LogRecord(nil, row.Origin, row.Time))
+	}
+	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.cut.order+1))
+	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true
+	s.put(c.keys.State(layout.StateTrim), codec.AppendVector(nil, c.trimmed))
+	return nil
+}
+
+// purgeMark is a record of this location that says how far the history can hold a subject. It is taken twice: once the first
+// vector is stable, the entries that other members wrote concurrently are here too.
+type purgeMark struct {
+	self   clock.Origin // the mark is void for another incarnation
+	line   uint32       // and after a snapshot
+	final  bool
+	atMs   int64
+	order  uint64
+	vector clock.Vector
+}
+
+const (
+	purgeMarkVersion = 1
+	purgeMarkPrefix  = "\x01purge/"
+)
+
+func purgeMarkKey(keys layout.Keys, subject string) []byte {
+	return recordKey(keys, purgeMarkPrefix+subject)
+}
+
+func (m *purgeMark) encode() []byte {
+	data := codec.AppendUint32(codec.AppendUint32([]byte{purgeMarkVersion}, uint32(m.self)), m.line)
+	data = codec.AppendVarint(append(data, byte(b2i(m.final))), m.atMs)
+	return codec.AppendVector(codec.AppendUvarint(data, m.order), m.vector)
+}
+
+// purgeMark reads the mark of a subject. A change of the subject's record voids it, because the earlier record may hold a name.
+func (r *subjectRecords) purgeMark(subject string, self clock.Origin) (m purgeMark, valid bool, err error) {
+	data, found, err := r.reader.Get(purgeMarkKey(r.core.keys, subject))
+	record := r.get(subject)
+	if err != nil || !found || record == nil {
+		return m, false, cmp.Or(err, r.err)
+	}
+	m, err = decodePurgeMark(data)
+	changed, _ := codec.RecordRev(record)
+	return m, m.self == self && m.line == r.core.line && m.vector.Covers(changed), err
+}
+
+func decodePurgeMark(data []byte) (m purgeMark, err error) {
+	r := codec.NewReader("mark of a purge", data)
+	if r.Byte() != purgeMarkVersion {
+		r.FailNewer("unknown version")
+	}
+	m = purgeMark{clock.Origin(r.Uint32()), r.Uint32(), r.Byte() == 1, r.Varint(), r.Uvarint(), r.Vector()}
+	return m, r.Done()
+}
+
+// Unmarked returns the erasure of those subjects for which no Purge has run yet.
+func (e Erasure) Unmarked(v *View) (Erasure, error) {
+	out, records := Erasure{Now: e.Now}, subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	for _, subject := range e.Subjects {
+		_, marked, err := records.purgeMark(subject, v.state.self)
+		if err != nil {
+			return out, err
+		}
+		if !marked {
+			out.Subjects = append(out.Subjects, subject)
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,245 @@
+package fabric_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/series"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// purgeRegion is a region of two members, with data of the subjects eu:canary and eu:kept in every form.
+type purgeRegion struct {
+	*testing.T
+	a, b    *replica
+	all     []*replica
+	erasure fabric.Erasure
+}
+
+func newPurgeRegion(t *testing.T, now bool) *purgeRegion {
+	g := &purgeRegion{T: t, a: newReplica(t, "a", 1), b: newReplica(t, "b", 2)}
+	g.all, g.erasure = []*replica{g.a, g.b}, fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}, Now: now}
+	g.a.region, g.b.region = "eu", "eu"
+	g.a.open()
+	g.a.found()
+	g.a.join(g.b)
+	placed := map[string]string{schema.ExtraPlacement: `{"here":["eu"]}`}
+	readings, err := series.ParseDeclaration(parse(t, `{"time":"at","series":["who"],"values":["v"],"rollups":["1m"]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "people", Type: 2, Extra: placed, Events: true},
+		map[string]value.Value{"credit": parse(t, `{"type":"counter","min":0}`)}))
+	for _, spec := range []fabric.CollectionSpec{{Name: "readings", Extra: placed, Series: readings}, {Name: "chat", Extra: placed, Stream: &fabric.StreamSpec{}},
+		{Name: "faults", Stream: &fabric.StreamSpec{}}, {Name: "chat-retained", Extra: map[string]string{fabric.RetainsOption: "true"}},
+		{Name: fabric.SubjectsCollection, System: true}, {Name: "_timers", System: true}, {Name: "_functionreplies", System: true, Expires: true}} {
+		spec.Type, spec.Model = 2, "DOC"
+		g.a.mustSchema(fabric.CreateCollection(spec, nil))
+	}
+	for round := range 2 { // the points of the first round come to rest
+		g.wait(120_000)
+		g.fill(g.a, round)
+		g.fill(g.b, round)
+	}
+	exchange(g.all)
+	return g
+}
+
+func (g *purgeRegion) wait(ms int64) {
+	for _, r := range g.all {
+		r.wall += ms
+		r.renew()
+	}
+	settle(g.all)
+}
+
+func (g *purgeRegion) commit(r *replica, t fabric.Transaction) {
+	g.Helper()
+	if _, err := r.try(t); err != nil {
+		g.Fatal(err)
+	}
+	r.seal()
+	r.sync()
+}
+
+func (g *purgeRegion) fill(r *replica, round int) {
+	t := fabric.Transaction{Idempotency: fmt.Sprint(r.name, round)}
+	for _, who := range []string{"canary", "kept"} {
+		put := func(op fabric.WriteOp, collection, key, format string, args ...any) {
+			t.Writes = append(t.Writes, write(g.T, op, collection, key, fmt.Sprintf(format, args...)))
+		}
+		put(fabric.Upsert, "people", "eu:"+who, `{"mail":"%s@%s","credit":%d}`, who, t.Idempotency, 1+5*round)
+		put(fabric.Insert, "readings", "", `{"who":"eu:%s:watch","at":%d,"v":1}`, who, r.wall-int64(r.self)*600_000)
+		put(fabric.Upsert, "chat-retained", "eu=3A"+who, `{"key":"eu:%s","value":%q}`, who, r.name)
+		put(fabric.Upsert, "_timers", who[:1], `{"value":{"remind":"people/eu:%s"}}`, who)
+		put(fabric.Upsert, "_functionreplies", who[:1], `{"result":"%s@%s","expireAt":%d}`, who, r.name, r.wall/1000+600)
+		g.park(r, who)
+		r.publishKeyed("faults", keyed{payload: "no such order (orders/eu:" + who + ")"})
+	}
+	g.commit(r, t)
+	r.publishKeyed("chat", keyed{key: "eu:kept"}, keyed{key: "eu:canary:1", payload: "canary"}, keyed{key: "eu:kept:2"})
+	r.publishKeyed("chat", keyed{key: "eu:canary"})
+}
+
+func (g *purgeRegion) park(r *replica, who string) {
+	v := r.core.NewView(r.wall)
+	defer func() { _ = v.Close() }()
+	chat, _ := v.Collection("chat")
+	message := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Key: []byte("eu:" + who)})
+	cells := []state.Cell{{Key: []byte{fabric.ParkedCopyCells, who[0]}, Value: message}}
+	g.commit(r, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.PositionTable(chat, "reader"), Changes: state.Changes{Cells: cells}}}})
+}
+
+func (g *purgeRegion) close() {
+	g.a.must(write(g.T, fabric.Upsert, fabric.SubjectsCollection, g.erasure.Subjects[0], `{"state":"closed"}`))
+	exchange(g.all)
+}
+
+func (g *purgeRegion) remove() {
+	v := g.a.core.NewView(g.a.wall)
+	defer func() { _ = v.Close() }()
+	writes, err := g.erasure.Removals(v, 100)
+	if err != nil {
+		g.Fatal(err)
+	}
+	g.commit(g.a, fabric.Transaction{Writes: writes, IgnoreSubjects: true})
+	exchange(g.all)
+}
+
+// run also checks that no step changes the digest.
+func (g *purgeRegion) run(r *replica, p *fabric.Purge) *fabric.Purge {
+	g.Helper()
+	want := g.b.digest(r.wall).Hash
+	for more := true; more; {
+		r.do(func() (err error) { more, err = p.Step(r.core, r.wall); return err })
+		if r.digest(r.wall).Hash != want {
+			g.Fatalf("the digest of %s has changed", r.name)
+		}
+	}
+	return p
+}
+
+// spacesWith returns the letters of the key spaces in which a text occurs.
+func (g *purgeRegion) spacesWith(r *replica, text string) string {
+	it, err := r.db.Scan(nil, nil)
+	if err != nil {
+		g.Fatal(err)
+	}
+	defer func() { _ = it.Close() }()
+	var letters []byte
+	for it.Next() {
+		if bytes.Contains(it.Key(), []byte(text)) || bytes.Contains(it.Value(), []byte(text)) {
+			letters = append(letters, it.Key()[layout.PrefixLen])
+		}
+	}
+	return string(slices.Compact(letters))
+}
+
+func (g *purgeRegion) hasMessages() bool {
+	v := g.a.core.NewView(g.a.wall)
+	defer func() { _ = v.Close() }()
+	has, err := g.erasure.HasMessagesOrPoints(v)
+	if err != nil {
+		g.Fatal(err)
+	}
+	return has
+}
+
+func (g *purgeRegion) expectWait(what string) {
+	g.Helper()
+	if p := g.run(g.a, g.erasure.Purge()); len(p.Done) > 0 || !strings.Contains(p.WaitsFor, what) {
+		g.Fatalf("the purge has done %v and waits for %q, want a wait for %q", p.Done, p.WaitsFor, what)
+	}
+}
+
+func (g *purgeRegion) expectPurged(r *replica) {
+	g.Helper()
+	if p := g.run(r, g.erasure.Purge()); len(p.Done) != 1 || g.spacesWith(r, "canary") != "" {
+		g.Fatalf("the purge at %s waits for %q, and leaves the subject in the spaces %q", r.name, p.WaitsFor, g.spacesWith(r, "canary"))
+	}
+}
+
+func TestPurgeLeavesNothingOfASubject(t *testing.T) {
+	t.Parallel()
+	g := newPurgeRegion(t, true)
+	g.expectWait("closes")
+	if got := g.spacesWith(g.a, "canary"); got != "cdlmopqvy" {
+		t.Errorf("before the purge, the subject is in the spaces %q", got)
+	}
+	g.close()
+	g.wait(1)
+	g.remove()
+	if !g.hasMessages() || g.run(g.a, g.erasure.Sweep()) == nil || g.hasMessages() {
+		t.Error("the messages and points do not end with the sweep")
+	}
+	g.expectWait("all members")
+	g.wait(1)
+	for _, r := range g.all {
+		g.expectPurged(r)
+		r.crash()
+		kept := r.keyedMessages("chat")
+		if len(kept) != 8 || kept[1].index != 2 || r.count("readings") != 4 || r.count("faults") != 4 || g.spacesWith(r, "kept") != "cdmpvy" {
+			t.Errorf("%s keeps %v, %d points and the spaces %q", r.name, kept, r.count("readings"), g.spacesWith(r, "kept"))
+		}
+	}
+	g.park(g.a, "canary")
+	g.a.publishKeyed("faults", keyed{key: "eu:canary"})
+	g.b.publishKeyed("faults", keyed{key: "eu:canary"}, keyed{key: "eu:kept"})
+	c := newReplica(t, "c", 3)
+	c.region, c.wall, g.all = "eu", g.a.wall, append(g.all, c)
+	g.a.join(c)
+	for _, ms := range []int64{1, 30 * 86_400_000} {
+		g.wait(ms)
+		for _, r := range g.all {
+			if r.digest(r.wall).Hash != c.digest(c.wall).Hash || g.spacesWith(r, "canary") != "" {
+				t.Errorf("%s differs, or has the subject again in %q", r.name, g.spacesWith(r, "canary"))
+			}
+		}
+	}
+	if left := g.a.keyedMessages("chat"); len(left) > 0 {
+		t.Errorf("retention leaves %v", left)
+	}
+}
+
+func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
+	t.Parallel()
+	g, day := newPurgeRegion(t, false), fabric.DefaultLimits().History.AgeMs
+	g.close()
+	g.wait(1)
+	g.expectWait("history")
+	g.wait(day)
+	g.expectWait("a document of people")
+	g.remove()
+	g.wait(1)
+	g.expectWait("history")
+	g.wait(day - 1000)
+	g.a.crash()
+	g.a.must(write(t, fabric.Upsert, "people", "eu:recent", `{}`))
+	g.a.publishKeyed("faults", keyed{payload: `"eu:canary"`})
+	g.wait(1000)
+	g.expectPurged(g.a)
+	if got := g.spacesWith(g.a, "recent"); !strings.Contains(got, "l") || !strings.Contains(got, "o") {
+		t.Errorf("a later write is only in the spaces %q", got)
+	}
+}
+
+func TestPurgeMarkOfVersion1IsRead(t *testing.T) {
+	t.Parallel()
+	g := newPurgeRegion(t, false)
+	g.close()
+	g.wait(1)
+	// Version, origin 1 and line 0, final, the time 2100-01-01, order 1.
+	sample := codec.AppendVarint(append(codec.AppendUint32([]byte{1}, 1), 0, 0, 0, 0, 1), 4_102_444_800_000)
+	sample = codec.AppendVector(append(sample, 1), g.a.core.Stable())
+	g.commit(g.a, fabric.Transaction{Records: []fabric.RecordWrite{{Key: "\x01purge/" + g.erasure.Subjects[0], Data: sample}}})
+	g.expectWait("2100-01-02")
+}
