@@ -64,7 +64,7 @@ func (s *Service) estimate(ctx context.Context, c *Call, collection string, inde
 	}
 	defer func() { _ = snapshot.Close() }() // it was only read
 	of, ok := snapshot.Collection(collection)
-	if !ok {
+	if !ok || of.Placement != nil && c.Fabric.Scope.Region == "" { // only its regions have figures
 		return nil
 	}
 	count, err := snapshot.Count(of)

@@ -170,7 +170,8 @@ func (p *prepared) valid(in rows.Reader) bool {
 }
 
 func same(a, b *rows.Collection) bool {
-	return a.Number == b.Number && a.Type == b.Type && a.Series == b.Series && a.Stream == b.Stream && a.Expires == b.Expires && slices.Equal(a.Indexes, b.Indexes)
+	return a.Number == b.Number && a.Type == b.Type && a.Series == b.Series && a.Stream == b.Stream && a.Expires == b.Expires &&
+		(a.Placement == nil) == (b.Placement == nil) && slices.Equal(a.Indexes, b.Indexes)
 }
 
 func sameGraph(a, b *rows.Graph) bool {

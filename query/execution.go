@@ -166,7 +166,10 @@ func (x *Execution) config(in rows.Snapshot, t rows.Transaction) exec.Config {
 		Bind: x.r.Bind, Snapshot: in, Transaction: t, Access: x.r.Access, Hidden: x.skip, Memory: x.memory(),
 		Clock: x.e.host.now, NowMs: x.about.startedMs, Random: x.e.host.random, Sleep: x.e.host.sleep, Turn: x.r.Turn, MaxWarnings: o.MaxWarnings,
 		FailOnWarning: o.FailOnWarning, Workers: l.Workers, Profile: o.Profile > 1, User: x.r.User,
-		UserAttributes: x.r.UserAttributes, KeyAttributes: x.r.KeyAttributes,
+		UserAttributes: x.r.UserAttributes, KeyAttributes: x.r.KeyAttributes, Region: x.r.Region,
+	}
+	if p := x.r.Part; p != nil {
+		c.NowMs, c.Remote = p.NowMs, p.Remote
 	}
 	if x.r.Scripts != nil {
 		c.Script = x.r.Scripts.Call
@@ -494,6 +497,9 @@ func (x *Execution) Stats() Stats {
 		count := s.FullCount // by itself, so that the rest stays on the stack
 		out.FullCount = &count
 	}
+	if remote := x.r.remote(); remote != nil {
+		return remote.AddStats(out)
+	}
 	return out
 }
 
@@ -514,6 +520,9 @@ func (x *Execution) Warnings() []Warning {
 		return nil
 	}
 	var out []Warning
+	if remote := x.r.remote(); remote != nil {
+		out = remote.Warnings()
+	}
 	for _, w := range run.Warnings() {
 		out = append(out, Warning{Number: w.Number, Message: w.Text})
 	}
@@ -528,5 +537,8 @@ func (x *Execution) Close() error {
 		x.end(x.fault(exec.ErrClosed))
 	}
 	x.buffer = buffer{}
+	if remote := x.r.remote(); remote != nil {
+		remote.Close()
+	}
 	return nil
 }

@@ -28,24 +28,34 @@ func (r *Request) key() cacheKey {
 	return k
 }
 
-// prepare reads, checks, plans and compiles a query.
-func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*prepared, error) {
-	r := &x.r
-	x.phase("parsing")
+// check reads and checks the query, and returns its parameters by name.
+func (r *Request) check(ctx context.Context, in rows.Reader, phase func(name string)) (*check.Checked, map[string]value.Value, error) {
+	if r.Part != nil {
+		bind, err := bound(r.Bind)
+		return r.Part.checked(), bind, err
+	}
+	phase("parsing")
 	q, err := parse.Query(r.Text, parse.Limits{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	x.phase("checking")
+	phase("checking")
 	bind, err := bound(r.Bind)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	env := check.Env{Reader: in, Bind: bind}
 	if r.Scripts != nil {
 		env.Script = func(name string) error { return r.Scripts.Find(ctx, name) }
 	}
 	checked, err := check.Query(q, env)
+	return checked, bind, err
+}
+
+// prepare reads, checks, plans and compiles a query.
+func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*prepared, error) {
+	r := &x.r
+	checked, bind, err := r.check(ctx, in, x.phase)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +71,7 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	x.phase("compiling")
 	out := &prepared{
 		reads: checked.Reads, writes: checked.Writes, graphs: checked.Graphs, params: checked.Params, shape: checked.Shape,
-		keep: true, untold: config.Untold,
+		keep: r.Part == nil, untold: config.Untold,
 	}
 	if out.program, err = exec.Compile(p); err != nil {
 		return nil, err
@@ -130,7 +140,7 @@ func (e *Engine) ready(ctx context.Context, x *Execution, in rows.Snapshot) (p *
 			key.shape += " profile" // see limit
 		}
 	}
-	if !r.Options.NoCache {
+	if !r.Options.NoCache && r.Part == nil {
 		p, stale := e.plans.find(key, r.Bind, now)
 		if p != nil && p.valid(in) && (!stale || p.timely(estimates(in))) {
 			return p, true, nil

@@ -21,6 +21,8 @@ type Request struct {
 	// not commit it, and revisions in its result are placeholders (see rows.Written).
 	Store       rows.Store
 	Transaction rows.Transaction
+	Region      string // that they are of, if any: references into other regions then fail
+	Part        *Part  // nil unless the request is a part of a query over regions
 
 	// Access says whether the caller may read or write a collection, nil for everything. Its error is passed on.
 	Access func(collection string, write bool) error
@@ -63,6 +65,7 @@ type Options struct {
 	Rules            []string // of the planner: "-all", "-name", "+name"
 	MaxPlans         int      // how many orders of loops the planner compares; 0: as it thinks fit
 	SkipInaccessible bool     // collections that Access refuses for reading are empty
+	Partial          bool     // regions that are unreachable or refuse are left out, with a warning
 	NoCache          bool     // neither use nor keep a plan
 	Async            bool     // the commit need not be durable when Start returns
 	Idempotency      string

@@ -22,6 +22,10 @@ func convertSeries(from *schema.Collection) *rows.Series {
 }
 
 func (s *Snapshot) points(c *rows.Collection) (*points.View, error) {
+	s, err := s.rowsOf(c)
+	if err != nil {
+		return nil, err
+	}
 	of, ok := s.Schema.Numbered(c.Number)
 	if !ok || virtual(c) || of.Series == nil {
 		return nil, &fabric.Error{Code: fabric.BadArgument, Index: -1, Collection: c.Name, Message: "the collection is no time series"}

@@ -2,6 +2,7 @@ package rowset
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -16,29 +17,46 @@ type Snapshot struct {
 	store *Store
 	view  *fabric.View
 	fabric.Ground
+	parent       *Snapshot // of a region
+	parentClosed atomic.Bool
 }
 
 // Settle implements rows.Snapshot.
 func (s *Snapshot) Settle(ctx context.Context) error {
+	if s.parent != nil {
+		if err := s.parent.Settle(ctx); err != nil {
+			return err
+		}
+	}
 	return s.store.fabric.Settle(ctx, s.view.Number())
 }
 
 // Close implements rows.Snapshot.
-func (s *Snapshot) Close() error { return s.view.Close() }
+func (s *Snapshot) Close() error {
+	s.closeParent()
+	return s.view.Close()
+}
 
 // Collection implements rows.Reader.
 func (s *Snapshot) Collection(name string) (*rows.Collection, bool) {
+	s = s.holder(name)
 	return s.store.collection(s.Schema, name)
 }
 
 // Collections implements rows.Reader.
-func (s *Snapshot) Collections() []*rows.Collection { return s.store.collections(s.Schema) }
+func (s *Snapshot) Collections() []*rows.Collection {
+	return s.withGlobal(s.store.collections(s.Schema))
+}
 
 // virtual says whether a collection is none of the fabric's.
 func virtual(c *rows.Collection) bool { return c.Number < schema.FirstNumber }
 
 // Get implements rows.Reader.
 func (s *Snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
+	s, err := s.rowsOf(c)
+	if err != nil {
+		return rows.Row{}, false, err
+	}
 	if virtual(c) {
 		return s.virtualRow(c, key)
 	}
@@ -63,6 +81,10 @@ func (s *Snapshot) expired(c *rows.Collection, text []byte) bool {
 
 // Documents implements rows.Reader.
 func (s *Snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, error) {
+	s, err := s.rowsOf(c)
+	if err != nil {
+		return nil, err
+	}
 	if virtual(c) {
 		return s.virtualCursor(c, b), nil
 	}
@@ -77,6 +99,10 @@ func (s *Snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 
 // Entries implements rows.Reader.
 func (s *Snapshot) Entries(c *rows.Collection, x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
+	s, err := s.rowsOf(c)
+	if err != nil {
+		return nil, err
+	}
 	space := s.Keys.IndexSpace(make([]byte, 0, layout.PrefixLen+5), x.Number)
 	lower, upper := within(space, b)
 	it, err := s.Reader.Scan(lower, upper)

@@ -71,6 +71,10 @@ func (e *estimates) prune(kept []*rows.Collection) {
 
 // Count implements rows.Statistics.
 func (s *Snapshot) Count(c *rows.Collection) (int64, error) {
+	s, err := s.rowsOf(c)
+	if err != nil {
+		return 0, err
+	}
 	if virtual(c) {
 		return int64(len(s.listing(c))), nil
 	}
@@ -78,7 +82,8 @@ func (s *Snapshot) Count(c *rows.Collection) (int64, error) {
 }
 
 // Within implements rows.Statistics.
-func (s *Snapshot) Within(_ *rows.Collection, x *rows.Index, b rows.Bounds, limit int) (int, error) {
+func (s *Snapshot) Within(c *rows.Collection, x *rows.Index, b rows.Bounds, limit int) (int, error) {
+	s = s.holder(c.Name)
 	lower, upper := within(s.Keys.IndexSpace(nil, x.Number), b)
 	it, err := s.Unnoted.Scan(lower, upper)
 	if err != nil {
@@ -94,6 +99,7 @@ func (s *Snapshot) Within(_ *rows.Collection, x *rows.Index, b rows.Bounds, limi
 // Distinct implements rows.Statistics. Of an edge index it gives how many vertices have edges that go out, and how many
 // have edges that come in.
 func (s *Snapshot) Distinct(c *rows.Collection, x *rows.Index) ([]float64, error) {
+	s = s.holder(c.Name)
 	count, err := s.Estimates().Count(c)
 	if err != nil {
 		return nil, err
@@ -272,6 +278,7 @@ const smallestPart = 2000
 
 // Split implements rows.Statistics.
 func (s *Snapshot) Split(c *rows.Collection, parts int) ([][]byte, error) {
+	s = s.holder(c.Name)
 	if virtual(c) {
 		return nil, nil
 	}

@@ -2,6 +2,7 @@ package rowset
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
@@ -13,13 +14,15 @@ type Options struct {
 	Hidden func(collection string) bool
 }
 
-// Store opens states of one fabric for queries. It may be used from many goroutines.
+// Store opens states of one fabric for queries. It may be used from many goroutines. The states of a region also show the global
+// collections of its parent, from a snapshot that no commit validates.
 type Store struct {
 	fabric    *fabric.Fabric
 	hidden    func(string) bool
 	virtual   *rows.Collection // lists the collections
 	catalogue catalogue
 	estimates estimates
+	parent    atomic.Pointer[Store] // of a region
 }
 
 // New makes the store of a fabric. There should be one.
@@ -37,10 +40,20 @@ func (s *Store) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return s.open(s.fabric.View()), nil
+	v := s.fabric.View()
+	snapshot, err := s.open(v)
+	if err != nil {
+		_ = v.Close() // nothing was read
+		return nil, err
+	}
+	return snapshot, nil
 }
 
 // open makes the snapshot of a view.
-func (s *Store) open(v *fabric.View) *Snapshot {
-	return &Snapshot{store: s, view: v, Ground: v.Ground()}
+func (s *Store) open(v *fabric.View) (*Snapshot, error) {
+	parent, err := s.openParent()
+	if err != nil {
+		return nil, err
+	}
+	return &Snapshot{store: s, view: v, Ground: v.Ground(), parent: parent}, nil
 }

@@ -33,7 +33,16 @@ func (s *Store) BeginTx(ctx context.Context, o fabric.TxOptions) (*Transaction, 
 	if err != nil {
 		return nil, err
 	}
-	return &Transaction{Snapshot: s.open(tx.View()), tx: tx}, nil
+	return s.openTx(tx)
+}
+
+func (s *Store) openTx(tx *fabric.Tx) (*Transaction, error) {
+	snapshot, err := s.open(tx.View())
+	if err != nil {
+		_ = tx.Rollback() // nothing was written
+		return nil, err
+	}
+	return &Transaction{Snapshot: snapshot, tx: tx}, nil
 }
 
 // Again implements rows.Transaction.
@@ -51,20 +60,28 @@ func (t *Transaction) AgainTx(ctx context.Context) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Transaction{Snapshot: t.store.open(tx.View()), tx: tx}, nil
+	return t.store.openTx(tx)
 }
 
 // Tx is the fabric's transaction, for whoever writes to it in other ways than queries do. Both see the same.
 func (t *Transaction) Tx() *fabric.Tx { return t.tx }
 
 // Close implements rows.Snapshot: it rolls back what was not committed.
-func (t *Transaction) Close() error { return t.tx.Rollback() }
+func (t *Transaction) Close() error {
+	t.closeParent()
+	return t.tx.Rollback()
+}
 
 // Write implements rows.Transaction.
 func (t *Transaction) Write(w rows.Write) (rows.Written, error) {
 	if virtual(w.Collection) {
 		return rows.Written{}, &fabric.Error{Code: fabric.BadArgument, Index: -1, Collection: w.Collection.Name,
 			Message: "the collection lists collections and cannot be written"}
+	}
+	if t.parent != nil {
+		if err := CheckScope(t.store.fabric, w.Collection.Name); err != nil {
+			return rows.Written{}, err
+		}
 	}
 	done, err := t.tx.Write(fabric.Write{Op: operation(w.Op), Collection: w.Collection.Name, Key: w.Key, Document: w.Document,
 		IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
@@ -113,6 +130,11 @@ func whole(d *fabric.Document) value.Value {
 
 // Commit implements rows.Transaction.
 func (t *Transaction) Commit(ctx context.Context, c rows.CommitOptions) error {
+	if t.parent != nil { // a write must not outlive global data that it was computed from
+		if err := t.parent.Settle(ctx); err != nil {
+			return err
+		}
+	}
 	_, err := t.tx.Commit(ctx, fabric.TxCommit{Async: c.Async, Idempotency: c.Idempotency, Turn: c.Turn})
 	return err
 }
@@ -133,6 +155,7 @@ type estimating struct{ *Snapshot }
 
 // Count implements rows.Statistics.
 func (e estimating) Count(c *rows.Collection) (int64, error) {
+	e.Snapshot = e.holder(c.Name)
 	of, ok := e.Schema.Numbered(c.Number)
 	if virtual(c) || !ok {
 		return e.Snapshot.Count(c)

@@ -24,10 +24,10 @@ var ErrDamaged = errors.New("a stored aggregate is damaged")
 // Append appends the encoded accumulator.
 func (a *Accumulator) Append(b []byte) []byte {
 	if b = binary.AppendVarint(b, a.count); a.Kind.hasSum() {
-		b = a.sum.append(b)
+		b = a.sum.Append(b)
 	}
 	if a.Kind.hasSquares() {
-		b = a.squares.append(b)
+		b = a.squares.Append(b)
 	}
 	if !a.Kind.Invertible() && a.count != 0 {
 		start := len(b)
@@ -43,7 +43,18 @@ func appendBytes[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendVarint(b, int64(len(text))), text...)
 }
 
-func (s *ExactSum) append(b []byte) []byte {
+// Decode replaces the sum by the encoded one.
+func (s *ExactSum) Decode(b []byte) error {
+	d := decoder{rest: b}
+	*s = ExactSum{}
+	if d.sum(s); d.failed {
+		return ErrDamaged
+	}
+	return nil
+}
+
+// Append appends the encoded sum.
+func (s *ExactSum) Append(b []byte) []byte {
 	flags := len(b)
 	b = binary.AppendVarint(append(b, 0), s.whole)
 	for i, part := range s.parts {

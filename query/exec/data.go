@@ -37,6 +37,9 @@ func (d *data) Document(id string) (value.Value, bool, error) {
 	if err != nil || !ok {
 		return value.Null(), false, err
 	}
+	if err := checkKeyRegion(d.t.Region, c, key); err != nil {
+		return value.Null(), false, err
+	}
 	doc, found, err := d.t.Snapshot.Get(c, key)
 	if err != nil || !found {
 		return value.Null(), false, err

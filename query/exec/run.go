@@ -80,6 +80,8 @@ type Config struct {
 	Access func(collection string, write bool) error
 	// Hidden has the collections that are to look empty.
 	Hidden map[string]bool
+	Region string // that the snapshot is of, if any
+	Remote Remote // for the final part of a query over regions
 
 	Memory        int64         // bytes, 0 for no limit
 	Deadline      time.Duration // on Clock, 0 for none

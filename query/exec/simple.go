@@ -194,6 +194,9 @@ type listStep struct {
 }
 
 func (s *scope) list(n *plan.EnumerateList, below step) (step, error) {
+	if remote := remoteOf(n, s, below); remote != nil {
+		return remote, nil
+	}
 	out := &listStep{below: below, width: s.width, out: s.slot(n.Out)}
 	var err error
 	if r, ok := n.In.(*ast.Range); ok {

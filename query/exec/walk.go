@@ -131,6 +131,9 @@ func (w *walker) Edges(vertex string, reverse bool, visit func(graph.Found) bool
 // side gives the edges that begin or end at a vertex.
 func (w *walker) side(set int, mark byte, vertex string, visit func(graph.Found) bool) (more bool, err error) {
 	s := &w.sets[set]
+	if err := checkEdgeRegion(w.t.Region, s.collection, mark, vertex); err != nil {
+		return false, err
+	}
 	b := edgeBounds(mark, vertex)
 	c, err := w.t.entries(s.collection, s.index, b)
 	if err != nil {
@@ -212,6 +215,9 @@ func (w *walker) readVertex(v graph.Vertex) (value.Value, error) {
 	name, key, _ := strings.Cut(id, "/")
 	d := data{t: w.t}
 	c, ok, err := d.readable(name)
+	if ok {
+		err = checkKeyRegion(w.t.Region, c, key)
+	}
 	if err != nil || !ok {
 		return value.Null(), err
 	}

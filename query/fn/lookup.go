@@ -10,7 +10,7 @@ import (
 
 // families are the tables of all families, in the order of the reference.
 func families() [][]Function {
-	return [][]Function{arrayFunctions, setFunctions, regexFunctions, numericFunctions, bitFunctions, statisticFunctions, decayFunctions, stringFunctions, addressFunctions, dateFunctions, documentFunctions, typeFunctions, hashFunctions, controlFunctions, databaseFunctions, schemaFunctions, vectorFunctions, geoFunctions, fulltextFunctions, seriesFunctions, momentFunctions, scriptFunctions, comparableFunctions}
+	return [][]Function{arrayFunctions, setFunctions, regexFunctions, numericFunctions, bitFunctions, statisticFunctions, decayFunctions, stringFunctions, addressFunctions, dateFunctions, documentFunctions, typeFunctions, hashFunctions, controlFunctions, databaseFunctions, schemaFunctions, vectorFunctions, geoFunctions, fulltextFunctions, seriesFunctions, momentFunctions, scriptFunctions, comparableFunctions, gatherFunctions}
 }
 
 // index finds declarations by upper-case name or alias.
@@ -149,8 +149,10 @@ func All() []*Function { return declared.all }
 
 // LookupAggregate finds an aggregate by its name or an alias of it, in any case.
 func LookupAggregate(name string) (*Aggregate, bool) {
-	a, ok := declared.aggregates[strings.ToUpper(name)]
-	return a, ok
+	if a, ok := declared.aggregates[strings.ToUpper(name)]; ok {
+		return a, true
+	}
+	return lookupPhase(name)
 }
 
 // AllAggregates gives every aggregate by name. The slice is shared: read only.

@@ -1,0 +1,108 @@
+package exec
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/plan"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// NumberWrongScope is the number of the error for a query that would combine the rows of two regions.
+const NumberWrongScope = 30152
+
+// Remote delivers the rows of the regional parts of a query.
+type Remote interface {
+	// Next returns further rows of a part, and none at its end.
+	Next(ctx context.Context, part int) ([]value.Value, error)
+}
+
+// remoteStep is FOR row IN GATHER(part). It is the first loop of a block that runs once.
+type remoteStep struct {
+	below            step
+	width, out, part int
+}
+
+// remoteOf returns the step of a loop over fn.Gather, or nil for another loop.
+func remoteOf(n *plan.EnumerateList, s *scope, below step) step {
+	call, ok := n.In.(*ast.Call)
+	if !ok || call.Name != fn.Gather {
+		return nil
+	}
+	return &remoteStep{below: below, width: s.width, out: s.slot(n.Out), part: int(call.Args[0].(*ast.Literal).Value.Float64())}
+}
+
+func (s *remoteStep) open(t *task, f *frame) (source, error) {
+	below, err := s.below.open(t, f)
+	return &remoteRows{s: s, t: t, drawing: drawing{below: below}}, err
+}
+
+type remoteRows struct {
+	drawing
+	s              *remoteStep
+	t              *task
+	out            builder
+	seed, items    []value.Value
+	seeded, opened bool
+}
+
+func (r *remoteRows) next() (_ *block, err error) {
+	if !r.seeded {
+		if r.seed, r.seeded, err = r.row(); err != nil || !r.seeded {
+			return nil, err
+		}
+		if r.opened {
+			return nil, internal("the rows of regions are read twice")
+		}
+		r.opened = true
+	}
+	if len(r.items) == 0 {
+		r.t.idle(func() { r.items, err = r.t.Remote.Next(*r.t.ctx.Load(), r.s.part) })
+		r.t.fail(err)
+	}
+	if err := r.t.check(); err != nil {
+		return nil, err
+	}
+	for r.out.begin(r.s.width); len(r.items) > 0 && !r.out.full(); r.items = r.items[1:] {
+		if to := r.out.add(r.seed); r.s.out >= 0 {
+			to[r.s.out] = r.items[0]
+		}
+	}
+	return r.out.done()
+}
+
+func (r *remoteRows) reset() {
+	r.seeded = false
+	r.drawing.reset()
+}
+
+// checkKeyRegion refuses to follow a reference into another region, where the document would seem to be missing.
+func checkKeyRegion(here string, c *rows.Collection, key string) error {
+	if here == "" || c.Placement == nil {
+		return nil
+	}
+	if there, err := c.Placement.RegionOfKey(key); err == nil && there != here {
+		return leavesRegion(here, c)
+	}
+	return nil
+}
+
+// checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region.
+func checkEdgeRegion(here string, c *rows.Collection, mark byte, vertex string) error {
+	if here == "" || c.Placement == nil {
+		return nil
+	}
+	if field := c.Placement.Field(); mark == 'o' && field == "_from" || mark == 'i' && field == "_to" {
+		if there, err := c.Placement.RegionOfValue(value.String(vertex)); err == nil && there != here {
+			return leavesRegion(here, c)
+		}
+	}
+	return nil
+}
+
+func leavesRegion(here string, c *rows.Collection) error {
+	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to rows of " + c.Name +
+		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
+}

@@ -1,0 +1,54 @@
+package query
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Part makes a request run one part of a query over regions; see package distribute. Its plan is not cached.
+type Part struct {
+	Checked *check.Checked // takes the place of the text
+	NowMs   int64          // of DATE_NOW, which is the same in all parts
+	// Remote is set for the final part. Lists do not show its text, because it may run outside the regions.
+	Remote Remote
+}
+
+// Remote is the regional parts of a query, as its final part sees them.
+type Remote interface {
+	exec.Remote
+	// AddStats returns the figures of the final part plus those of the regions.
+	AddStats(Stats) Stats
+	// Warnings returns those of the regions so far.
+	Warnings() []Warning
+	// Close is called by Execution.Close. It must not block.
+	Close()
+}
+
+// withheldText stands in lists for the text of a query over regions.
+const withheldText = "(a query over regions)"
+
+func (r *Request) remote() Remote {
+	if r.Part == nil {
+		return nil
+	}
+	return r.Part.Remote
+}
+
+// Check parses the text, and resolves its names. The caller may change the result.
+func (r *Request) Check(ctx context.Context, in rows.Reader) (*check.Checked, error) {
+	checked, _, err := r.check(ctx, in, func(string) {})
+	return checked, fault(r.Text, err)
+}
+
+// checked returns a copy that the planner may change. The final part reads no placed collection itself.
+func (p *Part) checked() *check.Checked {
+	c := *p.Checked
+	if p.Remote != nil {
+		c.Reads = slices.DeleteFunc(slices.Clone(c.Reads), func(c *rows.Collection) bool { return c.Placement != nil })
+	}
+	return &c
+}
