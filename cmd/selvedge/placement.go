@@ -24,6 +24,7 @@ type placementFlags struct {
 	maxRoundTrip  time.Duration
 	budget        int
 	keep, avoid   []string
+	regions       bool
 }
 
 // withPlacement adds --users to the command for tenants' plans. With that flag it plans where locations should be.
@@ -36,11 +37,12 @@ func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.cities, "cities", "", "file of the cities to choose from (default: all cities with at least 300,000 people)")
 	f.StringSliceVar(&o.keep, "keep", nil, "cities that have a location already, which stays")
 	f.StringSliceVar(&o.avoid, "avoid", nil, "countries in which no location may be planned")
+	f.BoolVar(&o.regions, "regions", false, "also propose regions, one for each country with users and one for the European Economic Area")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.users != "" {
 			return a.placement(cmd.Context(), o)
 		}
-		for _, name := range []string{"within", "budget", "cities", "keep", "avoid"} {
+		for _, name := range []string{"within", "budget", "cities", "keep", "avoid", "regions"} {
 			if f.Changed(name) {
 				return usagef("--users is missing: the file that says where the users are")
 			}
@@ -87,6 +89,9 @@ func (a *app) placement(ctx context.Context, o placementFlags) error {
 		return placementError(err)
 	}
 	result := newPlacementResult(o, plan, users, known)
+	if o.regions {
+		result.Regions = proposeRegions(r, plan, known)
+	}
 	return a.print(result, result.print)
 }
 

@@ -31,6 +31,7 @@ type placementResult struct {
 	Names       []string          `json:"unknownPlaces,omitempty"`
 	ByCountry   float64           `json:"usersByCountryAlone,omitempty"`
 	Unlisted    []string          `json:"unlistedCities,omitempty"`
+	Regions     []proposedRegion  `json:"regions,omitempty"`
 }
 
 type plannedLocation struct {
@@ -161,4 +162,5 @@ func (r *placementResult) print(w io.Writer) {
 	if len(r.Unlisted) > 0 {
 		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))
 	}
+	printProposedRegions(w, r.Regions)
 }

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/placement"
+	"github.com/selvedge-db/selvedge/placement/cities"
+)
+
+// proposedRegion is the JSON form of a region that selvedge plan proposes.
+type proposedRegion struct {
+	Name        string   `json:"name"`
+	Locations   []string `json:"locations"`
+	Users       float64  `json:"users"`
+	UsersWithin float64  `json:"usersWithin"`
+	Add         string   `json:"add,omitempty"`
+}
+
+// proposeRegions gives users who have only coordinates the country of the nearest city.
+func proposeRegions(r placement.Request, plan *placement.Plan, known *cities.Cities) (out []proposedRegion) {
+	countries := map[[2]int]string{} // by tenths of a degree, because each search reads all cities
+	for i, u := range r.Users {
+		if u.Country != "" {
+			continue
+		}
+		cell := [2]int{int(u.Latitude * 10), int(u.Longitude * 10)}
+		if countries[cell] == "" {
+			countries[cell] = known.Nearest(u.Latitude, u.Longitude).Country
+		}
+		r.Users[i].Country = countries[cell]
+	}
+	for _, region := range placement.ProposeRegions(r, plan) {
+		p := proposedRegion{Name: region.Name, Locations: []string{}, Users: region.Users, UsersWithin: region.Near}
+		for _, l := range region.Locations {
+			p.Locations = append(p.Locations, cmp.Or(l.ID, l.City))
+		}
+		if region.Add != nil {
+			p.Add = cmp.Or(region.Add.ID, region.Add.City)
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+func printProposedRegions(w io.Writer, regions []proposedRegion) {
+	if len(regions) == 0 {
+		return
+	}
+	fmt.Fprint(w, "\nRegions that keep each user's data in their country, or in the European Economic Area:\n\n")
+	t := &table{head: []string{"REGION", "USERS", "WITHIN THE LIMIT", "LOCATIONS", "ADD"}}
+	for _, r := range regions {
+		t.add(r.Name, formatUsers(r.Users), percent(r.UsersWithin/r.Users), cmp.Or(strings.Join(r.Locations, ", "), "none"), r.Add)
+	}
+	t.print(w)
+	fmt.Fprintln(w, "\nA region needs two locations to survive the loss of one. To plan with a city under ADD, name it in --keep.")
+}

@@ -1,0 +1,19 @@
+package placement
+
+import (
+	"reflect"
+	"testing"
+	"time"
+)
+
+func TestRegionsFollowBorders(t *testing.T) {
+	city := func(country string, longitude float64) Place { return Place{Country: country, Longitude: longitude} }
+	german, suburb, swiss, french := city("DE", 0), city("DE", 0.5), city("CH", 1), city("FR", 3)
+	r := Request{Within: 20 * time.Millisecond, Cities: []Place{german, suburb, swiss, french},
+		Users: []Users{{Country: "DE", Count: 5}, {Country: "NO", Longitude: 2, Count: 3}, {Country: "CH", Longitude: 1, Count: 2}, {Count: 9}}}
+	got := ProposeRegions(r, &Plan{Locations: []Location{{Place: german}}})
+	want := []Region{{Name: "eu", Locations: []Place{german}, Users: 8, Near: 8, Add: &french}, {Name: "ch", Users: 2, Add: &swiss}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
