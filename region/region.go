@@ -70,19 +70,20 @@ func ShardName(i, n int) string { return "s" + strconv.Itoa(i) + "of" + strconv.
 // OfKey returns the region with which a key begins. The region need not exist.
 func OfKey(key string) (region string, ok bool) {
 	region, rest, _ := strings.Cut(key, ":")
-	if !validName(region) || rest == "" || rest[0] == ':' {
+	if !validName(region) || rest == "" || rest[0] == ':' || rest[0] == '/' {
 		return "", false
 	}
 	return region, true
 }
 
-// SubjectOf returns the data subject of a regional key: its first two parts.
+// SubjectOf returns the data subject of a regional key: its first two parts. The key of an MQTT message continues with a slash.
 func SubjectOf(key string) (subject string, ok bool) {
 	region, ok := OfKey(key)
 	if !ok {
 		return "", false
 	}
 	name, _, _ := strings.Cut(key[len(region)+1:], ":")
+	name, _, _ = strings.Cut(name, "/")
 	return key[:len(region)+1+len(name)], true
 }
 

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func TestCallsReachAMember(t *testing.T) {
+	t.Parallel()
+	const refusal = `{"error":true,"errorNum":30153,"errorCode":"outside-region","region":"eu"}`
+	var leaks, writes atomic.Int32
+	location := func(own, euURL string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			if own != "eu" && strings.Contains(r.URL.Path+string(body), "ana") {
+				leaks.Add(1)
+			}
+			var docs []map[string]string
+			switch {
+			case strings.HasSuffix(r.URL.Path, "/regions"):
+				fmt.Fprintf(w, `{"result":[{"name":"eu","outside":"refuse","urls":[%q]},{"name":"us","member":true}],"placements":{"c":{"by":"f"}}}`, euURL)
+			case json.Unmarshal(body, &docs) == nil:
+				items := make([]string, len(docs))
+				for i, d := range docs {
+					if items[i] = refusal; d["f"] == own {
+						items[i] = fmt.Sprintf(`{"_key":"%s:%s"}`, own, d["_key"])
+						writes.Add(1)
+					}
+				}
+				fmt.Fprintf(w, "[%s]", strings.Join(items, ","))
+			case own != "eu":
+				http.Error(w, refusal, http.StatusMisdirectedRequest)
+			default:
+				fmt.Fprintf(w, `{"count":%d}`, len(r.Header.Get("Selvedge-Region")))
+			}
+		}))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	us := location("us", location("eu", ""))
+	for regional, wantLeaks := range map[bool]int32{true: 0, false: 2} {
+		first, _ := New(Config{URL: us, Regional: regional})
+		second, _ := first.At(us)
+		items, err := first.InsertMany(t.Context(), "c", []byte(`[{"_key":"ana","f":"eu"},{"_key":"bob","f":"us"}]`), WriteOptions{})
+		if err != nil || len(items) != 2 || items[0].Key != "eu:ana" || items[1].Key != "us:bob" {
+			t.Fatalf("%+v, %v", items, err)
+		}
+		for _, c := range []*Client{first, second, second} {
+			if _, err := c.Remove(t.Context(), "c", "eu:ana", WriteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n, err := first.InRegion("eu").Count(t.Context(), "c"); err != nil || n == 0 {
+			t.Errorf("the member got no header: %v", err)
+		}
+		if leaked, written := leaks.Swap(0), writes.Swap(0); leaked != wantLeaks || written != 2 {
+			t.Errorf("Regional %v: the outsider saw the key %d times, and %d documents were written", regional, leaked, written)
+		}
+	}
+}
