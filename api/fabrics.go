@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -137,17 +136,17 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 	if name == SystemFabric {
 		return Fail(Forbidden, "_system cannot be dropped")
 	}
+	if err := refuseRegion(name); err != nil {
+		return err
+	}
+	scopes := withRegions(slices.DeleteFunc(s.planet.ListFabrics(c.Tenant), func(f FabricInfo) bool { return f.Name != name }))
 	if err := s.planet.DropFabric(ctx, c.Tenant, name); err != nil {
 		return AsError(err)
 	}
 	if err := s.access.ForgetFabric(ctx, c.Tenant, name); err != nil {
 		return AsError(err)
 	}
-	s.states.drop(c.Tenant, name)
-	s.functions.dropLog(c.Tenant, name)
-	there := func(o lease.Owner) bool { return o.Tenant == c.Tenant && o.Fabric == name }
-	s.cursors.Evict(there)
-	s.transactions.Evict(there)
+	Regions{s, c}.forget(append(scopes, name)...)
 	return nil
 }
 
@@ -156,6 +155,9 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 // what a location that is left out cannot hand over may be lost.
 func (s *Service) SetFabricLocations(ctx context.Context, c *Call, name string, locations []string, force bool) error {
 	if err := root(c); err != nil {
+		return err
+	}
+	if err := refuseRegion(name); err != nil {
 		return err
 	}
 	if len(locations) == 0 {

@@ -29,12 +29,11 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	if s.Regions == nil { // a rehearsal, whose definition was checked against its regions
 		return nil
 	}
-	regions := s.Regions.List(c.Tenant, c.FabricName)
-	needed := slices.Clone(p.Here)
-	for i := range p.Shards {
-		needed = append(needed, region.ShardName(i+1, p.Shards))
+	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil {
+		return err
 	}
-	for _, name := range needed {
+	regions := s.Regions.List(c.Tenant, c.FabricName)
+	for _, name := range p.Here {
 		if !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
 			return Fail(RegionNotFound, "%s; create it before the collection", quote(name))
 		}

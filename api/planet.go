@@ -50,7 +50,8 @@ type FabricSpec struct {
 type FabricInfo struct {
 	Tenant, Name string
 	Locations    []string
-	Everywhere   bool // future locations get it too
+	Everywhere   bool     // future locations get it too
+	Regions      []string // the names of its regions' fabrics, which need not be at this location
 	Metadata     value.Value
 }
 

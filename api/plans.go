@@ -86,9 +86,10 @@ func limitUse(s *Service, tenant string) []LimitUse {
 	return out
 }
 
-// fabricsOf counts the fabrics of a tenant besides _system.
+// fabricsOf counts the fabrics of a tenant besides _system, and their regions.
 func fabricsOf(fabrics Fabrics, tenant string) (n int64) {
 	for _, f := range fabrics.ListFabrics(tenant) {
+		n += int64(len(f.Regions))
 		if f.Name != SystemFabric {
 			n++
 		}

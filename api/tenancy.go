@@ -126,9 +126,9 @@ func (s *Service) DropTenant(ctx context.Context, c *Call, name string) error {
 	if err == nil {
 		err = s.tenancy().Drop(ctx, name)
 	}
-	for _, f := range fabrics {
-		s.states.drop(name, f.Name)
-		s.functions.dropLog(name, f.Name)
+	for _, f := range withRegions(fabrics) {
+		s.states.drop(name, f)
+		s.functions.dropLog(name, f)
 	}
 	ofTenant := func(o lease.Owner) bool { return o.Tenant == name }
 	s.cursors.Evict(ofTenant)

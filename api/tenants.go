@@ -74,10 +74,10 @@ func (s *Service) MeasureTenants() {
 
 // storedBy estimates the size of a tenant's documents at this location, as JSON, and adds that of its state tables.
 func storedBy(fabrics Fabrics, tenant string) (total int64) {
-	for _, listed := range fabrics.ListFabrics(tenant) {
-		f, err := fabrics.Fabric(tenant, listed.Name)
+	for _, name := range withRegions(fabrics.ListFabrics(tenant)) {
+		f, err := fabrics.Fabric(tenant, name)
 		if err != nil {
-			continue // it was dropped after the listing
+			continue // it was dropped after the listing, or is a region of other locations
 		}
 		v := f.View()
 		for _, c := range v.Collections() {

@@ -64,6 +64,9 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 		h.fabric.AllowWrites(delistedGate)
 		return true
 	}
+	if n.regions.holdsRegionOf(h) {
+		return false
+	}
 	n.go_(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, departTimeout)
 		defer cancel()
@@ -145,6 +148,9 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	}
 	if l.Everywhere {
 		return n.writeListing(ctx, l, l.Placement(), true)
+	}
+	if err := n.regions.checkRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
+		return err
 	}
 	members := h.fabric.Status().Members
 	if anchor := anchorOf(members); !l.Locations[anchor] {

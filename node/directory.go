@@ -157,6 +157,12 @@ func (n *Node) latest() map[fabricName]listing.Listing {
 			out[name] = l
 		}
 	})
+	for name, l := range out {
+		if l.IsRegion() {
+			l.Inherit(n.regions.parentIn(out, refOf(l.Tenant, l.Name)))
+			out[name] = l
+		}
+	}
 	return out
 }
 
@@ -320,12 +326,16 @@ func (h *hosted) meet(l listing.Listing) {
 func (h *hosted) wasDropped() bool {
 	n := h.node
 	here := listing.Listing{Key: h.reg.ID, Tenant: h.reg.Tenant, Name: h.reg.Name}.Generation()
-	dropped := here == 0 || n.latest()[fabricName{h.reg.Tenant, h.reg.Name}].Generation() > here // the next one took its place
+	latest := n.latest()
+	dropped := here == 0 || latest[fabricName{h.reg.Tenant, h.reg.Name}].Generation() > here // the next one took its place
 	members := h.fabric.Status().Members
 	n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		if l.ID != h.reg.ID {
 			return
+		}
+		if l.IsRegion() {
+			l.Inherit(n.regions.parentIn(latest, h.reg.ref()))
 		}
 		dropped = members.IsZero()
 		for o := range l.Dropped {

@@ -29,6 +29,9 @@ func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	if _, member := h.fabric.Status().Members.ByName(location); !member {
 		return notMember(location, h.reg.Name)
 	}
+	if err := n.regions.checkRemaining(h.reg, func(other string) bool { return other != location }); err != nil {
+		return err
+	}
 	e := evictor{node: n, request: request, tenant: tenant, only: h.reg.ID}
 	if err := e.plan(ctx); err != nil {
 		return err
@@ -81,12 +84,13 @@ type evictionStep struct {
 	fabric listing.Listing
 }
 
-// scope returns the fabrics to examine, with the system fabric last.
+// scope returns the fabrics to examine: regions before their parent, and the system fabric last.
 func (e *evictor) scope() (fabrics []listing.Listing) {
 	listings := e.node.listings()
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
-		if e.only == "" || e.only == id {
-			fabrics = append(fabrics, listings[id])
+		l, only := listings[id], listings[e.only]
+		if e.only == "" || e.only == id || l.Tenant == only.Tenant && refOf(l.Tenant, l.Name).Fabric == only.Name {
+			fabrics = append(fabrics, l)
 		}
 	}
 	if e.only == "" {
@@ -117,7 +121,7 @@ func (e *evictor) plan(ctx context.Context) error {
 		e.steps = append(e.steps, evictionStep{step, l})
 		outcomes[step.Outcome]++
 		// An eviction from the planet has never depended on fabrics that live elsewhere. A replacement could not join them.
-		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || e.node.fabricByID(l.ID) != nil)
+		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
 	}
 	idle := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
 	switch {
@@ -150,6 +154,9 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 		texts = append(texts, obstacle.Describe(fabrics...))
 	}
 	slices.Sort(texts)
+	if slices.ContainsFunc(steps, func(s evictionStep) bool { return s.Outcome == eviction.Blocked && s.fabric.IsRegion() }) {
+		texts = append(texts, "take the location out of a region first with `selvedge region update NAME --locations OTHERS`, and add --force if it is gone for good")
+	}
 	return append(texts, losses...)
 }
 
@@ -174,7 +181,7 @@ func (e *evictor) run(ctx context.Context) error {
 	for _, s := range e.steps {
 		switch {
 		case s.Executor == "":
-		case s.fabric.ID == systemID:
+		case s.fabric.ID == cmp.Or(e.only, systemID): // until then, a repeated request finds the target and continues with the regions
 			last = append(last, []evictionStep{s})
 		default:
 			byExecutor[s.Executor] = append(byExecutor[s.Executor], s)
@@ -227,8 +234,12 @@ func (e *evictor) inDoubt(l listing.Listing, cause error) error {
 }
 
 func (e *evictor) title(l listing.Listing) string {
-	if l.Tenant == e.tenant {
-		return fmt.Sprintf("fabric %q", l.Name)
+	title := fmt.Sprintf("fabric %q", l.Name)
+	if ref := refOf(l.Tenant, l.Name); ref.Region != "" {
+		title = fmt.Sprintf("region %q of fabric %q", ref.Region, ref.Fabric)
 	}
-	return fmt.Sprintf("fabric %q of tenant %q", l.Name, l.Tenant)
+	if l.Tenant == e.tenant {
+		return title
+	}
+	return fmt.Sprintf("%s of tenant %q", title, l.Tenant)
 }

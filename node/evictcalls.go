@@ -31,6 +31,9 @@ const (
 // survey asks the locations that know the membership of the fabrics.
 func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
 	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.only}
+	if len(fabrics) > 1 { // a fabric and its regions
+		request.Fabric = ""
+	}
 	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}}
 	own := request.answer(n)
 	s.Reports[n.cfg.Location.Name] = own

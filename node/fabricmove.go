@@ -206,6 +206,9 @@ func (d *delegator) needsOwner(h *hosted) string {
 		h.departure.busy.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != here:
 		return locationsChanging
 	}
+	if h.parent != nil && !h.parent.followable(l) {
+		return "its parent is being copied to this location, or leaves it"
+	}
 	for founder := range l.Dropped {
 		if status.Members.StateOf(founder) == member.Joined {
 			return locationsChanging

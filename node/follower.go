@@ -94,6 +94,7 @@ func (f *follower) handleOwner() {
 		}
 		return nil, errNotDelegated
 	})
+	f.Owner.Handle(methodRegion, f.node.regions.answerMachine)
 	f.Owner.Listen(topicDismiss, func([]byte) { f.dismiss() })
 	f.Owner.Listen(topicMesh, f.queueEvent)
 	f.Owner.Listen(topicRoute, func(body []byte) {

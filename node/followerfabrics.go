@@ -82,6 +82,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
 	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.fabricEnv(), n.storeFailed
+	cfg.Scope = n.regions.scope(h)
 	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck}
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
@@ -89,6 +90,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	_, h.members = h.fabric.Known()
 	h.serve()
+	n.regions.opened(h)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosted[reg.ID], n.byName[fabricName{reg.Tenant, reg.Name}] = h, h
@@ -97,6 +99,9 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 
 // readable reports whether this machine can answer reads of a fabric. The owner decides which fabric a name stands for.
 func (f *followerFabrics) readable(name routing.Fabric) bool {
+	if !f.parentReadable(name) {
+		return false
+	}
 	catalog := f.catalog.Load()
 	if at, ok := f.checked.Load(name); !ok || at.(uint64) < catalog {
 		ctx := f.owner.Context()
@@ -160,6 +165,9 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	if err := cmp.Or(f.sync(ctx), drain(n.routes, name, true)); err != nil {
 		return nil, err
 	}
+	if !f.parentReadable(name) {
+		return nil, errors.New("it cannot read the parent of the region")
+	}
 	return nil, f.change(func() error {
 		if h, _ := n.find(reg.Tenant, reg.Name); h != nil {
 			if err := h.close(); err != nil {
@@ -213,7 +221,7 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		f.checked.Delete(name)
 		h.Demote() // its services still find the fabric while they stop
 		carried = n.web.service.TakeCarryover(name)
-		return errors.Join(h.close(), n.db.of(h.reg.Number).Close())
+		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))
 	})
 	return carried, err
 }

@@ -44,6 +44,7 @@ func (l *followerLink) handleFollower() {
 	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f routing.Fabric) (api.MeshState, error) { return n.MeshState(f.Tenant, f.Name) })
 	l.conn.Handle(callReadIndex, l.readIndex)
 	l.conn.Handle(callApply, l.apply)
+	l.conn.Handle(methodRegion, n.regions.answerMachine)
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
 		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
 	})

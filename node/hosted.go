@@ -68,6 +68,8 @@ type hosted struct {
 	delivery    atomic.Pointer[partition.Coordinator] // consumers, leases and partitions of the subscriptions
 	views       atomic.Pointer[matview.Views]         // the materialized queries
 	owner       runningServices
+	parent      *parentLink // nil unless the fabric is a region
+	strayRows   atomic.Bool // see regionDirectory.hasStrayRows
 }
 
 func newHosted(reg registration, known []string) *hosted {
@@ -94,7 +96,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h := newHosted(reg, known)
 	h.node = n
 	var err error
-	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
+	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache},
 		CheckGrowth: n.web.growthCheck(reg.Tenant, reg.Name), OnDurable: h.durable, OnFailure: n.storeFailed})
@@ -122,6 +124,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	h.refuseUntilListed(reg.Directory)
 	_, h.members = h.fabric.Known()
+	n.regions.opened(h)
 	h.Promote()
 	n.mu.Lock()
 	n.hosted[reg.ID] = h

@@ -65,7 +65,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, reg := range fabrics {
+	for _, reg := range parentsFirst(fabrics) {
 		if reg.ID != systemID && reg.Self == 0 {
 			continue // reconciling joins it, and does not hold up the others
 		}
@@ -322,6 +322,9 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	n := h.node
 	h.joins.Lock()
 	defer h.joins.Unlock()
+	if err := n.regions.checkJoin(h.reg, request); err != nil {
+		return nil, err
+	}
 	needed, err := joinLevel(h.fabric, request.Feature)
 	if err != nil {
 		return nil, h.orGone(err)

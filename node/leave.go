@@ -44,6 +44,9 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 			return err
 		}
 	}
+	if err := n.regions.leaveAll(ctx, h.reg); err != nil {
+		return err
+	}
 	n.parting.Lock()
 	defer n.parting.Unlock()
 	if h.reg.ID == systemID {

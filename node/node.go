@@ -106,6 +106,7 @@ type Node struct {
 	routes      *routing.Table // nil in a location of one machine
 	delegator   *delegator     // nil unless shared.owned is set
 	directory   listingCache
+	regions     *regionDirectory
 	memories    streamMemories
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
@@ -204,6 +205,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.log = n.log.With("location", cfg.Location.Name)
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
+	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }

@@ -131,7 +131,7 @@ func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func(
 func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, compute.Env)) {
 	select {
 	case <-h.node.serving:
-		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil {
+		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil && h.parent.await(ctx) == nil {
 			run(ctx, h.node.web.service.RunnerEnv(h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
 		}
 	case <-ctx.Done():

@@ -65,7 +65,7 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	listings[systemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
-		if h.reg.Tenant == tenant {
+		if h.reg.Tenant == tenant && h.parent == nil {
 			out = append(out, h.info(listings[h.reg.ID]))
 		}
 	}
@@ -84,6 +84,9 @@ func (h *hosted) info(l listing.Listing) api.FabricInfo {
 		info.Locations = append(info.Locations, m.Name)
 	}
 	sort.Strings(info.Locations)
+	for _, r := range h.node.regions.regionsOf(h.reg.Tenant, h.reg.Name) {
+		info.Regions = append(info.Regions, r.Name)
+	}
 	return info
 }
 
@@ -101,15 +104,21 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	if !l.Locations[here] {
 		return api.Fail(api.BadParameter, "fabric %q is created at %s, which must be one of its locations", spec.Name, here)
 	}
-	if n.delegator != nil && n.latest()[fabricName{tenant, spec.Name}].Lives() {
-		return existing(spec.Name) // without recalling it
+	return n.placement().create(ctx, l, nil)
+}
+
+// create opens and lists a new fabric. amend, unless nil, returns a patch that is committed together with the listing.
+func (p placement) create(ctx context.Context, l listing.Listing, amend func(self clock.Origin, old listing.Listing) value.Value) error {
+	n, tenant, name := p.node, l.Tenant, l.Name
+	if n.delegator != nil && n.latest()[fabricName{tenant, name}].Lives() {
+		return existing(name) // without recalling it
 	}
-	defer n.delegator.pin(tenant, spec.Name)()
+	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old := n.latest()[fabricName{tenant, spec.Name}]
-	if old.Lives() || spec.Name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
-		return existing(spec.Name)
+	old := n.latest()[fabricName{tenant, name}]
+	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
+		return existing(name)
 	}
 	if err := n.awaitAdopted(ctx, old.ID); err != nil {
 		return err
@@ -125,7 +134,10 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	if err != nil {
 		return err
 	}
-	regs, err := n.register(nil, registration{ID: l.ID, Tenant: tenant, Name: spec.Name, Self: self, Founding: true})
+	if amend != nil {
+		writes = append(writes, listingPatch(l.Key, amend(self, old)))
+	}
+	regs, err := n.register(nil, registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})
 	if err != nil {
 		return err
 	}
@@ -136,7 +148,7 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		return taken(spec.Name, n.latest()[fabricName{tenant, spec.Name}].Lives(), err)
+		return taken(name, n.latest()[fabricName{tenant, name}].Lives(), err)
 	}
 	h.founding.creating.Store(false)
 	n.nudge()
@@ -187,9 +199,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 		return api.Fail(api.BadParameter, "the system fabric cannot be dropped")
 	}
 	if l, listed := n.listings()[h.reg.ID]; listed {
-		if err := n.writeListing(ctx, l, l.Drop(), true); err != nil {
-			return err
-		}
+		return n.placement().drop(ctx, l)
 	}
 	n.drop(h)
 	return nil
@@ -476,6 +486,9 @@ func (n *Node) Health() api.Health {
 		if err := f.fabric.Failure(); err != nil {
 			h.Ready = false
 			because(err.Error())
+		}
+		if n.regions.hasStrayRows(f) {
+			because(strayRowsReason)
 		}
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())

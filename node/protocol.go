@@ -87,6 +87,8 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return n.answerWith(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
 	case forwarding.Method:
 		return holderOf(n).Answer(ctx, from, body)
+	case methodRegion:
+		return n.regions.answerLocation(ctx, from, body)
 	case methodProbe:
 		if string(body) == n.cfg.Location.Name {
 			n.founder.contact(from)

@@ -107,6 +107,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 			inPlace = true
 		case h != n.fabricByID(id): // it came or went since: the next round judges it
 		case h == nil && l.Generation() == 0 && n.dropAgain(ctx, l):
+		case h == nil && l.Locations[here] && !n.regions.hasParent(l):
 		case h == nil && l.Locations[here]:
 			c.adopt(ctx, l)
 		case h == nil:
@@ -121,7 +122,7 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 			inPlace = succeeded && governed && kept && !h.registered.Load().Founding
 		}
 		unpin()
-		settled = settled && inPlace
+		settled = n.regions.followParent(ctx, l) && settled && inPlace
 	}
 	for id, h := range c.hosted {
 		if _, listed := c.listings[id]; !listed {

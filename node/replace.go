@@ -161,7 +161,7 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 }
 
 func (n *Node) reincarnate(ctx context.Context, reg registration) error {
-	f, err := fabric.Open(fabric.Config{Name: reg.Name, DB: n.db, Env: n.env, Options: fabric.Options{Number: reg.Number}})
+	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(newHosted(reg, nil)), DB: n.db, Env: n.env, Options: fabric.Options{Number: reg.Number}})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 	// These name a fabric, need no more than its followed copy, and never recall it.
 	reviewed := strings.Fields(`listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
 		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata
-		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit`)
+		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit listRegions getRegion createRegion updateRegion dropRegion`)
 	counts := map[Machine]int{}
 	for _, s := range All() {
 		counts[s.Machine]++

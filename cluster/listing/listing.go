@@ -54,6 +54,8 @@ type Listing struct {
 
 	stored   map[string]bool       // the locations in the document
 	excluded map[clock.Origin]bool // exceptions to Everywhere, by origin in the system fabric
+
+	parents, policies value.Value // of a region; see region.go
 }
 
 // Key returns the document key, which is also the id, of one generation of a fabric.
@@ -136,6 +138,8 @@ func Of(key string, doc value.Value) Listing {
 	everywhere, _ := doc.Get("everywhere")
 	l.Everywhere = everywhere.Bool()
 	l.Metadata, _ = doc.Get("metadata")
+	l.parents, _ = doc.Get("parents")
+	l.policies, _ = doc.Get("policies")
 	return l
 }
 

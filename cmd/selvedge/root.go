@@ -107,7 +107,7 @@ func (a *app) root() *cobra.Command {
 	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(),
 		a.queryCommand(), a.workerCommand(), a.functionCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.pipelineCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
 	grouped(root, "planet", a.statusCommand(), a.topCommand(), a.eventsCommand(), a.auditCommand(), a.metricsCommand(), a.usageCommand(), a.locationCommand(), (&machineCommands{app: a}).command(), a.linkCommand(),
-		a.fabricCommand(), a.tenantCommand(), a.withPlacement(a.planCommand()), a.userCommand(), a.keyCommand(), a.roleCommand(), a.ticketCommand(),
+		a.fabricCommand(), (&regionCommands{app: a}).command(), a.tenantCommand(), a.withPlacement(a.planCommand()), a.userCommand(), a.keyCommand(), a.roleCommand(), a.ticketCommand(),
 		endUserCommand{app: a}.issuerCommand(), endUserCommand{app: a}.revokeCommand())
 	grouped(root, "tool", a.contextCommand(), a.completionCommand(), a.manCommand(), a.versionCommand())
 	hosting := &hostingCommands{app: a}

@@ -26,7 +26,7 @@ func (q *request) Describe(e *api.AuditEntry) {
 func namesDefinition(parameter string) bool {
 	switch parameter {
 	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",
-		"{location}", "{from}", "{to}", "{state}":
+		"{location}", "{region}", "{from}", "{to}", "{state}":
 		return true
 	}
 	return false

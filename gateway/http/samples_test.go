@@ -126,7 +126,7 @@ func (s *sample) request(m *matrix, p *party, o *openapi.Operation, own bool) (m
 	tenant := cmp.Or(s.id, "demo")
 	path = strings.NewReplacer("{collection}", in, "{key}", "a1", "{graph}", "roads", "{name}", name, "{id}", id, "{user}", who, "{number}", number, "{kind}", kind, "{thing}", in, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
 		"{subscription}", cmp.Or(s.id, "mail"), "{namespace}", "c8global._system",
-		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{state}", "x", "/...", "/x").Replace(o.Path)
+		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{region}", "eu", "{state}", "x", "/...", "/x").Replace(o.Path)
 	fill := strings.NewReplacer("$IN", in, "$ID", id, "$ME", p.name)
 	query := s.query
 	if o.Scope == operation.OfCollection && !strings.Contains(o.Path, "{collection}") {

@@ -31,6 +31,11 @@ var samples = map[string]sample{
 	"listFabricsInFull":        {},
 	"getFabric":                {},
 	"setFabricLocations":       {id: "_system", body: `{"locations":["fra"]}`},
+	"listRegions":              {},
+	"getRegion":                {fails: true}, // this world has no regions
+	"createRegion":             {body: `{"name":"eu"}`, fails: true},
+	"updateRegion":             {body: `{}`, fails: true},
+	"dropRegion":               {fails: true},
 	"getFabricMetadata":        {},
 	"replaceFabricMetadata":    {body: `{"metadata":{}}`},
 	"updateFabricMetadata":     {body: `{"metadata":{}}`},

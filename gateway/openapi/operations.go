@@ -28,6 +28,7 @@ var groups = []group{
 		{Method: "PATCH", Path: "/tenant/{tenant}", ID: "updateTenant", Summary: "Changes what is given of a tenant; active=false refuses all of its credentials.", Body: `{active?: boolean, status?: string, plan?: string, passwd?: string, contact?: {...}, metadata?: {...}, displayName?: string, ...}`, Replies: `200 TenantReply`},
 		{Method: "DELETE", Path: "/tenant/{tenant}", ID: "removeTenant", Summary: "Removes a tenant with all of its fabrics, users and keys.", Replies: `200 {...Ok, tenant: string, result: boolean}`},
 	}},
+	{"regions", "Subsets of a fabric's locations, which store the rows of its placed collections.", regions},
 	{"issuers", "The identity providers of end users, and the revocation of their tokens and tickets.", endUsers},
 	{"roles", "Who may do what in a fabric, and tickets for it.", roles()},
 	{"permissions", "Access levels, attributes and access tokens of users and API keys.", permissions()},

@@ -1,0 +1,72 @@
+package regional
+
+import (
+	"context"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Admin is implemented by a Directory that can change regions, at any member of their parent. List shows a change when its method has returned.
+type Admin interface {
+	// Create works on any machine. By default a region has the parent's locations, and refuses outsiders.
+	Create(context.Context, Ref, Change) error
+	// Update must run on the owner of the location, like Drop.
+	Update(context.Context, Ref, Change) error
+	Drop(context.Context, Ref) error
+}
+
+// Change has settings of a region. Nil leaves one as it is.
+type Change struct {
+	Locations []string       `json:"locations"`
+	Outside   *region.Policy `json:"outside"`
+	Public    []string       `json:"public"`
+	Force     bool           `json:"force"` // remove locations that cannot hand over their writes
+}
+
+const (
+	// MaxRegions limits the regions of one fabric, shards included.
+	MaxRegions = 1024
+
+	maxPublicFields = 256
+	maxPublicBytes  = 512
+)
+
+// Check refuses settings that no region can have.
+func (c Change) Check() error {
+	switch {
+	case c.Locations != nil && len(c.Locations) == 0:
+		return errcode.Fail(errcode.BadParameter, "locations is empty: a region needs at least one")
+	case c.Force && c.Locations == nil:
+		return errcode.Fail(errcode.BadParameter, "force applies only to a change of locations")
+	case c.Outside != nil && *c.Outside != region.Refuse && *c.Outside != region.Aggregates && *c.Outside != region.Forward:
+		return errcode.Fail(errcode.BadParameter, "outside is %s: want refuse, aggregates or forward", errcode.Quote(string(*c.Outside)))
+	case len(c.Public) > maxPublicFields:
+		return errcode.Fail(errcode.BadParameter, "public has %d fields: at most %d", len(c.Public), maxPublicFields)
+	}
+	for _, name := range c.Public {
+		if collection, field, _ := strings.Cut(name, "."); collection == "" || field == "" || len(name) > maxPublicBytes {
+			return errcode.Fail(errcode.BadParameter, "public has %s: want COLLECTION.FIELD, as in orders.status, of at most %d bytes", errcode.Quote(name), maxPublicBytes)
+		}
+	}
+	return nil
+}
+
+// FabricName returns the name of the region's own fabric, or without a region that of the parent.
+func (r Ref) FabricName() string {
+	if r.Region == "" {
+		return r.Fabric
+	}
+	return region.FabricName(r.Fabric, r.Region)
+}
+
+// NotFound is the error for a region that its parent does not have.
+func NotFound(r Ref) error {
+	return errcode.Fail(errcode.RegionNotFound, "%s in fabric %q", errcode.Quote(r.Region), r.Fabric)
+}
+
+// Exists is the error for the creation of a region that its parent has.
+func Exists(r Ref) error {
+	return errcode.Fail(errcode.RegionExists, "%q in fabric %q", r.Region, r.Fabric)
+}

@@ -1,0 +1,214 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Regions has the verbs that manage the regions of the call's fabric.
+type Regions struct {
+	Service *Service
+	Call    *Call
+}
+
+func (r Regions) ref(name string) regional.Ref {
+	parent, _ := region.SplitFabric(r.Call.FabricName)
+	return regional.Ref{Tenant: r.Call.Tenant, Fabric: parent, Region: name}
+}
+
+func (r Regions) admin() (regional.Admin, error) {
+	if admin, ok := r.Service.Regions.(regional.Admin); ok {
+		return admin, nil
+	}
+	return nil, Fail(Refused, "this location cannot change regions")
+}
+
+// List returns the regions by name. The caller must not change the result.
+func (r Regions) List() []regional.Info {
+	if r.Service.Regions == nil {
+		return nil
+	}
+	return r.Service.Regions.List(r.Call.Tenant, r.ref("").Fabric)
+}
+
+// Get returns one region.
+func (r Regions) Get(name string) (regional.Info, error) {
+	for _, info := range r.List() {
+		if info.Name == name {
+			return info, nil
+		}
+	}
+	return regional.Info{}, regional.NotFound(r.ref(name))
+}
+
+// URLs returns the addresses of the members of a listed region, the nearest first.
+func (r Regions) URLs(name string) []string { return r.Service.Regions.URLs(r.ref(name)) }
+
+// Public returns the public fields of a region in the collections that the caller may know of.
+func (r Regions) Public(info *regional.Info) []string {
+	return slices.DeleteFunc(slices.Clone(info.Public), func(field string) bool {
+		collection, _, _ := strings.Cut(field, ".")
+		return !r.Call.exists(collection)
+	})
+}
+
+// Placements returns the placements of the collections and streams that the caller may know of.
+func (r Regions) Placements() map[string]*region.Placement {
+	placements := map[string]*region.Placement{}
+	if schema := r.Call.Fabric.Schema(); schema.HasPlaced() {
+		for _, c := range schema.All() {
+			if c.Placement != nil && !reserved.Hidden(c.Name) && r.Call.exists(c.Name) {
+				placements[c.Name] = c.Placement
+			}
+		}
+	}
+	return placements
+}
+
+// Create makes a region. Its locations have no default, because they decide where data may be stored.
+func (r Regions) Create(ctx context.Context, name string, settings regional.Change) error {
+	if err := region.CheckName(name); err != nil {
+		return Wrap(BadName, err)
+	}
+	if settings.Locations == nil || settings.Force {
+		return Fail(BadParameter, "a new region needs locations, and takes no force")
+	}
+	if _, err := r.Get(name); err == nil {
+		return regional.Exists(r.ref(name))
+	}
+	admin, err := r.check(settings, 1)
+	if err != nil {
+		return err
+	}
+	return orNil(admin.Create(ctx, r.ref(name), settings))
+}
+
+// check validates settings, and the limits for a number of new regions.
+func (r Regions) check(settings regional.Change, added int) (regional.Admin, error) {
+	s := r.Service
+	if err := settings.Check(); err != nil {
+		return nil, err
+	}
+	if err := knownLocations(s.planet, settings.Locations); err != nil {
+		return nil, err
+	}
+	if added == 0 {
+		return r.admin()
+	}
+	if total := len(r.List()) + added; total > regional.MaxRegions {
+		return nil, Fail(BadParameter, "the fabric would have %d regions and shards: at most %d; drop some, or use a number of shards that another collection has", total, regional.MaxRegions)
+	}
+	if err := checkCountLimit(s, r.Call, "fabrics", func() int64 { return fabricsOf(s.planet, r.Call.Tenant) + int64(added) - 1 }); err != nil {
+		return nil, err
+	}
+	return r.admin()
+}
+
+// EnsureShards creates those of n shards that are missing, at the locations of the parent. It can be repeated after a failure.
+func (r Regions) EnsureShards(ctx context.Context, n int) error {
+	missing := slices.DeleteFunc(shardNames(n), func(name string) bool {
+		_, err := r.Get(name)
+		return err == nil
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	forward := region.Forward
+	settings := regional.Change{Outside: &forward}
+	admin, err := r.check(settings, len(missing))
+	if err != nil {
+		return err
+	}
+	defer suspendable.Suspend(ctx)() // the work grows with n
+	for _, name := range missing {
+		if err := admin.Create(ctx, r.ref(name), settings); err != nil && AsError(err).Code != RegionExists {
+			return AsError(err)
+		}
+	}
+	return nil
+}
+
+func shardNames(n int) (names []string) {
+	for i := range n {
+		names = append(names, region.ShardName(i+1, n))
+	}
+	return names
+}
+
+// Update changes the given settings of a region. As with fabrics, only root changes the locations.
+func (r Regions) Update(ctx context.Context, name string, change regional.Change) error {
+	info, err := r.Get(name)
+	if err != nil {
+		return err
+	}
+	admin, err := r.check(change, 0)
+	if err != nil {
+		return err
+	}
+	if !change.Force && slices.Equal(slices.Sorted(slices.Values(change.Locations)), info.Locations) {
+		change.Locations = nil
+	}
+	if change.Locations != nil && !r.Call.Identity.Root() {
+		return Fail(Forbidden, "only the user root may change the locations of a region")
+	}
+	return orNil(admin.Update(ctx, r.ref(name), change))
+}
+
+// Drop removes a region with its rows. Without force it refuses one that the placement of a collection names.
+func (r Regions) Drop(ctx context.Context, name string, force bool) error {
+	if _, err := r.Get(name); err != nil {
+		return err
+	}
+	if !force && !r.Call.Fabric.Here() {
+		return stillCopying(r.Call, "its collections may need the region")
+	}
+	for _, c := range r.Call.Fabric.Schema().All() {
+		if p := c.Placement; !force && p != nil && p.By == "" && p.Includes(name) {
+			return Fail(Refused, "the placement of collection %q names region %q", c.Name, name).
+				WithHelp("Drop the collection first. To replace a lost region by an empty one, drop it with force and create it again.")
+		}
+	}
+	admin, err := r.admin()
+	if err == nil {
+		err = admin.Drop(ctx, r.ref(name))
+	}
+	if err == nil {
+		r.forget(r.ref(name).FabricName())
+	}
+	return orNil(err)
+}
+
+// forget frees what the service holds for dropped fabrics and regions.
+func (r Regions) forget(fabrics ...string) {
+	s, tenant := r.Service, r.Call.Tenant
+	for _, name := range fabrics {
+		s.states.drop(tenant, name)
+		s.functions.dropLog(tenant, name)
+	}
+	there := func(o lease.Owner) bool { return o.Tenant == tenant && slices.Contains(fabrics, o.Fabric) }
+	s.cursors.Evict(there)
+	s.transactions.Evict(there)
+}
+
+// refuseRegion keeps the routes of fabrics away from the fabric of a region.
+func refuseRegion(name string) error {
+	if _, regionName := region.SplitFabric(name); regionName != "" {
+		return Fail(FabricNotFound, "%s; to change a region, use `selvedge region`", quote(name))
+	}
+	return nil
+}
+
+// withRegions names the fabrics of a list, and those of their regions.
+func withRegions(list []FabricInfo) (names []string) {
+	for _, f := range list {
+		names = append(append(names, f.Name), f.Regions...)
+	}
+	return names
+}

@@ -1,0 +1,105 @@
+package listing
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The listing of a region, whose name is PARENT.REGION, also has:
+//
+//	parents:  {FOUNDER: "ID ORIGIN ORIGIN ...", ...}   the id and the founders of the parent, as each founder of the region knew them
+//	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
+const policyVersion = 1
+
+// Exposure is what a region lets outsiders have.
+type Exposure struct {
+	Outside region.Policy
+	Public  []string
+}
+
+// IsRegion reports whether the fabric is a region of another.
+func (l Listing) IsRegion() bool {
+	_, name := region.SplitFabric(l.Name)
+	return name != ""
+}
+
+// Exposure returns the strictest of the policies that were set concurrently, and the fields that all of them make public.
+func (l Listing) Exposure() Exposure {
+	strictestFirst := []region.Policy{region.Refuse, region.Aggregates, region.Forward}
+	var rank int
+	var public []string
+	for i, m := range l.policies.Members() {
+		one := decodeExposure(m.Value)
+		oneRank := max(0, slices.Index(strictestFirst, one.Outside))
+		if i == 0 {
+			rank, public = oneRank, one.Public
+			continue
+		}
+		rank = min(rank, oneRank)
+		public = slices.DeleteFunc(public, func(field string) bool { return !slices.Contains(one.Public, field) })
+	}
+	return Exposure{strictestFirst[rank], public}
+}
+
+// decodeExposure exposes nothing for a value of another version.
+func decodeExposure(v value.Value) (e Exposure) {
+	if version, _ := v.Get("v"); version.Float64() != policyVersion {
+		return e
+	}
+	outside, _ := v.Get("outside")
+	public, _ := v.Get("public")
+	e.Outside = region.Policy(outside.Str())
+	for _, field := range public.Items() {
+		e.Public = append(e.Public, field.Str())
+	}
+	return e
+}
+
+// Expose returns the patch that replaces the policies in this listing. The token must be random.
+func (l Listing) Expose(e Exposure, token uint64) value.Value {
+	policies := value.Object()
+	for _, m := range l.policies.Members() {
+		policies = policies.With(m.Name, value.Null())
+	}
+	public := make([]value.Value, len(e.Public))
+	for i, field := range e.Public {
+		public[i] = value.String(field)
+	}
+	policy := value.Object().With("v", value.Int(policyVersion)).With("outside", value.String(string(e.Outside))).With("public", value.Array(public...))
+	return value.Object().With("policies", policies.With(fmt.Sprintf("%016x", token), policy))
+}
+
+// BindTo extends the patch of a region's listing, so that one creation of the region ends with the parent.
+func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value {
+	words := []string{parent.ID}
+	for _, o := range parent.LiveFounders() {
+		words = append(words, o.String())
+	}
+	return patch.With("parents", value.Object().With(founder.String(), value.String(strings.Join(words, " "))))
+}
+
+// Inherit marks as dropped the creations of a region whose parent was dropped. It needs no write, so it also ends a region that was
+// created during the drop. parent is the latest listing of the parent's name.
+func (l *Listing) Inherit(parent Listing) {
+	for founder := range l.Founders {
+		if binding, _ := l.parents.Get(founder.String()); !parent.continues(strings.Fields(binding.Str())) {
+			l.Dropped[founder] = true
+		}
+	}
+	if len(l.Locations) == 0 && l.Lives() { // concurrent changes have emptied the list, but the last member never leaves
+		l.Locations = map[string]bool{l.Anchor: true}
+	}
+}
+
+// continues reports whether this is still the fabric with a given id, followed by founders.
+func (l Listing) continues(binding []string) bool {
+	if len(binding) == 0 || binding[0] != l.ID || !l.Lives() {
+		return false
+	}
+	return len(binding) == 1 || slices.ContainsFunc(l.LiveFounders(), func(o clock.Origin) bool { return slices.Contains(binding[1:], o.String()) })
+}

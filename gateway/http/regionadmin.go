@@ -1,0 +1,100 @@
+package http
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// regionAdminRequest is a request that lists or changes regions.
+type regionAdminRequest struct {
+	*request
+	verbs api.Regions
+}
+
+func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error {
+	return func(q *request) error {
+		return handler(regionAdminRequest{q, api.Regions{Service: q.server.service, Call: &q.call}})
+	}
+}
+
+func (q regionAdminRequest) describe(r *regional.Info) value.Value {
+	text := func(s *string) value.Value { return value.String(*s) }
+	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
+		member("public", each(q.verbs.Public(r), text)), member("urls", each(q.verbs.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
+}
+
+func (q regionAdminRequest) show(status int, name string) error {
+	info, err := q.verbs.Get(name)
+	if err != nil {
+		return err
+	}
+	return q.result(status, q.describe(&info))
+}
+
+func (q regionAdminRequest) settings() (name string, _ regional.Change, err error) {
+	var given struct {
+		regional.Change
+		Name string `json:"name"`
+	}
+	body, err := q.json()
+	if err != nil {
+		return "", given.Change, err
+	}
+	decoder := json.NewDecoder(strings.NewReader(body.String()))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&given); err != nil {
+		return "", given.Change, api.Fail(api.BadParameter, "want name and outside (texts), and locations and public (lists of texts): %.200v", err)
+	}
+	return given.Name, given.Change, nil
+}
+
+func (q regionAdminRequest) listRegions() error {
+	placements, err := json.Marshal(q.verbs.Placements())
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, member("result", each(q.verbs.List(), q.describe)), member("placements", value.Lazy(placements)))
+}
+
+func (q regionAdminRequest) getRegion() error { return q.show(http.StatusOK, q.path.at(1)) }
+
+func (q regionAdminRequest) createRegion() error {
+	name, settings, err := q.settings()
+	if err == nil {
+		err = q.verbs.Create(q.ctx, name, settings)
+	}
+	if err != nil {
+		return err
+	}
+	return q.show(http.StatusCreated, name)
+}
+
+func (q regionAdminRequest) updateRegion() error {
+	name, change, err := q.settings()
+	if err != nil {
+		return err
+	}
+	if name != "" && name != q.path.at(1) {
+		return api.Fail(api.BadParameter, "a region cannot be renamed, because its keys begin with its name")
+	}
+	if err := q.verbs.Update(q.ctx, q.path.at(1), change); err != nil {
+		return err
+	}
+	return q.getRegion()
+}
+
+func (q regionAdminRequest) dropRegion() error {
+	force, err := q.query.flag("force", false)
+	if err == nil {
+		err = q.verbs.Drop(q.ctx, q.path.at(1), force)
+	}
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, value.Bool(true))
+}

@@ -1,0 +1,278 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// These methods run on the owner of a location. Each takes a regional.Change, and replies with the vector of the system fabric.
+const (
+	methodCreateRegion = "admin.create" // at the location that the client has asked
+	methodFoundRegion  = "admin.found"  // at the first member
+	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
+	methodShrinkRegion = "admin.shrink" // at a member that stays
+)
+
+// regionChange is the creation or change of one region.
+type regionChange struct {
+	regional.Change
+	ref  regional.Ref
+	node *Node
+}
+
+type regionAdministration func(regionChange, context.Context) error
+
+// administration returns nil for the methods that Handle registers.
+func (c regionCall) administration() regionAdministration {
+	switch c.Method {
+	case methodCreateRegion:
+		return regionChange.create
+	case methodFoundRegion:
+		return regionChange.found
+	case methodProbeRegion:
+		return regionChange.probe
+	case methodShrinkRegion:
+		return regionChange.shrink
+	}
+	return nil
+}
+
+func (c regionCall) administer(ctx context.Context, do regionAdministration) ([]byte, error) {
+	change := regionChange{ref: c.ref(), node: c.node}
+	if err := json.Unmarshal(c.Body, &change.Change); err != nil {
+		return nil, err
+	}
+	if err := do(change, ctx); err != nil {
+		return nil, err
+	}
+	return json.Marshal(c.node.regions.system.Load().fabric.Seen())
+}
+
+// ask runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
+func (c regionChange) ask(ctx context.Context, method string, locations ...string) error {
+	n, system := c.node, c.node.regions.system.Load().fabric
+	body, err := json.Marshal(c.Change)
+	if err != nil {
+		return err
+	}
+	call := regionCall{regioncall.Request{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: c.ref.Region, Method: method, From: n.cfg.Location.Name, Body: body}, n}
+	_, planet := system.Known()
+	reply, err := call.tryEach(ctx, n.regions.byDistance(planet, locationSet(locations)))
+	if err != nil {
+		return err
+	}
+	var seen clock.Vector
+	if err := json.Unmarshal(reply, &seen); err != nil {
+		return err
+	}
+	return system.Await(ctx, seen)
+}
+
+func locationSet(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
+// Create implements regional.Admin.
+func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings regional.Change) error {
+	body, err := json.Marshal(settings)
+	if err == nil {
+		_, err = d.CallAt(ctx, d.node.cfg.Location.Name, ref, methodCreateRegion, body)
+	}
+	if err != nil {
+		return err
+	}
+	return d.node.routes.Sync(ctx)
+}
+
+// parent returns the listing of the parent, after checking that it has all the locations.
+func (c regionChange) parent() (listing.Listing, error) {
+	parent := c.node.regions.parentIn(c.node.latest(), c.ref)
+	if !parent.Lives() {
+		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
+	}
+	if parent.ID == systemID {
+		parent.Locations = everywhere(c.node)
+	}
+	for _, name := range c.Locations {
+		if !parent.Locations[name] {
+			return parent, api.Fail(api.BadParameter, "location %q does not hold fabric %q, so it cannot be in region %q: add it with `selvedge fabric locations` first", name, c.ref.Fabric, c.ref.Region)
+		}
+	}
+	return parent, nil
+}
+
+func (c regionChange) create(ctx context.Context) error {
+	parent, err := c.parent()
+	if err != nil {
+		return err
+	}
+	h, err := c.node.find(c.ref.Tenant, c.ref.Fabric)
+	if err == nil {
+		err = h.fabric.Require(ctx, feature.Regions)
+	}
+	if err != nil {
+		return err
+	}
+	named := c.Locations
+	if len(named) == 0 {
+		for name := range parent.Locations {
+			c.Locations = append(c.Locations, name)
+		}
+	}
+	if err := c.ask(ctx, methodFoundRegion, c.Locations...); err != nil {
+		return err
+	}
+	c.awaitJoins(ctx, named) // shards name no locations, and join while the next ones are created
+	return nil
+}
+
+// awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.
+func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
+	ctx, cancel := context.WithTimeout(ctx, regionJoinWait)
+	defer cancel()
+	var probes sync.WaitGroup
+	for _, name := range locations {
+		probes.Go(func() { _ = c.ask(ctx, methodProbeRegion, name) })
+	}
+	probes.Wait()
+}
+
+func (c regionChange) found(ctx context.Context) error {
+	n := c.node
+	parent, err := c.parent()
+	if err != nil {
+		return err
+	}
+	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
+	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
+		return listing.BindTo(old.Expose(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
+	})
+	if err != nil && api.AsError(err).Code == api.FabricExists {
+		return regional.Exists(c.ref)
+	}
+	return err
+}
+
+func (c regionChange) applyTo(e listing.Exposure) listing.Exposure {
+	if c.Outside != nil {
+		e.Outside = *c.Outside
+	}
+	if c.Public != nil {
+		e.Public = c.Public
+	}
+	return e
+}
+
+func (c regionChange) probe(ctx context.Context) error {
+	_, err := c.node.regions.awaitCopy(ctx, c.ref)
+	if err != nil && api.AsError(err).Code != api.RegionNotFound {
+		return regioncall.Declined("has no complete copy yet")
+	}
+	return err
+}
+
+// Update implements regional.Admin.
+func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change regional.Change) error {
+	n, c := d.node, regionChange{change, ref, d.node}
+	r, err := d.find(ref)
+	if err == nil {
+		_, err = c.parent()
+	}
+	if err != nil {
+		return err
+	}
+	patch, listed := value.Object(), value.Object()
+	if c.Outside != nil || c.Public != nil {
+		patch = r.Expose(c.applyTo(r.Exposure()), n.env.Rand.Uint64())
+	}
+	for _, name := range c.Locations {
+		listed = listed.With(name, value.Bool(true))
+	}
+	if err := n.writeListing(ctx, r.Listing, patch.With("locations", listed), true); err != nil || c.Locations == nil {
+		return err
+	}
+	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
+	for {
+		err := c.ask(ctx, methodShrinkRegion, c.Locations...)
+		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
+			return err
+		}
+		if env.Sleep(ctx, n.env.Clock, joinRetry) != nil {
+			return api.Fail(api.RegionUnreachable, "region %q lists %s now, but keeps its other locations until one of these answers with a complete copy", ref.Region, strings.Join(c.Locations, ", ")).
+				WithHelp("The copy continues in the background. Repeat the request to remove the other locations.")
+		}
+	}
+}
+
+// shrink removes the locations that the change leaves out. This one stays and has a complete copy, so the last copy is never removed.
+func (c regionChange) shrink(ctx context.Context) error {
+	n := c.node
+	h, err := n.regions.awaitCopy(ctx, c.ref)
+	if err != nil {
+		return regioncall.Declined("has no complete copy yet")
+	}
+	if !slices.Contains(c.Locations, anchorOf(h.fabric.Status().Members)) {
+		if err := n.SetAnchor(ctx, h.reg.Tenant, h.reg.Name, n.cfg.Location.Name, c.Force); err != nil {
+			return err
+		}
+	}
+	return n.SetFabricLocations(ctx, h.reg.Tenant, h.reg.Name, c.Locations, c.Force)
+}
+
+// Drop implements regional.Admin.
+func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref) error {
+	r, err := d.find(ref)
+	if err != nil {
+		return err
+	}
+	return d.node.placement().drop(ctx, r.Listing)
+}
+
+// drop takes a fabric and its regions out of the directory in one commit, and deletes their copies here.
+func (p placement) drop(ctx context.Context, l listing.Listing) error {
+	n := p.node
+	var listings []listing.Listing
+	for _, r := range n.regions.regionsOf(l.Tenant, l.Name) {
+		listings = append(listings, r.Listing)
+	}
+	var writes []fabric.Write
+	var copies []*hosted
+	for _, l := range append(listings, l) {
+		defer n.delegator.pinID(l.ID)()
+		writes = append(writes, listingPatch(l.Key, l.Drop()))
+		if h := n.fabricByID(l.ID); h != nil {
+			copies = append(copies, h)
+		}
+	}
+	defer n.nudge()
+	if _, err := p.system.fabric.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
+		return err
+	}
+	for _, h := range copies {
+		n.drop(h)
+	}
+	return nil
+}
+
+func listingPatch(key string, patch value.Value) fabric.Write {
+	write := fabric.NewWrite(fabric.Update, fabricsCollection, key, patch)
+	write.KeepNull, write.MergeObjects = false, true
+	return write
+}

@@ -1,0 +1,96 @@
+// Package regioncall encodes the calls to a region that travel between locations, and between the machines of one.
+//
+// A message is one line of JSON, followed by the body as it is. Readers ignore members that they do not know. An error of the
+// catalogue arrives with all its details, but without its cause.
+package regioncall
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Request is a call of a method in a region.
+type Request struct {
+	Tenant, Fabric, Region string
+	Method                 string
+	From                   string        // the calling location
+	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
+	System, Parent         clock.Vector  `json:",omitempty"` // what the caller has seen of these fabrics
+	Timeout                time.Duration `json:",omitempty"`
+	Body                   []byte        `json:"-"`
+}
+
+// Declined is the error of a call that has certainly not run, so another member may be asked.
+type Declined string
+
+func (d Declined) Error() string { return string(d) }
+
+type reply struct {
+	Declined Declined `json:",omitempty"`
+	Failure  *failure `json:",omitempty"`
+}
+
+// failure replaces the members of an error that have no JSON encoding.
+type failure struct {
+	errcode.Error
+	Present, Function json.RawMessage
+	Help              string `json:"errorHelp"`
+}
+
+// Encode returns the message of a request.
+func (r Request) Encode() []byte { return encode(r, r.Body) }
+
+// Decode reads a request, whose body then shares the memory of the message.
+func Decode(message []byte) (r Request, err error) {
+	body, err := decode(message, &r)
+	r.Body = body
+	return r, err
+}
+
+// EncodeReply returns the message for the result of a call.
+func EncodeReply(body []byte, err error) []byte {
+	var r reply
+	if err == nil || errors.As(err, &r.Declined) {
+		return encode(r, body)
+	}
+	e := errcode.From(err)
+	var envelope struct{ ErrorHelp string }
+	_ = json.Unmarshal(e.AppendJSON(nil), &envelope) // the error is of use without its help
+	r.Failure = &failure{*e, json.RawMessage(e.Present.String()), json.RawMessage(e.Function.String()), envelope.ErrorHelp}
+	return encode(r, nil)
+}
+
+// DecodeReply returns the result of a call.
+func DecodeReply(message []byte) ([]byte, error) {
+	var r reply
+	body, err := decode(message, &r)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Declined != "":
+		return nil, r.Declined
+	case r.Failure == nil:
+		return body, nil
+	}
+	e := r.Failure.WithHelp(r.Failure.Help)
+	e.Present, _ = value.Parse(r.Failure.Present, value.DefaultLimits) // a detail that cannot be read stays null
+	e.Function, _ = value.Parse(r.Failure.Function, value.DefaultLimits)
+	return nil, e
+}
+
+func encode(head any, body []byte) []byte {
+	line, _ := json.Marshal(head) // the receiver reports an empty line
+	return slices.Concat(line, []byte{'\n'}, body)
+}
+
+func decode(message []byte, head any) ([]byte, error) {
+	line, body, _ := bytes.Cut(message, []byte{'\n'})
+	return body, json.Unmarshal(line, head)
+}

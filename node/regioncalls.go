@@ -1,0 +1,280 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+)
+
+// A call goes from a follower to its owner, from there to the owner of a member, and from there to the machine that runs the region.
+// It skips the steps that it does not need.
+const (
+	methodRegion = "region" // between locations, and in both directions between machines
+
+	regionCallTimeout = 10 * time.Minute // for callers without a deadline
+	regionCatchUpWait = 2 * time.Second  // for entries that the caller has seen; then it tries another member
+)
+
+// regionCall is one call on its way through this machine.
+type regionCall struct {
+	regioncall.Request
+	node *Node
+}
+
+// Handle implements regional.Directory.
+func (d *regionDirectory) Handle(method string, h regional.Handler) { d.handlers.Store(method, h) }
+
+// Call implements regional.Directory.
+func (d *regionDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	return d.CallAt(ctx, "", ref, method, body)
+}
+
+// CallAt implements regional.Directory.
+func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	n, here := d.node, d.node.cfg.Location.Name
+	c := regionCall{regioncall.Request{Tenant: ref.Tenant, Fabric: ref.Fabric, Region: ref.Region, Method: method, From: here, At: location, Body: body}, n}
+	f := n.shared.follower
+	if f == nil {
+		return c.route(ctx)
+	}
+	if cmp.Or(location, here) == here && c.administration() == nil {
+		if reply, err := c.run(ctx); !isDeclined(err) {
+			return reply, err
+		}
+	}
+	return c.relay(ctx, f.Owner)
+}
+
+func isDeclined(err error) bool { return err != nil && errors.As(err, new(regioncall.Declined)) }
+
+func (c regionCall) ref() regional.Ref {
+	return regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: c.Region}
+}
+
+// route runs on the owner, and tries the members in turn.
+func (c regionCall) route(ctx context.Context) ([]byte, error) {
+	if c.At != "" {
+		return c.tryEach(ctx, []string{c.At})
+	}
+	r, err := c.node.regions.find(c.ref())
+	if err != nil {
+		return nil, err
+	}
+	return c.tryEach(ctx, r.nearest)
+}
+
+// tryEach asks the locations until one does not decline. It asks silent ones last.
+func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, error) {
+	var reasons []string
+	if len(locations) > 0 && locations[0] == c.From {
+		reply, err := c.run(ctx)
+		if !isDeclined(err) {
+			return reply, err
+		}
+		locations, reasons = locations[1:], append(reasons, c.From+" "+err.Error())
+	}
+	if len(locations) > 1 {
+		heard := c.node.regions.system.Load().heard()
+		up := onlyHeard(locations, heard)
+		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return heard[name] })...)
+	}
+	for _, location := range locations {
+		reply, err := c.send(ctx, location)
+		if !isDeclined(err) {
+			return reply, err
+		}
+		reasons = append(reasons, location+" "+err.Error())
+	}
+	return nil, api.Fail(api.RegionUnreachable, "no member of region %q answers: %s", c.Region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
+}
+
+// send calls another location. Its errors omit the addresses of the mesh, because clients read them.
+func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
+	n := c.node
+	seen, planet := n.regions.system.Load().fabric.Known()
+	m, joined := planet.ByName(location)
+	if !joined {
+		return nil, regioncall.Declined("is not part of the planet")
+	}
+	parent, err := n.find(c.Tenant, c.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	c.System, c.Parent = seen, parent.fabric.Seen()
+	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
+	defer cancel()
+	reply, err := n.transport.CallKept(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
+	switch {
+	case err == nil:
+		return regioncall.DecodeReply(reply)
+	case errors.Is(err, mesh.ErrUnsent) && errors.Is(err, mesh.ErrTooLarge):
+		return nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
+	case errors.Is(err, mesh.ErrUnsent):
+		return nil, regioncall.Declined("cannot be reached")
+	case hasCode(err, codeUnknownMethod):
+		return nil, regioncall.Declined("runs an older version")
+	}
+	return nil, c.inDoubt("location " + location)
+}
+
+func (c regionCall) timeLeft(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return max(end.Sub(time.UnixMilli(env.RealClock().WallMs())), time.Millisecond)
+	}
+	return regionCallTimeout
+}
+
+// relay passes the call to another machine of this location.
+func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
+	c.Timeout = c.timeLeft(ctx)
+	reply, err := to.Call(ctx, methodRegion, c.Encode())
+	if err != nil {
+		return nil, c.inDoubt("another machine")
+	}
+	return regioncall.DecodeReply(reply)
+}
+
+func (c regionCall) inDoubt(receiver string) error {
+	err := api.Fail(api.RegionUnreachable, "the request for region %q went to %s, which has not answered", c.Region, receiver)
+	err.InDoubt = true
+	return err
+}
+
+// answerMachine serves a call that another machine has relayed.
+func (d *regionDirectory) answerMachine(ctx context.Context, message []byte) ([]byte, error) {
+	request, err := regioncall.Decode(message)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.Timeout)
+	defer cancel()
+	c := regionCall{request, d.node}
+	if d.node.shared.follower == nil {
+		return regioncall.EncodeReply(c.route(ctx)), nil
+	}
+	return regioncall.EncodeReply(c.run(ctx)), nil
+}
+
+// answerLocation serves the call of another location.
+func (d *regionDirectory) answerLocation(ctx context.Context, from string, message []byte) ([]byte, error) {
+	request, err := regioncall.Decode(message)
+	if err != nil || request.Region == "" {
+		return nil, &mesh.CallError{Code: "malformed", Message: "the call names no region"}
+	}
+	c := regionCall{request, d.node}
+	c.From = from // the transport has checked this name against the certificate
+	if err := c.admit(ctx); err != nil {
+		return regioncall.EncodeReply(nil, err), nil
+	}
+	reply := regioncall.EncodeReply(c.run(ctx))
+	if len(reply) > mesh.MaxCall {
+		tooLarge := api.Fail(api.BadParameter, "the reply of region %q has more than %d bytes: ask for less, or ask a member", c.Region, mesh.MaxCall)
+		tooLarge.InDoubt = true
+		return regioncall.EncodeReply(nil, tooLarge), nil
+	}
+	return reply, nil
+}
+
+// admit waits for what the calling location has seen, and declines unless that is a member of the parent.
+func (c regionCall) admit(ctx context.Context) error {
+	n := c.node
+	if !n.started.Load() {
+		return regioncall.Declined("is starting")
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionCatchUpWait)
+	defer cancel()
+	for n.regions.system.Load().fabric.Await(ctx, c.System) == nil {
+		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
+			_, members := parent.fabric.Known()
+			if _, joined := members.ByName(c.From); !joined {
+				return regioncall.Declined(fmt.Sprintf("does not know %s as a member of the fabric", c.From))
+			}
+			return nil
+		}
+		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil { // the parent is new, or moves to another machine
+			break
+		}
+	}
+	return regioncall.Declined(fmt.Sprintf("lacks changes that %s has seen", c.From))
+}
+
+// run executes the call in this location. A follower declines it unless it runs the region.
+func (c regionCall) run(ctx context.Context) ([]byte, error) {
+	n := c.node
+	if n.ctx.Err() != nil {
+		return nil, regioncall.Declined("is stopping")
+	}
+	if administer := c.administration(); administer != nil {
+		return c.administer(ctx, administer)
+	}
+	if n.routes == nil {
+		return c.handle(ctx)
+	}
+	name := routing.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
+	for n.routes.AwaitMove(ctx, name) == nil {
+		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, errRegionMoves) || n.routes.Follower() {
+			return reply, err
+		}
+		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, errRegionMoves
+}
+
+const errRegionMoves = regioncall.Declined("is moving the region to another machine")
+
+// runOnMachine makes a move of the region wait for the call.
+func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]byte, error) {
+	n := c.node
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	visit := routing.Visit{Abort: cancel}
+	if n.routes.Enter(&visit, name, routing.Running) == nil {
+		defer visit.Finish(routing.RequestWork)
+		if n.routes.Sync(ctx) != nil {
+			return nil, errRegionMoves
+		}
+		return c.handle(ctx)
+	}
+	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.to != nil && h.remote.to.conn.Context().Err() == nil {
+		return c.relay(ctx, h.remote.to.conn)
+	}
+	return nil, errRegionMoves
+}
+
+func (c regionCall) handle(ctx context.Context) ([]byte, error) {
+	d := c.node.regions
+	handler, known := d.handlers.Load(c.Method)
+	if !known {
+		return nil, regioncall.Declined("does not know the method " + c.Method)
+	}
+	if c.Region == "" { // a region writes to its parent, which runs on another machine
+		parent, err := c.node.Fabric(c.Tenant, c.Fabric)
+		if err != nil {
+			return nil, err
+		}
+		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: parent, From: c.From, Body: c.Body})
+	}
+	r, err := d.find(c.ref())
+	if err != nil {
+		return nil, err
+	}
+	f, err := d.Open(ctx, c.ref())
+	if err != nil {
+		return nil, regioncall.Declined("cannot serve it: " + api.AsError(err).Message)
+	}
+	return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: f, From: c.From, Outsider: !r.Locations[c.From], Body: c.Body})
+}

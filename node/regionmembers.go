@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+// The members of a region are a subset of its parent's: a location joins the parent first, and leaves it last.
+
+// hasParent reports whether this location has the parent of a region in full. It is true for other fabrics.
+func (d *regionDirectory) hasParent(l listing.Listing) bool {
+	if !l.IsRegion() {
+		return true
+	}
+	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
+	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
+		return false
+	}
+	h := d.node.fabricByID(r.parent.ID) // it is closed while it moves between machines
+	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
+}
+
+// holdsRegionOf reports whether this location has yet to hand over a region of a fabric.
+func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
+	return slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
+		h := d.node.fabricByID(r.ID)
+		return h != nil && !h.departure.sent.Load()
+	})
+}
+
+// followParent takes this location off the list of a region if a concurrent change has taken it off the parent's. It stays while no other
+// location can hold the region. The result is false if the caller should try again.
+func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (settled bool) {
+	here := d.node.cfg.Location.Name
+	if !l.IsRegion() || !l.Locations[here] {
+		return true
+	}
+	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
+	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) {
+		return true
+	}
+	return d.node.placement().delist(ctx, r.Listing, here) == nil
+}
+
+// checkRemaining refuses a change of a fabric's locations that leaves a region without any.
+func (d *regionDirectory) checkRemaining(parent named, stays func(location string) bool) error {
+	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
+		locations, name := slices.Sorted(maps.Keys(r.Locations)), refOf(r.Tenant, r.Name).Region
+		if !slices.ContainsFunc(locations, stays) && slices.ContainsFunc(locations, r.inParent) {
+			return api.Fail(api.Refused, "region %q of fabric %q lives only at %s, and would lose its last copy", name, parent.Name, strings.Join(locations, " and ")).
+				WithHelp(fmt.Sprintf("Move it first with `selvedge region update %s --locations`, or drop it.", name))
+		}
+	}
+	return nil
+}
+
+// leaveAll takes this location out of the regions of a fabric, each after its handover.
+func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
+	n, here := d.node, d.node.cfg.Location.Name
+	if parent.ID == systemID {
+		return nil // a location that leaves the planet hands over all its fabrics together
+	}
+	if err := d.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
+		return err
+	}
+	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
+		var err error
+		if h := n.fabricByID(r.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
+			err = n.Leave(ctx, r.Tenant, r.Name, true)
+		} else if r.Locations[here] {
+			err = n.placement().delist(ctx, r.Listing, here)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkJoin keeps older versions out of regions and their parents, where they would store regional rows globally.
+func (d *regionDirectory) checkJoin(joined named, r cluster.JoinRequest) error {
+	if r.Feature >= feature.Regions || joined.ref().Region == "" && len(d.List(joined.Tenant, joined.Name)) == 0 {
+		return nil
+	}
+	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
+		"upgrade that location first, then it can join", joined.ref().Fabric, r.Name)}
+}
+
+const strayRowsReason = "a placed collection has rows outside its regions, because another location created it without placement at the same time; the events of this location name it"
+
+// hasStrayRows reports whether a parent holds rows of placed collections. It names them in one event, since anybody may read the health page.
+func (d *regionDirectory) hasStrayRows(h *hosted) bool {
+	if h.parent != nil || h.lasts.Err() != nil || !h.fabric.Schema().HasPlaced() {
+		return false
+	}
+	v := h.fabric.View()
+	defer func() { _ = v.Close() }()
+	var names []string
+	for _, c := range h.fabric.Schema().All() {
+		if c.Placement == nil {
+			continue
+		}
+		if count, err := v.Estimate(c); err == nil && count > 0 { // a store that cannot be read is reported as such
+			names = append(names, c.Name)
+		}
+	}
+	found := len(names) > 0
+	if reported := h.strayRows.Swap(found); found && !reported {
+		d.node.note(api.EventWarn, "fabric", h.reg.Tenant, "fabric %q has rows outside its regions in %s; they were written before the placement arrived", h.reg.Name, strings.Join(names, ", "))
+	}
+	return found
+}

@@ -1,0 +1,265 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// regionDirectory implements regional.Directory and regional.Admin.
+type regionDirectory struct {
+	node     *Node
+	system   atomic.Pointer[hosted]
+	version  atomic.Uint64 // grows with each change of the directory's collections
+	cached   atomic.Pointer[regionCatalog]
+	reading  sync.Mutex // held while the catalog is rebuilt
+	handlers sync.Map   // method to regional.Handler
+	// absent is the parent of a region while this machine lacks the real one. Like a fabric that is being copied, it is not Here.
+	absent func() *fabric.Fabric
+}
+
+// regionCatalog is one state of the directory. It never changes.
+type regionCatalog struct {
+	version  uint64
+	planet   member.Table
+	byParent map[fabricName][]regional.Info
+	regions  map[regional.Ref]*listedRegion
+}
+
+type listedRegion struct {
+	listing.Listing
+	parent         listing.Listing
+	founders       []clock.Origin // the live ones
+	parentFounders []clock.Origin
+	nearest, urls  []string // of the members, the nearest first
+}
+
+// refOf names the region that a fabric is. Ref.Region is empty for other fabrics.
+func refOf(tenant, name string) regional.Ref {
+	parent, regionName := region.SplitFabric(name)
+	return regional.Ref{Tenant: tenant, Fabric: parent, Region: regionName}
+}
+
+func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
+
+func (n named) isRegionOf(parent named) bool {
+	ref := n.ref()
+	return ref.Region != "" && ref.Tenant == parent.Tenant && ref.Fabric == parent.Name
+}
+
+// parentIn returns the latest listing of a region's parent. The planet's system fabric has none, so it makes one up, without locations.
+func (d *regionDirectory) parentIn(latest map[fabricName]listing.Listing, ref regional.Ref) listing.Listing {
+	if ref.Fabric == systemID && ref.Tenant == d.system.Load().reg.Tenant {
+		return listing.Listing{ID: systemID, Tenant: ref.Tenant, Name: systemID}
+	}
+	return latest[fabricName{ref.Tenant, ref.Fabric}]
+}
+
+// inParent reports whether the parent's list names a location.
+func (r *listedRegion) inParent(location string) bool {
+	return r.parent.Name == systemID || r.parent.Locations[location]
+}
+
+// opened is called for each fabric before requests or services can reach it.
+func (d *regionDirectory) opened(h *hosted) {
+	if h.parent != nil {
+		h.parent.start(h)
+	}
+	if h.reg.ID == systemID {
+		h.fabric.Observers().Add(d.observe) // it ends with the fabric
+		d.system.Store(h)
+	}
+}
+
+func (d *regionDirectory) observe(r *changelog.Record) {
+	if r == nil {
+		d.version.Add(1)
+		return
+	}
+	for i := range r.Transactions {
+		changes := r.Transactions[i].Changes
+		for j := range changes {
+			if name := changes[j].Name; name == fabricsCollection || name == locationsCollection {
+				d.version.Add(1)
+				return
+			}
+		}
+	}
+}
+
+// catalog returns the current state of the directory.
+func (d *regionDirectory) catalog() *regionCatalog {
+	if c := d.cached.Load(); d.isCurrent(c) {
+		return c
+	}
+	d.reading.Lock()
+	defer d.reading.Unlock()
+	if c := d.cached.Load(); d.isCurrent(c) {
+		return c
+	}
+	system := d.node.fabricByID(systemID)
+	if system == nil {
+		return new(regionCatalog)
+	}
+	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
+	_, c.planet = system.fabric.Known()
+	d.fill(c)
+	d.cached.Store(c)
+	return c
+}
+
+func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
+	if c == nil || c.version != d.version.Load() {
+		return false
+	}
+	_, planet := d.system.Load().fabric.Known()
+	return planet.Same(c.planet)
+}
+
+func (d *regionDirectory) fill(c *regionCatalog) {
+	n := d.node
+	latest, places := n.latest(), sync.OnceValue(n.places)
+	for _, l := range latest {
+		ref := refOf(l.Tenant, l.Name)
+		if ref.Region == "" || !l.Lives() {
+			continue
+		}
+		r := &listedRegion{Listing: l, parent: d.parentIn(latest, ref), nearest: d.byDistance(c.planet, l.Locations)}
+		r.founders, r.parentFounders = l.LiveFounders(), r.parent.LiveFounders()
+		for _, name := range r.nearest {
+			url := places()[name].URL
+			if local := n.inProcess(name); local != nil {
+				url = local.URL() // the directory may not have it yet
+			}
+			if url != "" {
+				r.urls = append(r.urls, url)
+			}
+		}
+		exposure, parent := l.Exposure(), fabricName{ref.Tenant, ref.Fabric}
+		c.regions[ref] = r
+		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name],
+			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}})
+	}
+	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {
+		list := c.byParent[parent]
+		c.byParent[fabricName{name: parent.name}] = list
+		slices.SortFunc(list, func(a, b regional.Info) int { return cmp.Compare(a.Name, b.Name) })
+	}
+}
+
+// byDistance sorts the locations that are in the planet, with this one first. It goes by coordinates, so that all machines agree.
+func (d *regionDirectory) byDistance(planet member.Table, locations map[string]bool) []string {
+	here, trips := d.node.cfg.Location, map[string]time.Duration{}
+	from := mesh.Place{ID: here.Name, Latitude: here.Latitude, Longitude: here.Longitude}
+	for name := range locations {
+		if m, joined := planet.ByName(name); name == here.Name {
+			trips[name] = -1
+		} else if joined {
+			trips[name] = mesh.RoundTrip(from, mesh.Place{ID: name, Latitude: m.Latitude, Longitude: m.Longitude})
+		}
+	}
+	return slices.SortedFunc(maps.Keys(trips), func(a, b string) int { return cmp.Or(cmp.Compare(trips[a], trips[b]), cmp.Compare(a, b)) })
+}
+
+// List implements regional.Directory. Without a tenant it returns the regions of some fabric of that name.
+func (d *regionDirectory) List(tenant, parent string) []regional.Info {
+	return d.catalog().byParent[fabricName{tenant, parent}]
+}
+
+// URLs implements regional.Directory.
+func (d *regionDirectory) URLs(ref regional.Ref) []string {
+	if r := d.catalog().regions[ref]; r != nil {
+		return r.urls
+	}
+	return nil
+}
+
+func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
+	if r := d.catalog().regions[ref]; r != nil {
+		return r, nil
+	}
+	return nil, regional.NotFound(ref)
+}
+
+// regionsOf returns the listings of a fabric's regions.
+func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedRegion) {
+	c := d.catalog()
+	for _, info := range c.byParent[fabricName{tenant, parent}] {
+		regions = append(regions, c.regions[regional.Ref{Tenant: tenant, Fabric: parent, Region: info.Name}])
+	}
+	return regions
+}
+
+// regionJoinWait is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.
+const regionJoinWait = 3 * time.Second
+
+// Open implements regional.Directory.
+func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
+	h, err := d.awaitCopy(ctx, ref)
+	if err == nil {
+		err = h.parent.copier.Sync(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h.fabric, nil
+}
+
+// awaitCopy returns the region once this machine has it and its parent in full.
+func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hosted, error) {
+	n, here := d.node, d.node.cfg.Location.Name
+	var began time.Duration
+	for attempt := 0; ; attempt++ {
+		r, err := d.find(ref)
+		if err != nil {
+			return nil, err
+		}
+		if !r.Locations[here] {
+			return nil, api.Fail(api.OutsideRegion, "location %s is not a member of region %q", here, ref.Region)
+		}
+		h := n.fabricByID(r.ID)
+		if serves(r.founders, h) && serves(r.parentFounders, h.parent.hosted()) {
+			return h, nil
+		}
+		if attempt == 0 {
+			began = n.env.Clock.Monotonic()
+		}
+		if f := n.shared.follower; f != nil {
+			f.fabrics.tryFollow(ctx, routing.Fabric{Tenant: r.Tenant, Name: r.Name})
+		} else if h == nil && attempt == 0 {
+			n.nudge()
+		} else if h != nil && h.registered.Load().Joining {
+			began = min(began, h.parent.since)
+		}
+		if n.env.Clock.Monotonic() > began+regionJoinWait || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
+			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here)
+		}
+	}
+}
+
+// serves reports whether a fabric, which may be nil, is an open and complete copy of what one of the founders has created.
+func serves(founders []clock.Origin, h *hosted) bool {
+	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
+}
+
+// foundedBy tells a fabric from a dropped one with the same id.
+func foundedBy(founders []clock.Origin, f *fabric.Fabric) bool {
+	_, members := f.Known()
+	return len(founders) == 0 || slices.ContainsFunc(founders, func(o clock.Origin) bool { return members.StateOf(o) != 0 })
+}

@@ -1,0 +1,143 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const placedByKey = `{"name":"people","placement":{"by":"_key"}}`
+
+func (f regionFabric) wantError(err error, part string) {
+	f.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), part) {
+		f.t.Fatalf("got %v, want an error with %q", err, part)
+	}
+}
+
+// awaitHolders waits until exactly these locations are listed for a region and have a copy.
+func (f regionFabric) awaitHolders(region string, holders ...string) {
+	f.t.Helper()
+	name := f.ref(region).FabricName()
+	for _, location := range []string{"fra", "lon", "nyc"} {
+		n, wanted := f.planet.Node(location), slices.Contains(holders, location)
+		eventually(f.t, fmt.Sprintf("%s has %s: %t", location, name, wanted), func() bool {
+			_, err := n.Fabric("demo", name)
+			return (err == nil) == wanted && (!wanted || n.Listed("demo", name, location))
+		})
+	}
+}
+
+func regionsSettings(t *testing.T, p *regionPlanet) {
+	f := p.fabric(t, "settings")
+	created := f.want(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`).field("result")
+	if got, want := created.String(), `{"locations":["fra"],"member":false,"name":"eu","outside":"refuse","public":[],"urls":["`+p.Node("fra").URL()+`"]}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	for body, status := range map[string]int{`{"name":"eu","locations":["lon"]}`: 409, `{"name":"E.U","locations":["lon"]}`: 400, `{"name":"x"}`: 400,
+		`{"name":"x","locations":[]}`: 400, `{"name":"x","locations":["ams"]}`: 404, `{"name":"x","locations":["lon"],"outside":"open"}`: 400,
+		`{"name":"x","locations":["lon"],"public":["status"]}`: 400, `{"name":"x","locations":["lon"],"policy":"forward"}`: 400} {
+		f.want(status, "nyc", "POST", "/regions", body)
+	}
+	f.want(200, "nyc", "PATCH", "/regions/eu", `{"public":["people.plan"]}`)
+	if got, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Outside: "forward"}); err != nil || got.Outside != "forward" || len(got.Public) != 1 {
+		t.Errorf("after two changes: %+v, %v", got, err)
+	}
+	system := regionFabric{t, p, "_system"}
+	if list := system.want(200, "fra", "GET", "/database", "").body; strings.Contains(list, ".eu") {
+		t.Errorf("the list of fabrics shows a region: %s", list)
+	}
+	system.want(404, "fra", "DELETE", "/database/settings.eu", "")
+	system.want(404, "fra", "PUT", "/database/locations/settings.eu", `{"locations":["fra","nyc"]}`)
+	for _, name := range []string{"settings", "settings.eu"} {
+		_, err := p.Node("fra").LetIn("demo", name)(within(t), cluster.JoinRequest{Name: "old", Feature: feature.Regions - 1})
+		f.wantError(err, "has regions")
+	}
+
+	f.want(200, "fra", "POST", "/collection", `{"name":"people","placement":{"here":["eu"]}}`)
+	put(t, f.open("fra", "eu"), "people", "eu:ana", 1)
+	if got := f.want(200, "fra", "GET", "/regions", "").field("placements").String(); got != `{"people":{"here":["eu"]}}` {
+		t.Errorf("placements: %s", got)
+	}
+	f.wantError(f.regions("fra").Drop(within(t), "eu", false), `collection "people"`)
+	f.must(f.regions("nyc").Drop(within(t), "eu", true))
+	f.want(404, "nyc", "GET", "/regions/eu", "")
+	again := f.want(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+	if again.field("result.outside").Str() != "refuse" || has(t, f.open("fra", "eu"), "people", "eu:ana") {
+		t.Errorf("a new region has the policy or the rows of a dropped one: %s", again.body)
+	}
+	system.want(200, "nyc", "DELETE", "/database/settings", "")
+	f.awaitHolders("eu")
+}
+
+// handleWho registers a method that says where it ran. With a body, it writes that key.
+func handleWho(n *node.Node, name string) {
+	n.Service().Regions.Handle("who", func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		var err error
+		if len(in.Body) > 0 {
+			_, err = in.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "people", string(in.Body), value.Object())}})
+		}
+		return fmt.Appendf(nil, "%s %s %s %t", name, in.Fabric.Scope.Parent().Name(), in.From, in.Outsider), err
+	})
+}
+
+func regionsCalls(t *testing.T, p *regionPlanet) {
+	f := p.fabric(t, "calls", euAndUS("")...)
+	for _, name := range []string{"fra", "lon", "nyc"} {
+		handleWho(p.Node(name), name)
+	}
+	f.want(200, "nyc", "POST", "/collection", placedByKey) // the calls wait for it
+	for i, c := range []struct{ from, at, want string }{{"nyc", "lon", "lon calls nyc true"}, {"lon", "fra", "fra calls lon false"}, {"fra", "", "fra calls fra false"}} {
+		if got, err := f.directory(c.from).CallAt(within(t), c.at, f.ref("eu"), "who", fmt.Appendf(nil, "eu:%d", i)); err != nil || string(got) != c.want {
+			t.Errorf("%+v: %s, %v", c, got, err)
+		}
+	}
+	_, err := f.directory("nyc").Call(within(t), f.ref("eu"), "who", []byte("us:bob"))
+	f.wantError(err, string(api.WrongScope))
+	_, err = f.directory("nyc").Call(within(t), f.ref("asia"), "who", nil)
+	f.wantError(err, string(api.RegionNotFound))
+	_, err = f.directory("nyc").Open(within(t), f.ref("eu"))
+	f.wantError(err, string(api.OutsideRegion))
+	if got := f.directory("lon").URLs(f.ref("eu")); !slices.Equal(got, []string{p.Node("lon").URL(), p.Node("fra").URL()}) {
+		t.Errorf("URLs: %v", got)
+	}
+}
+
+func regionsMembers(t *testing.T, p *regionPlanet) {
+	f, fra := p.fabric(t, "members", client.Region{Name: "us", Locations: []string{"nyc"}}), p.Node("fra")
+	f.want(200, "nyc", "POST", "/collection", placedByKey)
+	put(t, f.open("nyc", "us"), "people", "us:bob", 1)
+	f.wantError(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, true), "last copy")
+	f.wantError(fra.Evict(within(t), "demo", f.name, "nyc"), "last copy")
+	f.wantError(p.Node("nyc").Leave(within(t), "demo", f.name, true), "last copy")
+
+	update := func(locations ...string) error {
+		_, err := f.regions("fra").Update(within(t), "us", client.RegionChange{Locations: locations})
+		return err
+	}
+	f.must(update("lon"))
+	f.awaitHolders("us", "lon")
+	f.must(update("fra", "lon", "nyc"))
+	f.settle()
+	f.wantError(fra.Evict(within(t), "demo", f.name, "lon"), "selvedge region update") // it is the anchor
+	f.must(fra.Evict(within(t), "demo", f.name, "nyc"))
+	f.awaitHolders("us", "fra", "lon")
+	f.wantError(update("fra", "nyc"), "does not hold")
+	put(t, f.open("lon", "us"), "people", "us:eve", 1)
+	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra"}, false))
+	f.awaitHolders("us", "fra")
+	if us := f.open("fra", "us"); !has(t, us, "people", "us:bob") || !has(t, us, "people", "us:eve") {
+		t.Error("a row was lost on the way")
+	}
+}

@@ -1,0 +1,167 @@
+package node_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// TestRegions runs its subtests in parallel on one planet. Each has a fabric of its own, and none cuts a link.
+func TestRegions(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	run := func(name string, test func(*testing.T, *regionPlanet)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, p)
+		})
+	}
+	run("settings", regionsSettings)
+	run("calls", regionsCalls)
+	run("members", regionsMembers)
+}
+
+// regionPlanet has the locations fra, lon and nyc.
+type regionPlanet struct{ *node.Dev }
+
+func startRegionPlanet(t *testing.T) *regionPlanet {
+	p := &regionPlanet{startDev(t, "fra,lon,nyc", t.TempDir())}
+	t.Cleanup(func() { closeDev(t, p.Dev) })
+	return p
+}
+
+// regionFabric is a fabric at all locations of a regionPlanet.
+type regionFabric struct {
+	t      *testing.T
+	planet *regionPlanet
+	name   string
+}
+
+// euAndUS returns the regions eu (fra and lon) and us (nyc).
+func euAndUS(outside string, public ...string) []client.Region {
+	return []client.Region{{Name: "eu", Locations: []string{"fra", "lon"}, Outside: outside, Public: public}, {Name: "us", Locations: []string{"nyc"}, Outside: outside, Public: public}}
+}
+
+// fabric creates a fabric with regions, and waits until every location has its share.
+func (p *regionPlanet) fabric(t *testing.T, name string, regions ...client.Region) regionFabric {
+	t.Helper()
+	f := regionFabric{t, p, name}
+	f.must(p.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name, Metadata: value.Object()}))
+	eventually(t, "all locations join "+name, func() bool {
+		parent := at(t, p.Dev, "fra", name)
+		return len(parent.Status().Members.Remaining()) == 3 && parent.FeatureLevel() > 0
+	})
+	f.settle()
+	for _, r := range regions {
+		_, err := f.regions("fra").Create(within(t), r)
+		f.must(err)
+	}
+	f.settle()
+	return f
+}
+
+func (f regionFabric) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// settle waits until all that was committed in the system fabric, the parent and its regions has reached their members.
+func (f regionFabric) settle() {
+	f.t.Helper()
+	exchange := func(name string, locations ...string) {
+		for _, from := range locations {
+			for _, to := range locations {
+				f.must(at(f.t, f.planet.Dev, to, name).Await(within(f.t), at(f.t, f.planet.Dev, from, name).Seen()))
+			}
+		}
+	}
+	exchange("_system", "fra", "lon", "nyc")
+	exchange(f.name, "fra", "lon", "nyc")
+	for _, r := range f.directory("fra").List("demo", f.name) {
+		exchange(f.ref(r.Name).FabricName(), r.Locations...)
+	}
+}
+
+func (f regionFabric) ref(region string) regional.Ref {
+	return regional.Ref{Tenant: "demo", Fabric: f.name, Region: region}
+}
+
+func (f regionFabric) directory(location string) regional.Directory {
+	return f.planet.Node(location).Service().Regions
+}
+
+// open returns a member's copy of a region.
+func (f regionFabric) open(location, region string) *fabric.Fabric {
+	f.t.Helper()
+	at(f.t, f.planet.Dev, location, f.ref(region).FabricName())
+	opened, err := f.directory(location).Open(within(f.t), f.ref(region))
+	f.must(err)
+	return opened
+}
+
+// client returns root's client of the parent at one location.
+func (f regionFabric) client(location string) *client.Client {
+	f.t.Helper()
+	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name})
+	f.must(err)
+	f.t.Cleanup(c.CloseIdle)
+	return c
+}
+
+func (f regionFabric) regions(location string) client.Regions {
+	return client.Regions{Client: f.client(location)}
+}
+
+// regionReply is the answer to an HTTP request.
+type regionReply struct {
+	status int
+	header http.Header
+	body   string
+}
+
+// field returns the member of the body at a path with dots, or null.
+func (r regionReply) field(path string) value.Value {
+	v, _ := value.Parse([]byte(r.body), value.DefaultLimits)
+	for name := range strings.SplitSeq(path, ".") {
+		v, _ = v.Get(name)
+	}
+	return v
+}
+
+// send makes a request as root, and follows no redirect. The path is below the parent's _api; header has names and values in turn.
+func (f regionFabric) send(location, method, path, body string, header ...string) regionReply {
+	f.t.Helper()
+	request, err := http.NewRequestWithContext(within(f.t), method, f.planet.Node(location).URL()+"/_fabric/"+f.name+"/_api"+path, strings.NewReader(body))
+	f.must(err)
+	request.Close = true
+	request.Header.Set("Authorization", "apikey "+key)
+	for i := 0; i < len(header); i += 2 {
+		request.Header.Set(header[i], header[i+1])
+	}
+	response, err := http.DefaultTransport.RoundTrip(request)
+	f.must(err)
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
+	f.must(err)
+	return regionReply{response.StatusCode, response.Header, string(text)}
+}
+
+// want is send for a request that must have a status.
+func (f regionFabric) want(status int, location, method, path, body string, header ...string) regionReply {
+	f.t.Helper()
+	reply := f.send(location, method, path, body, header...)
+	if reply.status != status {
+		f.t.Fatalf("%s %s %s at %s: %d %s, want %d", method, path, body, location, reply.status, reply.body, status)
+	}
+	return reply
+}

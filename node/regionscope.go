@@ -1,0 +1,140 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/invariant"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// parentLink leads from an open region to its parent, which is opened again whenever it moves between machines.
+type parentLink struct {
+	directory *regionDirectory
+	since     time.Duration          // monotonic, when the region was opened
+	region    atomic.Pointer[hosted] // nil until its fabric is open
+	last      atomic.Pointer[hosted]
+	copier    *regionschema.Copier
+}
+
+// scope returns the scope with which a fabric is opened, and links a region to its parent.
+func (d *regionDirectory) scope(h *hosted) fabric.Scope {
+	name := h.reg.ref().Region
+	if name == "" {
+		return fabric.Scope{}
+	}
+	h.parent = &parentLink{directory: d, since: d.node.env.Clock.Monotonic()}
+	return fabric.Scope{Region: name, Parent: h.parent.fabric}
+}
+
+func (p *parentLink) fabric() *fabric.Fabric {
+	if h := p.hosted(); h != nil {
+		return h.fabric
+	}
+	return p.directory.absent()
+}
+
+// hosted returns the parent, which may be closed, or nil if this machine has not had it. A dropped region never gets the next
+// fabric of its parent's name, into which it would copy its definitions.
+func (p *parentLink) hosted() *hosted {
+	last, child := p.last.Load(), p.region.Load()
+	if child == nil || last != nil && last.lasts.Err() == nil {
+		return last
+	}
+	r := p.directory.catalog().regions[child.reg.ref()]
+	if r == nil || r.ID != child.reg.ID || !foundedBy(r.founders, child.fabric) {
+		return last
+	}
+	h := p.directory.node.fabricByID(r.parent.ID)
+	if !serves(r.parentFounders, h) {
+		return last
+	}
+	p.last.Store(h)
+	return h
+}
+
+// await returns when this machine has the parent. The link of a fabric that is no region is nil.
+func (p *parentLink) await(ctx context.Context) error {
+	for pause := time.Millisecond; p != nil && p.hosted() == nil; pause = min(2*pause, time.Second) {
+		if err := env.Sleep(ctx, p.directory.node.env.Clock, pause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// followable reports, on the owner, whether other machines can read the parent of the listed region.
+func (p *parentLink) followable(l listing.Listing) bool {
+	h := p.hosted()
+	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.copying()
+}
+
+// start copies definitions between the region and its parent until the region is closed. A followed region needs that too, because this
+// machine may run the parent.
+func (p *parentLink) start(h *hosted) {
+	n := p.directory.node
+	p.copier = regionschema.New(h.fabric, n.env.Clock)
+	p.region.Store(h)
+	n.go_(func(context.Context) {
+		p.copier.Run(h.lasts, func(err error) {
+			n.log.Warn("a region and its parent have different definitions; the location tries again", "fabric", h.reg.ID, "error", err)
+		})
+	})
+}
+
+// emptyFabric returns a closed fabric without data or members.
+func emptyFabric(e env.Env) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{DB: memory.New(memory.Options{}), Env: e, Options: fabric.Options{Number: 1}})
+	if err == nil {
+		err = f.Close()
+	}
+	invariant.Check(err == nil, "an empty fabric in memory: %v", err)
+	return f
+}
+
+// parentsFirst moves the regions to the end.
+func parentsFirst(regs []registration) []registration {
+	var parents, regions []registration
+	for _, reg := range regs {
+		if refOf(reg.Tenant, reg.Name).Region == "" {
+			parents = append(parents, reg)
+		} else {
+			regions = append(regions, reg)
+		}
+	}
+	return append(parents, regions...)
+}
+
+// parentReadable opens the parent of a region on a follower. It is true for other fabrics.
+func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
+	ref := refOf(name.Tenant, name.Name)
+	return ref.Region == "" || f.readable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
+}
+
+// tryFollow opens a fabric for reads. It returns when ctx ends, because the caller may be a service for which a release waits while it holds f.mu.
+func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
+	done := make(chan struct{})
+	go func() { // it ends with the connection to the owner
+		defer close(done)
+		f.readable(name)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// followForRegions keeps a released fabric readable if regions on this machine need it. The caller holds f.mu.
+func (f *followerFabrics) followForRegions(released *hosted) error {
+	if !slices.ContainsFunc(f.node.all(), func(h *hosted) bool { return h.reg.isRegionOf(released.reg) }) {
+		return nil
+	}
+	return f.follow(*released.registered.Load())
+}
