@@ -1,10 +1,14 @@
 package access
 
-import "github.com/selvedge-db/selvedge/value"
+import (
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
 
 // Profile returns an identity's roles in a fabric and the attributes that their conditions
 // see. An unrestricted identity has the role admin.
 func (b *rolebook) Profile(id Identity, fabric string) (roles []string, attributes value.Value, err error) {
+	fabric, _ = region.SplitFabric(fabric)
 	member, err := b.membership(id, fabric)
 	if member.all || id.Root() {
 		member.roles = []string{RoleAdmin}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -44,6 +45,7 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if id.User == RootUser && id.KeyID == "" && id.Scope == "" {
 		return nil, nil
 	}
+	fabric, _ = region.SplitFabric(fabric) // a region has the roles of its parent
 	cacheKey := rightsKey{id, fabric}
 	b.cache.mu.RLock()
 	r, cached := b.cache.rights[cacheKey]

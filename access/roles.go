@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -97,6 +98,7 @@ func roleOf(doc value.Value) Role {
 
 // Role returns one role of a fabric.
 func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
+	fabricName, _ = region.SplitFabric(fabricName)
 	if name == RoleMonitor {
 		return Role{}, errMonitorRole
 	}

@@ -58,7 +58,7 @@ func (r *Request) audit(err error) {
 	if r.Codec != nil {
 		r.Codec.Describe(&e)
 	}
-	r.service.audit.Record(e)
+	r.service.audit.Record(r.router().redact(e))
 }
 
 // statusOf returns the HTTP status that stands for an outcome in the audit log.

@@ -299,7 +299,7 @@ func (c *Call) get(ctx context.Context, collection, key string) (Document, bool,
 	if c.joined != nil {
 		return c.joined.get(collection, key)
 	}
-	if c.Rights.Memberships() != nil {
+	if c.Rights.Memberships() != nil || c.Fabric.Scope.Region != "" {
 		read, done, err := c.reader()
 		if err != nil {
 			return Document{}, false, err
@@ -372,7 +372,7 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 		case left < 0:
 			_ = done(ctx)
 			return nil, nil, Fail(ResourceLimit, "the documents have more than %d bytes: ask for fewer at once", readManyBodies*s.limits.BodyBytes)
-		case fabric.CodeOf(err) == fabric.BadKey:
+		case fabric.CodeOf(err) == fabric.BadKey, failsOneKey(err):
 			failed[i] = AsError(err)
 		case err != nil:
 			_ = done(ctx)
@@ -396,6 +396,9 @@ func (c *Call) reader() (read func(collection, key string) (Document, bool, erro
 		return nil, nil, err
 	}
 	read = func(collection, key string) (Document, bool, error) {
+		if err := checkReadKey(c.Fabric.Scope, v, collection, key); err != nil {
+			return Document{}, false, err
+		}
 		doc, found, err := v.Get(collection, key)
 		return doc, found && filterDocument(rights, &doc), err
 	}

@@ -93,7 +93,7 @@ func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 // it accepts the ticket; enduser.Registry.Authorize has the exception.
 func (u EndUsers) checkRevocation() error {
 	c := u.Call
-	if err := u.Service.endUsers.Check(&c.Identity, c.FabricName, c.Fabric); !errors.Is(err, enduser.ErrNotHere) {
+	if err := u.Service.endUsers.Check(&c.Identity, parentName(c.FabricName), parentOf(c.Fabric)); !errors.Is(err, enduser.ErrNotHere) {
 		return err
 	}
 	return nil
@@ -109,7 +109,9 @@ func (e *Envelope) providerToken() string {
 
 // providerCredential adds the fabric to a provider token. The token names no tenant, so the default is the planet's own.
 func (e *Envelope) providerCredential(s *Service, followed bool) enduser.Credential {
-	return enduser.Credential{Tenant: cmp.Or(e.Tenant, s.access.Home()), Fabric: cmp.Or(e.Fabric, SystemFabric), Token: e.providerToken(), Device: e.Device != nil, Followed: followed}
+	tenant, name := cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
+	followed = followed || e.Region != "" && !s.Routes.Runs(tenant, name)
+	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, Followed: followed}
 }
 
 // ownAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with

@@ -19,6 +19,11 @@ type Routing struct {
 	Forwardable bool   // the request has a Codec that can encode it for another location
 	Forwarded   bool   // another location has forwarded it to this one
 	Lease       string // the cursor or transaction that it names
+
+	Portable bool   // the operation can be sent to a member of its region
+	From     string // the location that has forwarded it
+	Regional bool   // that location has chosen the region, so the request goes no further
+	Outsider bool   // that location is no member of the region
 }
 
 // remote specifies where a call must run instead of at this location.
@@ -88,13 +93,7 @@ func (r *Request) forward() error {
 	if len(encoded.Body) > forwarding.MaxRequest {
 		return stillCopying(c, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
 	}
-	var ctx context.Context
-	var cancel context.CancelFunc
-	if deadline, fixed := r.Codec.Context().Deadline(); fixed {
-		ctx, cancel = context.WithDeadline(r.ctx, deadline.Add(forwardSlack))
-	} else { // the operation scans a whole collection
-		ctx, cancel = context.WithTimeout(r.ctx, r.service.limits.DeadlineMax+forwardSlack)
-	}
+	ctx, cancel := r.forwardContext()
 	defer cancel()
 	reply, err := c.remote.forwarder.Forward(ctx, c.remote.affinity, encoded)
 	switch {
@@ -111,20 +110,28 @@ func (r *Request) forward() error {
 	return nil
 }
 
+func (r *Request) forwardContext() (context.Context, context.CancelFunc) {
+	if deadline, fixed := r.Codec.Context().Deadline(); fixed {
+		return context.WithDeadline(r.ctx, deadline.Add(forwardSlack))
+	}
+	return context.WithTimeout(r.ctx, r.service.limits.DeadlineMax+forwardSlack) // the operation scans a whole collection
+}
+
 // Report adds to a forwarded reply what the call has seen, and the cursor or transaction that it has opened.
 func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
 
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides this location's local
 // collections and the materialized queries over them, because their documents do not exist where the client asked.
 func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
-	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(c.Fabric, rights))
+	global := parentOf(c.Fabric)
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights))
 	if c.mqtt {
 		return derived.WithTopics(c.Fabric, rights)
 	}
 	if !c.forwarded || c.Fabric == nil {
 		return rights
 	}
-	v := c.Fabric.View()
+	v := global.View()
 	defer shut(v)
 	var local []string
 	for _, coll := range v.Collections() {
@@ -133,7 +140,7 @@ func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 		}
 	}
 	if len(local) > 0 {
-		local = append(local, viewsReading(c.Fabric, local...)...)
+		local = append(local, viewsReading(global, local...)...)
 	}
 	return rights.Without(local)
 }

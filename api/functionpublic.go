@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/reply"
 	"github.com/selvedge-db/selvedge/compute/trigger"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -18,6 +19,9 @@ import (
 func (f Functions) CallPublic(ctx context.Context, r *Request, name string, readEvent func() (value.Value, error)) (PublicReply, error) {
 	s, c, e := f.service, r.Call, r.Envelope
 	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
+	if err := r.router().choosePublic(); err != nil {
+		return PublicReply{}, err
+	}
 	if err := r.enterRoute(routing.Running); err != nil {
 		return PublicReply{}, err
 	}
@@ -52,7 +56,8 @@ func (f Functions) CallPublic(ctx context.Context, r *Request, name string, read
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
 func (f Functions) findPublic(ctx context.Context, c *Call, name string) (Deployment, error) {
 	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights)
-	target, err := f.service.planet.Fabric(c.Tenant, c.FabricName)
+	_, regionName := region.SplitFabric(c.FabricName)
+	target, err := f.service.Scopes.open(ctx, c, regionName)
 	if err != nil {
 		return Deployment{}, Fail(FunctionNotFound, "there is no public function %s", quote(name))
 	}
@@ -60,6 +65,9 @@ func (f Functions) findPublic(ctx context.Context, c *Call, name string) (Deploy
 		return Deployment{}, Fail(ReadOnly, "the fabric is being copied to this location, and cannot be read here yet")
 	}
 	c.Fabric = target
+	if err := f.service.Scopes.bindParent(c); err != nil {
+		return Deployment{}, err
+	}
 	fn, err := function.Find(ctx, target, name)
 	if err != nil || !fn.Public {
 		return Deployment{}, Fail(FunctionNotFound, "there is no public function %s", quote(name))

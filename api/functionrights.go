@@ -15,7 +15,7 @@ func (f Functions) runAs(c *Call, fn *Deployment) (restore func(), err error) {
 		return func() {}, f.service.CheckRightsUnchanged(c)
 	}
 	identity, rights := c.Identity, c.Rights
-	scope := access.Scope{Fabric: c.FabricName, Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
+	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
 	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
 	if c.Rights = nil; fn.Roles != nil {
 		if c.Rights, err = f.service.access.Rights(c.Identity, c.FabricName); err == nil {

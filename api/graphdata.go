@@ -121,7 +121,15 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 			return err
 		}
 		reply.OldRev = ""
-		if err = j.isolate(collection, key); err != nil && c.joined != nil {
+		all, err := j.graphs()
+		if parent := s.Scopes.Parent(c); parent != c {
+			parent.Rights = nil // edges of graphs that the caller cannot see count too
+			all, err = s.Graphs(ctx, parent)
+		}
+		if err == nil {
+			err = j.isolate(all, collection, key)
+		}
+		if err != nil && c.joined != nil {
 			j.doom("a vertex was removed, but not all of its edges")
 		}
 		return err
@@ -155,6 +163,9 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 		if !ok {
 			return Fail(CollectionNotFound, "%s", quote(collection))
 		}
+		if err := checkReadKey(j.scope, j.state.Tx().View(), collection, key); err != nil {
+			return err
+		}
 		_, found, err := j.view().Get(in, key)
 		if err != nil {
 			return AsError(err)
@@ -168,11 +179,7 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 }
 
 // isolate removes the edges of all graphs that begin or end at a vertex.
-func (j *joined) isolate(collection, key string) error {
-	all, err := j.graphs()
-	if err != nil {
-		return err
-	}
+func (j *joined) isolate(all []Graph, collection, key string) error {
 	var from []string
 	for i := range all {
 		for _, d := range all[i].Edges {
@@ -183,6 +190,10 @@ func (j *joined) isolate(collection, key string) error {
 	}
 	slices.Sort(from)
 	for _, name := range slices.Compact(from) {
+		if j.checkScope(name, true) != nil {
+			return Fail(WrongScope, "edges of this vertex may be stored in another scope, so one transaction cannot remove both").
+				WithHelp("Remove the edges first, and then the vertex with `DELETE /document`.")
+		}
 		in, ok := j.state.Collection(name)
 		if !ok {
 			continue

@@ -37,7 +37,7 @@ func (s *Service) atomically(ctx context.Context, c *Call, o rows.CommitOptions,
 	}
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size)})
 	for attempt := 1; err == nil; attempt++ {
-		err = f(&joined{transaction: &transaction{state: state}, rights: c.Rights})
+		err = f(&joined{transaction: &transaction{state: state}, rights: c.Rights, scope: c.Fabric.Scope})
 		if err == nil {
 			err = state.Commit(ctx, o)
 		} else if unconfirmed := state.Confirm(ctx, o.Turn); unconfirmed != nil {
@@ -195,6 +195,7 @@ func (s *Service) Graphs(ctx context.Context, c *Call) ([]Graph, error) {
 
 // Graph finds a named graph.
 func (s *Service) Graph(ctx context.Context, c *Call, name string) (Graph, error) {
+	c = s.Scopes.Parent(c)
 	doc, found, err := c.Fabric.Get(ctx, GraphsCollection, name)
 	if err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound {
 		return Graph{}, AsError(err)

@@ -227,6 +227,8 @@ func (s *Service) KVValues(ctx context.Context, c *Call, collection string, keys
 	for i, d := range docs {
 		if failed[i] == nil {
 			out = append(out, d)
+		} else if code := failed[i].Code; code == SubjectMoved || code == WrongScope { // the entry may exist elsewhere
+			return nil, failed[i]
 		}
 	}
 	return out, nil

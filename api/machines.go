@@ -25,7 +25,13 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
-	c.FabricName = cmp.Or(e.Fabric, SystemFabric)
+	if router := r.router(); router.applies() {
+		if err := router.chooseOnMachine(ctx, needsFabric); err != nil {
+			return err
+		}
+		ctx, needsFabric = r.context(), false // reading the body renews the deadline
+	}
+	c.FabricName = e.scopeName()
 	need := r.need()
 	if err := r.enterRoute(need); err != nil {
 		return err
@@ -46,6 +52,28 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		r.Visit.Leave()
 	}
 	return err
+}
+
+// chooseOnMachine is choose on a machine that may only follow the parent.
+func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err error) {
+	r := s.request
+	c, e := r.Call, r.Envelope
+	c.FabricName = cmp.Or(e.Fabric, SystemFabric)
+	if identify {
+		c.followed = !s.service.Routes.Runs(c.Tenant, c.FabricName)
+		err = s.service.identify(ctx, c, e)
+		c.followed = false
+	}
+	if err == nil {
+		err = s.choose()
+	}
+	if err == nil || r.Detour != nil || e.Routing.Regional || r.context().Err() != nil {
+		return err
+	}
+	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
+		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
+	}
+	return cmp.Or(r.enterRoute(routing.Running), err) // the parent's machine can fetch keys, and knows whether the parent is moving
 }
 
 // deferToOwner lets the owner refuse a caller, because it counts the failures of the whole location.
@@ -75,7 +103,7 @@ func (r *Request) need() routing.Need {
 		}
 		fallthrough
 	case operation.OnAnyMachine:
-		if r.Transaction == "" && e.Durability == "" && !e.Routing.Forwarded && waitsForNoLocation(e.Consistency) {
+		if r.Transaction == "" && r.Placement == nil && e.Durability == "" && !e.Routing.Forwarded && waitsForNoLocation(e.Consistency) {
 			return routing.Contents
 		}
 	}

@@ -33,7 +33,7 @@ func (r *Request) authorize(op *operation.Spec, resource string) error {
 		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")
 	}
 	rights := c.Rights
-	if c.Fabric == nil || op.Scope == operation.OfFabric && resource != c.FabricName {
+	if c.Fabric == nil || op.Scope == operation.OfFabric && resource != parentName(c.FabricName) {
 		fabric := SystemFabric
 		if op.Scope == operation.OfFabric {
 			fabric = resource
@@ -154,8 +154,8 @@ func rightsChanged() error {
 
 // bindMemberships gives the rights of a call their present memberships. Without it, the rules that use them allow nothing.
 func (s *states) bindMemberships(c *Call) (err error) {
-	if c.Rights.Memberships() != nil && c.Fabric != nil { // a call has no fabric yet while it is routed
-		c.Rights, err = s.of(c).memberships.Bind(c.Rights)
+	if f := parentOf(c.Fabric); c.Rights.Memberships() != nil && f != nil { // a call has no fabric yet while it is routed
+		c.Rights, err = s.of(&Call{Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: f}).memberships.Bind(c.Rights)
 	}
 	return orNil(err)
 }
@@ -182,10 +182,10 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 	if call.Rights.RolesFingerprint() != c.Rights.RolesFingerprint() || e.MQTT && !c.Rights.SameTopics(call.Rights) {
 		return rightsChanged()
 	}
-	if call.Fabric != c.Fabric && c.Rights.Memberships() != nil && !e.MQTT { // they come from the old fabric; MQTT has its own error
+	if (call.Fabric != c.Fabric || call.parent != c.parent) && c.Rights.Memberships() != nil && !e.MQTT { // they come from the old fabric; MQTT has its own error
 		return Fail(ShuttingDown, "the fabric was opened again: repeat the request")
 	}
-	c.Fabric = call.Fabric
+	c.Fabric, c.parent = call.Fabric, call.parent
 	return nil
 }
 

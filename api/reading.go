@@ -50,6 +50,9 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 // awaitReadable waits until this location can serve documents of a collection at the request's level: those with the given
 // keys, or all if there are none. Every verb that reads documents calls it before it opens a snapshot.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
+	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // a transaction checks its own snapshot
+		return err
+	}
 	if c.followed {
 		return nil // the collection needed no wait when the request was routed
 	}

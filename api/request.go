@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
@@ -26,6 +27,10 @@ type Request struct {
 	Transaction string // the id of the transaction that the client names
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
+
+	Target Target // for the choice of a region
+	// Placement is set by the request path if the verb must split the request over the regions of Target.Collection.
+	Placement *region.Placement
 
 	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
 	// caller. The audit log then records a refusal too.
@@ -41,6 +46,7 @@ type Request struct {
 	service    *Service
 	ctx        context.Context // the context passed to Do; it has no deadline if there is a Codec
 	started    time.Duration
+	scope      scopeChoice
 	permit     ratelimit.Permit // of the end user or the public function
 	ticketed   bool             // the credential is a feed ticket
 	ticketFor  string           // the feeds that the ticket covers
@@ -87,6 +93,20 @@ func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 }
 
 func (r *Request) answer(verb Verb) error {
+	err := r.runOrForward(verb)
+	if err != nil && r.Detour == nil && r.router().redirects(err) {
+		err = r.runOrForward(verb)
+	}
+	if err == nil || r.Detour != nil {
+		return r.Detour
+	}
+	if err = r.confirmFailure(err); r.Codec != nil {
+		r.Codec.WriteError(err)
+	}
+	return err
+}
+
+func (r *Request) runOrForward(verb Verb) error {
 	err := r.run(verb)
 	if err != nil && r.Call.speculative {
 		r.abandonSpeculative()
@@ -99,11 +119,8 @@ func (r *Request) answer(verb Verb) error {
 			err = r.run(verb)
 		}
 	}
-	if err == nil {
-		return nil
-	}
-	if err = r.confirmFailure(err); r.Codec != nil {
-		r.Codec.WriteError(err)
+	if err != nil && r.router().needsMember(err) {
+		return r.router().forward()
 	}
 	return err
 }
@@ -139,7 +156,7 @@ func (r *Request) DoNested(op *operation.Spec, resource string, verb func() erro
 	if status := r.statusOf(err); r.isAudited(op, status) {
 		e := r.auditEntry(op, resource, status)
 		e.Coalesce = err != nil // an implicit operation that fails is tried again for every message
-		r.service.audit.Record(e)
+		r.service.audit.Record(r.router().redact(e))
 		r.auditedErr = err
 	}
 	return err
@@ -171,7 +188,8 @@ func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bo
 		envelope Envelope
 		call     Call
 	}{envelope: *r.Envelope}
-	w.spec = operation.Spec{ID: id, Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Writes, Fabric: true, Data: true}
+	w.spec = operation.Spec{ID: id, Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Writes, Fabric: true, Data: true,
+		Regional: operation.ByHeader}
 	w.envelope.Session, w.envelope.Consistency, w.envelope.Idempotency = "", "", ""
 	w.envelope.Address = "" // the password was accepted, so wrong ones from the same address must not block it
 	w.request = Request{Operation: &w.spec, Envelope: &w.envelope, Call: &w.call, Resource: resource, Peer: r.Peer, NotFoundIsRefusal: r.NotFoundIsRefusal, tentative: tentative}
@@ -193,7 +211,7 @@ func (r *Request) run(verb Verb) error {
 	if err := r.enter(); err != nil {
 		return err
 	}
-	if err := verb(r.context(), r); err != nil || r.Codec != nil {
+	if err := r.router().runVerb(verb); err != nil || r.Codec != nil {
 		return err
 	}
 	return r.Confirm(r.ctx, !r.Operation.ReadOnly())
@@ -224,6 +242,9 @@ func (r *Request) enter() error {
 			return err
 		}
 	}
+	if err := r.router().checkCollection(); err != nil {
+		return err
+	}
 	if op.Fabric && r.Codec != nil {
 		if err := r.Codec.ReadBody(); err != nil {
 			return err
@@ -252,13 +273,31 @@ func (r *Request) authenticate() error {
 		}
 	}
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
+	err := r.identifyAndOpen()
+	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().applies() {
+		// The first region of the fabric has arrived with what the session had seen.
+		if *r.Call = (Call{}); r.Visit != nil {
+			r.Visit.Leave()
+		}
+		return r.identifyAndOpen()
+	}
+	return err
+}
+
+func (r *Request) identifyAndOpen() error {
 	if r.Operation.Fabric && r.Visit != nil {
 		return r.authenticateAndRoute(r.context())
 	}
-	if r.Operation.Fabric {
-		return r.service.Begin(r.context(), r.Call, r.Envelope)
+	if err := r.service.identify(r.context(), r.Call, r.Envelope); err != nil {
+		return err
 	}
-	return r.service.identify(r.context(), r.Call, r.Envelope)
+	if !r.Operation.Fabric {
+		return r.router().refuseHeader()
+	}
+	if err := r.router().choose(); err != nil {
+		return err
+	}
+	return r.service.openFabric(r.context(), r.Call, r.Envelope)
 }
 
 // RedeemTicket returns the Authorization that a feed ticket stands for, and limits the request to the feeds of the ticket.

@@ -19,7 +19,7 @@ func runTx(ctx context.Context, s *Service, c *Call, acks stream.Acks, do func()
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, lost := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
-		c.joined = &joined{transaction: t, rights: c.Rights}
+		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
 		err = do()
 		c.joined = nil
 		s.dropCursors(t)

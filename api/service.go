@@ -203,6 +203,7 @@ type Service struct {
 	functions       *functionRuntime
 	leases          *fabricLeases // nil in a location of one machine
 
+	Scopes        Scopes
 	Sites         Sites
 	SubjectLimits SubjectLimits
 	Regions       regional.Directory // nil for a service without regions
@@ -230,6 +231,9 @@ func New(cfg Config) *Service {
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
 	s.Regions = cfg.Regions
+	here := cfg.Planet.Local().Name
+	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
+	s.cursors.Location, s.transactions.Location = here, here
 	s.functions = newFunctionRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
@@ -286,6 +290,7 @@ type Envelope struct {
 	Address       string // of the caller, where Authorization has a password
 	Tenant        string // from the path; the caller's own when empty
 	Fabric        string // SystemFabric when empty
+	Region        string // of that fabric; the request path replaces it by the one that it has chosen
 	Session       string
 	Consistency   string // eventual, session (default), bounded=AGE, stable or strong
 	Durability    string // local (default), or at how many locations a write is on disk when it is acknowledged
@@ -326,6 +331,14 @@ type Call struct {
 	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
+
+	// For regions:
+	parent             *fabric.Fabric // of the region that a request runs in
+	via                string         // the location that has forwarded it
+	outsider           bool           // its reply passes through a location outside its region
+	readsParent        bool           // it may show global collections, so the session covers the parent too
+	onlyRegion         string         // the only region that a query in the parent may ask
+	token, consistency string         // as in the Envelope
 
 	// OwnSubscription names the subscription of the function or pipeline that makes the call. The call may do everything
 	// with it. It is never taken from a request.
@@ -405,14 +418,14 @@ func (s *Service) Begin(ctx context.Context, c *Call, e *Envelope) error {
 
 // openFabric is the part of Begin after authentication.
 func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
-	c.FabricName, c.mqtt = e.Fabric, e.MQTT
-	if c.FabricName == "" {
-		c.FabricName = SystemFabric
+	if parentName(e.Fabric) != e.Fabric { // that would bypass the region's policy
+		return noFabric(e.Fabric)
 	}
+	c.FabricName, c.mqtt, c.via = e.scopeName(), e.MQTT, e.Routing.From
 	if err := route(ctx, s, c, e); err != nil {
 		return err
 	}
-	f, err := s.planet.Fabric(c.Tenant, c.FabricName)
+	f, err := s.Scopes.open(ctx, c, e.Region)
 	if c.FabricName == SystemFabric && c.Tenant != s.access.Home() && (err != nil || !f.Here()) {
 		f, err = awaitSystemFabric(ctx, s, c, e)
 	}
@@ -441,6 +454,9 @@ func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
 
 // entitle finds out what the caller may do in the fabric.
 func (s *Service) entitle(c *Call) (err error) {
+	if err := s.Scopes.bindParent(c); err != nil {
+		return err
+	}
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
 	}
@@ -450,8 +466,8 @@ func (s *Service) entitle(c *Call) (err error) {
 	if err := s.states.bindMemberships(c); err != nil {
 		return err
 	}
-	if c.FabricName != SystemFabric && c.Rights.Nothing() && !(c.mqtt && c.Rights.HasTopics()) {
-		return noFabric(c.FabricName)
+	if name := parentName(c.FabricName); name != SystemFabric && c.Rights.Nothing() && !(c.mqtt && c.Rights.HasTopics()) {
+		return noFabric(name)
 	}
 	c.Rights = effectiveRights(c, c.Rights)
 	return nil
@@ -466,7 +482,7 @@ func (s *Service) await(ctx context.Context, c *Call, e *Envelope) error {
 	if err != nil {
 		return err
 	}
-	c.level, c.stable = l, l.stable
+	c.level, c.stable, c.token, c.consistency = l, l.stable, e.Session, e.Consistency
 	if err := s.recall(ctx, c, e, l.session); err != nil || !l.bounded {
 		return err
 	}

@@ -61,7 +61,7 @@ func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, li
 // ticketFabric returns the fabric of an end user's credential, or nil if this location has no copy of it.
 func (l SubjectLimits) ticketFabric(c *Call) (_ *fabric.Fabric, name string) {
 	if c.Fabric != nil && !c.Rights.Nothing() { // a ticket has rights only in its own fabric
-		return c.Fabric, c.FabricName
+		return parentOf(c.Fabric), parentName(c.FabricName)
 	}
 	name = c.Identity.ScopeFabric()
 	if f, err := l.fabrics.Fabric(c.Tenant, name); err == nil && f.Here() {
@@ -143,7 +143,7 @@ func (d *DeployRequest) checkLimits() error {
 
 // admitPublic admits a request to a public function under the function's limits, and then under the tenant's.
 func (r *Request) admitPublic(ctx context.Context, fn *Deployment) (err error) {
-	key := ratelimit.Key{Tenant: r.Call.Tenant, Fabric: r.Call.FabricName, Name: fn.Name, Function: true}
+	key := ratelimit.Key{Tenant: r.Call.Tenant, Fabric: parentName(r.Call.FabricName), Name: fn.Name, Function: true}
 	if r.permit, err = r.service.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
 		return callerLimitError("function", fn.Name, err)
 	}

@@ -55,6 +55,8 @@ type joined struct {
 	held    *lease.Held[*transaction]
 	rights  *policy.Rights
 	limited rows.Transaction // see view
+	scope   fabric.Scope
+	wanted  string // see noteRegion
 }
 
 // finished remembers how the last transactions ended, for those who ask or commit again.
@@ -101,7 +103,7 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 	if r.MaxSize > 0 {
 		most = min(most, r.MaxSize)
 	}
-	if err := t.declare(c, r); err != nil {
+	if err := t.declare(s.Scopes.Parent(c), r); err != nil {
 		return "", err
 	}
 	state, err := s.openTransaction(ctx, c, t, int(most))
@@ -167,7 +169,7 @@ func (s *Service) joinTransaction(ctx context.Context, c *Call, id string) error
 	if err != nil {
 		return err
 	}
-	c.joined = &joined{transaction: h.Item, id: id, held: h, rights: c.Rights}
+	c.joined = &joined{transaction: h.Item, id: id, held: h, rights: c.Rights, scope: c.Fabric.Scope}
 	return nil
 }
 
@@ -339,6 +341,9 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 	if err := j.allows(name, write); err != nil {
 		return nil, err
 	}
+	if err := j.checkScope(name, write); err != nil && (j.rights == nil || j.rights.Collection(name).Right() != 0) {
+		return nil, err
+	}
 	in, ok := j.view().Collection(name)
 	if !ok {
 		return nil, Fail(CollectionNotFound, "%s", quote(name))
@@ -352,7 +357,11 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 // get reads one document in the transaction.
 func (j *joined) get(collection, key string) (Document, bool, error) {
 	in, err := j.find(collection, false)
+	if err == nil && in.Placement != nil {
+		err = checkReadKey(j.scope, j.state.Tx().View(), collection, key)
+	}
 	if err != nil {
+		j.noteRegion(collection, key, nil)
 		return Document{}, false, err
 	}
 	row, found, err := j.view().Get(in, key)
@@ -370,6 +379,7 @@ func documentOf(collection string, r *rows.Row) Document {
 // write does one write in the transaction. Revisions in the reply are placeholders until the commit.
 func (j *joined) write(w *fabric.Write) (WriteReply, error) {
 	if _, err := j.find(w.Collection, true); err != nil {
+		j.noteRegion(w.Collection, w.Key, w)
 		return WriteReply{}, err
 	}
 	if j.rights != nil {
@@ -439,7 +449,7 @@ func (s *Service) countJoined(ctx context.Context, c *Call, name string) (Collec
 	if err != nil {
 		return CollectionInfo{}, 0, AsError(err)
 	}
-	info, err := s.Collection(ctx, c, name)
+	info, err := s.Collection(ctx, s.Scopes.Parent(c), name)
 	return info, n, err
 }
 

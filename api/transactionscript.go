@@ -47,13 +47,18 @@ func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, e
 		}
 	}
 	var r quickjs.Result
+	var wanted string
 	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.find(c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
 		}
-		if r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn}); err != nil {
+		r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
+		if wanted = c.joined.wanted; wanted != "" { // even if the script has caught the error
+			return Fail(WrongScope, "")
+		}
+		if err != nil {
 			return err
 		}
 		if len(r.Value) > maxReplyBytes {
@@ -61,6 +66,11 @@ func (f Functions) RunScript(ctx context.Context, c *Call, s *Script) ([]byte, e
 		}
 		return idempotent.keep(c, r.Value, f.service.Now())
 	})
+	if wanted != "" {
+		e := Fail(WrongScope, "the script uses rows of region %s", wanted)
+		e.Region = wanted
+		return nil, e
+	}
 	if err != nil {
 		return nil, scriptError(c.redactError(err))
 	}

@@ -34,7 +34,12 @@ type Error struct {
 	InDoubt bool
 	// Function has the code and the data of a FunctionError.
 	Function value.Value
-	cause    error
+	// Region is the region that can answer, and URLs are the addresses of its members.
+	Region string
+	URLs   []string
+	// MovedTo is the new name of a data subject.
+	MovedTo string
+	cause   error
 }
 
 // Error returns the code and the message, for logs.
@@ -134,6 +139,19 @@ func (e *Error) appendRest(dst []byte) []byte {
 	}
 	if !e.Function.IsNull() {
 		dst = value.AppendJSON(append(dst, `,"functionError":`...), e.Function)
+	}
+	if e.Region != "" {
+		dst = AppendText(append(dst, `,"region":`...), e.Region)
+	}
+	if e.Code == OutsideRegion {
+		urls := make([]value.Value, len(e.URLs))
+		for i, url := range e.URLs {
+			urls[i] = value.String(url)
+		}
+		dst = value.AppendJSON(append(dst, `,"urls":`...), value.Array(urls...))
+	}
+	if e.MovedTo != "" {
+		dst = AppendText(append(dst, `,"movedTo":`...), e.MovedTo)
 	}
 	if e.InDoubt {
 		dst = append(dst, `,"inDoubt":true`...)

@@ -118,6 +118,7 @@ func translate(err error) *Error {
 	if errors.As(err, &fe) {
 		e := Wrap(fromFabric(fe.Code), fe)
 		e.Index, e.InDoubt, e.Present = fe.Index, fe.Code == fabric.Failed, fe.Present
+		e.Region, e.MovedTo = fe.Region, fe.MovedTo
 		if fe.Code == fabric.RevConflict {
 			e.ID, e.Key, e.Rev = fe.Collection+"/"+fe.Key, fe.Key, fe.Rev
 		}

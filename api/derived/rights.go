@@ -34,25 +34,36 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return rights
 	}
 	rights = rights.KnowingStreams(func(name string) bool {
-		coll, ok := f.Collection(name)
+		coll, ok := find(f, name)
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
 	return rights.Limited(&policy.Limit{Withdrawn: l.withdrawn, Tightened: l.tightened, Copies: l.copies})
 }
 
+// find looks a collection up in a fabric, and then in its parent, whose collections a regional call can read.
+func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
+	coll, ok := f.Collection(name)
+	if !ok && f.Scope.Region != "" {
+		if parent := f.Scope.Parent(); parent != nil {
+			return parent.Collection(name)
+		}
+	}
+	return coll, ok
+}
+
 func (l *limit) copies(name string) map[string][]string {
-	coll, _ := l.fabric.Collection(name)
+	coll, _ := find(l.fabric, name)
 	return retained.Copies(coll)
 }
 
 func (l *limit) withdrawn(name string) policy.Right {
 	if name == queryworker.Collection { // a direct write would bypass the check of saved queries that are sinks
-		if _, pipelines := l.fabric.Collection(reserved.Pipelines); pipelines {
+		if _, pipelines := find(l.fabric, reserved.Pipelines); pipelines {
 			return policy.Write | policy.Admin
 		}
 	}
-	coll, ok := l.fabric.Collection(name)
+	coll, ok := find(l.fabric, name)
 	if ok && !l.seesSources(coll, nil) {
 		return policy.Read
 	}
@@ -72,7 +83,7 @@ func (l *limit) tightened() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name := range l.readable {
-		if coll, ok := l.fabric.Collection(name); ok && !l.seesSources(coll, nil) {
+		if coll, ok := find(l.fabric, name); ok && !l.seesSources(coll, nil) {
 			return true
 		}
 	}
@@ -106,7 +117,7 @@ func (l *limit) sees(source string, visited map[string]bool) bool {
 	if publisher, events := rows.PublisherOf(source); events {
 		source = publisher
 	}
-	if coll, ok := l.fabric.Collection(source); ok {
+	if coll, ok := find(l.fabric, source); ok {
 		return l.seesSources(coll, visited)
 	}
 	return l.roles.KnowingStreams(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream

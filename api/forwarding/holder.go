@@ -53,6 +53,7 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	if !c.Request.ReadOnly && local.WritesRefused() != nil {
 		return nil, decline("it takes no writes")
 	}
+	c.Request.From, c.Request.Region = from, local.Scope.Region
 	reply := h.Serve(ctx, c.Request)
 	if reply == nil {
 		return nil, decline("it is shutting down")

@@ -23,6 +23,11 @@ type Request struct {
 	Header         map[string][]string
 	Body           []byte
 	ReadOnly       bool // it changes nothing, so a second holder may run it again
+
+	Region string // in which it must run; empty if the receiver chooses
+	// The receiver sets these from what the mesh has authenticated.
+	From     string // the sending location
+	Outsider bool   // that location is no member of the region
 }
 
 // Reply is the answer of the holder, the member with a complete copy that ran the request.

@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -42,6 +41,9 @@ type Owner struct {
 
 // Book keeps things of one kind.
 type Book[T any] struct {
+	// Location is part of the ids in regions. It must be set before the first use.
+	Location string
+
 	clock env.Clock
 	rand  env.Rand
 	limit int
@@ -80,7 +82,7 @@ func (b *Book[T]) Put(owner Owner, item T, ttl time.Duration, must bool) (string
 	if err != nil {
 		return "", err
 	}
-	return strconv.FormatUint(e.id, 10), nil
+	return b.formatID(owner, e.id), nil
 }
 
 // Hold keeps a thing that stays in the caller's hand, who must give it back.
@@ -89,7 +91,7 @@ func (b *Book[T]) Hold(owner Owner, item T, ttl time.Duration) (*Held[T], error)
 	if err != nil {
 		return nil, err
 	}
-	return &Held[T]{Item: item, ID: strconv.FormatUint(e.id, 10), book: b, entry: e}, nil
+	return &Held[T]{Item: item, ID: b.formatID(owner, e.id), book: b, entry: e}, nil
 }
 
 func (b *Book[T]) put(owner Owner, item T, ttl time.Duration, must, held bool) (*entry[T], error) {
@@ -121,7 +123,7 @@ func (b *Book[T]) number() uint64 {
 // Take gives a thing into the caller's hand, who must give it back. With wait it waits for another holder until the
 // context ends; without, that is ErrBusy.
 func (b *Book[T]) Take(ctx context.Context, owner Owner, id string, wait bool) (*Held[T], error) {
-	number, err := strconv.ParseUint(id, 10, 64)
+	number, err := b.parseID(owner, id)
 	if err != nil {
 		return nil, ErrUnknown
 	}
@@ -198,7 +200,7 @@ func (b *Book[T]) remove(e *entry[T]) {
 
 // Drop ends a thing. One that is in use ends when its holder lets go, and is unknown from now on.
 func (b *Book[T]) Drop(owner Owner, id string) error {
-	number, err := strconv.ParseUint(id, 10, 64)
+	number, err := b.parseID(owner, id)
 	if err != nil {
 		return ErrUnknown
 	}
@@ -221,7 +223,7 @@ func (b *Book[T]) Drop(owner Owner, id string) error {
 
 // Peek gives a thing without taking it into the hand: only what never changes of it may be read.
 func (b *Book[T]) Peek(owner Owner, id string) (item T, ok bool) {
-	number, err := strconv.ParseUint(id, 10, 64)
+	number, err := b.parseID(owner, id)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e := b.entries[number]
@@ -244,7 +246,7 @@ func (b *Book[T]) List(owner Owner) []string {
 	slices.Sort(ids)
 	out := make([]string, len(ids))
 	for i, id := range ids {
-		out[i] = strconv.FormatUint(id, 10)
+		out[i] = b.formatID(owner, id)
 	}
 	return out
 }

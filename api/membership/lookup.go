@@ -26,7 +26,7 @@ const itemBytes = 96
 // Collection is what decides whether a collection can hold memberships.
 type Collection struct {
 	Indexes []fabric.IndexSpec
-	// Unsuitable is for streams and time series, and for local collections and materialized queries, whose changes do not reach other
+	// Unsuitable is for streams and time series, and for placed and local collections and materialized queries, whose changes do not reach other
 	// locations in order with the data.
 	Unsuitable bool
 }
@@ -40,12 +40,14 @@ func Describe(c *fabric.Collection) Collection {
 	return out
 }
 
-func unsuitable(c *fabric.Collection) bool { return !c.HoldsDocuments() || c.Local || c.Derived }
+func unsuitable(c *fabric.Collection) bool {
+	return !c.HoldsDocuments() || c.Local || c.Derived || c.Placement != nil
+}
 
 // Check says why a membership cannot be looked up in the collection.
 func (c Collection) Check(m *policy.Membership) error {
 	if c.Unsuitable {
-		return fmt.Errorf("%q is local, a stream, a time series or a materialized query; keep memberships in a replicated collection", m.Collection)
+		return fmt.Errorf("%q is placed, local, a stream, a time series or a materialized query; keep memberships in a replicated collection", m.Collection)
 	}
 	if termOf(m, "_key") != nil || slices.ContainsFunc(c.Indexes, func(x fabric.IndexSpec) bool { return prefixOf(m, &x) != nil }) {
 		return nil

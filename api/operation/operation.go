@@ -28,6 +28,7 @@ type Spec struct {
 	FeedTicket  FeedTicket
 	Audit       Audit
 	Machine     Machine
+	Regional    Regional
 }
 
 // Right is what a caller needs for an operation.
@@ -133,7 +134,7 @@ func All() []Spec {
 	for _, g := range groups {
 		for _, s := range g.operations {
 			s.Fabric, s.Data = g.target != noFabric && s.Scope != OfPlanet, g.target == fabricData
-			s.Machine = machineOf(&s)
+			s.Machine, s.Regional = machineOf(&s), regionalOf(&s)
 			out = append(out, s)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // Owner is used in place of the name of the machine that owns the location.
@@ -91,14 +92,15 @@ func (t *Table) Set(f Fabric, machine string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.route(f)
+	name, _ := region.SplitFabric(f.Name) // requests for a region name its parent
 	if r.machine != Owner {
-		t.delegated[f.Name]--
+		t.delegated[name]--
 	}
 	if r.machine = machine; machine != Owner {
-		t.delegated[f.Name]++
+		t.delegated[name]++
 	}
-	if t.delegated[f.Name] == 0 {
-		delete(t.delegated, f.Name)
+	if t.delegated[name] == 0 {
+		delete(t.delegated, name)
 	}
 	t.release(r)
 }
@@ -129,6 +131,19 @@ func (t *Table) AnyDelegated(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.delegated[name] > 0
+}
+
+// Runs reports whether this machine runs a fabric. The table may be nil.
+func (t *Table) Runs(tenant, name string) bool {
+	if t == nil {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.routes[Fabric{Tenant: tenant, Name: name}]; r != nil {
+		return r.machine == t.cfg.Self
+	}
+	return t.cfg.Self == Owner
 }
 
 // Follower reports whether another machine owns the location. A nil table is that of a location of one machine.

@@ -69,6 +69,20 @@ func Parse(text, tenant, name string) (own clock.Vector, others Others, err erro
 	return own, others, nil
 }
 
+// With adds what a token of this planet says of other fabrics than the named one.
+func (o Others) With(token, tenant, name string) Others {
+	if token == "" {
+		return o
+	}
+	added, _ := parse(token) // a location has made it
+	all := append([]section(nil), o.sections...)
+	for _, item := range added {
+		all = mergeSection(all, item)
+	}
+	_, o.sections = split(all, fabricHash(tenant, name))
+	return o
+}
+
 // Floor returns the time up to which the session may have seen writes of any fabric that the token has no room to name, or 0.
 func (o Others) Floor() clock.Time {
 	if last := len(o.sections) - 1; last >= 0 && o.sections[last].fabric == overflowFabric {

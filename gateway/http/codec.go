@@ -21,6 +21,9 @@ func (q *request) run(r *route) {
 		if err := q.refuseTransaction(); err != nil {
 			return err
 		}
+		if q.api.Placement != nil {
+			return r.spread(q)
+		}
 		return r.handle(q)
 	})
 }
@@ -70,6 +73,10 @@ func (q *request) readOperation() (err error) {
 	}
 	op := q.operation
 	q.api.Resource, q.api.Transaction = q.resource(), q.transaction()
+	q.api.Target = op.rows.target(q)
+	if q.envelope.Region, err = op.rows.namedRegion(q); err != nil {
+		return err
+	}
 	if op.Class != operation.Streams {
 		return nil
 	}

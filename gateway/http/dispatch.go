@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -33,7 +34,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	}
 	op, _, _ := s.routes.find(&q.path, hr.Method, q.query)
 	if op != nil && op.Machine == operation.OnAnyMachineIfShort {
-		return hasShortBody(hr) && q.transaction() == "" || s.service.Routes.AnyDelegated(q.path.fabric)
+		return hasShortBody(hr) && q.transaction() == "" || s.service.Routes.AnyDelegated(cmp.Or(q.path.fabric, api.SystemFabric))
 	}
 	if op == nil || op.Machine != operation.OnFabricMachine {
 		return op != nil && op.Machine == operation.OnAnyMachine
@@ -41,7 +42,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	if q.path.at(0) == "_ws" { // the path names the fabric in a way of its own
 		return q.query.get("otp") == "" // the owner knows which one-time passwords were used
 	}
-	return s.service.Routes.AnyDelegated(q.path.fabric)
+	return s.service.Routes.AnyDelegated(cmp.Or(q.path.fabric, api.SystemFabric))
 }
 
 // dispatch takes a request to the machine that can answer it, in a location of several.
@@ -128,6 +129,9 @@ func (d *dispatch) attempt() {
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil {
+		if q.whole && d.body == nil { // the body has chosen the region
+			d.keepRead(q.body)
+		}
 		d.rewind()
 	}
 	if d.detour != nil && q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {
@@ -215,7 +219,7 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
 	defer func() {
 		if p := recover(); p != nil {
-			d.server.log.Warn("the reply of another machine broke off", "machine", machine, "path", hr.URL.Path, "cause", p)
+			d.server.log.Warn("the reply of another machine broke off", "machine", machine, "path", d.server.regions.loggedPath(hr), "cause", p)
 			answered = true
 			w.broken.Store(true)
 		}

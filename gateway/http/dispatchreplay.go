@@ -45,6 +45,13 @@ func (d *dispatch) keepBody() error {
 	return nil
 }
 
+// keepRead keeps a body that an attempt has read.
+func (d *dispatch) keepRead(body []byte) {
+	d.body, d.hr = bytes.Clone(body), d.hr.Clone(d.hr.Context())
+	d.hr.Body, d.hr.ContentLength, d.hr.TransferEncoding = http.NoBody, int64(len(body)), nil
+	d.hr.Header.Del("Expect")
+}
+
 // rewind lets the next attempt, or another machine, read a kept body.
 func (d *dispatch) rewind() {
 	if len(d.body) > 0 {

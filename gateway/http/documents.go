@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -175,7 +176,7 @@ func (q *request) write(op api.Op) error {
 	h := q.w.Header()
 	h["Etag"] = vals[0:1:1]
 	if op == api.OpInsert && reply.Key != "" {
-		vals[1] = "/_tenant/" + url.PathEscape(q.call.Tenant) + "/_fabric/" + url.PathEscape(q.call.FabricName) + "/_api/document/" +
+		vals[1] = "/_tenant/" + url.PathEscape(q.call.Tenant) + "/_fabric/" + url.PathEscape(cmp.Or(q.path.fabric, api.SystemFabric)) + "/_api/document/" +
 			url.PathEscape(collection) + "/" + url.PathEscape(reply.Key)
 		h["Location"] = vals[1:2:2]
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -17,13 +18,18 @@ import (
 // routing reports whether the request can be forwarded, and which cursor or transaction (its Lease) it names.
 func (q *request) routing() api.Routing {
 	o := q.operation
-	if q.relay != nil || o == nil || !o.forwardable {
-		return api.Routing{Forwarded: q.relay != nil}
+	portable := o != nil && o.forwardable
+	if q.relay != nil {
+		sent := q.relay.request
+		return api.Routing{Forwarded: sent.From != q.server.region[0], Portable: portable, From: sent.From, Regional: sent.Region != "", Outsider: sent.Outsider}
+	}
+	if !portable {
+		return api.Routing{}
 	}
 	if o.lease >= 0 {
-		return api.Routing{Forwardable: true, Lease: q.path.at(o.lease)}
+		return api.Routing{Forwardable: true, Portable: true, Lease: q.path.at(o.lease)}
 	}
-	return api.Routing{Forwardable: true, Lease: q.transaction()}
+	return api.Routing{Forwardable: true, Portable: true, Lease: q.transaction()}
 }
 
 // Encode implements api.Codec.
@@ -80,6 +86,9 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	defer cancel()
 	defer context.AfterFunc(s.relays.open, cancel)()
 	w := &relay{recorder: recorder{header: http.Header{}, limit: forwarding.MaxReply}, cancel: cancel, request: r}
+	if r.From == s.region[0] { // it does not cross the mesh
+		w.limit = math.MaxInt64
+	}
 	s.serveRelay(w, (&http.Request{Method: r.Method, URL: target, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: r.Header, Host: r.Host,
 		RemoteAddr: r.Remote, Body: io.NopCloser(bytes.NewReader(r.Body)), ContentLength: int64(len(r.Body))}).WithContext(ctx))
 	if w.passedOn {
@@ -91,8 +100,12 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	if w.over && r.ReadOnly {
 		e := api.Fail(api.ReadOnly, "the fabric is being copied to this location, and a reply of more than %d bytes cannot be forwarded; "+
 			"repeat the request later, or use the first location that GET /nearest lists", forwarding.MaxReply)
+		if r.Region != "" {
+			e = api.Fail(api.ResourceLimit, "a reply of more than %d bytes cannot be forwarded: ask for less, or ask a member of region %s", forwarding.MaxReply, r.Region)
+		} else {
+			w.header.Set("Retry-After", fmt.Sprint(e.RetryAfter))
+		}
 		w.over, w.status, w.body = false, e.Status, e.AppendJSON(nil)
-		w.header.Set("Retry-After", fmt.Sprint(e.RetryAfter))
 		w.header.Set("Content-Type", "application/json; charset=utf-8")
 		for _, name := range []string{"Content-Length", "Content-Range", "Etag"} { // they describe the discarded body
 			w.header.Del(name)
@@ -107,7 +120,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 func (s *Server) serveRelay(w *relay, hr *http.Request) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("a forwarded request failed", "method", hr.Method, "path", hr.URL.Path, "panic", p, "stack", string(debug.Stack()))
+			s.log.Error("a forwarded request failed", "method", hr.Method, "path", s.regions.loggedPath(hr), "panic", p, "stack", string(debug.Stack()))
 			w.broken.Store(true)
 		}
 	}()

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -171,7 +172,7 @@ func (s *Server) work(j *job, hr *http.Request) {
 	defer j.cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("a request in the background failed", "method", hr.Method, "path", hr.URL.Path, "panic", p, "stack", string(debug.Stack()))
+			s.log.Error("a request in the background failed", "method", hr.Method, "path", s.regions.loggedPath(hr), "panic", p, "stack", string(debug.Stack()))
 			e := api.Fail(api.Internal, "the request was ended")
 			j.answer = &recorder{header: http.Header{"Content-Type": s.metrics.fixed.json}, status: e.Status, body: e.AppendJSON(nil)}
 		}
@@ -441,7 +442,7 @@ func cutLine(text []byte) (string, []byte) {
 // whether the part took that. Of an idempotency key each part has its own, so that a batch which is repeated repeats
 // nothing.
 func (q *request) lend(p *part, number int, session string) (lent bool) {
-	for _, name := range [...]string{"Authorization", "Selvedge-Consistency", "Selvedge-Deadline"} {
+	for _, name := range [...]string{"Authorization", "Selvedge-Consistency", "Selvedge-Deadline", region.Header} {
 		if text := q.header(name); text != "" && p.header.Get(name) == "" {
 			p.header.Set(name, text)
 		}

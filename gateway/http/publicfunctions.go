@@ -14,7 +14,11 @@ func (q *request) callPublicFunction() error {
 	if err := q.restartDeadline(); err != nil {
 		return err
 	}
-	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Durability: q.header(durabilityHeader), Routing: q.routing()}
+	region, err := q.operation.rows.namedRegion(q)
+	if err != nil {
+		return err
+	}
+	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Region: region, Durability: q.header(durabilityHeader), Routing: q.routing()}
 	q.call.Detach = q.detach
 	reply, err := q.functions().CallPublic(q.ctx, &q.api, q.path.at(1), q.publicEvent)
 	if err != nil {

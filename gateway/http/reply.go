@@ -19,16 +19,17 @@ func accessAttrs(q *request, took time.Duration) []slog.Attr {
 	if q.operation != nil {
 		name = q.operation.ID
 	}
-	return []slog.Attr{slog.String("operation", name), slog.String("method", q.hr.Method), slog.String("path", q.hr.URL.Path), slog.Int("status", q.status),
+	path, client := q.server.regions.logged(q)
+	return []slog.Attr{slog.String("operation", name), slog.String("method", q.hr.Method), slog.String("path", path), slog.Int("status", q.status),
 		slog.Duration("took", took), slog.String("tenant", q.call.Tenant), slog.String("user", q.call.Identity.User),
-		slog.String("remote", q.hr.RemoteAddr)}
+		slog.String("remote", client)}
 }
 
 // What pages of other sites may send and read: all headers that routes read, and those that browsers let published clients
 // set; all headers that replies carry.
 const (
 	allowedHeaders = "authorization, charset, content-type, idempotency-key, if-match, if-none-match, last-event-id, " +
-		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-session, traceparent, tracestate, " +
+		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-region, selvedge-session, traceparent, tracestate, " +
 		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
 		"x-c8-async, x-c8-version, x-gdn-trxid"
 	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-session, selvedge-session-lost, " +
@@ -135,6 +136,11 @@ func (q *request) WriteError(err error) {
 	if e.Rev != "" {
 		h["Etag"] = []string{`"` + e.Rev + `"`}
 	}
+	if e.MovedTo != "" && q.operation != nil {
+		if to := q.operation.rows.movedLocation(q, e.MovedTo); to != "" {
+			h["Location"] = []string{to}
+		}
+	}
 	if e.Code == api.Unauthorized {
 		h["Www-Authenticate"] = []string{`Basic realm="selvedge", Bearer realm="selvedge"`}
 		if q.header("Sec-Fetch-Mode") != "" { // a browser would ask for a password, and then send it unasked
@@ -145,7 +151,8 @@ func (q *request) WriteError(err error) {
 		h["Connection"] = []string{"close"} // the rest of the body is not read
 	}
 	if e.Code == api.Internal {
-		q.server.log.Error("internal error", "requestid", h.Get("X-Gdn-Requestid"), "path", q.hr.URL.Path, "err", err)
+		path, _ := q.server.regions.logged(q)
+		q.server.log.Error("internal error", "requestid", h.Get("X-Gdn-Requestid"), "path", path, "err", err)
 	}
 	h["Content-Type"] = q.server.metrics.fixed.json
 	q.status = e.Status

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -44,6 +45,7 @@ type request struct {
 	errorMembers []value.Member                // what an error reply says besides the error
 	redeemed     string                        // the Authorization that stands in for a ticket
 	signing      struct{ tenant, user string } // who signs in, or is meant by somebody who cannot
+	partsMu      sync.Mutex                    // guards the session while parts of the request run in regions
 }
 
 const pooledMost = 1 << 20 // bigger buffers are left to the collector
@@ -59,7 +61,7 @@ func (q *request) start(s *Server, w http.ResponseWriter, hr *http.Request) {
 // end counts and logs the request and gives it back.
 func (q *request) end() {
 	s := q.server
-	if q.relay != nil {
+	if q.relay != nil && q.relay.request.Region == q.envelope.Region { // the vector of a region means nothing in its parent
 		api.Report(&q.call, &q.relay.reply)
 	}
 	if q.cancel != nil {

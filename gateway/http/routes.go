@@ -14,6 +14,8 @@ import (
 type route struct {
 	openapi.Operation
 	handle      func(*request) error
+	spread      func(*request) error // see spreadHandlers; nil for most
+	rows        rowAddress
 	override    *route                 // takes precedence if the request has the query parameter that its When names
 	resource    int                    // the segment that names the resource of the right; beyond the path when none does
 	forwardable bool                   // another location can answer it
@@ -46,6 +48,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	for i := range operations {
 		added := &route{Operation: operations[i], handle: handlers[operations[i].ID], resource: resourceSegment(&operations[i])}
 		added.forwardable, added.lease = added.Forwardable(), added.LeaseSegment()
+		added.spread, added.rows = spreadHandlers[added.ID], rowAddressOf(&added.Operation)
 		if added.handle == nil || added.Right == "" || r.byID[added.ID] != nil {
 			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is there twice", added.ID)
 		}

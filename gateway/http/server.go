@@ -74,6 +74,7 @@ type Server struct {
 	machines Machines
 	fabrics  Fabrics
 	pages    pages
+	regions  regionRelay
 	sites    siteHandler
 	subjects subjectLimitsHandler
 	mqtt     func(ctx context.Context, conn net.Conn)
@@ -141,6 +142,8 @@ func New(cfg Config) (*Server, error) {
 	s.relays.open, s.relays.end = s.under.open, s.under.end
 	s.http = newHTTPServer(http.HandlerFunc(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
 	s.http.BaseContext = func(net.Listener) context.Context { return s.under.open }
+	s.regions = regionRelay{s, &cfg.Service.Scopes}
+	cfg.Service.Scopes.Serve(s.regions.serve)
 	return s, nil
 }
 

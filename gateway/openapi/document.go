@@ -68,7 +68,7 @@ func (d *document) components() (tree, error) {
 		schemas[name] = d.schema(s)
 	}
 	parameters := tree{}
-	for _, p := range common {
+	for _, p := range append([]parameter{regionHeader, regionQuery}, common...) {
 		parameters[p.id] = tree{"name": p.name, "in": p.in, "description": p.text, "schema": tree{"type": "string"}}
 	}
 	return tree{
@@ -105,6 +105,12 @@ func (d *document) operation(o *Operation) (tree, error) {
 	if o.Right != operation.Public {
 		for _, p := range common {
 			parameters = append(parameters, tree{"$ref": "#/components/parameters/" + p.id})
+		}
+	}
+	if o.Regional.TakesRegion() {
+		parameters = append(parameters, tree{"$ref": "#/components/parameters/" + regionHeader.id})
+		if o.Class == operation.Streams {
+			parameters = append(parameters, tree{"$ref": "#/components/parameters/" + regionQuery.id})
 		}
 	}
 	if len(parameters) > 0 {

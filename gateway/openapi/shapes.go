@@ -16,6 +16,12 @@ var common = []parameter{
 	{"Deadline", "header", "Selvedge-Deadline", "How long it may take, as 2s or 500ms; 5s when absent."},
 }
 
+// The parameters of operations that can run in a region.
+var (
+	regionHeader = parameter{"Region", "header", "Selvedge-Region", "The region of the fabric in which the request runs. A regional key makes it unnecessary."}
+	regionQuery  = parameter{"RegionOfStream", "query", "region", "The same as Selvedge-Region, for clients that cannot set headers."}
+)
+
 // parameterTexts describes parameters of paths and those behind the question mark.
 var parameterTexts = map[string]string{
 	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "graph": "Name of the graph.", "id": "The id that was given.", "name": "The name.",
@@ -52,7 +58,7 @@ var shapes = map[string]string{
 		badRows?: [{line: integer, errorNum: integer, errorMessage: string, document?: any}], warnings?: [string],
 		detected?: {format: string, compression?: string, encoding?: string, delimiter?: string, decimal?: string, headerLine?: integer,
 			linesAboveHeader?: integer, linesAboveRows?: integer, sheet?: string, columns?: [{name: string, type: string, ...}], ...}}`,
-	"Error": `{error: boolean, code: integer, errorNum: integer, errorCode?: string, errorMessage: string, errorHelp?: string, functionError?: {code: string, data: any}, ...}`,
+	"Error": `{error: boolean, code: integer, errorNum: integer, errorCode?: string, errorMessage: string, region?: string, urls?: [string], movedTo?: string, errorHelp?: string, functionError?: {code: string, data: any}, ...}`,
 	"Done":  `{...Ok, result: boolean}`,
 	"Item": `{id?: string, _id?: string, _key?: string, _rev?: string, _oldRev?: string, provisional?: boolean, old?: Document, new?: Document, error?: boolean, errorNum?: integer,
 		errorCode?: string, errorMessage?: string, code?: integer, index?: integer, present?: any}`,

@@ -1,0 +1,38 @@
+package lease
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// An id is a number. In a region it is NUMBER.REGION.LOCATION, so that any location or machine can route it without state.
+
+// Place returns the region and the location that an id names. Both are empty for an id of a fabric that is no region.
+func Place(id string) (region, location string) {
+	_, place, _ := strings.Cut(id, ".")
+	if region, location, _ = strings.Cut(place, "."); location == "" {
+		return "", ""
+	}
+	return region, location
+}
+
+func (b *Book[T]) suffix(owner Owner) string {
+	if _, name := region.SplitFabric(owner.Fabric); name != "" {
+		return "." + name + "." + b.Location
+	}
+	return ""
+}
+
+func (b *Book[T]) formatID(owner Owner, number uint64) string {
+	return strconv.FormatUint(number, 10) + b.suffix(owner)
+}
+
+func (b *Book[T]) parseID(owner Owner, id string) (uint64, error) {
+	number, ok := strings.CutSuffix(id, b.suffix(owner))
+	if !ok {
+		return 0, ErrUnknown
+	}
+	return strconv.ParseUint(number, 10, 64)
+}

@@ -1,0 +1,106 @@
+package operation
+
+import "strings"
+
+// Regional specifies how an operation chooses between a fabric and its regions.
+type Regional uint8
+
+// The classes. A request that names a cursor or a transaction runs where that was opened.
+const (
+	// Unclassified never runs in a region, and refuses placed collections. No operation of the table has it.
+	Unclassified Regional = iota
+	// InParent concerns definitions, or no fabric at all. It refuses the region header.
+	InParent
+	// ByHeader runs in the region that the header names, and otherwise in the parent, where it refuses placed collections unless
+	// the gateway spreads it over their regions.
+	ByHeader
+	// Describes is ByHeader, but the parent answers for placed collections too, because it has their definitions.
+	Describes
+	// Counts is ByHeader, but its result may leave a region with the policy aggregates.
+	Counts
+	// ByPath is ByHeader with the region in the path.
+	ByPath
+	// ByKey runs in the region of the key in its path.
+	ByKey
+	// ByBody runs in the region of the one document in its body. For an array it is ByHeader.
+	ByBody
+	// ByBatch runs in the one scope of all operations in its body.
+	ByBatch
+	// ByDeclaration begins a transaction in the one region that its declared collections can have.
+	ByDeclaration
+	// ByQuery is ByHeader, but in the parent its verb asks the regions, or names the one in which the request must start again.
+	ByQuery
+	// ByParts passes the header on to the requests that it contains.
+	ByParts
+)
+
+// regionalIDs classifies the operations that run in a fabric. The others are InParent unless they are listed.
+var regionalIDs = map[Regional]string{
+	InParent: `listIssuers getIssuer setIssuer dropIssuer revokeTickets
+		listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
+		listFabrics createFabric listFabricsInFull getFabric setFabricLocations getFabricMetadata replaceFabricMetadata updateFabricMetadata dropFabric
+		createCollection dropCollection setCollectionProperties setCollectionMetadata renameCollection
+		createKeyValueCollection dropKeyValueCollection createIndex createIndexOfType dropIndex
+		listRules listFunctions listUserFunctions createUserFunction dropUserFunction
+		saveWorker listWorkers importWorkers getWorker updateWorker removeWorker
+		getApplication pullApplication diffApplication applyApplication
+		deployPipeline movePipeline dropPipeline
+		listStreamApps createStreamApp checkStreamApp listStreamAppSamples getStreamApp updateStreamApp activateStreamApp dropStreamApp
+		deployFunction dropFunction rollBackFunction listSecrets setSecret dropSecret
+		getSite putSite dropSite getSubjectLimits setSubjectLimits
+		listGraphs createGraph getGraph dropGraph listVertexCollections addVertexCollection removeVertexCollection
+		listEdgeCollections addEdgeDefinition replaceEdgeDefinition removeEdgeDefinition
+		createStream keepStream dropStream listAudit getUsage
+		listRegions createRegion getRegion updateRegion dropRegion`,
+
+	ByHeader: `getCollectionFigures getHomes truncateCollection readDocuments removeDocuments listEdges
+		listConflicts followChanges followChangesBySocket
+		listKeysOfValues truncateKeyValues setValues getValues removeValues insertPoints importLines importRows exportCollection
+		followQuery followLongQuery followQueryBySocket nextBatch nextBatchByPost repeatBatch closeCursor nextBatchOfWorker runSQL parseQuery
+		listRunningQueries listSlowQueries clearSlowQueries killQuery getQueryProperties setQueryProperties
+		listPipelines getPipeline retryPipelineFaults listPipelineDeliveries tryPipeline askStreamApp
+		listDeployments getDeployment callFunction visitFunction tryFunction listFunctionLogs retryFunctionFaults listFunctionDeliveries
+		listTransactions getTransaction commitTransaction abortTransaction
+		publishMessage publishMessages readMessages nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs
+		pullMessages acknowledgeMessages extendLease removeSubscription removeSubscriptions
+		listGuests sayInRoom enterRoom publishBySocket consumeBySocket readBySocket
+		getMesh followMesh getSelf getTree listEvents getHistory getDigest setAnchor evictLocation leaveFabric`,
+
+	Describes: `listCollections getCollection getCollectionProperties getCollectionMetadata refreshCollection listKeyValueCollections
+		listIndexes getIndex listStreams getStream createFeedTicket refuseKey groupKeyValues`,
+
+	Counts: `countDocuments countKeyValues`,
+
+	ByKey: `getDocument headDocument replaceDocument updateDocument removeDocument getSeal sealField
+		getProvenance getWhy getCosts restoreLost getHome moveHome getRights getValue headValue removeValue
+		getVertex updateVertex replaceVertex removeVertex getEdge updateEdge replaceEdge removeEdge`,
+
+	ByBody:        `insertDocument insertDocuments replaceDocuments updateDocuments insertVertex insertEdge`,
+	ByBatch:       `writeAtomically`,
+	ByDeclaration: `beginTransaction runScript`,
+	ByQuery:       `runQuery runWorker explainQuery exportQuery`,
+	ByParts:       `runBatch startJob`,
+}
+
+var regionalByID = indexRegional()
+
+func indexRegional() map[string]Regional {
+	out := map[string]Regional{}
+	for class, ids := range regionalIDs {
+		for id := range strings.FieldsSeq(ids) {
+			out[id] = class
+		}
+	}
+	return out
+}
+
+func regionalOf(s *Spec) Regional {
+	class, listed := regionalByID[s.ID]
+	if !listed && !s.Fabric {
+		return InParent
+	}
+	return class
+}
+
+// TakesRegion reports whether a request may name a region.
+func (r Regional) TakesRegion() bool { return r != Unclassified && r != InParent }

@@ -1,0 +1,204 @@
+package regional
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Resolver finds the regions that the rows of one request belong to.
+type Resolver struct {
+	Regions  []Info
+	Location string // that has received the request from the client
+	Named    string // the region that the request names, or ""
+	// Placement returns the placement of a collection, which is nil for a global one. ok is false if the caller has no such collection.
+	Placement func(collection string) (p *region.Placement, ok bool)
+}
+
+// Find returns a region of the fabric.
+func (r Resolver) Find(name string) (Info, error) {
+	if i, ok := slices.BinarySearchFunc(r.Regions, name, func(i Info, name string) int { return strings.Compare(i.Name, name) }); ok {
+		return r.Regions[i], nil
+	}
+	return Info{}, errcode.Fail(errcode.RegionNotFound, "the fabric has no region %s", errcode.Quote(name))
+}
+
+// Existing returns the region of a stored row.
+func (r Resolver) Existing(p *region.Placement, key string) (string, error) {
+	name, err := p.RegionOfKey(key)
+	if err != nil {
+		return "", errcode.Wrap(errcode.BadKey, err)
+	}
+	return name, r.check(name)
+}
+
+// New returns the region of a new document. The key may be empty.
+func (r Resolver) New(p *region.Placement, key string, doc value.Value) (string, error) {
+	name, err := p.Target(key, doc)
+	return r.orHere(p, name, err)
+}
+
+// OfValue returns the region of a message or a point, from the value of its placing field.
+func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
+	name, err := p.RegionOfValue(v)
+	return r.orHere(p, name, err)
+}
+
+func (r Resolver) orHere(p *region.Placement, name string, err error) (string, error) {
+	if err != nil {
+		return "", errcode.Wrap(errcode.BadDocument, err)
+	}
+	if name = cmp.Or(name, r.Named); name != "" {
+		return name, r.check(name)
+	}
+	if local := r.local(p); len(local) > 0 {
+		return local[0], nil
+	}
+	return "", errcode.Fail(errcode.WrongScope, "the collection keeps rows where they are written, and location %s is in none of its regions (%s)",
+		r.Location, strings.Join(p.Here, ", ")).WithHelp("Write at a member of one of these regions, or name one in the header `Selvedge-Region`.")
+}
+
+func (r Resolver) check(name string) error {
+	if _, err := r.Find(name); err != nil || r.Named == "" || r.Named == name {
+		return err
+	}
+	return errcode.Fail(errcode.WrongScope, "the row belongs to region %s, but the request or its transaction is for region %s", name, errcode.Quote(r.Named))
+}
+
+// local returns the regions of Placement.Here that have the location.
+func (r Resolver) local(p *region.Placement) (names []string) {
+	for _, name := range p.Here {
+		if info, err := r.Find(name); err == nil && slices.Contains(info.Locations, r.Location) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Implied returns the region of a request about a whole collection: the named one, or else the only one of Placement.Here that has
+// the location.
+func (r Resolver) Implied(collection string, p *region.Placement) (string, error) {
+	if r.Named != "" {
+		return r.Named, nil
+	}
+	if local := r.local(p); len(local) == 1 {
+		return local[0], nil
+	}
+	return "", NeedsRegion(collection)
+}
+
+// NeedsRegion is the error for a request that reaches the rows of a placed collection in the parent.
+func NeedsRegion(collection string) *errcode.Error {
+	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s, for a transaction when it begins",
+		errcode.Quote(collection), region.Header)
+}
+
+// NotInRegion is the error for a request in a region about a collection that is stored elsewhere.
+func NotInRegion(collection, name string) *errcode.Error {
+	return errcode.Fail(errcode.WrongScope, "%s is not stored in region %s, which the request or its transaction is for", errcode.Quote(collection), name)
+}
+
+// Declared returns the region of a transaction, from the collections that the body of its request declares.
+func (r Resolver) Declared(body value.Value) (string, error) {
+	collections, _ := body.Get("collections")
+	var scope oneScope
+	for _, mode := range []string{"write", "exclusive", "read"} {
+		list, _ := collections.Get(mode)
+		names := []value.Value{list}
+		if list.Kind() == value.KindArray {
+			names = list.Items()
+		}
+		for _, collection := range names {
+			p, ok := r.Placement(collection.Str())
+			if !ok || p == nil && mode == "read" {
+				continue
+			}
+			name, err := "", error(nil)
+			if p != nil {
+				name, err = r.Implied(collection.Str(), p)
+			}
+			if err = cmp.Or(err, scope.add(r.Named, name, collection.Str())); err != nil {
+				return "", err
+			}
+		}
+	}
+	return cmp.Or(scope.region, r.Named), nil
+}
+
+// Batch returns the region of an atomic batch, or "" for the parent. It leaves malformed operations to the verb.
+func (r Resolver) Batch(body value.Value) (string, error) {
+	list, _ := body.Get("operations")
+	var scope oneScope
+	acked := "" // an acknowledgement has no key, so it follows the other operations
+	for i, op := range list.Items() {
+		kind, collection := textOf(op, "op"), textOf(op, "collection")
+		if kind == "publish" || kind == "ack" {
+			collection = textOf(op, "stream")
+		}
+		p, ok := r.Placement(collection)
+		if kind == "ack" && p != nil {
+			acked = collection
+		} else if ok {
+			name, err := r.ofOperation(p, kind, op)
+			if err = cmp.Or(err, scope.add(r.Named, name, collection)); err != nil {
+				e := errcode.From(err)
+				e.Index = i
+				return "", e
+			}
+		}
+	}
+	if acked != "" && scope.region == "" {
+		p, _ := r.Placement(acked)
+		if p == nil || scope.collection != "" {
+			return "", NeedsRegion(acked)
+		}
+		return r.Implied(acked, p)
+	}
+	return cmp.Or(scope.region, r.Named), nil
+}
+
+func (r Resolver) ofOperation(p *region.Placement, kind string, op value.Value) (string, error) {
+	doc, _ := op.Get("document")
+	key, _ := op.Get("key")
+	switch {
+	case p == nil:
+		return "", nil
+	case kind == "publish":
+		return r.OfValue(p, key)
+	case kind == "insert", kind == "upsert", kind == "kvset":
+		return r.New(p, key.Str(), doc)
+	}
+	return r.Existing(p, cmp.Or(key.Str(), textOf(doc, region.KeyField)))
+}
+
+func textOf(object value.Value, name string) string {
+	v, _ := object.Get(name)
+	return v.Str()
+}
+
+// oneScope is the scope that a transaction writes, with the first collection that has decided it.
+type oneScope struct{ region, collection string }
+
+func (s *oneScope) add(named, name, collection string) error {
+	next := oneScope{name, collection}
+	switch {
+	case named != "" && name == "":
+		return NotInRegion(collection, named)
+	case s.collection == "":
+		*s = next
+	case s.region != name:
+		return errcode.Fail(errcode.WrongScope, "a transaction writes one region, or only global collections, but this one has %s and %s", s.describe(), next.describe())
+	}
+	return nil
+}
+
+func (s *oneScope) describe() string {
+	if s.region == "" {
+		return "the global collection " + errcode.Quote(s.collection)
+	}
+	return errcode.Quote(s.collection) + " in region " + s.region
+}

@@ -1,0 +1,258 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Scopes takes calls between a fabric and its regions. In a region a caller has the rights and limits of the parent.
+type Scopes struct {
+	service  *Service
+	location string
+	members  *forwarding.Regions
+}
+
+// parentName returns the name by which clients address a fabric or a region of it.
+func parentName(fabricName string) string {
+	parent, _ := region.SplitFabric(fabricName)
+	return parent
+}
+
+// list returns the regions of the call's parent.
+func (s *Scopes) list(c *Call) []regional.Info {
+	if s.service.Regions == nil {
+		return nil
+	}
+	return s.service.Regions.List(c.Tenant, parentName(c.FabricName))
+}
+
+func (s *Scopes) ref(c *Call, name string) regional.Ref {
+	return regional.Ref{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Region: name}
+}
+
+// Any reports whether a fabric has regions. An empty tenant stands for all.
+func (s *Scopes) Any(tenant, fabricName string) bool {
+	return s.service.Regions != nil && len(s.service.Regions.List(tenant, parentName(cmp.Or(fabricName, SystemFabric)))) > 0
+}
+
+// Find returns a region of the call's parent.
+func (s *Scopes) Find(c *Call, name string) (regional.Info, error) {
+	return regional.Resolver{Regions: s.list(c)}.Find(name)
+}
+
+// Resolver returns what finds the regions of rows for a call in a parent.
+func (s *Scopes) Resolver(c *Call) regional.Resolver {
+	f := c.Fabric
+	return regional.Resolver{Regions: s.list(c), Location: cmp.Or(c.via, s.location), Placement: func(name string) (*region.Placement, bool) {
+		coll, ok := f.Collection(name)
+		if !ok || c.open(name) != nil {
+			return nil, false
+		}
+		return coll.Placement, true
+	}}
+}
+
+// Outside returns the error that sends a client to the members of a region.
+func (s *Scopes) Outside(c *Call, info regional.Info) error {
+	reason := "its policy for other locations is " + string(cmp.Or(info.Outside, region.Refuse))
+	if info.Outside == region.Forward {
+		reason = "this kind or size of request cannot be forwarded"
+	}
+	e := Fail(OutsideRegion, "region %s is at %s, and %s", info.Name, strings.Join(info.Locations, ", "), reason)
+	e.Region, e.URLs = info.Name, s.service.Regions.URLs(s.ref(c, info.Name))
+	return e
+}
+
+// leaves reports whether the reply to a call passes through a location outside a region.
+func (s *Scopes) leaves(c *Call, info regional.Info) bool {
+	return !info.Member || c.via != "" && !slices.Contains(info.Locations, c.via)
+}
+
+// parentOf returns the fabric that has the definitions for f: its parent, or f itself.
+func parentOf(f *fabric.Fabric) *fabric.Fabric {
+	if f == nil || f.Scope.Region == "" {
+		return f
+	}
+	return f.Scope.Parent()
+}
+
+// Parent returns the same caller in the parent, for reading. Outside a region it returns c.
+func (s *Scopes) Parent(c *Call) *Call {
+	if c.Fabric == nil || c.Fabric.Scope.Region == "" {
+		return c
+	}
+	return &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: parentOf(c.Fabric),
+		inFunction: c.inFunction, forwarded: c.forwarded, via: c.via}
+}
+
+// regionalCaller is what a call takes along into a region.
+type regionalCaller struct {
+	Identity                 access.Identity
+	Session, Consistency     string
+	Idempotency              string
+	Via                      string
+	Unrestricted, InFunction bool
+}
+
+func (s *Scopes) callerOf(c *Call) regionalCaller {
+	return regionalCaller{Identity: c.Identity, Session: c.token, Consistency: c.consistency, Idempotency: c.Idempotency, Via: c.via,
+		Unrestricted: c.Rights == nil, InFunction: c.inFunction}
+}
+
+// Enter returns the same caller in a region of this location, once that has what the session has seen. It does not apply the region's policy.
+func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error) {
+	info, err := s.Find(c, name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Member {
+		return nil, s.Outside(c, info)
+	}
+	in := regional.Inbound{Ref: s.ref(c, name), From: s.location}
+	if in.Fabric, err = s.service.Regions.Open(ctx, in.Ref); err != nil {
+		return nil, AsError(err)
+	}
+	return s.resume(ctx, in, s.callerOf(c))
+}
+
+// Caller encodes the identity, the session and the consistency level of a call for Resume.
+func (s *Scopes) Caller(c *Call) []byte {
+	var b bytes.Buffer
+	_ = gob.NewEncoder(&b).Encode(s.callerOf(c)) // strings and booleans always encode
+	return b.Bytes()
+}
+
+// Resume is Enter at the member that a call of the directory has reached. The rights are those that this location knows.
+func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte) (*Call, error) {
+	var decoded regionalCaller
+	if err := gob.NewDecoder(bytes.NewReader(caller)).Decode(&decoded); err != nil {
+		return nil, Fail(BadParameter, "the caller of a regional call is malformed")
+	}
+	return s.resume(ctx, in, decoded)
+}
+
+func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regionalCaller) (*Call, error) {
+	c := &Call{Identity: caller.Identity, Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric,
+		Idempotency: caller.Idempotency, inFunction: caller.InFunction, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
+	info, err := s.Find(c, in.Region)
+	if err != nil {
+		return nil, err
+	}
+	c.outsider = in.Outsider || s.leaves(c, info)
+	e := &Envelope{Session: caller.Session, Consistency: caller.Consistency}
+	if err := s.bindParent(c); err != nil {
+		return nil, err
+	}
+	if err := s.awaitParent(ctx, s.Parent(c), e); err != nil {
+		return nil, err
+	}
+	if err := s.service.await(ctx, c, e); err != nil {
+		return nil, err
+	}
+	if caller.Unrestricted && caller.InFunction { // a function without roles has more rights than its caller
+		c.Rights = effectiveRights(c, nil)
+		return c, nil
+	}
+	return c, s.service.entitle(c)
+}
+
+// bindParent records the copy of the parent from which a regional call takes revocations, memberships and limits.
+func (s *Scopes) bindParent(c *Call) error {
+	if c.Fabric == nil || c.Fabric.Scope.Region == "" {
+		return nil
+	}
+	if c.parent = parentOf(c.Fabric); !c.parent.Here() {
+		return Fail(ReadOnly, "fabric %q is being copied to this location: repeat the request", parentName(c.FabricName))
+	}
+	return nil
+}
+
+// awaitParent waits until the parent has what the session has seen of it. Other levels apply only to the scope that answers.
+func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) error {
+	l, err := parseLevel(e.Consistency)
+	if err != nil || !l.session || e.Session == "" {
+		return err
+	}
+	own, others, err := session.Parse(e.Session, parent.Tenant, parent.FabricName)
+	if err != nil {
+		return err
+	}
+	if others.Floor() > parent.Fabric.Watermark() {
+		if err := s.awaitParentFloor(ctx, parent, others); err != nil {
+			return err
+		}
+	}
+	return orNil(parent.Fabric.Await(ctx, own))
+}
+
+func (s *Scopes) awaitParentFloor(ctx context.Context, parent *Call, others session.Others) error {
+	if s.service.Routes.Runs(parent.Tenant, parent.FabricName) {
+		return awaitFloor(ctx, s.service, &Call{Tenant: parent.Tenant, FabricName: parent.FabricName, Fabric: parent.Fabric, others: others})
+	}
+	for others.Floor() > parent.Fabric.Watermark() { // a followed copy cannot ask other locations
+		if !s.pause(ctx) {
+			return Fail(DeadlineExceeded, "the session has used too many fabrics and regions to say what it has seen of this one; use Selvedge-Consistency: eventual")
+		}
+	}
+	return nil
+}
+
+// open returns the local copy of the call's scope. The name of the region is empty for the parent.
+func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric, error) {
+	if name == "" {
+		return s.service.planet.Fabric(c.Tenant, c.FabricName)
+	}
+	info, err := s.Find(c, name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Member {
+		return nil, s.Outside(c, info)
+	}
+	return s.service.Regions.Open(ctx, s.ref(c, name))
+}
+
+// Serve lets a gateway answer the requests that are sent to this location's regions.
+func (s *Scopes) Serve(serve func(context.Context, *forwarding.Request) *forwarding.Reply) {
+	if s.service.Regions != nil {
+		s.members.Serve(serve)
+	}
+}
+
+// Send runs a part of a request in a region, here or at another member, under the region's policy. It may be called concurrently.
+func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
+	c := r.Call
+	info, err := s.Find(c, name)
+	if err != nil {
+		return nil, err
+	}
+	if s.leaves(c, info) && !mayLeave(info.Outside, r.Operation) || !info.Member && len(part.Body) > forwarding.MaxRequest {
+		return nil, s.Outside(c, info)
+	}
+	to := forwarding.Destination{Ref: s.ref(c, name), Location: r.scope.location}
+	if key := http.Header(part.Header).Get("Idempotency-Key"); key != "" && !info.Member {
+		to.Key = c.Identity.Bearer() + "/" + key
+	}
+	reply, err := s.members.Send(ctx, to, part)
+	return reply, orNil(err)
+}
+
+// MergeSession adds the session of a part's reply to that of the call.
+func (s *Scopes) MergeSession(c *Call, token, lost string) {
+	c.others = c.others.With(token, c.Tenant, c.FabricName)
+	if lost != "" && !slices.Contains(c.lost, lost) {
+		c.lost = append(c.lost, lost)
+	}
+}

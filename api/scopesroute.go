@@ -1,0 +1,357 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/internal/textinput"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file is the part of the request path that chooses between a fabric and its regions. It runs before the choice of a machine.
+
+// Target is what the address of a request says about the rows that it concerns. Empty fields say nothing.
+type Target struct {
+	Collection, Key string
+	From            string // the vertex whose outgoing edges it lists
+	Lease           string // the cursor or transaction that it continues
+	Spreads         bool   // the gateway can split the request over the regions of a placed collection
+}
+
+// scopeChoice is how a request was routed.
+type scopeChoice struct {
+	chosen   bool
+	region   string // it exists
+	location string // has the cursor or transaction
+	redirect string // the region that a first attempt in the parent has named
+	global   bool   // the request is about one global collection
+}
+
+// errAtMember ends the attempt to run a request here. Request.runOrForward then sends it to a member of its region.
+var errAtMember = errors.New("the request runs at a member of its region")
+
+// scopeRouter chooses the scope of one request.
+type scopeRouter struct {
+	*Scopes
+	request *Request
+}
+
+func (r *Request) router() scopeRouter { return scopeRouter{&r.service.Scopes, r} }
+
+// scopeName returns the name of the fabric or region that the request runs in.
+func (e *Envelope) scopeName() string {
+	if e.Region != "" {
+		return region.FabricName(cmp.Or(e.Fabric, SystemFabric), e.Region)
+	}
+	return cmp.Or(e.Fabric, SystemFabric)
+}
+
+// applies reports whether there is anything to choose.
+func (s scopeRouter) applies() bool {
+	r := s.request
+	return r.Envelope.Region != "" || r.Operation.Regional != operation.InParent && s.Any(r.Call.Tenant, r.Envelope.Fabric)
+}
+
+// refuseHeader refuses a region for an operation that cannot run in one.
+func (s scopeRouter) refuseHeader() error {
+	if r := s.request; r.Envelope.Region != "" && !r.Operation.Regional.TakesRegion() {
+		return Fail(WrongScope, "%s does not run in a region", r.Operation.ID).WithHelp("Send it without `Selvedge-Region`. Definitions and rights belong to the whole fabric.")
+	}
+	return nil
+}
+
+// choose sets Envelope.Region to the region in which an authenticated request runs at this location, or returns errAtMember.
+func (s scopeRouter) choose() error {
+	if !s.applies() {
+		return nil
+	}
+	r := s.request
+	c, e := r.Call, r.Envelope
+	if err := s.refuseHeader(); err != nil {
+		return err
+	}
+	r.scope.chosen = true
+	resolver, err := s.openParent(r.context())
+	c.Fabric = nil // the caller opens the chosen scope
+	if err != nil {
+		return err
+	}
+	if e.Region, err = s.resolve(resolver); err != nil || e.Region == "" {
+		return err
+	}
+	return s.applyPolicy()
+}
+
+// openParent waits for the definitions that the session has seen. It authorises the caller first, so that a refused one
+// uploads nothing and learns no regions.
+func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, err error) {
+	r := s.request
+	c, e := r.Call, *r.Envelope
+	e.Region, e.Session, e.Durability = "", "", ""
+	if e.Consistency != "eventual" {
+		e.Consistency = ""
+	}
+	if err := s.service.openFabric(ctx, c, &e); err != nil {
+		return none, err
+	}
+	if err := s.awaitParent(ctx, c, r.Envelope); err != nil {
+		return none, err
+	}
+	if r.Envelope.Session != "" { // the wait may have brought new rights
+		if err := s.service.entitle(c); err != nil {
+			return none, err
+		}
+	}
+	coll, exists := c.Fabric.Collection(r.Target.Collection)
+	r.scope.global = exists && coll.Placement == nil && r.Envelope.Region == ""
+	if r.Operation.Scope != operation.OfNothing {
+		err = r.authorize(r.Operation, r.Resource)
+	}
+	return s.Resolver(c), err
+}
+
+// resolve returns the region of the request, or "" for the parent.
+func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
+	r := s.request
+	resolver.Named = cmp.Or(r.Envelope.Region, r.scope.redirect)
+	if r.Target.Lease == "" {
+		return s.resolveRows(resolver)
+	}
+	leased, location := lease.Place(r.Target.Lease)
+	if leased == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined {
+		return "", nil // a cursor over the aggregates of a region is in the parent
+	}
+	if resolver.Named != "" && resolver.Named != leased {
+		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.Named))
+	}
+	if p, _ := resolver.Placement(r.Target.Collection); p != nil && leased == "" {
+		return "", regional.NeedsRegion(r.Target.Collection)
+	}
+	resolver.Named, r.scope.location = leased, location
+	name, err := s.resolveRows(resolver)
+	if err == nil && name != leased {
+		err = Fail(WrongScope, "the transaction is for global collections, and cannot write region %s", name)
+	}
+	return name, err
+}
+
+func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
+	r := s.request
+	class, t := r.Operation.Regional, &r.Target
+	p, _ := resolver.Placement(t.Collection)
+	switch {
+	case class == operation.ByBatch, class == operation.ByDeclaration:
+		return s.resolveTransaction(resolver)
+	case p == nil, class == operation.Describes:
+		return resolver.Named, nil
+	case class == operation.Unclassified:
+		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
+	case class == operation.ByKey:
+		return resolver.Existing(p, t.Key)
+	case t.From != "" && p.Field() == "_from":
+		return resolver.OfValue(p, value.String(t.From))
+	case resolver.Named != "": // the region refuses rows of another one
+		return resolver.Named, nil
+	case class == operation.ByBody:
+		doc, err := s.readObject()
+		if err != nil {
+			return "", err
+		}
+		if !doc.IsNull() {
+			return resolver.New(p, "", doc)
+		}
+	}
+	if t.Spreads {
+		r.Placement = p
+		return "", nil
+	}
+	if r.Operation.ID == "listEdges" { // the local region would answer with a part of them
+		return "", regional.NeedsRegion(t.Collection)
+	}
+	return resolver.Implied(t.Collection, p)
+}
+
+func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, error) {
+	body, err := s.readObject()
+	if err != nil {
+		return "", err
+	}
+	if s.request.Operation.Regional == operation.ByBatch {
+		return resolver.Batch(body)
+	}
+	name, err := resolver.Declared(body)
+	if err != nil && resolver.Named == "" && s.request.Operation.ID == "runScript" {
+		return "", nil // its first regional key decides, see redirects
+	}
+	return name, err
+}
+
+// readObject returns the body, or null if that is no object.
+func (s scopeRouter) readObject() (value.Value, error) {
+	if s.request.Codec == nil {
+		return value.Null(), nil
+	}
+	encoded, err := s.request.Codec.Encode()
+	if err != nil {
+		return value.Null(), err
+	}
+	text := textinput.UTF8(encoded.Body)
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		return value.Null(), nil
+	}
+	body, err := value.Parse(text, value.Limits{Bytes: int(s.service.limits.BodyBytes)})
+	return body, orNil(err)
+}
+
+// mayLeave reports whether a policy lets the reply to an operation pass through a location outside the region.
+func mayLeave(policy region.Policy, op *operation.Spec) bool {
+	return policy == region.Forward || policy == region.Aggregates && op.Regional == operation.Counts
+}
+
+// applyPolicy decides where a request for Envelope.Region runs. A member decides again for a forwarded request, by its own copy of the policy.
+func (s scopeRouter) applyPolicy() error {
+	r := s.request
+	c, e := r.Call, r.Envelope
+	info, err := s.Find(c, e.Region)
+	if err != nil {
+		return err
+	}
+	r.scope.region, r.scope.global = info.Name, false
+	leaves := e.Routing.Outsider || s.leaves(c, info)
+	if leaves && !mayLeave(info.Outside, r.Operation) {
+		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
+			return s.Outside(c, info)
+		}
+		c.onlyRegion, e.Region = info.Name, ""
+		return nil
+	}
+	c.outsider = leaves
+	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
+	// Another machine would not know of a redirect, and would send the request back.
+	detours := r.scope.redirect != "" && r.Visit != nil
+	switch {
+	case info.Member && !detours && (r.scope.location == "" || r.scope.location == s.location || e.Routing.Regional):
+		return nil
+	case !e.Routing.Portable || e.Routing.Regional:
+		return s.Outside(c, info)
+	}
+	return cmp.Or(r.enterRoute(routing.Running), errAtMember) // the parent's machine remembers the idempotency keys
+}
+
+// choosePublic is choose for the caller of a public function.
+func (s scopeRouter) choosePublic() error {
+	c, e := s.request.Call, s.request.Envelope
+	if strings.Contains(e.Fabric, ".") {
+		return Fail(FunctionNotFound, "there is no such public function")
+	}
+	if c.via = e.Routing.From; e.Region == "" {
+		return nil
+	}
+	err := s.applyPolicy()
+	if err == nil {
+		c.FabricName = e.scopeName()
+	}
+	return err
+}
+
+// checkCollection refuses a regional request about a collection that the region does not store. A transaction may read global ones.
+func (s scopeRouter) checkCollection() error {
+	r := s.request
+	c, name := r.Call, r.Target.Collection
+	if c.parent == nil || name == "" {
+		return nil
+	}
+	if _, ok := c.Fabric.Collection(name); ok {
+		return nil
+	}
+	coll, ok := c.parent.Collection(name)
+	switch {
+	case !ok || c.open(name) != nil: // a verb must not create it in the region
+		return Fail(CollectionNotFound, "%s", quote(name))
+	case coll.Placement == nil && r.Target.Lease != "" && r.Operation.ReadOnly():
+		return nil
+	}
+	return regional.NotInRegion(name, c.Fabric.Scope.Region)
+}
+
+// redirects reports whether a query or a script has found, without any effect, that it belongs into a region. It then resets the request.
+func (s scopeRouter) redirects(err error) bool {
+	r := s.request
+	class := r.Operation.Regional
+	if class != operation.ByQuery && class != operation.ByDeclaration || r.Codec == nil || r.Envelope.Region != "" || r.Target.Lease != "" {
+		return false
+	}
+	e := AsError(err)
+	if e.Code != WrongScope || e.Region == "" || r.Codec.Status() != 0 {
+		return false
+	}
+	s.service.tenants.End(&r.Call.work)
+	*r.Call, r.scope.redirect = Call{}, e.Region
+	return true
+}
+
+// needsMember reports whether a request that has not run must go to another member. A new member may have no copy of its region yet.
+func (s scopeRouter) needsMember(err error) bool {
+	r := s.request
+	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.Portable || r.Envelope.Routing.Regional {
+		return false
+	}
+	return errors.Is(err, errAtMember) || AsError(err).Code == RegionUnreachable
+}
+
+// forward runs the request at a member of its region, and writes the reply.
+func (s scopeRouter) forward() error {
+	r := s.request
+	encoded, err := r.Codec.Encode()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.forwardContext()
+	defer cancel()
+	reply, err := s.Send(ctx, r, r.scope.region, encoded)
+	if err != nil {
+		return err
+	}
+	r.forwarded = true
+	r.Codec.WriteForwarded(reply)
+	return nil
+}
+
+// Private reports whether the request may concern regional rows. Logs and audit entries then omit its path and its client.
+// The tenant and the fabric are those of the address, because the request may have failed before they were checked.
+func (s *Scopes) Private(r *Request, tenant, fabricName string) bool {
+	op := r.Operation
+	switch {
+	case r.scope.region != "":
+		return true
+	case r.scope.global, !s.Any(cmp.Or(tenant, r.Call.Tenant), fabricName):
+		return false
+	case op == nil, op.Regional == operation.ByPath, op.Regional == operation.ByParts:
+		return true
+	}
+	return op.Regional != operation.InParent && (op.Data || !op.Fabric)
+}
+
+// redact removes from an audit entry what must stay in a region, because every location stores the audit log.
+func (s scopeRouter) redact(e AuditEntry) AuditEntry {
+	r := s.request
+	if !s.Private(r, r.Envelope.Tenant, e.Fabric) {
+		return e
+	}
+	e.Address, e.Subject = "", ""
+	if strings.Contains(e.Collection, ":") { // a key in the place of the collection
+		e.Collection = ""
+	}
+	if r.scope.region != "" {
+		e.Fabric = region.FabricName(cmp.Or(e.Fabric, SystemFabric), r.scope.region)
+	}
+	return e
+}

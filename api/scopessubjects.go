@@ -1,0 +1,151 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// This file applies the records of data subjects to reads, and lets requests wait for a move. Package fabric checks the writes.
+
+const (
+	moveWait   = 5 * time.Second
+	scopePause = 50 * time.Millisecond
+)
+
+// pause waits briefly. It returns false if too little time is left for another attempt.
+func (s *Scopes) pause(ctx context.Context) bool {
+	if end, ok := ctx.Deadline(); ok && end.Sub(time.UnixMilli(env.RealClock().WallMs())) < 3*scopePause {
+		return false
+	}
+	return env.Sleep(ctx, s.service.clock, scopePause) == nil
+}
+
+// runVerb runs the verb, and repeats it while it meets a moving subject.
+func (s scopeRouter) runVerb(verb Verb) error {
+	r := s.request
+	if r.Call.parent == nil {
+		return verb(r.context(), r)
+	}
+	for end := s.service.Monotonic() + moveWait; ; {
+		err := s.runChecked(verb)
+		again := err != nil && AsError(err).Code == SubjectMoving && s.repeatable() && s.service.Monotonic() < end
+		if again {
+			r.Call.work.Wait(r.context(), func() { again = s.pause(r.context()) })
+		}
+		if !again {
+			return err
+		}
+		if err := r.Recheck(); err != nil {
+			return err
+		}
+	}
+}
+
+// repeatable reports whether the verb fails as a whole, and would see a later state if it ran again.
+func (s scopeRouter) repeatable() bool {
+	r := s.request
+	switch r.Operation.Regional {
+	case operation.ByKey, operation.ByBody, operation.ByBatch, operation.ByDeclaration:
+	default:
+		if !r.Operation.ReadOnly() {
+			return false
+		}
+	}
+	return r.Call.joined == nil && r.Codec != nil && r.Codec.Status() == 0
+}
+
+func (s scopeRouter) runChecked(verb Verb) error {
+	r := s.request
+	if r.Operation.ReadOnly() || r.Call.Idempotency == "" { // a repeated write gets its first reply, or the client would repeat it under the new name
+		if err := s.checkSubject(); err != nil {
+			return err
+		}
+	}
+	err := verb(r.context(), r)
+	if err != nil && AsError(err).Code == DocumentNotFound { // the subject may have been closed since the check
+		return cmp.Or(s.checkSubject(), err)
+	}
+	return err
+}
+
+// checkSubject checks the subject that the address names.
+func (s scopeRouter) checkSubject() error {
+	c, t := s.request.Call, &s.request.Target
+	if t.Key == "" || c.joined != nil || !c.exists(t.Collection) {
+		return nil
+	}
+	v := c.Fabric.View()
+	defer shut(v)
+	return checkReadKey(c.Fabric.Scope, v, t.Collection, t.Key)
+}
+
+// checkReadKey refuses to read a key of a placed collection outside its region, or while its subject is moving or closed.
+func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) error {
+	coll, ok := v.Collection(collection)
+	if !ok || coll.Placement == nil {
+		return nil
+	}
+	name, regionalKey := region.OfKey(key)
+	switch {
+	case scope.Region == "":
+		e := regional.NeedsRegion(collection)
+		e.Region = name
+		return e
+	case regionalKey && name != scope.Region:
+		return Fail(WrongScope, "the key belongs to region %s, but the request or its transaction is for region %s", name, scope.Region)
+	}
+	return orNil(scope.CheckSubject(v, key))
+}
+
+// failsOneKey reports whether an error of checkReadKey leaves the other keys of a request readable.
+func failsOneKey(err error) bool {
+	if err == nil {
+		return false
+	}
+	code := AsError(err).Code
+	return code == SubjectErased || code == SubjectMoved || code == WrongScope
+}
+
+// refusePlaced refuses to read a placed collection in the parent, where it would seem empty.
+func refusePlaced(f *fabric.Fabric, collection string) error {
+	if coll, ok := f.Collection(collection); ok && coll.Placement != nil && f.Scope.Region == "" {
+		return regional.NeedsRegion(collection)
+	}
+	return nil
+}
+
+// checkScope refuses a collection that a transaction cannot use in its scope.
+func (j *joined) checkScope(collection string, write bool) error {
+	coll, stored := j.state.Tx().View().Collection(collection)
+	if j.scope.Region == "" && stored && coll.Placement != nil {
+		return regional.NeedsRegion(collection)
+	}
+	if j.scope.Region == "" || stored {
+		return nil
+	}
+	if parent := j.scope.Parent(); parent != nil {
+		if coll, ok := parent.Collection(collection); ok && (write || coll.Placement != nil) {
+			return regional.NotInRegion(collection, j.scope.Region)
+		}
+	}
+	return nil
+}
+
+// noteRegion remembers the region of a row that a transaction in the parent could not use, so that a script can start again there.
+func (j *joined) noteRegion(collection, key string, w *fabric.Write) {
+	coll, ok := j.state.Tx().View().Collection(collection)
+	switch {
+	case !ok || coll.Placement == nil || j.scope.Region != "" || j.wanted != "":
+	case w != nil:
+		j.wanted, _ = coll.Placement.Target(key, w.Document) // a malformed row names no region
+	default:
+		j.wanted, _ = region.OfKey(key)
+	}
+}

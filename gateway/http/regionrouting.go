@@ -1,0 +1,129 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/gateway/openapi"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// rowAddress says where the address of a route names rows. A segment that it lacks is beyond every path.
+type rowAddress struct{ collection, key, region int }
+
+func rowAddressOf(o *openapi.Operation) rowAddress {
+	segment := func(parameter string, applies bool) int {
+		if at := slices.Index(strings.Split(o.Path, "/"), parameter); at > 0 && applies {
+			return at - 1
+		}
+		return mostSegments
+	}
+	return rowAddress{segment("{collection}", true), segment("{key}", o.Regional == operation.ByKey), segment("{region}", o.Regional == operation.ByPath)}
+}
+
+// target reads what the request path needs to choose a region.
+func (a rowAddress) target(q *request) api.Target {
+	o := q.operation
+	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Spreads: o.spread != nil}
+	if t.Collection == "" && (o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts") {
+		t.Collection = q.query.get("collection")
+	}
+	if o.ID == "listEdges" && q.query.get("direction") == "out" {
+		t.From = q.query.get("vertex")
+	}
+	if o.lease >= 0 && o.forwardable {
+		t.Lease = q.path.at(o.lease)
+	} else if o.Transaction == operation.TxJoined {
+		t.Lease = q.api.Transaction
+	}
+	return t
+}
+
+// namedRegion returns the region that the request names, or "".
+func (a rowAddress) namedRegion(q *request) (string, error) {
+	if q.relay != nil && q.relay.request.Region != "" {
+		return q.relay.request.Region, nil
+	}
+	name := q.path.at(a.region)
+	if q.operation.Class == operation.Streams { // a browser cannot set their headers
+		name = q.query.choice("region")
+	}
+	for _, other := range q.hr.Header[region.Header] {
+		if name = cmp.Or(name, other); name != other {
+			return "", api.Fail(api.WrongScope, "the request names two regions, %s and %s", quote(name), quote(other))
+		}
+	}
+	return name, nil
+}
+
+// movedLocation returns the address of the request's row under the new name of its subject, or "" if the path names no row.
+func (a rowAddress) movedLocation(q *request, movedTo string) string {
+	key := q.path.at(a.key)
+	subject, ok := region.SubjectOf(key)
+	if !ok || q.api.Transaction != "" || q.header(region.Header) != "" { // the client would follow it with the old region
+		return ""
+	}
+	segments := slices.Clone(q.path.seg[:q.path.n])
+	segments[a.key] = movedTo + key[len(subject):]
+	prefix := "/_tenant/" + q.call.Tenant + "/_fabric/" + cmp.Or(q.path.fabric, api.SystemFabric) + "/_api/"
+	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
+}
+
+// regionRelay carries requests to and from the members of regions.
+type regionRelay struct {
+	server *Server
+	scopes *api.Scopes
+}
+
+// serve answers on the machine that runs the region. The sender has checked the host and throttled the password, as an owner does.
+func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *forwarding.Reply {
+	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
+}
+
+// ask runs a part of a request in a region, and adds the part's session to that of the request. It may be called concurrently, within
+// api.WaitForClient, because the part needs a turn of its own.
+func (r regionRelay) ask(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
+	if q.redeemed != "" {
+		signed := *part
+		signed.Header = http.Header(part.Header).Clone()
+		signed.Header["Authorization"], part = []string{q.redeemed}, &signed
+	}
+	reply, err := r.scopes.Send(ctx, &q.api, name, part)
+	if err != nil {
+		return nil, err
+	}
+	h := http.Header(reply.Header)
+	q.partsMu.Lock()
+	defer q.partsMu.Unlock()
+	r.scopes.MergeSession(&q.call, h.Get(sessionHeader), h.Get(sessionLostHeader))
+	return reply, nil
+}
+
+// withheld stands in logs for the path and the client of a request that may concern regional rows.
+const withheld = "(regional)"
+
+// logged returns the path and the client of a request for a log.
+func (r regionRelay) logged(q *request) (path, client string) {
+	p := q.path
+	if p.n == 0 { // it was answered before routing
+		_ = p.cut(q.hr.URL) // a malformed path has its prefix all the same
+	}
+	if r.scopes.Private(&q.api, p.tenant, p.fabric) {
+		return withheld, withheld
+	}
+	return q.hr.URL.Path, q.hr.RemoteAddr
+}
+
+// loggedPath is logged for a request whose state is lost.
+func (r regionRelay) loggedPath(hr *http.Request) string {
+	path, _ := r.logged(&request{hr: hr, api: api.Request{Call: new(api.Call)}})
+	return path
+}
