@@ -34,7 +34,7 @@ func (c *Call) keyValue(collection string) error {
 	if err := c.open(collection); err != nil {
 		return err
 	}
-	got, ok := c.Fabric.Collection(collection)
+	got, ok := parentOf(c.Fabric).Collection(collection)
 	if !ok {
 		return Fail(CollectionNotFound, "%s", quote(collection))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -23,6 +24,7 @@ type Target struct {
 	Collection, Key string
 	From            string // the vertex whose outgoing edges it lists
 	Lease           string // the cursor or transaction that it continues
+	Region          string // a parameter that stands for the header; a fabric without regions does not know it
 	Spreads         bool   // the gateway can split the request over the regions of a placed collection
 }
 
@@ -57,7 +59,7 @@ func (e *Envelope) scopeName() string {
 // applies reports whether there is anything to choose.
 func (s scopeRouter) applies() bool {
 	r := s.request
-	return r.Envelope.Region != "" || r.Operation.Regional != operation.InParent && s.Any(r.Call.Tenant, r.Envelope.Fabric)
+	return r.Envelope.Region != "" || (r.Operation.Regional != operation.InParent || r.Target.Region != "") && s.Any(r.Call.Tenant, r.Envelope.Fabric)
 }
 
 // refuseHeader refuses a region for an operation that cannot run in one.
@@ -75,6 +77,9 @@ func (s scopeRouter) choose() error {
 	}
 	r := s.request
 	c, e := r.Call, r.Envelope
+	if e.Region = cmp.Or(e.Region, r.Target.Region); e.Region != cmp.Or(r.Target.Region, e.Region) {
+		return Fail(WrongScope, "the request names two regions, %s and %s", quote(e.Region), quote(r.Target.Region))
+	}
 	if err := s.refuseHeader(); err != nil {
 		return err
 	}
@@ -269,7 +274,7 @@ func (s scopeRouter) checkCollection() error {
 	if c.parent == nil || name == "" {
 		return nil
 	}
-	if _, ok := c.Fabric.Collection(name); ok {
+	if coll, ok := c.Fabric.Collection(name); ok && holdsRegionalRows(coll) {
 		return nil
 	}
 	coll, ok := c.parent.Collection(name)
@@ -280,6 +285,11 @@ func (s scopeRouter) checkCollection() error {
 		return nil
 	}
 	return regional.NotInRegion(name, c.Fabric.Scope.Region)
+}
+
+// holdsRegionalRows reports whether a collection of a region is open to requests. Those of the system have definitions.
+func holdsRegionalRows(coll *fabric.Collection) bool {
+	return coll.Placement != nil || !strings.HasPrefix(coll.Name, "_")
 }
 
 // redirects reports whether a query or a script has found, without any effect, that it belongs into a region. It then resets the request.

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
@@ -78,12 +79,16 @@ func (s scopeRouter) runChecked(verb Verb) error {
 // checkSubject checks the subject that the address names.
 func (s scopeRouter) checkSubject() error {
 	c, t := s.request.Call, &s.request.Target
-	if t.Key == "" || c.joined != nil || !c.exists(t.Collection) {
+	key := t.Key
+	if _, vertex, _ := strings.Cut(t.From, "/"); strings.HasPrefix(vertex, c.Fabric.Scope.Region+":") {
+		key = vertex
+	}
+	if key == "" || c.joined != nil || !c.exists(t.Collection) {
 		return nil
 	}
 	v := c.Fabric.View()
 	defer shut(v)
-	return checkReadKey(c.Fabric.Scope, v, t.Collection, t.Key)
+	return checkReadKey(c.Fabric.Scope, v, t.Collection, key)
 }
 
 // checkReadKey refuses to read a key of a placed collection outside its region, or while its subject is moving or closed.
@@ -127,7 +132,7 @@ func (j *joined) checkScope(collection string, write bool) error {
 	if j.scope.Region == "" && stored && coll.Placement != nil {
 		return regional.NeedsRegion(collection)
 	}
-	if j.scope.Region == "" || stored {
+	if j.scope.Region == "" || stored && holdsRegionalRows(coll) {
 		return nil
 	}
 	if parent := j.scope.Parent(); parent != nil {

@@ -25,6 +25,7 @@ func TestRegions(t *testing.T) {
 		})
 	}
 	run("settings", regionsSettings)
+	run("routing", regionsRouting)
 	run("calls", regionsCalls)
 	run("members", regionsMembers)
 }

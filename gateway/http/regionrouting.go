@@ -32,7 +32,7 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 // target reads what the request path needs to choose a region.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
-	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Spreads: o.spread != nil}
+	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: o.spread != nil}
 	if t.Collection == "" && (o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts") {
 		t.Collection = q.query.get("collection")
 	}
@@ -47,15 +47,12 @@ func (a rowAddress) target(q *request) api.Target {
 	return t
 }
 
-// namedRegion returns the region that the request names, or "".
+// namedRegion returns the region that the header or the path names, or "".
 func (a rowAddress) namedRegion(q *request) (string, error) {
 	if q.relay != nil && q.relay.request.Region != "" {
 		return q.relay.request.Region, nil
 	}
 	name := q.path.at(a.region)
-	if q.operation.Class == operation.Streams { // a browser cannot set their headers
-		name = q.query.choice("region")
-	}
 	for _, other := range q.hr.Header[region.Header] {
 		if name = cmp.Or(name, other); name != other {
 			return "", api.Fail(api.WrongScope, "the request names two regions, %s and %s", quote(name), quote(other))
@@ -68,7 +65,7 @@ func (a rowAddress) namedRegion(q *request) (string, error) {
 func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	key := q.path.at(a.key)
 	subject, ok := region.SubjectOf(key)
-	if !ok || q.api.Transaction != "" || q.header(region.Header) != "" { // the client would follow it with the old region
+	if !ok || q.api.Transaction != "" || q.header(region.Header) != "" || q.api.Target.Region != "" { // the client would follow it with the old region
 		return ""
 	}
 	segments := slices.Clone(q.path.seg[:q.path.n])

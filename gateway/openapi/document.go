@@ -109,7 +109,7 @@ func (d *document) operation(o *Operation) (tree, error) {
 	}
 	if o.Regional.TakesRegion() {
 		parameters = append(parameters, tree{"$ref": "#/components/parameters/" + regionHeader.id})
-		if o.Class == operation.Streams {
+		if o.Fabric {
 			parameters = append(parameters, tree{"$ref": "#/components/parameters/" + regionQuery.id})
 		}
 	}

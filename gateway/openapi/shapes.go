@@ -19,7 +19,7 @@ var common = []parameter{
 // The parameters of operations that can run in a region.
 var (
 	regionHeader = parameter{"Region", "header", "Selvedge-Region", "The region of the fabric in which the request runs. A regional key makes it unnecessary."}
-	regionQuery  = parameter{"RegionOfStream", "query", "region", "The same as Selvedge-Region, for clients that cannot set headers."}
+	regionQuery  = parameter{"RegionInQuery", "query", "region", "The same as Selvedge-Region, for clients that cannot set headers."}
 )
 
 // parameterTexts describes parameters of paths and those behind the question mark.

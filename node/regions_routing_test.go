@@ -1,0 +1,241 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// routedFabric has the regions eu (fra and lon), which forwards, and us (nyc), which lets only aggregates leave.
+type routedFabric struct{ regionFabric }
+
+// expect checks the status of a request and a part of its reply. The request is "LOCATION METHOD PATH BODY".
+func (f routedFabric) expect(status int, text, request string, header ...string) regionReply {
+	f.t.Helper()
+	parts := append(strings.SplitN(request, " ", 4), "")
+	reply := f.send(parts[0], parts[1], parts[2], parts[3], header...)
+	if reply.status != status || !strings.Contains(reply.body, text) {
+		f.t.Errorf("%s %.40q: %d %s, want %d with %s", request, header, reply.status, reply.body, status, text)
+	}
+	return reply
+}
+
+func regionsRouting(t *testing.T, p *regionPlanet) {
+	regions := euAndUS("forward")
+	regions[1].Outside = "aggregates"
+	f := routedFabric{p.fabric(t, "routing", regions...)}
+	for _, spec := range []string{`"people","placement":{"by":"region"}`, `"visits","placement":{"here":["us"]}`, `"products"`,
+		`"likes","type":3,"placement":{"by":"_from"}`} {
+		f.want(200, "fra", "POST", "/collection", `{"name":`+spec+`}`)
+	}
+	f.expect(200, "", `fra POST /kv/carts {"placement":{"by":"_key"}}`)
+	f.expect(200, "", `fra POST /kv/settings`)
+	f.expect(202, "", `fra PUT /kv/settings/value {"_key":"tax","value":19}`)
+	f.expect(202, "", `fra POST /document/products {"_key":"pen","team":"red"}`)
+	f.expect(202, "", `fra POST /graph {"name":"g","edgeDefinitions":[{"collection":"likes","from":["people"],"to":["people","products"]}]}`)
+	f.settle()
+	f.rows()
+	f.refusals()
+	f.graphs()
+	f.transactions()
+	f.rights()
+	f.subjects()
+}
+
+func (f routedFabric) rows() {
+	made := f.expect(202, `"eu:ana"`, `nyc POST /document/people {"_key":"ana","region":"eu","team":"red"}`)
+	if to := made.header.Get("Location"); !strings.Contains(to, "/routing/_api/") {
+		f.t.Errorf("Location: %s", to)
+	}
+	for _, location := range []string{"fra", "lon", "nyc"} {
+		for _, route := range []string{"document", "why", "provenance"} {
+			f.expect(200, "", location+" GET /"+route+"/people/eu:ana", "Selvedge-Session", made.header.Get("Selvedge-Session"))
+		}
+	}
+	f.expect(202, `"us:bob"`, `nyc POST /document?collection=people {"_key":"bob","region":"us"}`)
+	f.expect(202, `"us:`, `nyc POST /document/visits {}`)
+	f.expect(200, `"count":1`, `fra GET /collection/people/count?region=us`)
+	first := f.expect(202, "", `nyc POST /document/people {"region":"eu"}`, "Idempotency-Key", "k", "Selvedge-Durability", "2")
+	f.expect(202, first.body, `nyc POST /document/people {"region":"eu"}`, "Idempotency-Key", "k")
+	f.expect(202, "", `fra PUT /kv/carts/value {"_key":"eu:ana","value":7}`, region.Header, "eu")
+	f.expect(200, `"value":7`, `fra GET /kv/carts/value/eu:ana`)
+
+	cursor := f.expect(201, `"hasMore":true`, `nyc POST /cursor {"query":"FOR i IN 1..4 RETURN i","batchSize":1}`, region.Header, "eu").field("id").Str()
+	for i, location := range []string{"nyc", "fra", "lon"} {
+		f.expect(200, fmt.Sprintf("[%d]", i+2), location+" PUT /cursor/"+cursor)
+	}
+	job := f.expect(202, "", `nyc GET /document/people/eu:ana`, "X-C8-Async", "store").header.Get("X-C8-Async-Id")
+	eventually(f.t, "the job ends", func() bool { return f.send("nyc", "GET", "/job/"+job, "").status == 200 })
+	f.expect(200, "eu:ana", "nyc PUT /job/"+job)
+	f.expect(200, `"count":2`, "nyc POST /batch --x\r\n\r\nGET /collection/people/count\r\n--x--", region.Header, "eu")
+
+	created := f.expect(200, "", `nyc POST /collection {"name":"late","placement":{"by":"region"}}`)
+	f.expect(202, "", `lon POST /document/late {"region":"eu"}`, "Selvedge-Session", created.header.Get("Selvedge-Session"))
+}
+
+func (f routedFabric) refusals() {
+	f.expect(421, `"region":"us","urls":["`+f.planet.Node("nyc").URL(), `fra GET /document/people/us:bob`)
+	f.expect(421, "aggregates", `fra POST /document/people {"region":"us"}`)
+	f.expect(421, "cannot be forwarded", `nyc GET /changes?collection=people&region=eu`)
+	f.expect(421, "cannot be forwarded", `nyc GET /mesh`, region.Header, "eu")
+	f.expect(200, "lon", `fra GET /mesh`, region.Header, "eu")
+	f.expect(404, "region-not-found", `fra POST /document/people {"region":"mars"}`)
+	f.expect(400, "bad-key", `fra GET /document/people/ana`)
+	f.expect(400, "placed by region", `fra POST /document/people {}`)
+	f.expect(400, "location fra is in none", `fra POST /document/visits {}`)
+	f.expect(400, "wrong-scope", `fra DELETE /collection/people?region=eu`)
+	for _, request := range []string{`GET /document/people/us:bob`, `POST /document/people {"region":"us"}`, `GET /document/products/pen`,
+		`POST /document/visits {}`, `POST /collection {"name":"x"}`, `POST /document/_graphs {}`, `GET /version`} {
+		f.expect(400, "wrong-scope", "fra "+request, region.Header, "eu")
+	}
+	regionFabric{f.t, f.planet, "routing.eu"}.want(404, "fra", "GET", "/document/people/eu:ana", "")
+
+	// A location that still knows an older policy sends the request, and the member refuses it.
+	reply, err := forwarding.NewRegions(f.directory("fra"), "fra", env.RealClock()).Send(within(f.t), forwarding.Destination{Ref: f.ref("us")},
+		&forwarding.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
+	if f.must(err); reply.Status != 421 {
+		f.t.Errorf("the member answers an outsider: %s", reply.Body)
+	}
+}
+
+func (f routedFabric) graphs() {
+	f.expect(202, "eu:eve", `fra POST /graph/g/vertex/people {"_key":"eve","region":"eu"}`)
+	edge := f.expect(202, "eu:eve:", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"products/pen"}`).field("edge._key").Str()
+	f.expect(400, "region us", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"people/us:bob"}`)
+	f.expect(200, edge, `fra GET /edges/likes?vertex=people/eu:eve&direction=out`)
+	f.expect(400, "wrong-scope", `fra GET /edges/likes?vertex=products/pen`)
+	f.expect(400, "wrong-scope", `fra DELETE /graph/g/vertex/products/pen`)
+	f.expect(202, "", `fra DELETE /graph/g/vertex/people/eu:eve`)
+	f.expect(404, "", `fra GET /graph/g/edge/likes/`+edge)
+}
+
+func (f routedFabric) transactions() {
+	const batch = `nyc POST /batch/atomic {"operations":[{"op":"update","collection":"people","key":"eu:ana","document":{"n":1}},`
+	f.expect(202, "", batch+`{"op":"kvset","collection":"carts","key":"eu:ana","value":8}]}`)
+	f.expect(400, `region eu and \"people\" in region us`, batch+`{"op":"remove","collection":"people","key":"us:bob"}]}`)
+	f.expect(400, `global collection \"products\"`, batch+`{"op":"insert","collection":"products","document":{}}]}`)
+	f.settle()
+
+	const begin = `nyc POST /transaction/begin {"collections":{"write":"people","read":["products"]}}`
+	f.expect(400, region.Header, begin)
+	f.expect(201, ".us.nyc", `nyc POST /transaction/begin {"collections":{"write":["visits"]}}`)
+	in := []string{"X-Gdn-Trxid", f.expect(201, "", begin, region.Header, "eu").field("result.id").Str()}
+	f.expect(202, "", `nyc PATCH /document/people/eu:ana {"n":2}`, in...)
+	for path, text := range map[string]string{"document/people/eu:ana": `"n":2`, "document/products/pen": "red", "collection/products/count": `"count":1`,
+		"export/products": "red", "kv/settings/value/tax": "19", "kv/settings/keys": "tax", "kv/settings/count": `"count":1`} {
+		f.expect(200, text, "nyc GET /"+path, in...)
+	}
+	f.expect(400, "wrong-scope", `nyc POST /document/products {}`, in...)
+	f.expect(400, "region us", `nyc GET /document/people/us:bob`, in...)
+	f.expect(200, "committed", `nyc PUT /transaction/`+in[1])
+	in[1] = f.expect(201, "", `fra POST /transaction/begin`).field("result.id").Str()
+	f.expect(400, "when it begins", `fra GET /document/people/eu:ana`, in...)
+	f.settle()
+
+	script := func(code string) string {
+		return fmt.Sprintf(`nyc POST /transaction {"action":%q}`, "function () { const db = require('@arangodb').db; "+code+" }")
+	}
+	f.expect(200, `"red2"`, script(`return db.products.document('pen').team + db.people.document('eu:ana').n`))
+	f.expect(200, `"us:cy"`, script(`return db.people.insert({_key: 'cy', region: 'us'})._key`))
+	f.expect(400, "wrong-scope", script(`db.people.remove('us:cy'); db.people.remove('eu:ana')`))
+	f.expect(400, "wrong-scope", script(`db.products.remove('pen'); db.people.remove('us:cy')`))
+	f.expect(400, "wrong-scope", script(`return db.people.count()`))
+	f.expect(200, "", `nyc GET /document/people/us:cy`)
+}
+
+func (f routedFabric) rights() {
+	const role = `fra PUT /role/mate {"collections":{"people":["read"]},"rows":{"people":"d.team IN @teams"},` +
+		`"memberships":{"teams":{"collection":%q,"where":{"_key":"@user"},"select":"team"}}}`
+	f.expect(400, "placed", fmt.Sprintf(role, "people"))
+	f.expect(200, "", fmt.Sprintf(role, "products"))
+	as := []string{"Authorization", "bearer " + f.expect(201, "", `fra POST /ticket {"roles":["mate"],"attributes":{"user":"pen"}}`).field("ticket").Str()}
+	f.settle()
+	f.expect(200, "", `nyc GET /document/people/eu:ana`, as...)
+	f.expect(404, "document-not-found", `nyc GET /document/people/us:bob`, as...)
+	f.expect(404, "collection-not-found", `fra GET /kv/carts/value/us:bob`, as...)
+	f.expect(403, "", `fra DELETE /document/people/us:bob`, as...)
+	f.expect(200, "", `fra PUT /subject-limits {"streams":1}`)
+	f.expect(201, "", `fra POST /transaction/begin?region=eu`, as...)
+	f.expect(429, "", `fra POST /transaction/begin?region=eu`, as...)
+	f.expect(200, "", `fra POST /ticket/revoke {"subject":"pen"}`)
+	f.expect(401, "revoked", `fra GET /document/people/eu:ana`, as...)
+	f.expect(401, "", `fra DELETE /document/people/us:bob`, "Authorization", "apikey demo.root.wrong")
+
+	refusals := 0
+	for _, entry := range (regionFabric{f.t, f.planet, "_system"}).want(200, "fra", "GET", "/audit?operation=removeDocument", "").field("result").Items() {
+		if text := string(value.AppendJSON(nil, entry)); strings.Contains(text, `"routing"`) {
+			if refusals++; strings.Contains(text, "us:bob") || strings.Contains(text, "127.0.0.1") {
+				f.t.Errorf("audit entry: %s", text)
+			}
+		}
+	}
+	if refusals != 2 {
+		f.t.Errorf("%d refusals were audited, want 2", refusals)
+	}
+}
+
+// subjects writes records that name no work, so that no move or erasure changes them.
+func (f routedFabric) subjects() {
+	us := f.open("nyc", "us")
+	f.must(reserved.Ensure(within(f.t), us, reserved.Subjects))
+	for subject, record := range map[string]string{"us:moving": `{"state":"moving"}`, "us:moved": `{"state":"closed","to":"eu:new"}`, "us:erased": `{"state":"closed"}`} {
+		write := fabric.NewWrite(fabric.Upsert, reserved.Subjects, region.RecordKey(subject), value.Lazy([]byte(record)))
+		_, err := us.Commit(within(f.t), fabric.Transaction{Writes: []fabric.Write{write}})
+		f.must(err)
+	}
+	for _, request := range []string{"GET /document/people/%s", "GET /why/people/%s", "DELETE /kv/carts/value/%s:x", "GET /edges/likes?direction=out&vertex=people/%s",
+		`POST /document/people {"_key":"%s","region":"us"}`} {
+		f.expect(410, "subject-erased", "nyc "+fmt.Sprintf(request, "us:erased"))
+		f.expect(308, `"movedTo":"eu:new"`, "nyc "+fmt.Sprintf(request, "us:moved"))
+	}
+	if to := f.expect(308, "", "nyc GET /kv/carts/value/us:moved:x").header.Get("Location"); !strings.HasSuffix(to, "/routing/_api/kv/carts/value/eu:new:x") {
+		f.t.Errorf("Location: %s", to)
+	}
+	f.expect(200, "subject-erased", `nyc PUT /document/people?onlyget=true&region=us ["us:bob","us:erased"]`)
+	eventually(f.t, "a read gives up on a moving subject", func() bool {
+		return f.send("nyc", "GET", "/document/people/us:moving", "", "Selvedge-Deadline", "300ms").field("errorCode").Str() == "subject-moving"
+	})
+}
+
+// The body chooses the region, and so the machine, after one machine has read it.
+func TestRegionalRequestsFindTheirMachine(t *testing.T) {
+	t.Parallel()
+	g, outsider := withOtherLocation(t, 0, 1)
+	owner := g.owner(0, 1)
+	shop := g.client(owner).InFabric("shop")
+	eventually(t, "the region is created", func() bool {
+		_, err := client.Regions{Client: shop}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+		return err == nil
+	})
+	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
+	g.must(err)
+	doc := map[string]string{"region": "eu", "text": strings.Repeat("x", 10_000)}
+	eventually(t, "the outsider knows the collection", func() bool {
+		_, err := outsider.Insert(within(t), "people", doc, client.WriteOptions{})
+		return err == nil
+	})
+	for _, regionAt := range []int{1 - owner, owner} {
+		g.moveFabric("shop.eu", regionAt)
+		g.moveFabric("shop", 1-regionAt)
+		for _, c := range []*client.Client{shop, g.client(1 - owner).InFabric("shop"), outsider} {
+			made, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
+			g.must(err)
+			_, err = c.Get(within(t), "people", made.Key, new(map[string]any))
+			g.must(err)
+			tx, err := c.InRegion("eu").Begin(within(t), client.TransactionOptions{Write: []string{"people"}})
+			g.must(err)
+			_, err = tx.Insert(within(t), "people", doc, client.WriteOptions{})
+			g.must(err)
+			g.must(tx.Commit(within(t)))
+		}
+	}
+}
