@@ -54,7 +54,7 @@ func (r idempotentCall) find(c *Call) ([]byte, error) {
 	}
 	result, kept := content.Get("result")
 	if !kept {
-		return nil, Fail(IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept: read the data instead", maxReplyBytes)
+		return nil, Fail(IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept, or went with an erasure: read the data instead", maxReplyBytes)
 	}
 	return value.AppendJSON([]byte{}, result), nil
 }

@@ -54,6 +54,7 @@ type hosted struct {
 	rejection   atomic.Pointer[replication.Rejected] // of a delegated fabric
 	rejoining   atomic.Bool                          // as a new incarnation, from before that is asked for until the fabric's data is here
 	departure   departure
+	purger      regionPurger // zero if another machine runs the fabric
 	salvaging   sync.Mutex
 	again       sync.Mutex // held while transactions of an ended incarnation are committed again
 	salvaged    bool       // what only this incarnation had is in a file; guarded by salvaging
@@ -103,6 +104,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
+	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, number: reg.Number, location: n.cfg.Location.Name, views: h.views.Load, files: newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)}
 	for _, do := range first {
 		if err := do(h); err != nil {
 			return nil, errors.Join(err, h.fabric.Close())

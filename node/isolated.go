@@ -30,7 +30,7 @@ type IsolatedCopy struct {
 // OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
-	if r.Alone = true; r.Plan != nil {
+	if r.Alone, r.withoutRegions = true, true; r.Plan != nil {
 		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // what a killed process leaves is unreadable
 		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
 			return nil, err
@@ -68,6 +68,12 @@ func (g registration) serves(name fabricName) bool {
 
 // fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.
 func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.Filter, error) {
+	unwanted, err := prefixesOf(ctx, p, func(reg registration) bool { return !reg.serves(name) })
+	return unwanted.filter, err
+}
+
+// prefixesOf selects among the fabrics of a snapshot.
+func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) bool) (fabricPrefixes, error) {
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
 	registrations := func(first, last []byte) bool {
@@ -77,14 +83,11 @@ func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.
 		return nil, err
 	}
 	regs, err := newRegistry(db).fabrics()
-	unwanted := map[string]bool{}
+	selected := fabricPrefixes{}
 	for _, reg := range regs {
-		unwanted[string(layout.Prefix(reg.Number))] = !reg.serves(name)
+		selected[string(layout.Prefix(reg.Number))] = selects(reg)
 	}
-	return func(first, last []byte) bool {
-		prefix := first[:min(len(first), layout.PrefixLen)]
-		return !unwanted[string(prefix)] || !bytes.HasPrefix(last, prefix)
-	}, err
+	return selected, err
 }
 
 // keepOnly unregisters the fabrics that one does not need, and returns the name of the location.

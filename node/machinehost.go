@@ -31,6 +31,7 @@ type machineHost struct {
 	// forgetting is held while a location runs here. That destroys data keys itself, at moments when it takes no backup.
 	forgetting sync.Mutex
 	handoff    handoffWatch
+	cleaning   sync.Mutex // held while salvage files are rewritten
 }
 
 // ownership is what a Node runs on in a location of several machines.

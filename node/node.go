@@ -286,6 +286,7 @@ func (n *Node) startUpkeep() {
 	if n.db.ReadOnly() == nil {
 		checkDisk = func() { n.guard.checkDisk(s.fs, cfg.Data, cfg.Limits.DiskReserve) }
 		n.go_(n.reconcile)
+		n.go_(newFilePurger(n.db, cfg.Data, &n.shared, n.log).purgeDeparted)
 		n.go_(func(context.Context) { forgetDropped(n.db.DB, n.log) })
 	}
 	n.go_(func(ctx context.Context) { n.guard.watch(ctx, checkDisk) })

@@ -72,6 +72,9 @@ func (h *hosted) commitAgain() {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
+			if h.fabric.Scope.Region != "" {
+				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
+			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {
 				n.note(api.EventWarn, "salvage", tenant, "of what only this location had of %s, %s dropped: their data subjects have moved or were erased",
 					title, counted(int64(recommit.Dropped), "write"))

@@ -197,6 +197,11 @@ func (h *hosted) dropNow() {
 		n.log.Warn("closing a fabric", "fabric", h.reg.ID, "error", err)
 	}
 	err := n.destroy(h.reg.Number)
+	if err == nil && h.fabric.Scope.Region != "" {
+		files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
+		err = files.markDeparted(h.reg.Number)
+		n.go_(files.purgeDeparted)
+	}
 	if err == nil && h.founding.creating.Load() {
 		err = n.registry.remove(h.reg.ID) // nobody has heard of it
 	} else if err == nil {

@@ -26,6 +26,7 @@ func TestRegions(t *testing.T) {
 	}
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
+	run("purge", regionsPurge)
 	run("calls", regionsCalls)
 	run("members", regionsMembers)
 }

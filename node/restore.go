@@ -34,8 +34,15 @@ type Restorer struct {
 	Progress func(done, total int64)
 	// OnMissing, if set, receives each fabric that the location should have, and of which the backup has no complete copy.
 	OnMissing func(tenant, fabric string)
+	// Erasures has the record keys of the data subjects that must not come back.
+	Erasures map[RegionName][]string
+	// Newest, if set, returns a later state than Plan. Its erasures apply to the regions that Erasures lacks.
+	Newest func(context.Context) (*backup.Plan, error)
+	// OnRegion, if set, receives each region of the backup.
+	OnRegion func(RestoredRegion)
 
-	filter backup.Filter // of the keys of Plan
+	filter         backup.Filter // of the keys of Plan
+	withoutRegions bool          // they will not be served, and the filter may have left out parts of them
 }
 
 // withoutLostAndFound removes the folder that the file system keeps in every mount point.
@@ -82,7 +89,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 		discarded, err = r.verifyCopy(ctx, size)
 	}
 	if err == nil {
-		err = r.markRestored(r.Data)
+		err = r.markRestored(ctx, r.Data)
 	}
 	if err != nil {
 		return nil, errors.Join(err, emptyFolder(fs, r.Data))
@@ -149,13 +156,16 @@ func emptyFolder(fs disk.FS, folder string) error {
 	return err
 }
 
-// markRestored records that every fabric in a data folder needs a new incarnation.
-func (r Restorer) markRestored(data string) error {
+// markRestored records that every fabric in a data folder needs a new incarnation, and applies erasures.
+func (r Restorer) markRestored(ctx context.Context, data string) error {
 	db, err := r.Encryption.openKeyed(data, pebble.Options{})
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db), db.Close())
+	if err = errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil && !r.withoutRegions {
+		err = r.applyErasures(ctx, db, data)
+	}
+	return errors.Join(err, db.Close())
 }
 
 // copyFile copies one file and makes the copy durable.

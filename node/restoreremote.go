@@ -53,7 +53,7 @@ func (r Restorer) download(ctx context.Context) error {
 		err = errors.Join(r.Plan.Restore(ctx, db, r.filter, r.Progress), db.Close())
 	}
 	if err == nil {
-		err = r.markRestored(staging)
+		err = r.markRestored(ctx, staging)
 	}
 	if err == nil {
 		err = moveStore(fs, staging, r.Data)

@@ -18,6 +18,7 @@ type store struct {
 	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
 	delegated sync.Map
 	handoff   *backup.Handoff // of the last shipper, if the store was opened as that left it
+	purging   chan struct{}   // has an element while the files are purged; nil in a location of several machines
 	folder    *handoffFolder  // nil in a location of several machines
 }
 
@@ -80,5 +81,5 @@ func openOwnStore(n *Node) (*store, error) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
-	return &store{DB: db, writer: db, handoff: folder.take(closed), folder: folder}, nil
+	return &store{DB: db, writer: db, handoff: folder.take(closed), folder: folder, purging: make(chan struct{}, 1)}, nil
 }

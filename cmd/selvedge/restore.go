@@ -20,6 +20,7 @@ type restoreFlags struct {
 	restorer   node.Restorer
 	bucket     bucketFlags
 	at         string
+	erasures   []string
 	point      backup.Point
 	collection recoveryFlags
 }
@@ -61,6 +62,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	f.BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
 	f.StringVar(&o.at, "at", "", "restore the writes before this time, such as 2026-01-31T14:05:00Z (default: the newest state that can be restored)")
 	f.StringVar(&o.point.Generation, "generation", "", "history to restore, if the backup has several for that time")
+	f.StringArrayVar(&o.erasures, "erasures", nil, "file from selvedge erasures: the data subjects to leave out (repeatable)")
 	o.bucket.add(c)
 	o.collection.add(c)
 	return c
@@ -84,7 +86,11 @@ func (o *restoreFlags) parse(cmd *cobra.Command) error {
 		}
 		o.point.Time = &at
 	}
-	return o.collection.check(cmd)
+	err := o.collection.check(cmd)
+	if err == nil {
+		r.Erasures, err = readErasures(o.erasures)
+	}
+	return err
 }
 
 func (o *restoreFlags) run(ctx context.Context, a *app) error {
@@ -98,6 +104,9 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		defer release()
 		if r.Plan, err = repository.Plan(ctx, o.point); err != nil {
 			return err
+		}
+		if o.point != (backup.Point{}) {
+			r.Newest = func(ctx context.Context) (*backup.Plan, error) { return repository.Plan(ctx, backup.Point{}) }
 		}
 		result["location"], result["at"] = repository.Location, r.Plan.Time
 		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
@@ -114,12 +123,17 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	r.Progress = bar.Set
 	var missing []string
 	r.OnMissing = func(tenant, fabric string) { missing = append(missing, tenant+"."+fabric) }
+	var regions []node.RestoredRegion
+	r.OnRegion = func(g node.RestoredRegion) { regions = append(regions, g) }
 	discarded, err := r.Run(ctx)
 	if bar.Close(); err != nil {
 		return err
 	}
 	for _, tail := range discarded {
 		fmt.Fprintln(a.err, "warning: discarded", tail)
+	}
+	if erased := reportErasures(a.err, r.Erasures, regions); len(erased) > 0 {
+		result["erased"] = erased
 	}
 	if len(missing) > 0 {
 		result["missingFabrics"] = missing

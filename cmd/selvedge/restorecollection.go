@@ -48,7 +48,7 @@ func (o *recoveryFlags) check(cmd *cobra.Command) error {
 		return usagef("--on-error %q: want stop or skip", o.onError)
 	}
 	o.target = cmp.Or(o.target, o.name)
-	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
+	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log", "erasures")
 }
 
 func (o *recoveryFlags) run(ctx context.Context, a *app, r node.Restorer) error {
@@ -91,6 +91,8 @@ func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) 
 	switch {
 	case client.NumOf(err) == client.NumCollectionNotFound:
 		return false, nil
+	case err == nil && existing.Placement != nil && (o.replace || o.target == o.name):
+		return true, placedRestoreError(o.target)
 	case err == nil && !o.replace && !o.overwrite:
 		return true, advise(fmt.Errorf("the collection %s exists", o.target),
 			"--as NAME restores beside it, --replace drops it first, and --overwrite writes the documents into it; "+
@@ -103,6 +105,12 @@ func (o *recoveryFlags) checkTarget(ctx context.Context, planet *client.Client) 
 		}
 	}
 	return true, err
+}
+
+// placedRestoreError refuses a placed collection, because the backup of one location may have only some of its regions.
+func placedRestoreError(name string) error {
+	return advise(fmt.Errorf("the rows of %s are stored in regions, so --collection cannot restore it", name),
+		"restore a member's backup with --data, --alone and --erasures, start it apart from the planet, and export the collection from there")
 }
 
 func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, error) {
@@ -135,6 +143,10 @@ func (o *recoveryFlags) extract(ctx context.Context, a *app, r node.Restorer, fa
 	source, err := client.New(client.Config{URL: isolated.URL(), HTTP: isolated.HTTP, Fabric: fabric})
 	if err != nil {
 		return err
+	}
+	described, err := source.Collection(ctx, o.name)
+	if err == nil && described.Placement != nil {
+		return placedRestoreError(o.name)
 	}
 	err = a.export(ctx, source, o.name, &exportFlags{out: file, format: rowfile.JSONL, definition: file + definitionSuffix, temporary: true})
 	if client.NumOf(err) == client.NumCollectionNotFound {

@@ -41,3 +41,6 @@ func (v *Views) includes(name string, core *fabric.Core, order uint64) bool {
 	defer s.mu.Unlock()
 	return s.state.Complete && s.state.Fault == "" && s.core == core && (s.order >= order || s.watch != nil && !s.watch.Lacks(s.order, order))
 }
+
+// TableOf names the state table that goes with the rows of a materialized query.
+func TableOf(rows *fabric.Collection) fabric.TableID { return fabric.CollectionTable(rows, "circuit") }

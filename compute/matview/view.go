@@ -148,7 +148,7 @@ func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err err
 	if !exists || !coll.Derived {
 		return id, fmt.Errorf("this location has another collection %s: drop it, or give the materialized query another name", v.name)
 	}
-	return fabric.CollectionTable(coll, "circuit"), v.reconcileIndexes(ctx)
+	return TableOf(coll), v.reconcileIndexes(ctx)
 }
 
 // setIndexes sets the defined indexes and applies them.

@@ -18,6 +18,7 @@ const (
 	drainPath  = "/drain" // true drains the machine, and false ends that
 	endPath    = "/end"   // the text of an error in Config.Final
 	copyPath   = "/copy"
+	purgePath  = "/purge" // a PurgeRequest
 )
 
 type joinRequest struct {
@@ -29,6 +30,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 	mux := http.NewServeMux()
 	mux.Handle(reportPath, controlCall(s, func(context.Context, any) error { return nil }))
 	mux.Handle(joinPath, controlCall(s, members.admit))
+	mux.Handle(purgePath, controlCall(s, s.purge))
 	mux.Handle(drainPath, controlCall(s, func(_ context.Context, drained bool) error {
 		s.update(func(v *view) { v.drained = drained })
 		return nil

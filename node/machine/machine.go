@@ -84,6 +84,8 @@ type Host interface {
 	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
 	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
 	IsStoreFile(name string) bool
+	// PurgeFiles removes the subjects of a request from the files beside the store.
+	PurgeFiles(*pebble.DB, PurgeRequest) error
 	// Maintain does the upkeep that every copy of the store needs, until the context ends.
 	Maintain(ctx context.Context, store *pebble.DB)
 	// StartLocation returns when the location serves.

@@ -1,0 +1,81 @@
+package subject
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Restored is a region from a backup, which has no other members and does not serve yet.
+type Restored struct {
+	Fabric *fabric.Fabric
+	WallMs int64
+}
+
+// Erase closes subjects by their hashes and removes their documents, even if they were moving. Their purges are then due, and
+// do not wait for the history.
+func (b Restored) Erase(ctx context.Context, hashes []string) error {
+	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
+		return err
+	}
+	names, err := b.names(hashes)
+	if err != nil {
+		return err
+	}
+	for _, hash := range hashes {
+		for more := true; more; {
+			var t *fabric.Transaction
+			if t, more, err = b.step(hash, names[hash]); err == nil {
+				_, err = b.Fabric.Commit(ctx, *t)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// names finds the names of those subjects that have documents, in one scan.
+func (b Restored) names(hashes []string) (map[string]string, error) {
+	v := b.Fabric.View()
+	writes, err := fabric.Erasure{Subjects: hashes}.Removals(v, math.MaxInt)
+	names := map[string]string{}
+	for i := range writes {
+		if name, ok := region.SubjectOf(writes[i].Key); ok {
+			names[region.RecordKey(name)] = name
+		}
+	}
+	return names, errors.Join(err, v.Close())
+}
+
+func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err error) {
+	s := openView(b.Fabric.Core(), b.Fabric.Scope.Region, b.WallMs)
+	defer s.Close()
+	r, err := s.record(hash)
+	var writes []fabric.Write
+	if err == nil && name != "" {
+		writes, err = removals(s.view, name, removalWrites)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	if !r.erased() {
+		r.State, r.To, r.Refusal, r.ClosedMs = region.Closed, "", "", b.WallMs
+	}
+	if len(writes) > 0 {
+		return r.store(writes...), true, nil
+	}
+	r.Round, r.Confirmed, r.Removed, r.Now, r.Notified = r.Round+1, nil, true, true, false
+	return r.store(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
+}
+
+// Purged reports whether a subject is erased, and all members have confirmed that.
+func (s *State) Purged(hash string) (bool, error) {
+	r, err := s.record(hash)
+	return err == nil && r.erased() && len(r.Confirmed) > 0, err
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// erasureList is what a restore needs of the reply of GET /regions/{region}/erasures.
+type erasureList struct {
+	Tenant, Fabric, Region string
+	Result                 []struct {
+		Record string
+		Moved  bool
+	}
+}
+
+// readErasures reads files that each have one or more lists. It skips subjects that have moved, because the backup may have their only copy.
+func readErasures(files []string) (map[node.RegionName][]string, error) {
+	erasures := map[node.RegionName][]string{}
+	for _, name := range files {
+		f, err := os.Open(name)
+		if err == nil {
+			err = errors.Join(decodeErasures(f, erasures), f.Close())
+		}
+		if err != nil {
+			return nil, usagef("--erasures %s: %v; want the output of `selvedge erasures`", name, err)
+		}
+	}
+	return erasures, nil
+}
+
+func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error {
+	const hashBytes = 16
+	for in, lists := json.NewDecoder(from), 0; ; lists++ {
+		var list erasureList
+		switch err := in.Decode(&list); {
+		case errors.Is(err, io.EOF) && lists > 0:
+			return nil
+		case errors.Is(err, io.EOF):
+			return errors.New("the file is empty")
+		case err != nil:
+			return err
+		case list.Tenant == "" || list.Fabric == "" || list.Region == "":
+			return errors.New("a list lacks its tenant, fabric or region")
+		}
+		name := node.RegionName{Tenant: list.Tenant, Fabric: list.Fabric, Region: list.Region}
+		hashes := erasures[name]
+		for i, closed := range list.Result {
+			hash, err := hex.DecodeString(closed.Record)
+			if err != nil || len(hash) != hashBytes {
+				return fmt.Errorf("record %d of %s is not a hash of %d hexadecimal digits", i+1, name, 2*hashBytes)
+			}
+			if !closed.Moved {
+				hashes = append(hashes, hex.EncodeToString(hash))
+			}
+		}
+		erasures[name] = hashes
+	}
+}
+
+// reportErasures tells what became of each region and each list, and returns the numbers of erased subjects by region.
+func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
+	erased := map[string]int{}
+	for _, g := range regions {
+		switch {
+		case g.Rejoins && g.Listed:
+			fmt.Fprintf(w, "warning: the list for %s is not used, because the region will take the data and erasures of its other members\n", g.RegionName)
+		case g.Rejoins:
+		case g.Listed:
+			erased[g.String()] = g.Erased
+			fmt.Fprintf(w, "data subjects erased in %s: %d\n", g.RegionName, g.Erased)
+		default:
+			erased[g.String()] = g.Erased
+			fmt.Fprintf(w, "warning: data subjects that were erased in %s after the backup are back: restore with --erasures, or erase them again\n", g.RegionName)
+		}
+	}
+	for name := range lists {
+		if !slices.ContainsFunc(regions, func(g node.RestoredRegion) bool { return g.RegionName == name }) {
+			fmt.Fprintf(w, "warning: the list for %s is not used, because the backup does not have that region\n", name)
+		}
+	}
+	return erased
+}

@@ -1,0 +1,107 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+// PurgeRequest asks each machine to remove deleted data from its files.
+type PurgeRequest struct {
+	Ranges []pebble.Range `json:"ranges"`
+	// Index is an entry of the shared log. Neither it nor a later one holds the data.
+	Index uint64 `json:"index"`
+
+	// The fields below are for Host.PurgeFiles.
+
+	FabricID string   `json:"fabric"`
+	Region   string   `json:"region"`
+	Subjects []string `json:"subjects"`
+}
+
+// Purge returns when every member has cut its log and purged its files. Any machine can call it. The error names a machine that has not.
+func (m *Machine) Purge(ctx context.Context, r PurgeRequest) error {
+	v := m.state.load()
+	if v.replica == nil {
+		return errNoReplica
+	}
+	members := v.replica.Members()
+	for _, member := range members {
+		if err := m.peers.awaitIndex(ctx, member.ID, r.Index); err != nil {
+			return err
+		}
+	}
+	failures := make([]error, len(members))
+	var calls sync.WaitGroup
+	for i, member := range members {
+		calls.Go(func() {
+			if err := m.peers.purgeAt(ctx, member.ID, r); err != nil {
+				failures[i] = fmt.Errorf("machine %s: %w", nameOf(member.ID), err)
+			}
+		})
+	}
+	calls.Wait()
+	if !slices.EqualFunc(members, v.replica.Members(), func(a, b replicated.Member) bool { return a.ID == b.ID }) {
+		return errors.New("the machines of the location changed during the purge")
+	}
+	return errors.Join(failures...)
+}
+
+var errNoReplica = errors.New("the machine takes no part in the shared log at present")
+
+// awaitIndex waits until a member has an entry, because a cut of the log would otherwise make it copy the store.
+func (ps *peers) awaitIndex(ctx context.Context, id string, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for {
+		r := ps.reportOf(id)
+		switch {
+		case r == nil:
+			return fmt.Errorf("machine %s does not answer: start it, or remove it and destroy its data", nameOf(id))
+		case r.Index >= index:
+			return nil
+		case env.Sleep(ctx, ps.cfg.Env.Clock, recheckInterval) != nil:
+			return fmt.Errorf("machine %s is still catching up", nameOf(id))
+		}
+	}
+}
+
+// purgeAt has no timeout, because a compaction can take long. Polling ends the call if the machine hangs.
+func (ps *peers) purgeAt(ctx context.Context, id string, r PurgeRequest) error {
+	if id == ps.state.load().self.ID {
+		return ps.state.purge(ctx, r)
+	}
+	p := ps.get(id)
+	if p == nil {
+		return errors.New("it is no longer a member")
+	}
+	reply, err := p.open(ctx, purgePath, r)
+	if err != nil {
+		return err
+	}
+	return reply.Close()
+}
+
+// purge does this machine's part.
+func (s *state) purge(ctx context.Context, r PurgeRequest) error {
+	v, cfg := s.load(), s.cfg
+	if v.replica == nil || v.stores == nil {
+		return errNoReplica
+	}
+	if damaged, err := disk.Exists(cfg.FS, cfg.FS.PathJoin(cfg.Data, DamagedFolder)); err != nil {
+		return err
+	} else if damaged {
+		return fmt.Errorf("its data folder has files that were set aside: delete the folder %q", DamagedFolder)
+	}
+	if err := cfg.Host.PurgeFiles(v.stores.data, r); err != nil {
+		return err
+	}
+	return v.replica.Purge(ctx, r.Index, r.Ranges...)
+}

@@ -1,0 +1,239 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/store/replicated"
+)
+
+const (
+	purgeRemovals = 1000             // writes per transaction
+	viewsTimeout  = 10 * time.Second // of one wait for materialized queries
+)
+
+// regionPurger does a member's part of the erasures of one region.
+type regionPurger struct {
+	fabric   *fabric.Fabric
+	id       string
+	number   uint32
+	location string
+	views    func() *matview.Views // nil while they do not run
+	files    filePurger
+}
+
+// purge removes closed data subjects from all files of the location, and returns those that are gone. It runs on the
+// machine that runs the region, once the removal of their documents is stable. waitsFor quotes no data.
+func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
+	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
+		return nil, "the transactions of an earlier incarnation to be committed again", err
+	}
+	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
+		return nil, waitsFor, err
+	}
+	pass := e.Purge()
+	if err := pass.Run(ctx, p.fabric); err != nil || len(pass.Done) == 0 {
+		return nil, pass.WaitsFor, err
+	}
+	request := machine.PurgeRequest{Ranges: rangesOf(p.id, p.number), FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
+	if _, err := p.files.run(ctx, request); err != nil {
+		if ctx.Err() == nil {
+			p.files.log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)
+		}
+		return nil, "the purge of its files: " + err.Error(), ctx.Err()
+	}
+	return pass.Done, pass.WaitsFor, nil
+}
+
+// removeDerived commits all that must precede the first fabric.Purge of a subject.
+func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
+	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
+		return "", err
+	}
+	if err := removeUnplaced(ctx, p.fabric, e); err != nil {
+		return "", err
+	}
+	views := p.views()
+	if views == nil {
+		return "the services of the region to start", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
+	defer cancel()
+	if behind := views.AwaitAll(ctx); behind != nil {
+		return "materialized queries: " + behind.Error(), nil
+	}
+	return "", nil
+}
+
+// removeUnplaced removes what a subject has besides the documents of placed collections.
+func removeUnplaced(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
+	for {
+		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, purgeRemovals) })
+		if err == nil && len(writes) > 0 {
+			_, err = f.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true})
+		}
+		if err != nil {
+			return err
+		}
+		if len(writes) < purgeRemovals {
+			return e.Sweep().Run(ctx, f)
+		}
+	}
+}
+
+func inView[T any](f *fabric.Fabric, read func(*fabric.View) (T, error)) (T, error) {
+	v := f.View()
+	result, err := read(v)
+	return result, errors.Join(err, v.Close())
+}
+
+func prefixRange(prefix []byte) pebble.Range {
+	return pebble.Range{Lower: prefix, Upper: layout.End(prefix)}
+}
+
+// rangesOf returns all keys that can hold data of a fabric.
+func rangesOf(id string, number uint32) []pebble.Range {
+	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(unsentOf(id))}
+}
+
+func purgeRetry() backoff.Policy {
+	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
+}
+
+// returnedRecord holds the incarnation for which purgeAfterReturn has finished.
+const returnedRecord = "\x01purged-for"
+
+// purgeAfterReturn purges all erased subjects at a location that was evicted or restored. Their receipts may be complete, so nothing
+// else would remove them from its salvage files, its local state and the tables of its earlier data.
+func (p regionPurger) purgeAfterReturn(ctx context.Context) {
+	f, status := p.fabric, p.fabric.Status()
+	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {
+		return
+	}
+	record := fabric.RecordWrite{Key: returnedRecord, Data: []byte(status.Self.String())}
+	e, err := inView(f, func(v *fabric.View) (fabric.Erasure, error) {
+		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {
+			return fabric.Erasure{}, err
+		}
+		return fabric.Erasure{Now: true}.WithErased(v)
+	})
+	if err != nil {
+		p.files.log.Error("the erased data subjects of a region cannot be read", "fabric", p.id, "error", err)
+		return
+	}
+	for attempt := 1; f.Status().Self == status.Self && env.Sleep(ctx, p.files.clock, purgeRetry().Delay(attempt)) == nil; attempt++ {
+		done, _, _ := p.purge(ctx, e) // a failure leaves the subjects for the next attempt
+		slices.Sort(done)
+		e.Subjects = slices.DeleteFunc(e.Subjects, func(s string) bool { _, found := slices.BinarySearch(done, s); return found })
+		if len(e.Subjects) > 0 {
+			continue
+		}
+		if _, err := f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{record}}); err == nil {
+			return
+		}
+	}
+}
+
+// filePurger purges the files of all machines of a location.
+type filePurger struct {
+	db      *store
+	folder  string
+	machine *machine.Machine // nil in a location of one machine
+	clock   env.Clock
+	log     *slog.Logger
+}
+
+func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePurger {
+	p := filePurger{db: db, folder: folder, clock: s.env.Clock, log: log}
+	if s.owned != nil {
+		p.machine = s.owned.Machine
+	} else if s.follower != nil {
+		p.machine = s.follower.Machine
+	}
+	return p
+}
+
+// departedSpace, followed by its number, lists a region that has left the location and may still be in its files.
+const departedSpace = "np"
+
+// run also purges the regions that have left, because one of them may be an earlier copy of this one. It returns their keys in
+// departedSpace. The last batch that the store has applied must not hold the data.
+func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
+	it, err := p.db.Scan([]byte(departedSpace), layout.End([]byte(departedSpace)))
+	if err != nil {
+		return nil, err
+	}
+	for it.Next() {
+		departed = append(departed, slices.Clone(it.Key()))
+		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedSpace):]))))
+	}
+	if err := it.Close(); err != nil || len(r.Ranges) == 0 {
+		return nil, err
+	}
+	position, err := replicated.PositionOf(p.db.DB)
+	switch r.Index = position.Index; {
+	case err != nil:
+		return nil, err
+	case p.machine != nil:
+		return departed, p.machine.Purge(ctx, r)
+	}
+	select {
+	case p.db.purging <- struct{}{}:
+		defer func() { <-p.db.purging }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	return departed, purgeFolder(ctx, p.db.DB, p.folder, r)
+}
+
+// purgeFolder purges the data folder of a single machine.
+func purgeFolder(ctx context.Context, db *pebble.DB, folder string, r machine.PurgeRequest) error {
+	if err := cleanSalvageFiles(db.Files(), folder, r); err != nil {
+		return err
+	}
+	return pebble.Purge{Store: db, Ranges: r.Ranges}.Run(ctx)
+}
+
+// PurgeFiles implements machine.Host.
+func (h *machineHost) PurgeFiles(db *pebble.DB, r machine.PurgeRequest) error {
+	h.cleaning.Lock()
+	defer h.cleaning.Unlock()
+	return cleanSalvageFiles(db.Files(), h.cfg.Data, r)
+}
+
+// markDeparted lists a region whose data is deleted, so that purgeDeparted also finds it after a restart.
+func (p filePurger) markDeparted(number uint32) error {
+	batch := p.db.NewBatch()
+	batch.Set(binary.BigEndian.AppendUint32([]byte(departedSpace), number), nil)
+	return newRegistry(p.db).apply(batch)
+}
+
+// purgeDeparted runs on the owner until the regions that have left are in no file.
+func (p filePurger) purgeDeparted(ctx context.Context) {
+	for attempt := 1; ; attempt++ {
+		departed, err := p.run(ctx, machine.PurgeRequest{})
+		if err == nil && len(departed) > 0 {
+			batch := p.db.NewBatch()
+			for _, key := range departed {
+				batch.Delete(key)
+			}
+			err = newRegistry(p.db).apply(batch)
+		}
+		if err == nil || env.Sleep(ctx, p.clock, purgeRetry().Delay(attempt)) != nil {
+			return
+		}
+		p.log.Warn("a region that has left is still in the files of the location; the purge is repeated", "error", err)
+	}
+}

@@ -1,0 +1,220 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// RegionName names a region of a tenant's fabric.
+type RegionName struct{ Tenant, Fabric, Region string }
+
+func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(n.Fabric, n.Region) }
+
+// RestoredRegion says what a restore has done about the erasures of a region.
+type RestoredRegion struct {
+	RegionName
+	Rejoins bool // it will take the data and erasures of its other members
+	Listed  bool // a list or the newest state of the backup told of later erasures
+	Erased  int  // data subjects that the backup did not have as purged
+}
+
+// restoredRegion is a region in a store on which no location runs.
+type restoredRegion struct {
+	name RegionName
+	reg  registration
+	db   *pebble.DB
+	core *fabric.Core
+}
+
+// regionsIn returns the regions whose data a store has.
+func regionsIn(db *pebble.DB, omitted fabricPrefixes) (regions []restoredRegion, err error) {
+	regs, err := newRegistry(db).fabrics()
+	for _, reg := range regs {
+		parent, name := region.SplitFabric(reg.Name)
+		if name == "" || reg.Self == 0 || omitted[string(layout.Prefix(reg.Number))] {
+			continue
+		}
+		core, err := fabric.OpenCore(db, fabric.Options{Number: reg.Number, Region: name, Random: env.Real().Rand.Uint64})
+		if err != nil {
+			return nil, fmt.Errorf("region %s: %w", reg.Name, err)
+		}
+		if len(core.Members().Counted()) > 0 {
+			regions = append(regions, restoredRegion{RegionName{reg.Tenant, parent, name}, reg, db, core})
+		}
+	}
+	return regions, err
+}
+
+func (g restoredRegion) rejoins() bool { return !g.reg.Alone && len(g.core.Members().Counted()) > 1 }
+
+func (g restoredRegion) erased() ([]string, error) {
+	v := g.core.NewView(env.RealClock().WallMs())
+	e, err := fabric.Erasure{}.WithErased(v)
+	return e.Subjects, errors.Join(err, v.Close())
+}
+
+// applyErasures removes erased data subjects from the regions that go on from the backup, and from the files of the folder.
+func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
+	regions, err := regionsIn(db, nil)
+	if err != nil {
+		return err
+	}
+	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), func(g restoredRegion) bool {
+		_, listed := r.Erasures[g.name]
+		return listed || g.rejoins()
+	}))
+	if err != nil {
+		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
+	}
+	for _, g := range regions {
+		hashes, listed := r.Erasures[g.name]
+		if !listed {
+			hashes, listed = later[g.reg.ID]
+		}
+		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), Listed: listed}
+		if !report.Rejoins {
+			if report.Erased, err = g.erase(ctx, folder, hashes); err != nil {
+				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
+			}
+		}
+		if r.OnRegion != nil {
+			r.OnRegion(report)
+		}
+	}
+	return nil
+}
+
+// laterErasures restores the newest state of some regions into a temporary store, and returns their erased subjects by the ID of the region.
+func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_ map[string][]string, err error) {
+	if r.Newest == nil || len(wanted) == 0 {
+		return nil, nil
+	}
+	plan, err := r.Newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	unwanted, err := prefixesOf(ctx, plan, func(reg registration) bool {
+		return !slices.ContainsFunc(wanted, func(g restoredRegion) bool { return g.reg.ID == reg.ID })
+	})
+	if err != nil {
+		return nil, err
+	}
+	folder := filepath.Join(r.Data, stagingFolder+"-newest")
+	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{}) // what a killed process leaves is unreadable
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	if err := plan.Restore(ctx, db, unwanted.filter, r.Progress); err != nil {
+		return nil, err
+	}
+	regions, err := regionsIn(db, unwanted)
+	later := map[string][]string{}
+	for i := 0; err == nil && i < len(regions); i++ {
+		later[regions[i].reg.ID], err = regions[i].erased()
+	}
+	return later, err
+}
+
+// fabricPrefixes is a set of fabrics, by the prefixes of their keys.
+type fabricPrefixes map[string]bool
+
+// filter is a backup.Filter that leaves the fabrics out.
+func (p fabricPrefixes) filter(first, last []byte) bool {
+	prefix := first[:min(len(first), layout.PrefixLen)]
+	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
+}
+
+// erase erases the listed subjects and those whose erasure was under way, and returns how many those are.
+func (g restoredRegion) erase(ctx context.Context, folder string, listed []string) (int, error) {
+	hashes, err := g.erased()
+	hashes = append(hashes, listed...)
+	slices.Sort(hashes)
+	state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
+	hashes = slices.DeleteFunc(slices.Compact(hashes), func(hash string) bool {
+		purged, failure := state.Purged(hash)
+		err = errors.Join(err, failure)
+		return purged
+	})
+	if state.Close(); err != nil || len(hashes) == 0 {
+		return 0, err
+	}
+	f, err := fabric.Open(fabric.Config{Name: g.reg.Name, Scope: fabric.Scope{Region: g.name.Region}, DB: g.db, Env: env.Real(),
+		Options: fabric.Options{Number: g.reg.Number, Compile: compileCheck}})
+	if err != nil {
+		return 0, err
+	}
+	if err = g.takeOver(ctx, f); err == nil {
+		err = eraseAlone(ctx, f, fabric.Erasure{Subjects: hashes, Now: true})
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return 0, err
+	}
+	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
+}
+
+// takeOver ends all incarnations of the backup, so that a new one can write every document. The start replaces that one too.
+func (g restoredRegion) takeOver(ctx context.Context, f *fabric.Fabric) error {
+	self, _ := g.core.Members().ByOrigin(g.core.Self())
+	fresh, join, err := f.Reincarnate(ctx, member.Change{Kind: member.Join, Name: self.Name, Address: self.Address})
+	if err != nil {
+		return err
+	}
+	g.reg.Self, g.reg.Join = fresh, cluster.Stamp{Time: join.Time, Origin: join.Origin}
+	return newRegistry(g.db).set(g.reg)
+}
+
+// eraseAlone takes all steps of an erasure in a region without other members or services.
+func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
+	for _, coll := range f.Schema().All() {
+		if !coll.Derived {
+			continue
+		}
+		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the start computes the rows again
+			return err
+		}
+		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true}
+		if _, err := f.Commit(ctx, fabric.Transaction{Cells: []fabric.CellsWrite{drop}}); err != nil {
+			return err
+		}
+	}
+	f.SetStable(f.Seen())
+	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
+		return err
+	}
+	const passes = 20 // a pass ends early if upkeep commits something that is not stable yet
+	for attempt := 1; ; attempt++ {
+		if err := removeUnplaced(ctx, f, e); err != nil {
+			return err
+		}
+		f.SetStable(f.Seen())
+		pass := e.Purge()
+		if err := pass.Run(ctx, f); err != nil || len(pass.Done) == len(e.Subjects) {
+			return err
+		}
+		if attempt == passes {
+			return fmt.Errorf("the purge still waits for %s", pass.WaitsFor)
+		}
+		if err := env.Sleep(ctx, env.RealClock(), time.Duration(attempt)*10*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
+	t.Parallel()
+	line := func(changes ...string) string {
+		return `{"stamp":"1","changes":[` + strings.Join(changes, ",") + "]}\n"
+	}
+	list := func(kind codec.ChangeKind, items string) string {
+		return `{"kind":"` + kind.String() + `","value":[` + items + `]}`
+	}
+	undeclared := func(who string) string {
+		part := codec.PointPart{Key: value.AppendStableKey(nil, value.String(who)), Points: 1}
+		return list(codec.Points, `"`+hex.EncodeToString(codec.AppendPointPart(codec.AppendPointsHead(nil, 1, 1, 1), &part))+`"`)
+	}
+	const friend = `{"key":"eu:anabel","kind":"insert","value":{"friend":"eu:ana"}}`
+	before := line(`{"key":"eu:ana:1"}`, friend) + line(`{"key":"eu=3Aana:watch"}`, `{"collection":"_functionreplies"}`) +
+		line(list(codec.Messages, `{"key":"eu:ana"},{"key":"eu:bo"}`), list(codec.Points, `{"who":"eu:ana"}`), undeclared("eu:ana"), undeclared("eu:bo")) + `{"key":"eu:ana","v`
+	after := line(friend) + line(list(codec.Messages, `{"key":"eu:bo"}`), undeclared("eu:bo"))
+	files := map[string]string{"salvage-t-a.eu-g1-5.jsonl": after, "salvage-t-a.eu-g1-5.jsonl.cleaning": "", "salvage-t-b.eu-g1-5.jsonl": before}
+	folder := t.TempDir()
+	for name := range files {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(before), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := cleanSalvageFiles(disk.Real(), folder, machine.PurgeRequest{FabricID: "t:a.eu:g1", Region: "eu", Subjects: []string{region.RecordKey("eu:ana")}}); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range files {
+		if got, _ := os.ReadFile(filepath.Join(folder, name)); string(got) != want {
+			t.Errorf("%s has\n%s\nwant\n%s", name, got, want)
+		}
+	}
+}
