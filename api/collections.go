@@ -355,6 +355,9 @@ func (s *Service) Truncate(ctx context.Context, c *Call, name string) (Collectio
 	if err != nil {
 		return info, err
 	}
+	if err := refusePlaced(c.Fabric, name); err != nil {
+		return info, err
+	}
 	if err := awaitAllHomes(ctx, s, c, []string{name}); err != nil { // a stale copy lacks documents that must go
 		if unmet := (*replication.Unmet)(nil); errors.As(err, &unmet) {
 			err = Fail(HomeUnreachable, "nothing was removed: documents of %s have their home at %s, which did not answer", quote(name), locationNames(unmet))

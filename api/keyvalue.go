@@ -204,6 +204,7 @@ func (s *Service) KVCount(ctx context.Context, c *Call, collection string) (int6
 type Page struct {
 	Offset, Limit int
 	Descending    bool
+	After         string // the key before the first row, in the order of the page
 }
 
 // KVPage opens a part of the entries in key order.

@@ -228,6 +228,7 @@ func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric
 func (s *Scopes) Serve(serve func(context.Context, *forwarding.Request) *forwarding.Reply) {
 	if s.service.Regions != nil {
 		s.members.Serve(serve)
+		s.service.Regions.Handle(publishMethod, s.servePublish)
 	}
 }
 

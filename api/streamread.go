@@ -27,6 +27,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 	v, _, err := streamFor(c, name, policy.Read)
 	if err == nil {
 		shut(v)
+		err = refusePlaced(c.Fabric, name)
 	}
 	return err
 }
@@ -39,6 +40,9 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 		return nil, err
 	}
 	defer shut(v)
+	if err := refusePlaced(c.Fabric, name); err != nil {
+		return nil, err
+	}
 	reader, start, err := stream.NewReader(stream.NewLog(c.Fabric, name, coll.ID()), v, coll, from)
 	if err != nil {
 		return nil, err

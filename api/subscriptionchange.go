@@ -71,5 +71,9 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {
 		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(spec.DeadLetter))
 	}
+	if coll, ok := parentOf(c.Fabric).Collection(spec.DeadLetter); ok && (coll.Placement != nil || c.Fabric.Scope.Region != "") {
+		return Fail(WrongScope, "deadLetter %s: dead messages stay in the scope of their subscription", quote(spec.DeadLetter)).
+			WithHelp("Leave `deadLetter` out, or choose a name that the fabric does not have.")
+	}
 	return mayTakeDeadLetters(c, spec.DeadLetter)
 }

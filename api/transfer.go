@@ -34,6 +34,9 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 			return nil, err
 		}
 	}
+	if in, ok := c.Fabric.Collection(collection); ok && p.After != "" && (in.Stream != nil || in.Series != nil) {
+		return nil, Fail(BadParameter, "after takes a key, and points and messages have none: use offset")
+	}
 	if p.Offset < 0 {
 		return nil, Fail(BadParameter, "offset %d: want zero or more", p.Offset)
 	}
@@ -69,9 +72,12 @@ func (l *Listing) Close() {
 // walk visits all documents in the order of the page.
 func (l *Listing) walk(visit func(Document) bool) error {
 	if l.joined != nil {
-		return l.joined.walk(l.collection, l.page.Descending, visit)
+		return l.joined.walk(l.collection, l.page.Descending, func(d Document) bool {
+			before := l.page.After != "" && (d.Key == l.page.After || d.Key < l.page.After != l.page.Descending)
+			return before || visit(d)
+		})
 	}
-	return l.view.Each(l.collection, "", l.page.Descending, func(d Document) bool { return !filterDocument(l.rights, &d) || visit(d) })
+	return l.view.Each(l.collection, l.page.After, l.page.Descending, func(d Document) bool { return !filterDocument(l.rights, &d) || visit(d) })
 }
 
 // Each visits the documents until an error, which it gives as it is. A
@@ -163,8 +169,12 @@ type ImportRequest struct {
 	FromPrefix  string // put before a _from or _to without a slash
 	ToPrefix    string
 	// Batch counts the calls before this one that wrote rows of the same request. Each has idempotency keys of its own.
-	Batch int
+	Batch  int
+	Writer ImportWriter // nil unless the rows go to several regions
 }
+
+// ImportWriter writes the documents of an import, after it has emptied the collection if the request says so.
+type ImportWriter func(ctx context.Context, r *ImportRequest, documents []value.Value) ([]Item, error)
 
 // ImportReply counts what became of the rows. Details says, per failed row,
 // which and why; Failed has the indexes of those rows, Errs their errors and Nums
@@ -257,7 +267,6 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 	if err := CheckImport(s, c, &r, false); err != nil {
 		return reply, err
 	}
-	o, _ := r.writeOptions() // CheckImport has tested them
 	if key := c.Idempotency; r.Batch > 0 && key != "" {
 		c.Idempotency = key + "\n" + strconv.Itoa(r.Batch) // no header holds a line feed, so no client has this key
 		defer func() { c.Idempotency = key }()
@@ -270,16 +279,7 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 		reply.Errs[0].Index = reply.Failed[0]
 		return ImportReply{}, reply.Errs[0]
 	}
-	if r.Overwrite {
-		if _, err := s.Truncate(ctx, c, r.Collection); err != nil {
-			return reply, err
-		}
-	}
-	write := s.WriteMany
-	if r.Complete {
-		write = s.WriteAll
-	}
-	items, err := write(ctx, c, OpInsert, r.Collection, rows, &o)
+	items, err := r.write(ctx, s, c, rows)
 	if err != nil {
 		return reply, err
 	}
@@ -287,6 +287,22 @@ func (s *Service) Import(ctx context.Context, c *Call, r ImportRequest) (ImportR
 		reply.count(&items[i], from[i])
 	}
 	return reply, nil
+}
+
+func (r *ImportRequest) write(ctx context.Context, s *Service, c *Call, documents []value.Value) ([]Item, error) {
+	if r.Writer != nil {
+		return r.Writer(ctx, r, documents)
+	}
+	if r.Overwrite {
+		if _, err := s.Truncate(ctx, c, r.Collection); err != nil {
+			return nil, err
+		}
+	}
+	o, _ := r.writeOptions() // CheckImport has tested them
+	if r.Complete {
+		return s.WriteAll(ctx, c, OpInsert, r.Collection, documents, &o)
+	}
+	return s.WriteMany(ctx, c, OpInsert, r.Collection, documents, &o)
 }
 
 func (r *ImportReply) fail(i int, err *Error) {

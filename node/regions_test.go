@@ -27,6 +27,8 @@ func TestRegions(t *testing.T) {
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
 	run("purge", regionsPurge)
+	run("spread", regionsSpread)
+	run("spread refused", regionsSpreadRefused)
 	run("calls", regionsCalls)
 	run("members", regionsMembers)
 }

@@ -76,7 +76,7 @@ func holds(c *client.Collection) string {
 // shownCollection is all that is told of a collection.
 type shownCollection struct {
 	client.Collection
-	Documents int64          `json:"documents"` // at the location that was asked
+	Documents *int64         `json:"documents"` // at the location that was asked; nil if a region cannot be counted there
 	Indexes   []client.Index `json:"indexes"`
 }
 
@@ -93,7 +93,10 @@ func (a *app) collectionShowCommand() *cobra.Command {
 			}
 			of := shownCollection{}
 			if of.Collection, err = c.Properties(cmd.Context(), args[0]); err == nil {
-				of.Documents, err = c.Count(cmd.Context(), args[0])
+				of.Documents = new(int64)
+				if *of.Documents, err = c.Count(cmd.Context(), args[0]); regionUnavailable(err) && a.flags.region == "" {
+					of.Documents, err = nil, nil
+				}
 			}
 			if err == nil && of.Timeseries == nil {
 				of.Indexes, err = c.Indexes(cmd.Context(), args[0])
@@ -116,7 +119,11 @@ func (s *shownCollection) write(w io.Writer) {
 	line("type", holds(&s.Collection))
 	line("local", yesNo(s.Local))
 	line("placed", describePlacement(s.Placement))
-	line("documents", strconv.FormatInt(s.Documents, 10))
+	if s.Documents != nil {
+		line("documents", strconv.FormatInt(*s.Documents, 10))
+	} else {
+		line("documents", "not counted, because a region refuses this location or does not answer; --region counts one")
+	}
 	for _, path := range slices.Sorted(maps.Keys(s.CRDT)) {
 		line("merges", path+" as "+describeCRDT(s.CRDT[path]))
 	}

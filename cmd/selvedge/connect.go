@@ -23,6 +23,7 @@ import (
 type globalFlags struct {
 	url, apiKey, fabric, output string
 	user, password, ca, context string
+	region                      string // see regionalCommands
 }
 
 // withClientFlags adds the flags of commands that talk to a location.
@@ -243,6 +244,9 @@ func (a *app) connectWith(how client.Config) (*client.Client, error) {
 		return nil, usageError{err}
 	}
 	a.url = c.URL()
+	if a.flags.region != "" {
+		c = c.InRegion(a.flags.region)
+	}
 	return c, nil
 }
 

@@ -199,7 +199,7 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	if o.resume && in.id == (identity{}) {
 		return usagef("--resume needs a file that can be read again: %s is a pipe or a device", file)
 	}
-	state, err := openImportState(file, in.id, o.resume, target{c.URL(), c.FabricName(), o.to})
+	state, err := openImportState(file, in.id, o.resume, target{c.URL(), c.FabricName(), o.to, a.flags.region})
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 	if d.file == nil || d.rowsOnly {
 		return nil, nil
 	}
-	r := &collectionRestore{client: c, file: d.name, create: missing, extend: missing}
+	r := &collectionRestore{client: c.InRegion(""), file: d.name, create: missing, extend: missing}
 	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
 	if !missing {
@@ -103,7 +103,7 @@ func splitDefinition(d client.Definition) (early, late client.Definition) {
 }
 
 // fixedAtCreation are the declarations that an existing collection cannot get.
-var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue"}
+var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue", "placement"}
 
 // compare accepts a collection that already matches the definition, or an empty one that can be extended to match. It
 // never changes a collection with documents, because a declaration could remove them or make existing programs fail.
@@ -114,6 +114,9 @@ func (r *collectionRestore) compare(ctx context.Context, want *client.Definition
 		return advise(fmt.Errorf("compare collection %s with %s: %w", name, r.file, err), "--rows-only imports without the comparison")
 	}
 	count, err := r.client.Count(ctx, name)
+	if regionUnavailable(err) {
+		count, err = 1, nil // a region that was not counted may have documents
+	}
 	if err != nil {
 		return fmt.Errorf("collection %s: %w", name, err)
 	}

@@ -78,7 +78,7 @@ func (r *importRun) refused(ctx context.Context, rows []indexedRow, items []clie
 // so it is never skipped.
 func isUnreachable(row indexedRow) bool {
 	var refusal *client.Error
-	return errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
+	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
 }
 
 // codeDuplicateKey is the server's refusal of a row whose _key is taken.
@@ -105,6 +105,8 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 	if _, err := r.client.Get(ctx, r.o.to, key, &stored); err != nil {
 		if client.IsNotFound(err) {
 			err = nil // removed since
+		} else if refusalOfContent(err) != nil {
+			err = nil // the key lacks its region, so the row is reported as a duplicate
 		}
 		return false, err
 	}

@@ -30,6 +30,7 @@ type target struct {
 	URL        string `json:"url"`
 	Fabric     string `json:"fabric"`
 	Collection string `json:"collection"`
+	Region     string `json:"region,omitempty"`
 }
 
 // identity distinguishes files. An input that can be read only once has none.
@@ -127,6 +128,9 @@ func openImportState(input string, id identity, resume bool, dest target) (*impo
 	if !resume {
 		state.hint = fmt.Sprintf("an earlier import of this file stopped after %d rows; this one starts from the beginning, so that rows without a _key come in again; --resume would go on", old.Rows)
 		return state, nil
+	}
+	if old.Target.Region != dest.Region {
+		return nil, usagef("the interrupted import had --region %q: resume with that, or remove %s", old.Target.Region, state.file)
 	}
 	if old.Target != dest {
 		return nil, fmt.Errorf("the import that is to be resumed went to %s in %s at %s; go there, or remove %s to start from the beginning",

@@ -119,6 +119,7 @@ func (a *app) root() *cobra.Command {
 		if !c.IsAdditionalHelpTopicCommand() {
 			a.asUsage(c)
 			a.withOutput(c)
+			a.flags.addRegion(c)
 		}
 	}
 	return root

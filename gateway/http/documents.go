@@ -37,20 +37,9 @@ func (q *request) readDocuments() error {
 	if err != nil {
 		return err
 	}
-	keys := make([]string, 0, body.Len())
-	if body.Kind() != value.KindArray {
-		return api.Fail(api.BadParameter, "the body is %s, want an array of keys", body.Kind())
-	}
-	for i, item := range body.Items() {
-		key := item.Str()
-		if item.Kind() == value.KindObject {
-			k, _ := item.Get("_key")
-			key = k.Str()
-		}
-		if key == "" {
-			return api.Fail(api.BadParameter, "item %d: want a key or a document with _key", i)
-		}
-		keys = append(keys, strings.TrimPrefix(key, q.path.at(1)+"/"))
+	keys, err := keysToRead(body, q.path.at(1))
+	if err != nil {
+		return err
 	}
 	docs, failed, err := q.server.service.ReadMany(q.ctx, &q.call, q.path.at(1), keys)
 	if err != nil {
@@ -69,6 +58,26 @@ func (q *request) readDocuments() error {
 	}
 	q.out = append(out, ']')
 	return q.send(http.StatusOK, q.out)
+}
+
+// keysToRead decodes an array of keys, handles or documents.
+func keysToRead(body value.Value, collection string) ([]string, error) {
+	keys := make([]string, 0, body.Len())
+	if body.Kind() != value.KindArray {
+		return nil, api.Fail(api.BadParameter, "the body is %s, want an array of keys", body.Kind())
+	}
+	for i, item := range body.Items() {
+		key := item.Str()
+		if item.Kind() == value.KindObject {
+			k, _ := item.Get("_key")
+			key = k.Str()
+		}
+		if key == "" {
+			return nil, api.Fail(api.BadParameter, "item %d: want a key or a document with _key", i)
+		}
+		keys = append(keys, strings.TrimPrefix(key, collection+"/"))
+	}
+	return keys, nil
 }
 
 // writeOptions reads the options of a write from the query and the headers.

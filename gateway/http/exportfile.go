@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/spread"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
@@ -17,7 +18,7 @@ type fileExport struct {
 	media string
 	write func(ctx context.Context, out io.Writer) error
 	csv   rowfile.CSVOptions
-	list  *api.Listing
+	rows  spread.Rows
 }
 
 // newFileExport reads the parameters. It returns nil for a request that wants
@@ -62,9 +63,9 @@ func (e *fileExport) parseCSVOptions() error {
 // send streams the file as the reply. CSV and Parquet scan all documents before
 // their first byte, so only a deadline that the caller has set applies until
 // then.
-func (e *fileExport) send(list *api.Listing) error {
+func (e *fileExport) send(rows spread.Rows) error {
 	q := e.q
-	e.list = list
+	e.rows = rows
 	ctx, cancel := context.WithCancel(q.hr.Context())
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
@@ -113,12 +114,20 @@ func (w flowWriter) flush() error {
 
 // each visits the JSON of the documents.
 func (e *fileExport) each(ctx context.Context, visit func(document []byte) error) error {
-	var text []byte
-	return e.list.Each(ctx, func(d *api.Document) error {
+	return e.rows(ctx, func(document []byte) error {
 		api.GiveWay(ctx, &e.q.call)
-		text = appendExported(d, text[:0])
-		return visit(text)
+		return visit(document)
 	})
+}
+
+func encodedRows(list *api.Listing, encode func(*api.Document, []byte) []byte) spread.Rows {
+	return func(ctx context.Context, visit func([]byte) error) error {
+		var text []byte
+		return list.Each(ctx, func(d *api.Document) error {
+			text = encode(d, text[:0])
+			return visit(text)
+		})
+	}
 }
 
 func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {

@@ -111,7 +111,7 @@ func (q *request) newImportRun() (*importRun, error) {
 		return nil, err
 	}
 	run := &importRun{q: q, request: api.ImportRequest{Collection: q.query.get("collection"), OnDuplicate: q.query.get("onDuplicate"),
-		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix")}}
+		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix"), Writer: q.server.regions.importWriter(q)}}
 	onError := q.query.choice("onError")
 	if run.stop = onError == "stop"; !run.stop && onError != "" && onError != "skip" {
 		return nil, api.Fail(api.BadParameter, "onError=%s: want skip or stop", quote(onError))

@@ -170,12 +170,7 @@ func (q *request) removeValues() error {
 	if err != nil {
 		return err
 	}
-	if len(keys) == 1 && keys[0].Kind() == value.KindObject { // {"keys": [...]}, as reading takes it
-		if named, ok := keys[0].Get("keys"); ok && named.Kind() == value.KindArray {
-			keys = named.Items()
-		}
-	}
-	done, err := q.server.service.KVDeleteMany(q.ctx, &q.call, q.path.at(1), keys, sync)
+	done, err := q.server.service.KVDeleteMany(q.ctx, &q.call, q.path.at(1), keysToRemove(keys), sync)
 	if err != nil {
 		return err
 	}
@@ -185,7 +180,16 @@ func (q *request) removeValues() error {
 	return q.items(written(api.OpRemove, sync), done, false)
 }
 
-// page reads offset, limit and order.
+func keysToRemove(keys []value.Value) []value.Value {
+	if len(keys) == 1 && keys[0].Kind() == value.KindObject { // {"keys": [...]}, as reading takes it
+		if named, ok := keys[0].Get("keys"); ok && named.Kind() == value.KindArray {
+			keys = named.Items()
+		}
+	}
+	return keys
+}
+
+// page reads after, offset, limit and order.
 func (q *request) page(limit int) (api.Page, error) {
 	const most = 1 << 30
 	offset, err := q.query.number("offset", 0, 0, most)
@@ -195,7 +199,7 @@ func (q *request) page(limit int) (api.Page, error) {
 	if limit, err = q.query.number("limit", limit, 0, most); err != nil {
 		return api.Page{}, err
 	}
-	p := api.Page{Offset: offset, Limit: limit}
+	p := api.Page{Offset: offset, Limit: limit, After: q.query.get("after")}
 	switch order := q.query.get("order"); order {
 	case "", "asc", "ASC":
 	case "desc", "DESC":
@@ -228,20 +232,28 @@ func (q *request) getValues() error {
 	if err != nil {
 		return err
 	}
-	if body.Kind() == value.KindObject {
-		body, _ = body.Get("keys")
-	}
-	if body.IsNull() || body.Len() == 0 && body.Kind() == value.KindArray {
-		list, err := q.server.service.KVPage(q.ctx, &q.call, q.path.at(1), p)
-		return q.listing(q.ctx, list, err, func(d *api.Document, dst []byte) []byte { return d.AppendServed(dst) })
-	}
-	keys, err := texts("keys", body)
+	keys, err := keysOfValues(body)
 	if err != nil {
 		return err
+	}
+	if len(keys) == 0 {
+		list, err := q.server.service.KVPage(q.ctx, &q.call, q.path.at(1), p)
+		return q.listing(q.ctx, list, err, func(d *api.Document, dst []byte) []byte { return d.AppendServed(dst) })
 	}
 	docs, err := q.server.service.KVValues(q.ctx, &q.call, q.path.at(1), keys)
 	if err != nil {
 		return err
 	}
 	return q.documentList(docs, "result", "")
+}
+
+// keysOfValues decodes the keys that getValues is asked for.
+func keysOfValues(body value.Value) ([]string, error) {
+	if body.Kind() == value.KindObject {
+		body, _ = body.Get("keys")
+	}
+	if body.IsNull() {
+		return nil, nil
+	}
+	return texts("keys", body)
 }

@@ -1,5 +1,130 @@
 package http
 
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/url"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/gateway/spread"
+)
+
 // spreadHandlers has, by operation, the handlers that split a request over the regions of a placed collection. One runs in the parent,
 // in place of the ordinary handler, if the request names no region.
-var spreadHandlers = map[string]func(*request) error{}
+var spreadHandlers = map[string]func(*request) error{
+	"insertDocument":       spreadWrite(api.OpInsert),
+	"insertDocuments":      spreadWrite(api.OpInsert),
+	"replaceDocuments":     spreadWrite(api.OpReplace),
+	"updateDocuments":      spreadWrite(api.OpUpdate),
+	"removeDocuments":      spreadWrite(api.OpRemove),
+	"readDocuments":        spreadBy((*spreadRequest).readDocuments),
+	"countDocuments":       spreadBy((*spreadRequest).countDocuments),
+	"getCollectionFigures": spreadBy((*spreadRequest).countDocuments),
+	"truncateCollection":   spreadBy((*spreadRequest).truncateCollection),
+	"exportCollection":     spreadBy((*spreadRequest).exportCollection),
+	"countKeyValues":       spreadBy((*spreadRequest).countKeyValues),
+	"truncateKeyValues":    spreadBy((*spreadRequest).truncateKeyValues),
+	"listKeysOfValues":     spreadBy((*spreadRequest).listKeysOfValues),
+	"getValues":            spreadBy((*spreadRequest).getValues),
+	"setValues":            spreadBy((*spreadRequest).setValues),
+	"removeValues":         spreadBy((*spreadRequest).removeValues),
+	"insertPoints":         spreadBy((*spreadRequest).insertPoints),
+	"publishMessage":       spreadBy((*spreadRequest).publishMessage),
+	"publishMessages":      spreadBy((*spreadRequest).publishMessages),
+	// These split each of their batches.
+	"importLines":     (*request).importLines,
+	"importRows":      (*request).importRows,
+	"publishBySocket": (*request).publishBySocket,
+}
+
+// maxConcurrentParts bounds the regions that one request uses at a time.
+const maxConcurrentParts = 32
+
+// spreadRequest is a request that is split over the regions of a placed collection.
+type spreadRequest struct {
+	q       *request
+	rows    *api.PlacedRows
+	regions spread.Collection
+	same    spread.Request // the client's request without its body
+}
+
+// spread returns nil for a request that runs in one scope.
+func (r regionRelay) spread(q *request) *spreadRequest {
+	if q.api.Placement == nil {
+		return nil
+	}
+	rows := r.scopes.Placed(&q.call, q.api.Target.Collection)
+	if rows == nil {
+		return nil
+	}
+	rows.LeaveLevelsToRegions()
+	s := &spreadRequest{q: q, rows: rows, same: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
+	if s.same.Method == http.MethodHead {
+		s.same.Method = http.MethodGet
+	}
+	s.regions = spread.Collection{Regions: rows.Regions(), Send: s.send, Admit: rows.Admit}
+	return s
+}
+
+func spreadBy(handle func(*spreadRequest) error) func(*request) error {
+	return func(q *request) error {
+		if s := q.server.regions.spread(q); s != nil {
+			return handle(s)
+		}
+		return q.operation.handle(q) // the collection has just been dropped
+	}
+}
+
+func spreadWrite(op api.Op) func(*request) error {
+	return spreadBy(func(s *spreadRequest) error { return s.writeDocuments(op) })
+}
+
+// send runs parts in their regions.
+func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
+	q := s.q
+	api.WaitForClient(ctx, &q.call, func() {
+		var running sync.WaitGroup
+		slots := make(chan struct{}, maxConcurrentParts)
+		for i := range parts {
+			p := &parts[i]
+			slots <- struct{}{}
+			running.Go(func() {
+				defer func() { <-slots }()
+				var reply *forwarding.Reply
+				if reply, p.Err = q.server.regions.ask(ctx, q, p.Region, s.encode(&p.Request)); p.Err == nil {
+					p.Status, p.Reply = reply.Status, reply.Body
+				}
+			})
+		}
+		running.Wait()
+	})
+}
+
+// encode gives a part the headers of the client's request.
+func (s *spreadRequest) encode(r *spread.Request) *forwarding.Request {
+	q := s.q
+	path, header := q.hr.URL.EscapedPath(), q.hr.Header.Clone()
+	if r.Path != "" { // a batch of an import
+		path = "/_tenant/" + url.PathEscape(q.call.Tenant) + "/_fabric/" + url.PathEscape(q.call.FabricName) + "/_api" + r.Path
+		if header.Get("Selvedge-Deadline") == "" {
+			header.Set("Selvedge-Deadline", importBatchTime.String())
+		}
+	}
+	if key := header.Get("Idempotency-Key"); key != "" && r.Batch > 0 {
+		header.Set("Idempotency-Key", fmt.Sprintf("%x-%d", sha256.Sum256([]byte(key)), r.Batch))
+	}
+	return &forwarding.Request{Method: r.Method, Target: path + "?" + r.Query.Encode(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
+		Header: header, Body: r.Body, ReadOnly: q.reads() || q.operation.ReadOnly()}
+}
+
+// checkCount applies the limit of a bulk request to all parts together.
+func checkCount(items, limit int) error {
+	if items > limit {
+		return api.Fail(api.BadParameter, "%d items: at most %d in one call", items, limit)
+	}
+	return nil
+}

@@ -159,6 +159,14 @@ func (q *request) publishNow(ctx context.Context, messages []api.StreamMessage) 
 		return nil, nil
 	}
 	err = q.socketWrite(ctx, func(ctx context.Context, r *api.Request) error {
+		if placed := q.server.service.Scopes.Placed(r.Call, q.path.at(7)); placed != nil {
+			list := make([]api.Publication, len(messages))
+			for i := range messages {
+				list[i] = api.Publication{Stream: placed.Name, StreamMessage: messages[i]}
+			}
+			ids, err = placed.Publish(ctx, list)
+			return err
+		}
 		ids, err = api.StreamsOf(q.server.service).Publish(ctx, r.Call, q.path.at(7), messages)
 		return err
 	})

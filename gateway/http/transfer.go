@@ -49,23 +49,29 @@ func (q *request) exportCollection() error {
 	if err != nil {
 		return err
 	}
-	limit := pageDefault
-	if file != nil {
-		limit = 0
-	}
-	p, err := q.page(limit)
+	p, err := exportPage(q.page, file != nil)
 	if err != nil {
 		return err
-	}
-	if p.Limit == 0 {
-		p.Limit = -1
 	}
 	list, err := q.server.service.List(q.ctx, &q.call, q.path.at(1), p)
 	if file == nil || err != nil {
 		return q.listing(q.ctx, list, err, appendExported)
 	}
 	defer list.Close()
-	return file.send(list)
+	return file.send(encodedRows(list, appendExported))
+}
+
+// exportPage reads the page of an export, given the function that applies a default limit.
+func exportPage(read func(limit int) (api.Page, error), isFile bool) (api.Page, error) {
+	limit := pageDefault
+	if isFile {
+		limit = 0
+	}
+	p, err := read(limit)
+	if p.Limit == 0 {
+		p.Limit = -1
+	}
+	return p, err
 }
 
 // undecided counts the rows whose fate a repeat of the request decides, where there are any.
@@ -109,7 +115,7 @@ func (q *request) importRows() error {
 	if err != nil {
 		return err
 	}
-	r.Collection = q.path.at(1)
+	r.Collection, r.Writer = q.path.at(1), q.server.regions.importWriter(q)
 	done, err := q.server.service.Import(q.ctx, &q.call, r)
 	if err != nil {
 		return err

@@ -102,6 +102,7 @@ type uploadedFile struct {
 	timed   bool  // the caller has set a deadline
 	hasSlot bool  // of Server.decoders
 	isLarge bool  // its slot allows more than smallDecoderBytes
+	noDisk  error // refuses temporary files; nil if they are allowed
 	refusal error // why the reading was ended
 }
 
@@ -111,11 +112,18 @@ func (u *upload) store() (*uploadedFile, error) {
 	if q.hr.ContentLength > limit {
 		return nil, spoolError(spool.ErrQuota, limit)
 	}
-	head, whole, err := u.peek(min(spoolAbove, limit))
+	inMemory, noDisk := int64(spoolAbove), q.server.regions.refuseDisk(q)
+	if noDisk != nil {
+		inMemory = q.server.service.Limits().BodyBytes
+	}
+	head, whole, err := u.peek(min(inMemory, limit))
 	if err != nil {
 		return nil, err
 	}
-	f := &uploadedFile{q: q, bytes: bytes.NewReader(head), size: int64(len(head)), timed: q.header("Selvedge-Deadline") != ""}
+	if !whole && noDisk != nil {
+		return nil, noDisk
+	}
+	f := &uploadedFile{q: q, bytes: bytes.NewReader(head), size: int64(len(head)), noDisk: noDisk, timed: q.header("Selvedge-Deadline") != ""}
 	if f.lease, err = q.server.spools.Lease(q.call.Tenant, limit); err != nil {
 		return nil, spoolError(err, limit)
 	}
@@ -204,6 +212,9 @@ func (f *uploadedFile) ReserveMemory(total int64) (err error) {
 
 // ReserveDisk implements rowfile.Budget.
 func (f *uploadedFile) ReserveDisk(bytes int) error {
+	if f.noDisk != nil {
+		return f.refuse(f.noDisk)
+	}
 	if err := f.lease.Grow(bytes); err != nil {
 		return f.refuse(spoolError(err, f.q.server.service.Limits().ImportBytes))
 	}

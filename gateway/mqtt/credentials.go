@@ -12,17 +12,20 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // keyUser is the user name that goes with an API key.
 const keyUser = "apikey"
 
-// credentials reads a password or API key from CONNECT. The user name is USER or FABRIC:USER, with USER as in HTTP Basic, or apikey for an API key.
+// credentials reads a password or API key from CONNECT. The user name is USER, FABRIC:USER or FABRIC.REGION:USER,
+// with USER as in HTTP Basic, or apikey for an API key.
 func credentials(p *packets.ConnectParams, address string, local bool) api.Envelope {
 	e := api.Envelope{Local: local}
 	user, password := string(p.Username), string(p.Password)
 	if fabric, name, ok := strings.Cut(user, ":"); ok {
-		e.Fabric, user = fabric, name
+		e.Fabric, e.Region = region.SplitFabric(fabric)
+		user = name
 	}
 	switch {
 	case user == keyUser || user == "" && password != "":
@@ -50,16 +53,17 @@ func (s *Server) deviceCredential(conn net.Conn, password []byte) *credential.De
 }
 
 // envelopeOf returns the credential and the fabric of a client. A ticket or certificate names its fabric, so the user name that comes with it
-// means nothing.
+// can only add a region.
 func (n *session) envelopeOf(p *packets.ConnectParams) api.Envelope {
 	if device := n.server.deviceCredential(n.conn, p.Password); device != nil {
-		return api.Envelope{Device: device, Fabric: device.Fabric, MQTT: true}
+		return api.Envelope{Device: device, Fabric: device.Fabric, Region: namedRegion(string(p.Username), device.Fabric), MQTT: true}
 	}
 	e := credentials(p, n.origin.host(), n.origin.local)
 	e.MQTT = true
-	if tenant, ok := tokenTenant(strings.TrimPrefix(string(p.Username), e.Fabric+":")); ok {
+	user := string(p.Username)
+	if tenant, ok := tokenTenant(user[strings.IndexByte(user, ':')+1:]); ok {
 		if device := credential.ProviderToken(string(p.Password), e.Fabric, time.UnixMilli(n.server.service.Now())); device != nil {
-			return api.Envelope{Device: device, Tenant: tenant, Fabric: e.Fabric, MQTT: true}
+			return api.Envelope{Device: device, Tenant: tenant, Fabric: e.Fabric, Region: e.Region, MQTT: true}
 		}
 	}
 	return e

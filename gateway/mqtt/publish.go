@@ -154,6 +154,9 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 		if i > 0 && m.Stream == t.messages[i-1].Stream && m.Key == t.messages[i-1].Key {
 			continue
 		}
+		if err := s.checkScope(r.Call, m.Stream, m.Key); err != nil {
+			return err
+		}
 		if err := s.ensureDefaultStream(ctx, r, m.Stream); err != nil {
 			return err
 		}
@@ -161,13 +164,16 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 			return err
 		}
 	}
+	if rows := s.firstPlaced(r.Call, t); rows != nil {
+		return publishPlaced(ctx, rows, t)
+	}
 	return streams.PublishAll(ctx, r.Call, t.messages, t.records...)
 }
 
 // ensureDefaultStream creates the default stream on its first use, if the caller has the right to.
 func (s *Server) ensureDefaultStream(ctx context.Context, r *api.Request, stream string) error {
 	streams := api.StreamsOf(s.service)
-	if stream != DefaultStream || streams.Exists(r.Call, stream) {
+	if stream != DefaultStream || r.Call.Fabric.Scope.Region != "" || streams.Exists(r.Call, stream) {
 		return nil
 	}
 	err := r.DoNested(createOperation, stream, func() error {

@@ -190,7 +190,8 @@ func (p *publisher) publish(list []inboundPacket, useLane bool) {
 		p.publish(list[len(list)/2:], false)
 	default:
 		in := messages[0]
-		n.server.log.Debug("a message of an MQTT client was refused", "client", n.client, "stream", in.message.Stream, "error", err)
+		_, reason := n.loggable(in, err)
+		n.server.log.Debug("a message of an MQTT client was refused", "client", n.client, "stream", in.message.Stream, "error", reason)
 		// A bridge of MQTT 3 announces itself by default, and a refusal would close its connection.
 		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.client); !in.ignored {
 			in.refusal = err
@@ -247,6 +248,9 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 	}
 	if storeIDs {
 		t.records = append(t.records, p.stored.UnreleasedRecord(unreleased))
+	}
+	if p.session.server.firstPlaced(&p.session.call, t) != nil {
+		return true, p.commitPlaced(t, unreleased)
 	}
 	if useLane {
 		return p.lane.commit(p.session, t)
@@ -318,8 +322,9 @@ func (p *publisher) logFatalRefusal(in *inboundPacket) {
 		return
 	}
 	if second := s.clock.WallMs() / 1000; s.refusalLoggedAt.Swap(second) != second {
+		topic, reason := n.loggable(in, in.refusal)
 		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages while it sends that one again",
-			"client", n.client, "topic", in.topic[:min(len(in.topic), maxTopicBytes)], "error", in.refusal)
+			"client", n.client, "topic", topic, "error", reason)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // origin says where a client connects from.
@@ -93,10 +94,14 @@ func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routi
 	if envelope.Fabric == "" {
 		envelope.Fabric = api.SystemFabric
 	}
+	scope := envelope.Fabric
+	if envelope.Region != "" {
+		scope = region.FabricName(scope, envelope.Region)
+	}
 	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.origin.host(), NotFoundIsRefusal: true}
 	err := n.server.service.Open(ctx, &r)
 	r.Close(err)
-	return routing.Fabric{Tenant: r.Call.Tenant, Name: envelope.Fabric}, err
+	return routing.Fabric{Tenant: r.Call.Tenant, Name: scope}, err
 }
 
 // syncAccess makes a follower notice the rights that the owner has just revoked.

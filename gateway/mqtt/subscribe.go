@@ -82,6 +82,9 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 		return packets.ErrQuotaExceeded
 	}
 	home, _ := n.split(filter)
+	if err := n.server.checkScope(&n.call, home, filter); err != nil {
+		return err
+	}
 	if err := n.server.ensureDefaultStream(ctx, &n.request, home); err != nil {
 		return err
 	}
@@ -117,7 +120,11 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 
 // reattach checks that an existing subscription reads its home, so that SUBACK grants nothing that the client does not get.
 func (s *sources) reattach(ctx context.Context, sub *subscription) error {
-	if err := s.authorize(sub.home, sub.filter); err != nil || sub.group == "" {
+	var err error
+	if _, exists := s.store.Stream(sub.home); exists || s.session.envelope.Region == "" { // a region need not have the default stream
+		err = s.authorize(sub.home, sub.filter)
+	}
+	if err != nil || sub.group == "" {
 		return err
 	}
 	return s.attach(ctx, sub, true)

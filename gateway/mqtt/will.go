@@ -78,6 +78,9 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 	if n.envelope.Device != nil || n.call.Rights.HasTopics() {
 		err = authorizePublish(&n.request, &message)
 	}
+	if err == nil {
+		err = n.checkWillRegion(&message)
+	}
 	switch {
 	case err == nil:
 		n.will = w
@@ -149,7 +152,7 @@ func (w *will) retryDelay(err error) time.Duration {
 		return wait
 	}
 	e := api.AsError(err)
-	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait {
+	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait || e.Code == api.RegionUnreachable && e.InDoubt {
 		return 0
 	}
 	wait := max(time.Duration(e.RetryAfter)*time.Second, time.Second, min(w.waited, time.Minute))

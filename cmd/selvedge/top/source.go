@@ -114,6 +114,9 @@ func (s *Source) counts(ctx context.Context) (Heard, error) {
 	}
 	counts := map[string]Counted{}
 	for _, c := range list[:min(len(list), mostCounted)] {
+		if c.Placement != nil {
+			continue // a count would ask all regions each time, and any of them may refuse
+		}
 		n, err := s.Client.Count(ctx, c.Name)
 		if client.IsNotFound(err) {
 			continue // dropped meanwhile

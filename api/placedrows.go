@@ -1,0 +1,190 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// PlacedRows reaches the rows of a placed collection for a call in the parent.
+type PlacedRows struct {
+	Name      string
+	Placement *region.Placement
+	Keyless   bool // the rows are points or messages
+
+	scopes   *Scopes
+	call     *Call
+	resolver regional.Resolver
+}
+
+// Placed returns nil unless the call is in a parent, and has a placed collection of that name.
+func (s *Scopes) Placed(c *Call, name string) *PlacedRows {
+	if !c.Fabric.Schema().HasPlaced() || c.Fabric.Scope.Region != "" {
+		return nil
+	}
+	coll, ok := c.Fabric.Collection(name)
+	if !ok || coll.Placement == nil || c.open(name) != nil {
+		return nil
+	}
+	return &PlacedRows{Name: name, Placement: coll.Placement, Keyless: coll.Series != nil || coll.Stream != nil, scopes: s, call: c, resolver: s.Resolver(c)}
+}
+
+// Regions lists the regions that can hold rows.
+func (p *PlacedRows) Regions() (names []string) {
+	for i := range p.resolver.Regions {
+		if name := p.resolver.Regions[i].Name; p.Placement.Includes(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// MayStore reports whether this location is a member of all those regions, so that any row may touch its disk.
+func (p *PlacedRows) MayStore() bool {
+	return !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
+}
+
+// Admit fails if the policy of a region keeps its rows from the call.
+func (p *PlacedRows) Admit(name string) error {
+	info, err := p.resolver.Find(name)
+	if err == nil && p.scopes.leaves(p.call, info) && info.Outside != region.Forward {
+		return p.scopes.Outside(p.call, info)
+	}
+	return err
+}
+
+// LeaveLevelsToRegions keeps the reply from waiting for the members of the parent. Each part of the request waits for those of its region.
+func (p *PlacedRows) LeaveLevelsToRegions() {
+	p.call.stable, p.call.copies, p.call.newest = false, 0, true
+}
+
+// CheckKeyValues fails unless the collection has key-values.
+func (p *PlacedRows) CheckKeyValues() error { return p.call.keyValue(p.Name) }
+
+// RegionOfKey returns the region of a stored row.
+func (p *PlacedRows) RegionOfKey(key string) (string, error) {
+	return p.resolver.Existing(p.Placement, key)
+}
+
+// RegionOfMessage returns the region of a new message.
+func (p *PlacedRows) RegionOfMessage(key string) (string, error) {
+	return p.resolver.OfValue(p.Placement, value.String(key))
+}
+
+// RegionOfItem returns the region of an item of a bulk write.
+func (p *PlacedRows) RegionOfItem(op Op, item value.Value) (string, error) {
+	key, err := itemOf(op, p.Name, item)
+	switch {
+	case err != nil:
+		return "", err
+	case op != OpInsert:
+		return p.RegionOfKey(key)
+	case p.Keyless:
+		placing, _ := item.Get(p.Placement.Field())
+		return p.resolver.OfValue(p.Placement, placing)
+	}
+	return p.resolver.New(p.Placement, key, item)
+}
+
+// List is Service.List in a region. It returns nil unless this machine runs the region and has a complete copy.
+func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing, error) {
+	s := p.scopes.service
+	if err := p.Admit(name); err != nil || !s.Routes.Runs(p.call.Tenant, region.FabricName(p.call.FabricName, name)) {
+		return nil, err
+	}
+	c, err := p.scopes.Enter(ctx, p.call, name)
+	if err != nil {
+		if code := AsError(err).Code; code == OutsideRegion || code == RegionUnreachable {
+			err = nil
+		}
+		return nil, err
+	}
+	list, err := s.List(ctx, c, p.Name, page)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.awaitDurability(ctx, c, false); err != nil {
+		list.Close()
+		return nil, err
+	}
+	p.scopes.MergeSession(p.call, string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "))
+	return list, nil
+}
+
+// publishMethod carries the messages of WebSockets and MQTT connections to their region.
+const publishMethod = "publish"
+
+// regionalMessage is a Publication between locations.
+type regionalMessage struct {
+	Stream, Key         string
+	Properties, Payload []byte
+	JSON, Retain        bool
+	Tag                 MessageTag
+}
+
+// Publish authorises messages of a connection, and commits them in their region. They share a transaction, so it refuses
+// several streams or regions; the gateway then publishes fewer at once. Only messages that are not from MQTT get ids.
+func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []string, err error) {
+	s, c := p.scopes.service, p.call
+	if err := StreamsOf(s).MayPublish(c, p.Name); err != nil {
+		return nil, err
+	}
+	if c.needsOthers() {
+		return nil, Fail(WrongScope, "durability and consistency levels apply to one region: connect to a member with ?region=NAME")
+	}
+	target, messages := "", make([]regionalMessage, len(list))
+	for i := range list {
+		m := &list[i]
+		name, err := p.RegionOfMessage(m.Key)
+		if target = cmp.Or(target, name); m.Stream != p.Name || err == nil && name != target {
+			return nil, Fail(WrongScope, "the messages of a transaction belong to one region")
+		}
+		if err = cmp.Or(m.CheckTopic(c), err, p.Admit(name)); err != nil {
+			return nil, err
+		}
+		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.JSON, m.Retain, m.Tag}
+	}
+	var body bytes.Buffer
+	if err := gob.NewEncoder(&body).Encode(messages); err != nil {
+		return nil, err
+	}
+	var reply []byte
+	c.work.Wait(ctx, func() { reply, err = s.Regions.Call(ctx, p.scopes.ref(c, target), publishMethod, body.Bytes()) })
+	return strings.Fields(string(reply)), orNil(err)
+}
+
+// servePublish is PlacedRows.Publish at a member. The location that has the connection has checked the caller's rights.
+func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
+	info, err := s.Find(c, in.Region)
+	if err != nil {
+		return nil, err
+	}
+	if in.Outsider && info.Outside != region.Forward {
+		return nil, s.Outside(c, info)
+	}
+	var sent []regionalMessage
+	if gob.NewDecoder(bytes.NewReader(in.Body)).Decode(&sent) != nil || len(sent) == 0 {
+		return nil, Fail(BadParameter, "the messages of a regional call are malformed")
+	}
+	list, messages := make([]Publication, len(sent)), make([]StreamMessage, len(sent))
+	for i, m := range sent {
+		messages[i] = StreamMessage{Key: m.Key, Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
+		if messages[i].Properties, err = value.Parse(m.Properties, value.DefaultLimits); err != nil {
+			return nil, AsError(err)
+		}
+		list[i] = Publication{m.Stream, messages[i], m.Retain}
+	}
+	if sent[0].Tag.MQTT {
+		return nil, StreamsOf(s.service).PublishAll(ctx, c, list)
+	}
+	ids, err := StreamsOf(s.service).Publish(ctx, c, sent[0].Stream, messages)
+	return []byte(strings.Join(ids, " ")), err
+}

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// regionalCommands can be limited to one region. The others change definitions, or find the region in a key.
+var regionalCommands = []string{
+	"put", "import", "export", "query", "worker run", "changes", "conflicts", "collection show", "collection truncate",
+	"stream list", "stream publish", "stream read", "stream subscribe", "stream seek",
+	"fn call", "fn show", "fn logs", "fn faults retry", "pipeline list", "pipeline show", "pipeline faults retry",
+}
+
+func (f *globalFlags) addRegion(c *cobra.Command) {
+	if _, path, _ := strings.Cut(c.CommandPath(), " "); slices.Contains(regionalCommands, path) {
+		c.Flags().StringVar(&f.region, "region", "", "run in this region of the fabric, at one of its members")
+	}
+}
+
+// regionUnavailable reports whether a call has failed because a region refuses the location or does not answer.
+func regionUnavailable(err error) bool {
+	var refusal *client.Error
+	return errors.As(err, &refusal) && (refusal.Code == "outside-region" || refusal.Code == "region-unreachable")
+}

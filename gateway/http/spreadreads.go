@@ -1,0 +1,162 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/spread"
+	"github.com/selvedge-db/selvedge/rowfile"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func (s *spreadRequest) locateKey(key value.Value) (string, error) {
+	return s.rows.RegionOfKey(key.Str())
+}
+
+func (s *spreadRequest) readDocuments() error {
+	q := s.q
+	body, err := q.json()
+	if err != nil {
+		return err
+	}
+	keys, err := keysToRead(body, s.rows.Name)
+	if err = cmp.Or(err, checkCount(len(keys), q.server.service.Limits().Items)); err != nil {
+		return err
+	}
+	docs, err := s.regions.ReadEach(q.ctx, s.same, textArray(keys).Items(), s.locateKey)
+	if err != nil {
+		return err
+	}
+	q.out = spread.AppendItems(q.out[:0], docs)
+	return q.send(http.StatusOK, q.out)
+}
+
+func countOf(total value.Value) int64 {
+	count, _ := total.Get("count")
+	n, _ := count.Int64()
+	return n
+}
+
+// countDocuments also answers the request for figures.
+func (s *spreadRequest) countDocuments() error {
+	q := s.q
+	total, err := s.regions.Sum(q.ctx, s.same)
+	if err != nil {
+		return err
+	}
+	c, err := q.server.service.Collection(q.ctx, &q.call, s.rows.Name)
+	count := member("count", value.Int(countOf(total)))
+	if q.operation.ID != "getCollectionFigures" {
+		return q.collection(c, err, count)
+	}
+	sums, ok := total.Get("figures")
+	if !ok || c.TimeSeries.IsNull() { // all regions have the same indexes
+		sums = figures(&c, countOf(total), nil)
+	}
+	return q.collection(c, err, count, member("figures", sums))
+}
+
+func (s *spreadRequest) countKeyValues() error {
+	total, err := s.regions.Sum(s.q.ctx, s.same)
+	if err != nil {
+		return err
+	}
+	return s.q.ok(http.StatusOK, str("name", s.rows.Name), member("count", value.Int(countOf(total))))
+}
+
+func (s *spreadRequest) listKeysOfValues() error {
+	return s.listValues(func(d *api.Document, dst []byte) []byte { return api.AppendText(dst, d.Key) })
+}
+
+func (s *spreadRequest) listValues(encode func(*api.Document, []byte) []byte) error {
+	page, err := s.q.page(pageDefault)
+	if err = cmp.Or(err, s.rows.CheckKeyValues()); err != nil {
+		return err
+	}
+	return s.withListing(page, encode, s.sendListing)
+}
+
+func (s *spreadRequest) getValues() error {
+	q := s.q
+	body, err := q.jsonOr(value.Null())
+	if err != nil {
+		return err
+	}
+	keys, err := keysOfValues(body)
+	if err = cmp.Or(err, s.rows.CheckKeyValues(), checkCount(len(keys), q.server.service.Limits().Items)); err != nil {
+		return err
+	}
+	if len(keys) == 0 {
+		return s.listValues((*api.Document).AppendServed)
+	}
+	found, err := s.regions.ReadFound(q.ctx, s.same, textArray(keys).Items(), s.locateKey)
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, value.Lazy(spread.AppendItems(nil, found)))
+}
+
+func (s *spreadRequest) exportCollection() error {
+	q := s.q
+	file, err := q.newFileExport()
+	if err != nil {
+		return err
+	}
+	page, err := exportPage(q.page, file != nil)
+	if err != nil {
+		return err
+	}
+	if file == nil {
+		return s.withListing(page, appendExported, s.sendListing)
+	}
+	return s.withListing(page, appendExported, func(list *spread.Listing) error {
+		format := q.query.choice("format")
+		if err := q.server.regions.refuseDisk(q); err != nil && format == "parquet" {
+			return err
+		}
+		// CSV reads the rows twice, and would drop a member that is added in between.
+		if name := list.FirstFetched(); name != "" && format == rowfile.CSV && len(file.csv.Columns) == 0 {
+			return api.Fail(api.WrongScope, "format=csv needs a snapshot to find the columns, and this machine has none of region %s", name).
+				WithHelp("Add `columns`, use `selvedge export`, or name one region in the header `Selvedge-Region`.")
+		}
+		return file.send(list.Each)
+	})
+}
+
+// withListing opens a page of the collection. encode must give a row as the operation's ordinary reply has it.
+func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []byte) []byte, send func(*spread.Listing) error) error {
+	q := s.q
+	if err := s.regions.AdmitAll(); err != nil {
+		return err
+	}
+	fetch := spread.Request{Method: s.same.Method, Query: url.Values{}}
+	for _, name := range []string{"order", "after", "consistency"} {
+		fetch.Query.Set(name, q.query.get(name))
+	}
+	list := &spread.Listing{Collection: &s.regions, Request: fetch, Offset: page.Offset, Limit: page.Limit, Descending: page.Descending,
+		Keyless: s.rows.Keyless, Snapshots: map[string]spread.Rows{}}
+	page.Offset, page.Limit = 0, -1
+	for _, name := range s.regions.Regions {
+		snapshot, err := s.rows.List(q.ctx, name, page)
+		if err != nil {
+			return err
+		}
+		if snapshot != nil {
+			defer snapshot.Close()
+			list.Snapshots[name] = encodedRows(snapshot, encode)
+		}
+	}
+	if err := list.Check(q.ctx); err != nil {
+		return err
+	}
+	return send(list)
+}
+
+func (s *spreadRequest) sendListing(list *spread.Listing) error {
+	return s.q.chunks(s.q.ctx, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
+		return list.Each(ctx, func(row []byte) error { return emit(func(dst []byte) []byte { return append(dst, row...) }) })
+	})
+}

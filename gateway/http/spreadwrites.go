@@ -1,0 +1,235 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/spread"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func (s *spreadRequest) locator(op api.Op) spread.Locator {
+	return func(item value.Value) (string, error) { return s.rows.RegionOfItem(op, item) }
+}
+
+// array reads a body that is an array.
+func (s *spreadRequest) array(limit int) ([]value.Value, error) {
+	body, err := s.q.json()
+	if err != nil {
+		return nil, err
+	}
+	if body.Kind() != value.KindArray {
+		return nil, api.Fail(api.BadParameter, "the body is %s, want an array", body.Kind())
+	}
+	return body.Items(), checkCount(body.Len(), limit)
+}
+
+func (s *spreadRequest) writeDocuments(op api.Op) error {
+	q := s.q
+	o, err := q.writeOptions(op)
+	if err = cmp.Or(err, q.unconditional()); err != nil {
+		return err
+	}
+	items, err := s.array(q.server.service.Limits().Items)
+	if err != nil {
+		return err
+	}
+	write := s.regions.WriteEach
+	if q.query.get("transaction") == "all" {
+		write = s.regions.WriteAtomically
+	}
+	done, err := write(q.ctx, s.same, items, s.locator(op))
+	if err != nil {
+		return err
+	}
+	return s.sendItems(written(op, o.Sync), done, o.Silent)
+}
+
+// sendItems is request.items for the replies of regions.
+func (s *spreadRequest) sendItems(status int, done []spread.Item, silent bool) error {
+	q := s.q
+	var nums []int
+	for _, item := range done {
+		if item.Err != nil {
+			nums = append(nums, item.Err.Num)
+		}
+	}
+	if q.errorCodes(nums); silent && nums == nil {
+		return q.plain(status, value.Object())
+	}
+	if silent {
+		done = slices.DeleteFunc(done, func(item spread.Item) bool { return item.Err == nil })
+	}
+	q.out = spread.AppendItems(q.out[:0], done)
+	return q.send(status, q.out)
+}
+
+func (s *spreadRequest) setValues() error    { return s.writeValues(api.OpInsert) }
+func (s *spreadRequest) removeValues() error { return s.writeValues(api.OpRemove) }
+
+func (s *spreadRequest) writeValues(op api.Op) error {
+	q := s.q
+	sync, err := q.sync()
+	if err = cmp.Or(err, s.rows.CheckKeyValues()); err != nil {
+		return err
+	}
+	items, err := q.list()
+	if op == api.OpRemove {
+		items = keysToRemove(items)
+	}
+	if err = cmp.Or(err, checkCount(len(items), q.server.service.Limits().Items)); err != nil {
+		return err
+	}
+	done, err := s.regions.WriteEach(q.ctx, s.same, items, s.locator(op))
+	if err != nil {
+		return err
+	}
+	outcomes := make([]api.Item, len(done))
+	for i := range done {
+		outcomes[i].Err = done[i].Err
+	}
+	if e := allFailed(outcomes); e != nil && e.Code != api.KeyNotFound {
+		return q.refusedItems(e, outcomes)
+	}
+	return s.sendItems(written(op, sync), done, false)
+}
+
+func (s *spreadRequest) truncateCollection() error {
+	if err := s.regions.WriteEverywhere(s.q.ctx, s.same); err != nil {
+		return err
+	}
+	return s.q.getCollection()
+}
+
+func (s *spreadRequest) truncateKeyValues() error {
+	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.same))
+}
+
+func (s *spreadRequest) insertPoints() error {
+	q := s.q
+	sync, err := q.sync()
+	if err != nil {
+		return err
+	}
+	series, err := q.list()
+	if err != nil {
+		return err
+	}
+	parts, err := s.regions.WriteByRegion(q.ctx, s.same, series, s.locator(api.OpInsert))
+	if err != nil {
+		return err
+	}
+	points, newest := int64(0), ""
+	for i := range parts {
+		var reply struct {
+			Points int64
+			Rev    string `json:"_rev"`
+		}
+		if err := json.Unmarshal(parts[i].Reply, &reply); err != nil {
+			return err
+		}
+		points, newest = points+reply.Points, max(newest, reply.Rev)
+	}
+	return q.ok(written(api.OpInsert, sync), member("points", value.Int(points)), str("_rev", newest))
+}
+
+func (s *spreadRequest) publishMessage() error {
+	q, r := s.q, s.same
+	key := q.query.get("key")
+	name, err := s.rows.RegionOfMessage(key)
+	if err != nil {
+		return err
+	}
+	r.Query.Set("key", key) // package url drops a parameter with a semicolon
+	if _, err = q.read(); err != nil {
+		return err
+	}
+	r.Body = q.body
+	reply, err := s.regions.Ask(q.ctx, name, r)
+	if err != nil {
+		return err
+	}
+	return q.send(http.StatusAccepted, reply)
+}
+
+func (s *spreadRequest) publishMessages() error {
+	q := s.q
+	messages, err := s.array(q.server.service.Limits().Streams.Messages)
+	if err != nil {
+		return err
+	}
+	if len(messages) == 0 {
+		return q.publishMessages() // it refuses that
+	}
+	parts, err := s.regions.WriteByRegion(q.ctx, s.same, messages, func(item value.Value) (string, error) {
+		m, err := publication(item)
+		if err != nil {
+			return "", err
+		}
+		return s.rows.RegionOfMessage(m.Key)
+	})
+	if err != nil {
+		return err
+	}
+	ids, err := spread.InOrder(parts)
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusAccepted, value.Lazy(spread.AppendItems(nil, ids)))
+}
+
+// importWriter returns nil for a request that runs in one scope.
+func (r regionRelay) importWriter(q *request) api.ImportWriter {
+	if s := r.spread(q); s != nil {
+		return s.importBatch
+	}
+	return nil
+}
+
+func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, documents []value.Value) ([]api.Item, error) {
+	name := url.PathEscape(r.Collection)
+	if r.Overwrite {
+		if err := s.regions.WriteEverywhere(ctx, spread.Request{Method: http.MethodPut, Path: "/collection/" + name + "/truncate"}); err != nil {
+			return nil, err
+		}
+	}
+	insert, write := spread.Request{Method: http.MethodPost, Path: "/document/" + name, Query: url.Values{}, Batch: r.Batch}, s.regions.WriteEach
+	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" { // the reply of the mode ignore would look like that of a new document
+		insert.Query.Set("overwriteMode", r.OnDuplicate)
+	}
+	if r.Complete {
+		insert.Query.Set("transaction", "all")
+		write = s.regions.WriteAtomically
+	}
+	done, err := write(ctx, insert, documents, s.locator(api.OpInsert))
+	if err != nil && r.Batch > 0 && api.AsError(err).Code == api.OutsideRegion { // a client would send the earlier batches again, to a member
+		return slices.Repeat([]api.Item{{Err: api.AsError(err)}}, len(documents)), nil
+	}
+	items := make([]api.Item, len(done))
+	for i, item := range done {
+		var reply struct {
+			OldRev string `json:"_oldRev"`
+		}
+		if item.Err == nil {
+			err = cmp.Or(err, json.Unmarshal(item.Text, &reply))
+			items[i].Reply = api.WriteReply{OldRev: reply.OldRev, Created: reply.OldRev == ""}
+		} else if r.OnDuplicate != "ignore" || item.Err.Code != api.DuplicateKey {
+			items[i].Err = item.Err
+		}
+	}
+	return items, err
+}
+
+// refuseDisk returns the error for a temporary file, or nil if the rows of the request may touch this location's disk.
+func (r regionRelay) refuseDisk(q *request) error {
+	if s := r.spread(q); s == nil || s.rows.MayStore() {
+		return nil
+	}
+	return api.Fail(api.WrongScope, "this file needs a temporary copy on disk, and this location is outside a region of the collection").
+		WithHelp("Use JSON Lines, or the commands `selvedge import` and `selvedge export`, or name one region in the header `Selvedge-Region`.")
+}

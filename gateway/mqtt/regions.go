@@ -1,0 +1,99 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// A connection belongs to a fabric or to one of its regions, where its session is stored and its filters read. A connection to the
+// fabric can also publish to placed streams.
+
+// namedRegion returns the region in a user name that begins with FABRIC.REGION and a colon.
+func namedRegion(user, fabric string) string {
+	scope, _, found := strings.Cut(user, ":")
+	if parent, name := region.SplitFabric(scope); found && parent == fabric {
+		return name
+	}
+	return ""
+}
+
+// checkWillRegion refuses a will that could not reach its region, because the client cannot be told later.
+func (n *session) checkWillRegion(m *api.Publication) error {
+	rows := n.server.service.Scopes.Placed(&n.call, m.Stream)
+	if rows == nil {
+		return n.server.checkScope(&n.call, m.Stream, m.Key)
+	}
+	name, err := rows.RegionOfMessage(m.Key)
+	if err != nil {
+		return err
+	}
+	return rows.Admit(name)
+}
+
+// checkScope refuses, on a connection to a region, a topic or filter whose stream is outside that region.
+func (s *Server) checkScope(c *api.Call, stream, topic string) error {
+	if c.Fabric.Scope.Region == "" || stream != DefaultStream {
+		return nil
+	}
+	streams := api.StreamsOf(s.service)
+	first, _, _ := strings.Cut(topic, "/")
+	if first == "#" || first == "+" || streams.Exists(c, stream) && (first == stream || !streams.Exists(s.service.Scopes.Parent(c), first)) {
+		return nil
+	}
+	return api.Fail(api.WrongScope, "the stream of the topic is not placed in region %s: use a connection without a region", c.Fabric.Scope.Region)
+}
+
+// commitPlaced is commit for messages of which some go to a region. They avoid the lane, where a distant region would delay other clients.
+func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) error {
+	if len(t.records) == 0 || slices.ContainsFunc(t.messages, func(m api.Publication) bool { return m.Tag.QoS == 2 }) {
+		return p.session.commit(t)
+	}
+	t.records = nil // they only release ids, which need not share the transaction
+	if err := p.session.commit(t); err != nil {
+		return err
+	}
+	return p.stored.SaveUnreleased(unreleased)
+}
+
+// firstPlaced returns the first stream of a transaction that is placed, or nil.
+func (s *Server) firstPlaced(c *api.Call, t *transaction) *api.PlacedRows {
+	for i := range t.messages {
+		if i > 0 && t.messages[i].Stream == t.messages[i-1].Stream {
+			continue
+		}
+		if rows := s.service.Scopes.Placed(c, t.messages[i].Stream); rows != nil {
+			return rows
+		}
+	}
+	return nil
+}
+
+func publishPlaced(ctx context.Context, rows *api.PlacedRows, t *transaction) error {
+	if len(t.records) > 0 {
+		return api.Fail(api.WrongScope, "QoS 2 stores a message together with its persistent session: begin the user name with FABRIC.REGION and a colon")
+	}
+	_, err := rows.Publish(ctx, t.messages)
+	return err
+}
+
+// loggable returns the topic and the refusal of a message for the log, which may be outside the message's region.
+func (n *session) loggable(in *inboundPacket, refusal error) (topic, reason string) {
+	first, _, _ := strings.Cut(in.topic, "/")
+	parent := n.server.service.Scopes.Parent(&n.call).Fabric
+	for _, name := range []string{first, DefaultStream} {
+		if coll, ok := parent.Collection(name); ok && coll.Placement != nil {
+			if errors.As(refusal, new(packets.Code)) {
+				return name + "/#", refusal.Error()
+			}
+			return name + "/#", string(api.AsError(refusal).Code)
+		}
+	}
+	return in.topic[:min(len(in.topic), maxTopicBytes)], refusal.Error()
+}

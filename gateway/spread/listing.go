@@ -1,0 +1,150 @@
+package spread
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	pageRows = 2000
+	// maxKeylessRows bounds the points or messages that are fetched from a region. They have no key after which a second page could begin.
+	maxKeylessRows = 10_000
+)
+
+// Rows visits rows as JSON text, which is valid during the visit only. It stops at the first error and returns it.
+type Rows func(ctx context.Context, visit func(row []byte) error) error
+
+// Listing is a range of a collection's rows. Keys begin with their region, so it reads the regions one after another.
+type Listing struct {
+	Collection    *Collection
+	Request       Request // fetches a page, given the parameters limit and after
+	Offset, Limit int     // a negative limit means all
+	Descending    bool
+	Keyless       bool            // the rows are points or messages
+	Snapshots     map[string]Rows // of the regions that this machine reads itself; the others are fetched in pages
+}
+
+// Check refuses a listing that would fail half-way, when an error can no longer be sent.
+func (l *Listing) Check(ctx context.Context) error {
+	if name := l.FirstFetched(); name != "" && l.Keyless && (l.Limit < 0 || l.Offset+l.Limit > maxKeylessRows) {
+		return errcode.Fail(errcode.WrongScope, "only the first %d points or messages can be fetched from region %s", maxKeylessRows, name).
+			WithHelp("Export each region at one of its members, with the header `Selvedge-Region` or the flag `--region`.")
+	}
+	if l.Limit >= 0 && l.Limit <= pageRows { // a short listing may not reach all regions
+		return nil
+	}
+	var probes []Part
+	for _, name := range l.Collection.Regions {
+		if l.Snapshots[name] == nil {
+			probes = append(probes, Part{Region: name, Request: l.Request.with("limit", "1")})
+		}
+	}
+	l.Collection.Send(ctx, probes)
+	for i := range probes {
+		if e := probes[i].failure(); e != nil {
+			return e
+		}
+	}
+	return nil
+}
+
+// FirstFetched returns a region without a snapshot, or "" if all have one.
+func (l *Listing) FirstFetched() string {
+	for _, name := range l.Collection.Regions {
+		if l.Snapshots[name] == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+var errLimitReached = errors.New("the listing has reached its limit")
+
+// Each is the Rows of the listing.
+func (l *Listing) Each(ctx context.Context, visit func(row []byte) error) error {
+	if l.Limit == 0 {
+		return nil
+	}
+	seen := 0
+	inRange := func(row []byte) error {
+		if seen++; seen <= l.Offset {
+			return nil
+		}
+		if err := visit(row); err != nil || seen-l.Offset != l.Limit {
+			return err
+		}
+		return errLimitReached
+	}
+	for _, name := range inKeyOrder(l.Collection.Regions, l.Descending) {
+		var err error
+		if snapshot := l.Snapshots[name]; snapshot != nil {
+			err = snapshot(ctx, inRange)
+		} else {
+			err = l.fetch(ctx, name, l.pageSize(seen), inRange)
+		}
+		if errors.Is(err, errLimitReached) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Listing) pageSize(seen int) int {
+	if missing := l.Offset + l.Limit - seen; l.Limit > 0 && (l.Keyless || missing < pageRows) {
+		return missing
+	}
+	return pageRows
+}
+
+// fetch visits the rows of a region. Each page begins after the last key, so a concurrent write neither repeats nor hides another row.
+func (l *Listing) fetch(ctx context.Context, region string, size int, visit func(row []byte) error) error {
+	r := l.Request
+	for {
+		page := []Part{{Region: region, Request: r.with("limit", strconv.Itoa(size))}}
+		l.Collection.Send(ctx, page)
+		rows, err := page[0].rows()
+		if err != nil && errcode.From(err).Code == errcode.ResourceLimit && size > 1 && !l.Keyless {
+			size = max(size/8, 1) // the reply was too long to forward
+			continue
+		} else if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			if err := visit(row); err != nil {
+				return err
+			}
+		}
+		if len(rows) < size {
+			return nil
+		}
+		r = r.with("after", keyOf(rows[len(rows)-1]))
+	}
+}
+
+// rows returns the result of a read.
+func (p *Part) rows() ([]json.RawMessage, error) {
+	if e := p.failure(); e != nil {
+		return nil, e
+	}
+	rows, ok := p.elements()
+	if !ok {
+		return nil, p.malformed()
+	}
+	return rows, nil
+}
+
+// keyOf returns the key of a row that is a document or a key.
+func keyOf(row []byte) string {
+	v, _ := value.Parse(row, value.Limits{Bytes: len(row)}) // a location has encoded it
+	if key, ok := v.Get("_key"); ok {
+		return key.Str()
+	}
+	return v.Str()
+}

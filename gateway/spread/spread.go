@@ -1,0 +1,234 @@
+// Package spread splits a request about a placed collection into one request for each region, and merges the replies.
+//
+// Each part is an ordinary HTTP request with the client's credential, so the region checks rights, policy and consistency. The
+// parts share no transaction and no snapshot. A read fails unless all its regions answer. A write reports what each region did.
+package spread
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Request is what can differ between a client's request and its parts.
+type Request struct {
+	Method string
+	Path   string // after the fabric's _api; empty for the client's own path
+	Query  url.Values
+	Body   []byte
+	Batch  int // distinguishes the idempotency keys of several writes that one request sends to a region
+}
+
+// with returns a copy with a query parameter set, or removed if the text is empty.
+func (r Request) with(parameter, text string) Request {
+	query := url.Values{}
+	maps.Copy(query, r.Query)
+	if query.Set(parameter, text); text == "" {
+		query.Del(parameter)
+	}
+	r.Query = query
+	return r
+}
+
+// Part is a request to one region, and its outcome.
+type Part struct {
+	Region  string
+	Request Request
+	Status  int
+	Reply   []byte
+	Err     error // why there is no reply
+
+	positions []int // of its items in the client's request
+}
+
+// failure returns the error of a part, or nil if it succeeded.
+func (p *Part) failure() *errcode.Error {
+	switch {
+	case p.Err != nil:
+		e := *errcode.From(p.Err)
+		return &e
+	case p.Status < http.StatusMultipleChoices:
+		return nil
+	}
+	return p.decodeError(p.Reply)
+}
+
+// decodeError reads an error envelope, or a failed item of a bulk reply.
+func (p *Part) decodeError(text []byte) *errcode.Error {
+	body := struct {
+		ErrorCode               errcode.Code
+		ErrorMessage, ErrorHelp string
+		Index                   int
+		InDoubt                 bool
+		Region, MovedTo         string
+		URLs                    []string
+	}{Index: -1}
+	if json.Unmarshal(text, &body) != nil || body.ErrorCode == "" {
+		return p.malformed()
+	}
+	e := errcode.Fail(body.ErrorCode, "")
+	e.Message, e.Index, e.InDoubt = body.ErrorMessage, body.Index, body.InDoubt
+	e.Region, e.URLs, e.MovedTo = body.Region, body.URLs, body.MovedTo
+	return e.WithHelp(body.ErrorHelp)
+}
+
+// malformed quotes nothing of the reply, because the location logs internal errors.
+func (p *Part) malformed() *errcode.Error {
+	return errcode.Fail(errcode.Internal, "the reply of region %s, with status %d, has an unexpected form", p.Region, p.Status)
+}
+
+// elements returns the array that is the reply, or its member result.
+func (p *Part) elements() ([]json.RawMessage, bool) {
+	var body struct{ Result []json.RawMessage }
+	var into any = &body
+	if len(p.Reply) > 0 && p.Reply[0] == '[' {
+		into = &body.Result
+	}
+	err := json.Unmarshal(p.Reply, into)
+	return body.Result, err == nil && body.Result != nil
+}
+
+// Locator returns the region of an item of a request.
+type Locator func(item value.Value) (region string, err error)
+
+// Collection is a placed collection, as one request sees it.
+type Collection struct {
+	Regions []string // all that can hold its rows
+	// Send runs the parts concurrently and sets their outcomes.
+	Send func(ctx context.Context, parts []Part)
+	// Admit fails if the policy of a region keeps its rows away from this location. The region enforces that; asking first
+	// keeps a request from being done by halves.
+	Admit func(region string) error
+}
+
+// AdmitAll fails unless this location may handle the rows of all regions.
+func (c *Collection) AdmitAll() error {
+	for _, name := range c.Regions {
+		if err := c.Admit(name); err != nil {
+			return c.advise(*errcode.From(err))
+		}
+	}
+	return nil
+}
+
+// advise corrects the help of a refusal, because a member of one region may be outside another.
+func (c *Collection) advise(e errcode.Error) error {
+	if e.Code != errcode.OutsideRegion {
+		return &e
+	}
+	return e.WithHelp(fmt.Sprintf("The request covers the regions %s. Send it to a member of each, with the header `Selvedge-Region` or the flag `--region`.",
+		strings.Join(c.Regions, ", ")))
+}
+
+// Ask sends a request to one region, and returns the body of its reply.
+func (c *Collection) Ask(ctx context.Context, region string, r Request) ([]byte, error) {
+	parts := []Part{{Region: region, Request: r}}
+	c.Send(ctx, parts)
+	return parts[0].Reply, outcomeOf(parts)
+}
+
+func (c *Collection) broadcast(ctx context.Context, r Request) []Part {
+	parts := make([]Part, len(c.Regions))
+	for i, name := range c.Regions {
+		parts[i] = Part{Region: name, Request: r}
+	}
+	c.Send(ctx, parts)
+	return parts
+}
+
+// Sum sends a request to all regions, and adds up the numbers in their replies, member by member.
+func (c *Collection) Sum(ctx context.Context, r Request) (value.Value, error) {
+	total, parts := value.Object(), c.broadcast(ctx, r)
+	for i := range parts {
+		if e := parts[i].failure(); e != nil {
+			return total, c.advise(*e)
+		}
+		reply, err := value.Parse(parts[i].Reply, value.DefaultLimits)
+		if err != nil {
+			return total, parts[i].malformed()
+		}
+		total = addNumbers(total, reply)
+	}
+	return total, nil
+}
+
+func addNumbers(total, more value.Value) value.Value {
+	if total.IsNull() {
+		total = value.Object()
+	}
+	for _, m := range more.Members() {
+		before, _ := total.Get(m.Name)
+		if n, whole := m.Value.Int64(); whole {
+			sum, _ := before.Int64()
+			total = total.With(m.Name, value.Int(sum+n))
+		} else if m.Value.Kind() == value.KindObject {
+			total = total.With(m.Name, addNumbers(before, m.Value))
+		}
+	}
+	return total
+}
+
+// WriteEverywhere sends a write to all regions.
+func (c *Collection) WriteEverywhere(ctx context.Context, r Request) error {
+	if err := c.AdmitAll(); err != nil {
+		return err
+	}
+	return outcomeOf(c.broadcast(ctx, r))
+}
+
+// outcomeOf returns nil if all parts of a write succeeded. Otherwise its error names the regions that did.
+func outcomeOf(parts []Part) error {
+	var done, failed []string
+	var failures []*errcode.Error
+	for i := range parts {
+		p := &parts[i]
+		e := p.failure()
+		if e == nil {
+			done = append(done, p.Region)
+			continue
+		}
+		if e.Index >= 0 && e.Index < len(p.positions) {
+			e.Index = p.positions[e.Index]
+		}
+		failed, failures = append(failed, p.Region), append(failures, e)
+	}
+	if failures == nil {
+		return nil
+	}
+	e := representative(failures)
+	if done != nil {
+		if e.Status == http.StatusMisdirectedRequest || e.Status == http.StatusTooManyRequests { // clients repeat these by themselves
+			e = errcode.Fail(errcode.RegionUnreachable, "%s", e.Message)
+		}
+		e.WithHelp("Repeat the request with the same `Idempotency-Key`, or send only the rows of the regions that failed.")
+		e.Message += fmt.Sprintf("; the request failed in %s, and took effect in %s", strings.Join(failed, ", "), strings.Join(done, ", "))
+		e.InDoubt, e.RetryAfter = true, 0 // a client must not repeat it as one without effect
+	}
+	return e
+}
+
+// representative chooses among errors. One whose write may have happened comes first.
+func representative(failures []*errcode.Error) *errcode.Error {
+	i := slices.IndexFunc(failures, func(e *errcode.Error) bool {
+		return e.InDoubt || e.Status == http.StatusGatewayTimeout || e.Code == errcode.DeadlineExceeded
+	})
+	return failures[max(i, 0)]
+}
+
+// inKeyOrder sorts regions as their keys sort: eu-west:a comes before eu:a.
+func inKeyOrder(regions []string, descending bool) []string {
+	sorted := slices.SortedFunc(slices.Values(regions), func(a, b string) int { return cmp.Compare(a+":", b+":") })
+	if descending {
+		slices.Reverse(sorted)
+	}
+	return sorted
+}
