@@ -3,9 +3,12 @@ package node_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/selvedge-db/selvedge/access/issuer/issuertest"
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -48,6 +51,8 @@ func regionsRouting(t *testing.T, p *regionPlanet) {
 	f.graphs()
 	f.transactions()
 	f.rights()
+	f.issuers()
+	f.newMember()
 	f.subjects()
 }
 
@@ -181,6 +186,28 @@ func (f routedFabric) rights() {
 	if refusals != 2 {
 		f.t.Errorf("%d refusals were audited, want 2", refusals)
 	}
+}
+
+func (f routedFabric) issuers() {
+	provider := new(issuertest.Provider)
+	server := httptest.NewUnstartedServer(provider)
+	provider.URL = "http://" + server.Listener.Addr().String()
+	server.Start()
+	defer server.Close()
+	f.expect(200, "", `fra PUT /issuers/app {"issuer":"`+provider.URL+`","audience":"shop","roles":["read"]}`)
+	f.settle()
+	as := []string{"Authorization", "bearer " + provider.Token(time.Now(), "kim", nil)}
+	f.expect(200, "", `nyc GET /document/people/eu:ana`, as...)
+	f.expect(403, "", `nyc PATCH /document/people/eu:ana {}`, as...)
+}
+
+// newMember reads at a location from the moment at which it is listed, which is before it has the rows.
+func (f routedFabric) newMember() {
+	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["fra","lon","nyc"]}`)
+	eventually(f.t, "the new member answers", func() bool {
+		reply := f.expect(200, "red", `nyc GET /document/people/eu:ana`, "Selvedge-Deadline", "30s")
+		return f.t.Failed() || reply.header.Get("X-Gdn-Region") == "nyc"
+	})
 }
 
 // subjects writes records that name no work, so that no move or erasure changes them.
