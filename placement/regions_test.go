@@ -7,6 +7,7 @@ import (
 )
 
 func TestRegionsFollowBorders(t *testing.T) {
+	t.Parallel()
 	city := func(country string, longitude float64) Place { return Place{Country: country, Longitude: longitude} }
 	german, suburb, swiss, french := city("DE", 0), city("DE", 0.5), city("CH", 1), city("FR", 3)
 	r := Request{Within: 20 * time.Millisecond, Cities: []Place{german, suburb, swiss, french},

@@ -8,6 +8,7 @@ import (
 )
 
 func TestKeys(t *testing.T) {
+	t.Parallel()
 	const by, here, sharded, hashed = `{"by":"f"}`, `{"here":["eu","us"]}`, `{"shardBy":"f","shards":8}`, `{"shardBy":"_key","shards":8}`
 	for _, c := range []struct{ placement, key, field, want string }{
 		{by, "ana", `"eu"`, "eu:ana"},
@@ -46,6 +47,7 @@ func TestKeys(t *testing.T) {
 }
 
 func TestBadPlacements(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{`{}`, `[]`, `{"bye":"f"}`, `{"by":"f","here":["eu"]}`, `{"by":"f","shards":2}`, `{"by":"a.b"}`, `{"by":"_id"}`,
 		`{"shardBy":"f"}`, `{"shardBy":"f","shards":257}`, `{"here":["eu","eu"]}`, `{"here":["EU"]}`} {
 		if _, err := ParsePlacement([]byte(text)); err == nil {
