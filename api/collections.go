@@ -243,7 +243,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if _, err := c.Fabric.CreateCollection(ctx, spec, declared); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	c.Fabric.Promises().AwaitActive(ctx, r.Name)
+	s.Declarations.awaitActive(ctx, c, r.Name)
 	return s.Collection(ctx, c, r.Name)
 }
 
@@ -271,7 +271,9 @@ func (s *Service) Collection(ctx context.Context, c *Call, name string) (Collect
 			info.KeyOptions = info.KeyOptions.With("lastValue", number(last))
 		}
 	}
-	return info, c.settle(ctx, v)
+	one := []CollectionInfo{info}
+	s.Declarations.describe(ctx, c, v, one)
+	return one[0], c.settle(ctx, v)
 }
 
 // Collections lists the collections by name; those of the system on request.
@@ -289,6 +291,7 @@ func (s *Service) Collections(ctx context.Context, c *Call, system bool) ([]Coll
 		addViewState(s, c, &info)
 		out = append(out, info)
 	}
+	s.Declarations.describe(ctx, c, v, out)
 	return out, c.settle(ctx, v)
 }
 
@@ -476,16 +479,14 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if change.Declaration, err = p.Promises.declare(ctx, c, name); err != nil {
 		return CollectionInfo{}, err
 	}
-	if change.Declaration != nil {
-		if err := c.Fabric.Promises().CheckDeclaration(ctx, name, change.Declaration); err != nil {
-			return CollectionInfo{}, AsError(err)
-		}
+	if err := s.Declarations.Check(ctx, c, name, change); err != nil {
+		return CollectionInfo{}, AsError(err)
 	}
 	if err := c.Fabric.SchemaUpdate(ctx, fabric.SetProperties(name, change)); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	if change.Declaration != nil || len(change.CRDT) > 0 {
-		c.Fabric.Promises().AwaitActive(ctx, name)
+		s.Declarations.awaitActive(ctx, c, name)
 	}
 	return s.Collection(ctx, c, name)
 }

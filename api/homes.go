@@ -57,6 +57,9 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	if !ok {
 		return out, Fail(CollectionNotFound, "%s", quote(collection))
 	}
+	if coll.DefinitionOnly() {
+		return out, Fail(WrongScope, "each region has its own homes of %s", quote(collection))
+	}
 	names, err := s.locationNames(c)
 	if err != nil {
 		return out, err

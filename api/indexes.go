@@ -37,7 +37,9 @@ func indexesOf(c *fabric.Collection) []IndexInfo {
 	out := make([]IndexInfo, 0, len(c.Indexes)+1)
 	out = append(out, IndexInfo{ID: c.Name + "/0", IndexRequest: IndexRequest{Name: "primary", Type: "primary", Fields: []string{"_key"}, Unique: true}})
 	for i := range c.Indexes {
-		out = append(out, indexInfo(c.Name, &c.Indexes[i]))
+		x := indexInfo(c.Name, &c.Indexes[i])
+		x.Building = x.Building || c.DefinitionOnly()
+		out = append(out, x)
 	}
 	return out
 }
@@ -58,6 +60,9 @@ func (s *Service) Indexes(ctx context.Context, c *Call, collection string) ([]In
 
 // estimate fills in the selectivity of indexes that order values, and how far those are that are being built.
 func (s *Service) estimate(ctx context.Context, c *Call, collection string, indexes []IndexInfo) error {
+	if coll, ok := c.Fabric.Collection(collection); ok && coll.DefinitionOnly() {
+		return nil // these figures derive from rows, so they stay in the regions
+	}
 	snapshot, err := s.states.of(c).store.Snapshot(ctx)
 	if err != nil {
 		return AsError(err)
@@ -148,6 +153,7 @@ func (s *Service) CreateIndex(ctx context.Context, c *Call, collection string, r
 	}
 	out := indexInfo(collection, &x)
 	out.IsNew = isNew
+	s.Declarations.awaitIndex(ctx, c, collection, &out)
 	one := []IndexInfo{out}
 	err = s.estimate(ctx, c, collection, one)
 	return one[0], err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/placed"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -63,6 +64,7 @@ type PromisesInfo struct {
 	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool
 	States             []schema.State
+	Regions            map[string]placed.Promise // of a placed collection, by the names in States
 }
 
 func promisesOf(c *fabric.Collection) PromisesInfo {

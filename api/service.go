@@ -167,6 +167,8 @@ type Config struct {
 
 // Service runs the verbs of one location. It is safe for concurrent use.
 type Service struct {
+	Declarations Declarations
+
 	planet       Planet
 	access       *access.Access
 	clock        env.Clock
@@ -234,6 +236,7 @@ func New(cfg Config) *Service {
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
 	s.cursors.Location, s.transactions.Location = here, here
+	s.Declarations = openDeclarations(&cfg)
 	s.functions = newFunctionRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes

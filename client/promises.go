@@ -71,6 +71,14 @@ type Promise struct {
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
+	// Regions is set while the promise of a placed collection is pending in some region.
+	Regions *PromiseRegions `json:"regions,omitempty"`
+}
+
+// PromiseRegions lists the regions that keep a promise pending.
+type PromiseRegions struct {
+	Pending []string `json:"pending"` // they do not report it as active, or did not answer
+	Broken  []string `json:"broken"`  // those of them whose documents break it
 }
 
 // BrokenBy lists documents that break a promise.

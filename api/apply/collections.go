@@ -152,17 +152,20 @@ func (p *plan) setProperties(in phase, name string, from, to definition.Collecti
 		s.Destructive = "the messages and subscriptions of " + rows.EventsOf(name) + " are lost"
 	}
 	if len(to.CRDT) > len(from.CRDT) {
-		s.check = func(context.Context) error { return p.checkNewFields(name, to) }
+		s.check = func(ctx context.Context) error { return p.checkNewFields(ctx, name, to) }
 	} else if in == phaseTighten && !p.migrates && change.Promises.Invariants != nil {
 		s.check = func(ctx context.Context) error { return p.checkDocuments(ctx, name, after) }
 	}
 }
 
 // checkNewFields refuses a bounded counter in a field that documents already have. It prepares the change and discards it.
-func (p *plan) checkNewFields(name string, to definition.Collection) error {
+func (p *plan) checkNewFields(ctx context.Context, name string, to definition.Collection) error {
 	f, promises := p.target.call.Fabric, promisesRequest(to)
 	d, err := f.Promises().Declare(promises.Strong, promises.Invariants)
 	if err != nil {
+		return err
+	}
+	if err := p.target.service.Declarations.Check(ctx, p.target.call, name, fabric.Properties{CRDT: to.CRDT}); err != nil {
 		return err
 	}
 	return errorOf(f.Core().PrepareSchema(fabric.SetProperties(name, fabric.Properties{CRDT: to.CRDT, Declaration: &d}), p.target.service.Now()))
@@ -192,7 +195,7 @@ func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Prom
 	if err != nil {
 		return err
 	}
-	return f.Promises().CheckDeclaration(ctx, name, &d)
+	return p.target.service.Declarations.Check(ctx, p.target.call, name, fabric.Properties{Declaration: &d})
 }
 
 // eachDocument stops at the first error. The scan does not count towards the default deadline.

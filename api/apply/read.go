@@ -78,7 +78,7 @@ func (t *target) holdsData(name string) bool {
 		return false
 	}
 	n, err := v.Estimate(coll)
-	return n > 0 || err != nil
+	return n > 0 || err != nil || coll.Placement != nil
 }
 
 func (t *target) collections() []fabric.Collection {

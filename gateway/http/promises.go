@@ -42,6 +42,9 @@ func promiseMembers(p *api.PromisesInfo) []value.Member {
 			}
 			members = append(members, member("brokenBy", value.Object(member("count", value.Int(s.Broken.Count)), member("keys", value.Array(keys...)))))
 		}
+		if regions := p.Regions[s.Name]; len(regions.PendingIn) > 0 {
+			members = append(members, member("regions", value.Object(member("pending", textArray(regions.PendingIn)), member("broken", textArray(regions.BrokenIn)))))
+		}
 		states[i] = value.Object(members...)
 	}
 	return []value.Member{member("isSpot", value.Bool(p.IsStrong)), member("strongConsistency", value.Bool(p.IsStrong)), member("strong", p.Strong),

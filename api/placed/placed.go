@@ -1,0 +1,76 @@
+// Package placed asks regions about the definitions of placed collections. The parent fabric has no rows of them, so it cannot tell
+// whether documents break a promise, whether a promise is active, or whether an index is filled.
+//
+// Replies have names from definitions only: no key, value or count leaves a region.
+package placed
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+const (
+	methodCheck = "definition-check"
+	methodState = "definition-state"
+	// maxCalls bounds the regions that one request asks at a time.
+	maxCalls = 32
+	// describeTimeout is how long a description waits for regions. One that has not answered counts as pending.
+	describeTimeout = 2 * time.Second
+)
+
+// Definitions asks the regions of all fabrics of a location, and answers for the local ones.
+type Definitions struct {
+	directory regional.Directory // nil if there are no regions
+	clock     env.Clock
+}
+
+// New registers the handlers with a directory, which may be nil.
+func New(directory regional.Directory, clock env.Clock) *Definitions {
+	d := &Definitions{directory, clock}
+	if directory != nil {
+		directory.Handle(methodCheck, d.answerCheck)
+		directory.Handle(methodState, answerState)
+	}
+	return d
+}
+
+// Parent names a parent fabric.
+type Parent struct{ Tenant, Fabric string }
+
+type reply struct {
+	region string
+	body   []byte
+	err    error
+}
+
+// ask calls every region that has one of the collections, and returns the replies in order of region.
+func (d *Definitions) ask(ctx context.Context, parent Parent, collections []*fabric.Collection, method string, request any) (replies []reply) {
+	if d.directory == nil {
+		return nil
+	}
+	for _, r := range d.directory.List(parent.Tenant, parent.Fabric) {
+		if slices.ContainsFunc(collections, func(c *fabric.Collection) bool { return c.Placement.Includes(r.Name) }) {
+			replies = append(replies, reply{region: r.Name})
+		}
+	}
+	body, _ := json.Marshal(request) // requests have only strings and numbers
+	var calls sync.WaitGroup
+	slots := make(chan struct{}, maxCalls)
+	for i := range replies {
+		r := &replies[i]
+		slots <- struct{}{}
+		calls.Go(func() {
+			defer func() { <-slots }()
+			r.body, r.err = d.directory.Call(ctx, regional.Ref{Tenant: parent.Tenant, Fabric: parent.Fabric, Region: r.region}, method, body)
+		})
+	}
+	calls.Wait()
+	return replies
+}

@@ -1,0 +1,147 @@
+package placed
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// State is the state of a placed collection over all its regions.
+type State struct {
+	Promises map[string]Promise
+	Building map[string]bool // the indexes that some region has not reported as filled
+}
+
+// Promise is the state of a promise over all regions. Without any region it is not active.
+type Promise struct {
+	Active    bool
+	Since     int64    // when it became active in the last region, Unix milliseconds
+	PendingIn []string // the regions in which it is not active, or that did not answer
+	BrokenIn  []string // those of them whose documents break it
+}
+
+type stateRequest struct {
+	Keys []string // of schema documents
+	Wait bool     // for the activation
+}
+
+// regionState is one collection in one region.
+type regionState struct {
+	Promises map[string]regionPromise
+	Filled   map[string]bool // by index
+}
+
+type regionPromise struct {
+	Number         uint64 // of the declaration
+	Active, Broken bool
+	Since          int64
+}
+
+func answerState(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	var request stateRequest
+	if err := json.Unmarshal(in.Body, &request); err != nil {
+		return nil, err
+	}
+	states := map[string]regionState{}
+	for _, key := range request.Keys {
+		if id, ok := schema.IdentityOf(schema.Replicated, key); ok && request.Wait {
+			in.Fabric.Promises().AwaitActive(ctx, id.Name)
+		}
+		coll, ok := in.Fabric.Schema().Described(schema.Replicated, key)
+		if !ok || coll.Definition == nil {
+			continue
+		}
+		state, declared := regionState{map[string]regionPromise{}, map[string]bool{}}, coll.Definition.Promises()
+		for _, s := range coll.States() {
+			state.Promises[s.Name] = regionPromise{declared.Numbers[s.Name], s.Active, s.Broken.Count > 0, s.Since}
+		}
+		for _, x := range coll.Indexes {
+			state.Filled[x.Name] = x.Ready
+		}
+		states[key] = state
+	}
+	return json.Marshal(states)
+}
+
+// states returns nil for a region that did not answer.
+func (r reply) states() (states map[string]regionState) {
+	if r.err != nil || json.Unmarshal(r.body, &states) != nil {
+		return nil
+	}
+	return states
+}
+
+// Describe returns the states of placed collections by name, with one call to each region.
+func (d *Definitions) Describe(ctx context.Context, parent Parent, collections []*fabric.Collection) map[string]State {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	var request stateRequest
+	out := map[string]State{}
+	for _, coll := range collections {
+		request.Keys = append(request.Keys, coll.Key())
+		out[coll.Name] = State{map[string]Promise{}, map[string]bool{}}
+	}
+	for _, r := range d.ask(ctx, parent, collections, methodState, request) {
+		states := r.states()
+		for _, coll := range collections {
+			if coll.Placement.Includes(r.region) {
+				out[coll.Name].add(coll, r.region, states[coll.Key()])
+			}
+		}
+	}
+	return out
+}
+
+func (s State) add(coll *fabric.Collection, region string, state regionState) {
+	for _, name := range coll.Promises.Names() {
+		all, one := s.Promises[name], state.Promises[name]
+		if one.Number != coll.Promises.Numbers[name] {
+			one = regionPromise{} // the region has another declaration
+		}
+		if !one.Active {
+			all.PendingIn = append(all.PendingIn, region)
+		}
+		if one.Broken {
+			all.BrokenIn = append(all.BrokenIn, region)
+		}
+		if all.Active, all.Since = all.PendingIn == nil, max(all.Since, one.Since); !all.Active {
+			all.Since = 0
+		}
+		s.Promises[name] = all
+	}
+	for _, x := range coll.Indexes {
+		s.Building[x.Name] = s.Building[x.Name] || !state.Filled[x.Name]
+	}
+}
+
+// AwaitActive is fabric.Promises.AwaitActive in each region of a placed collection. It skips regions that cannot be reached.
+func (d *Definitions) AwaitActive(ctx context.Context, parent Parent, coll *fabric.Collection) {
+	if coll.Promises.Empty() && coll.CRDT.Empty() {
+		return
+	}
+	defer deadline.Suspend(ctx)()
+	d.ask(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}, Wait: true})
+}
+
+// AwaitIndex waits while a reachable region is filling an index. It reports whether all regions have filled it.
+func (d *Definitions) AwaitIndex(ctx context.Context, parent Parent, coll *fabric.Collection, index string) bool {
+	defer deadline.Suspend(ctx)()
+	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		replies := d.ask(ctx, parent, []*fabric.Collection{coll}, methodState, stateRequest{Keys: []string{coll.Key()}})
+		replies = slices.DeleteFunc(replies, func(r reply) bool { return r.states()[coll.Key()].Filled[index] })
+		filling := slices.ContainsFunc(replies, func(r reply) bool {
+			_, exists := r.states()[coll.Key()].Filled[index]
+			return exists
+		})
+		if !filling || env.Sleep(ctx, d.clock, pause) != nil {
+			return len(replies) == 0
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api/placed"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// Declarations checks, awaits and describes the promises and indexes of a collection where its rows are: in the fabric of a call,
+// or in that fabric's regions.
+type Declarations struct{ regions *placed.Definitions }
+
+func openDeclarations(cfg *Config) Declarations {
+	return Declarations{placed.New(cfg.Regions, cfg.Env.Clock)}
+}
+
+func (Declarations) parent(c *Call) placed.Parent {
+	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
+}
+
+// Check refuses new promises that existing documents break, and in regions also bounded counters in fields that are in use.
+func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
+	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
+		return d.regions.Check(ctx, d.parent(c), coll, change)
+	}
+	if change.Declaration == nil {
+		return nil
+	}
+	return c.Fabric.Promises().CheckDeclaration(ctx, name, change.Declaration)
+}
+
+func (d Declarations) awaitActive(ctx context.Context, c *Call, name string) {
+	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
+		d.regions.AwaitActive(ctx, d.parent(c), coll)
+		return
+	}
+	c.Fabric.Promises().AwaitActive(ctx, name)
+}
+
+// awaitIndex waits until regions have filled a new index. It stays marked as building if one of them cannot be reached.
+func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *IndexInfo) {
+	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
+		x.Building = !d.regions.AwaitIndex(ctx, d.parent(c), coll, x.Name)
+	}
+}
+
+// describe fills in the states that regions report. Without it, a placed collection has pending promises and unfilled indexes.
+func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
+	var asked []*fabric.Collection
+	for i := range infos {
+		if coll, ok := v.Collection(infos[i].Name); ok && coll.DefinitionOnly() && len(infos[i].Promised.States)+len(coll.Indexes) > 0 {
+			asked = append(asked, coll)
+		}
+	}
+	if asked == nil {
+		return
+	}
+	states := d.regions.Describe(ctx, d.parent(c), asked)
+	for i := range infos {
+		info := &infos[i]
+		state, ok := states[info.Name]
+		if !ok {
+			continue
+		}
+		info.Promised.Regions = state.Promises
+		for k := range info.Promised.States {
+			s := &info.Promised.States[k]
+			p := state.Promises[s.Name]
+			s.Active, s.Since = p.Active, p.Since
+			if c.Rights != nil && !c.Rights.Collection(info.Name).SeesAll() {
+				p.BrokenIn = nil
+				state.Promises[s.Name] = p
+			}
+		}
+		for k := range info.Indexes {
+			info.Indexes[k].Building = state.Building[info.Indexes[k].Name]
+		}
+	}
+}
