@@ -18,6 +18,7 @@ type commit struct {
 	writes      []fabric.Write // as prepared last, for checking what it shows
 	points      bool           // it writes points, too
 	messages    bool           // it publishes
+	refusal     error
 	attempts    int
 	stamp       clock.Stamp
 	receipt     fabric.Receipt
@@ -70,10 +71,16 @@ func (c *commit) try() {
 // refused deals with a write that the rules do not allow.
 func (c *commit) refused(err error) {
 	s := c.s
+	c.refusal = err
+	if s.w.cfg.Regions && codeOf(err) == fabric.Overloaded { // the index of a new unique key is not filled yet
+		c.done(false, clock.Stamp{})
+		return
+	}
 	switch codeOf(err) {
 	case fabric.NotFound, fabric.KeyExists, fabric.NotExpressible, fabric.CollectionNotFound, fabric.CollectionExists, fabric.IndexNotFound,
 		fabric.RevConflict, fabric.BadArgument, fabric.UniqueViolated, fabric.OutOfBounds, fabric.InvariantBroken, fabric.Conflict, fabric.NotRaised,
-		fabric.Sealed, fabric.PromisePending, fabric.ReferenceMissing, fabric.StillReferenced, fabric.PartitionMoved:
+		fabric.Sealed, fabric.PromisePending, fabric.ReferenceMissing, fabric.StillReferenced, fabric.PartitionMoved,
+		fabric.SubjectMoving, fabric.SubjectMoved, fabric.SubjectErased:
 		if codeOf(err) == fabric.Conflict {
 			s.w.count.Overtaken++
 		}

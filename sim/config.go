@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +32,7 @@ type Config struct {
 	Global           bool          // also run functions and pipelines, over subscriptions that all locations share
 	Cells            bool          // with Global: write state tables at random, in place of functions and pipelines
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions
+	Regions          bool          // run a parent fabric and three regions at five locations, in place of all other workloads
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
@@ -40,7 +40,15 @@ type Config struct {
 	inbox            int                         // bytes that may wait at one location; when zero a share of inboxes
 	// failFast ends the run at its first violation.
 	failFast bool
+	// only restricts a run with regions to one workload.
+	only string
 }
+
+// The workloads of a run with regions.
+const (
+	definitionWorkload = "definitions"
+	subjectWorkload    = "subjects"
+)
 
 // Memory is about how many bytes a run with all faults takes at its peak: each location keeps something of each other one.
 func (c Config) Memory() int { return 64<<20 + c.Locations*c.Locations*(96<<10) }
@@ -84,21 +92,32 @@ func (c *Config) check() error {
 	if !(c.CommitsPerSecond > 0 && c.CommitsPerSecond <= 1000) {
 		return fmt.Errorf("sim: %v commits per second; more than 0 and at most 1000 are possible", c.CommitsPerSecond)
 	}
+	mutants := Mutants()
+	if c.Regions {
+		mutants = RegionMutants()
+	}
 	for _, name := range c.faults() {
-		if !slices.Contains(FaultNames(), name) {
-			return fmt.Errorf("sim: fault %q is not known; all, none or a list of %s", name, strings.Join(FaultNames(), ", "))
+		if !slices.Contains(c.knownFaults(), name) {
+			return fmt.Errorf("sim: fault %q is not known; all, none or a list of %s", name, strings.Join(c.knownFaults(), ", "))
 		}
 	}
-	if c.Mutant != "" && !slices.ContainsFunc(Mutants(), func(m Mutant) bool { return m.Name == c.Mutant }) {
+	if c.Mutant != "" && !slices.ContainsFunc(mutants, func(m Mutant) bool { return m.Name == c.Mutant }) {
 		return fmt.Errorf("sim: mutant %q is not known", c.Mutant)
 	}
 	return nil
 }
 
+func (c *Config) knownFaults() []string {
+	if c.Regions {
+		return regionalFaults()
+	}
+	return FaultNames()
+}
+
 func (c *Config) faults() []string {
 	switch c.Faults {
 	case "", "all":
-		return FaultNames()
+		return c.knownFaults()
 	case "none":
 		return nil
 	}
@@ -118,13 +137,7 @@ func (c *Campaign) Add(r Result) {
 		c.hashes = map[uint64]uint64{}
 	}
 	c.hashes[r.Seed] = r.Hash
-	to, from := reflect.ValueOf(&c.Counters).Elem(), reflect.ValueOf(r.Counters)
-	for g := range to.NumField() {
-		for i := range to.Field(g).NumField() {
-			f := to.Field(g).Field(i)
-			f.SetUint(f.Uint() + from.Field(g).Field(i).Uint())
-		}
-	}
+	c.Counters.add(r.Counters)
 	if r.Count > 0 {
 		at, _ := slices.BinarySearchFunc(c.Failed, r.Seed, func(f Result, seed uint64) int { return cmp.Compare(f.Seed, seed) })
 		c.Failed = slices.Insert(c.Failed, at, r)

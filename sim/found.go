@@ -64,15 +64,8 @@ func (w *world) foundAt(side int) error {
 		return f.member(member.Change{Kind: member.Create, Origin: first.self, Fabric: fabricName, Name: first.name,
 			Latitude: first.place.Latitude, Longitude: first.place.Longitude})
 	})
-	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections()) {
-		c.Events = w.cfg.Events && hasExpiry(c.Name)
-		f.schema(fabric.CreateCollection(ownedBy(c, first.self), declared(c.Name)))
-	}
-	var existed fabric.Index
-	for _, c := range collections() {
-		for _, spec := range indexes()[c.Name] {
-			f.schema(fabric.CreateIndex(c.Name, spec, &existed))
-		}
+	for _, change := range f.initialSchema() {
+		f.schema(change)
 	}
 	var others []*site
 	for _, s := range w.sites {
@@ -150,6 +143,24 @@ type founding struct {
 	wall int64
 	core *fabric.Core
 	err  error
+}
+
+func (f *founding) initialSchema() (changes []fabric.SchemaChange) {
+	w := f.w
+	if w.cfg.Regions {
+		return w.scope.planet.initialSchema(w, f.s.self)
+	}
+	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections()) {
+		c.Events = w.cfg.Events && hasExpiry(c.Name)
+		changes = append(changes, fabric.CreateCollection(ownedBy(c, f.s.self), declared(c.Name)))
+	}
+	var existed fabric.Index
+	for _, c := range collections() {
+		for _, spec := range indexes()[c.Name] {
+			changes = append(changes, fabric.CreateIndex(c.Name, spec, &existed))
+		}
+	}
+	return changes
 }
 
 // group does something in a group of its own and makes it durable.

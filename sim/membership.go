@@ -154,6 +154,9 @@ func (s *site) joined(j *cluster.Join, err error) {
 		s.broke("starting", err)
 		return
 	}
+	if w.cfg.Regions {
+		return
+	}
 	w.makeLocal(s)
 	if w.clientAt(s) == nil {
 		w.addClient(s)

@@ -150,6 +150,10 @@ func (s *site) distort() func(clock.Time) clock.Time {
 // database is the disk as the core sees it.
 func (s *site) database() kv.DB {
 	switch s.w.mutant {
+	case "import-anywhere":
+		return usurpingDB{s.disk, s}
+	case "sweep-skips-conflicts", "sweep-keeps-log-tail":
+		return sparingDB{s.disk, s}
 	case "torn-index":
 		return &tornDB{s.disk, func(key, value []byte) ([]byte, bool) {
 			return value, len(key) <= 5 || key[5] != layout.Indexes || !s.rng.chance(3)

@@ -169,7 +169,7 @@ func (s *site) options() fabric.Options {
 	limits := fabric.DefaultLimits()
 	limits.History = fabric.HistoryLimits{AgeMs: 15_000, Bytes: 1 << 30}
 	limits.Series = seriesLimits()
-	return fabric.Options{Number: fabricNumber, Limits: limits, Random: s.rng.next, Distort: s.distort(), Compile: s.compileCheck}
+	return fabric.Options{Number: fabricNumber, Region: s.w.scope.region, Limits: limits, Random: s.rng.next, Distort: s.distort(), Compile: s.compileCheck}
 }
 
 // inboxes is how much may wait at all locations together, in bytes: they share the memory of one process.

@@ -11,6 +11,7 @@ type Counters struct {
 	Network
 	Trouble
 	Membership
+	Regional
 }
 
 // Work is what was written.
@@ -125,6 +126,28 @@ type Membership struct {
 	Snapshots   uint64 `json:"snapshots" sim:"join"`
 }
 
+// Regional is what happened in a run with regions.
+type Regional struct {
+	Copies       uint64 `json:"definitionCopies" sim:"regions"` // from the parent to a region
+	CopiesBack   uint64 `json:"definitionCopiesBack" sim:"regions"`
+	ActiveReads  uint64 `json:"activeReads" sim:"rare"` // checks of a promise that was active in its region
+	SessionReads uint64 `json:"subjectReads" sim:"regions"`
+	Imports      uint64 `json:"subjectMoves" sim:"rare"`
+	RefusedMoves uint64 `json:"refusedMoves" sim:"rare"`
+	Receipts     uint64 `json:"receipts" sim:"regions"`
+	Salvaged     uint64 `json:"salvaged" sim:"rare"` // unsent writes that were committed again or dropped
+}
+
+func (c *Counters) add(more Counters) {
+	to, from := reflect.ValueOf(c).Elem(), reflect.ValueOf(more)
+	for g := range to.NumField() {
+		for i := range to.Field(g).NumField() {
+			f := to.Field(g).Field(i)
+			f.SetUint(f.Uint() + from.Field(g).Field(i).Uint())
+		}
+	}
+}
+
 // longRun is the length of a run, in virtual microseconds, from which everything should have happened.
 const longRun = 30_000_000
 
@@ -134,10 +157,10 @@ func (c Counters) missing(cfg *Config) []string {
 	for _, name := range cfg.faults() {
 		asked[name] = true
 	}
-	full := len(asked) == len(FaultNames())+1 && cfg.Duration.Microseconds() >= longRun
+	full := len(asked) == len(cfg.knownFaults())+1 && cfg.Duration.Microseconds() >= longRun
 	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
-	if !full {
-		asked = map[string]bool{}
+	if !full || cfg.Regions {
+		asked = map[string]bool{"regions": full}
 	}
 	var out []string
 	groups := reflect.ValueOf(c)

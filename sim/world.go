@@ -14,7 +14,8 @@ import (
 
 // world is one run: the locations, what lies between them, their clients and the judges.
 type world struct {
-	schedule
+	*schedule
+	scope          scope
 	cfg            Config
 	rng            random
 	hash           *xxhash.Digest
@@ -54,6 +55,9 @@ const (
 func Run(cfg Config) (Result, error) {
 	if err := cfg.check(); err != nil {
 		return Result{}, err
+	}
+	if cfg.Regions {
+		return runRegions(cfg)
 	}
 	w := newWorld(cfg)
 	if err := w.found(); err != nil {
@@ -97,7 +101,7 @@ func newWorld(cfg Config) *world {
 	if cfg.Mutant == "forgotten-dependencies" {
 		cfg.inbox = smallInboxBytes
 	}
-	w := &world{cfg: cfg, rng: random{cfg.Seed*0x9e3779b97f4a7c15 + 1}, hash: xxhash.New(), report: &check.Report{},
+	w := &world{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed*0x9e3779b97f4a7c15 + 1}, hash: xxhash.New(), report: &check.Report{},
 		digests: map[string]digested{}, mutant: cfg.Mutant, named: map[string]*site{}}
 	w.ledger = check.NewLedger(w.report)
 	w.ledger.Strong(vaultName)

@@ -23,6 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
 const (
@@ -103,16 +104,23 @@ type Reply struct {
 // Append appends the token of a reply, or nothing if the client can keep the one that it has. readsPacked reports whether every location
 // reads packed tokens, and is called only for a long one.
 func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
+	return AppendAt(dst, r, r.Fabric.Core(), func() member.Table {
+		_, members := r.Fabric.Membership()
+		return members
+	}, readsPacked)
+}
+
+// AppendAt is Append for a core that the caller drives. It does not use Reply.Fabric.
+func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table, readsPacked func() bool) []byte {
 	var rowsBuf [shortRows + 1]clock.Row
 	var sectionsBuf [maxFabrics + 1]section
-	core := r.Fabric.Core()
 	rows := appendUnstable(rowsBuf[:0], core.Stable(), r.Seen)
 	if len(rows) > shortRows {
 		frontier := core.Frontier(r.Seen)
 		rows = appendUnstable(rows[:0], core.Stable(), frontier)
 	}
 	// The members are read last, so that they include every eviction that let the stable vector advance.
-	if _, members := r.Fabric.Membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 {
+	if members := membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 {
 		rows = rows.Max(EvictionRows(members))
 	}
 	all := append(sectionsBuf[:0], r.Others.sections...)

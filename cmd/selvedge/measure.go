@@ -187,6 +187,10 @@ func (a *app) simCommand() *cobra.Command {
 	f.BoolVar(&cfg.Takeovers, "takeovers", false, "also restart locations on another of their machines")
 	f.BoolVar(&cfg.Moves, "moves", false, "also move the fabric between the machines of a location")
 	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations")
+	f.BoolVar(&cfg.Regions, "regions", false, "run three regions at five locations: definitions, moves and erasures of data subjects")
+	for _, other := range []string{"locations", "sparse", "events", "commits-per-second", "takeovers", "moves", "workers"} {
+		c.MarkFlagsMutuallyExclusive("regions", other)
+	}
 	return c
 }
 

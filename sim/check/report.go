@@ -24,11 +24,16 @@ const (
 	Invariants
 	Finality
 	References
+	Definitions
+	Residency
+	Relocation
+	Erasure
 )
 
 // String names the property.
 func (p Property) String() string {
-	names := [...]string{"none", "convergence", "causality", "atomicity", "session", "durability", "delivery", "metadata", "merge", "isolation", "feeds", "staleness", "ownership", "linearizability", "bounds", "invariants", "finality", "references"}
+	names := [...]string{"none", "convergence", "causality", "atomicity", "session", "durability", "delivery", "metadata", "merge", "isolation", "feeds", "staleness", "ownership", "linearizability", "bounds", "invariants", "finality", "references",
+		"definitions", "residency", "relocation", "erasure"}
 	if p < 0 || int(p) >= len(names) {
 		return fmt.Sprintf("property %d", int(p))
 	}

@@ -1,0 +1,119 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	sessions "github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// regionClient reads and writes persons in one session, at any member of their regions.
+type regionClient struct {
+	p     *planet
+	token string
+	seen  map[*personWrite]bool
+}
+
+// fence returns why a member refuses the keys of a subject, or nil.
+func fence(s *site, name string) error {
+	v := s.core.NewView(s.wall())
+	defer func() { _ = v.Close() }()
+	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
+}
+
+// resolve follows redirects from a name. It returns no site if one of the chosen members does not take the request.
+func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last string, refusal error) {
+	for range maxHops {
+		if s = p.anyIdle(p.regionOf(name)); s == nil || !admits(s) {
+			break
+		}
+		var moved *fabric.Error
+		if refusal = fence(s, name); !errors.As(refusal, &moved) || moved.Code != fabric.SubjectMoved {
+			return s, name, refusal
+		}
+		name = moved.MovedTo
+	}
+	return nil, "", nil
+}
+
+func (c *regionClient) request() {
+	p, who := c.p, c.p.people.pick()
+	asked := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
+	s, name, refusal := p.resolve(asked, c.admits)
+	moving := codeOf(refusal) == fabric.SubjectMoving
+	if moving && p.cfg.Mutant == "writes-ignore-fence" {
+		c.write(s, who, name, true)
+	}
+	if s == nil || refusal != nil && (!moving || p.cfg.Mutant != "reads-ignore-fence") {
+		return
+	}
+	fields := p.fieldsOf(s, name)
+	if len(fields) == 0 && name == asked && name != who.names[0] {
+		return // it has not arrived
+	}
+	p.count.SessionReads++
+	for _, w := range who.writes {
+		if fields[w.field] {
+			c.seen[w] = true
+		} else if c.seen[w] && w.kept() && !s.w.evicted(s.self) {
+			p.fail(check.Session, s, "a session has seen the write %s of %s, and does not see it now", w.field, name)
+		}
+	}
+	c.extend(s, s.core.VisibleVector())
+	if p.rng.chance(60) {
+		c.write(s, who, name, false)
+	}
+}
+
+func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool) {
+	p := c.p
+	w := &personWrite{field: fmt.Sprint("w", len(who.writes)), scope: s.w}
+	who.writes = append(who.writes, w)
+	doc := value.Object().With(w.field, value.Bool(true)).With("note", value.String(who.canary+w.field)) // notes conflict
+	t := &fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, personsName, pick(&p.rng, personKeys(name)), doc)}, IgnoreSubjects: ignoreFence}
+	p.commit(s, t, func(stamp clock.Stamp, _ error) {
+		if w.stamp = stamp; !stamp.IsZero() {
+			p.members[s].salvage.committed(stamp, t.Writes, true)
+			c.seen[w] = true
+			c.extend(s, s.w.ledger.SeenBy(stamp))
+		}
+	})
+}
+
+func (c *regionClient) parse(s *site, token string) (own clock.Vector, others sessions.Others) {
+	if token = strings.TrimPrefix(token, ","); token == "" {
+		return nil, others
+	}
+	own, others, err := sessions.Parse(token, fabricName, s.w.scope.region)
+	c.p.ok(s, err)
+	return own, others
+}
+
+// admits reports whether a member can answer the session without waiting.
+func (c *regionClient) admits(s *site) bool {
+	own, others := c.parse(s, c.token)
+	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
+}
+
+// extend adds a reply to the token. Now and then the session has also used so many other fabrics that the token is full.
+func (c *regionClient) extend(s *site, seen clock.Vector) {
+	const sections = 8
+	own, others := c.parse(s, c.token)
+	if c.p.rng.chance(20) {
+		full := c.token
+		if c.p.cfg.Mutant == "token-drops-sections" {
+			full = ""
+		}
+		for i := range sections {
+			full += "," + sessions.Token(fabricName, fmt.Sprint("other", i), clock.VectorOf(clock.Row{Origin: 1, Time: 1}))
+		}
+		_, others = c.parse(s, full)
+	}
+	reply := sessions.Reply{Tenant: fabricName, Name: s.w.scope.region, Seen: s.core.Recall(own).Seen.Max(seen), Others: others, Lost: true}
+	c.token = string(sessions.AppendAt(nil, reply, s.core, s.core.Members, func() bool { return true }))
+}

@@ -1,0 +1,96 @@
+package sim
+
+import "slices"
+
+// regionalFaults lists the faults of a run with regions.
+func regionalFaults() []string {
+	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "evict", "anchor"}
+}
+
+func (p *planet) hasFault(name string) bool { return !p.calm && slices.Contains(p.cfg.faults(), name) }
+
+func (p *planet) planFaults() {
+	percent := func(fault string, rate float64) float64 {
+		if p.hasFault(fault) {
+			return rate
+		}
+		return 0
+	}
+	for _, w := range p.scopes {
+		w.net.loss, w.net.repeat, w.net.reorder = percent("loss", 1), percent("repeat", 1), percent("reorder", 2)
+	}
+	plan := func(fault string, mean int64, run func(location string)) {
+		if p.hasFault(fault) {
+			p.untilCalm(mean, func() { run(pick(&p.rng, p.parent.sites).name) })
+		}
+	}
+	plan("cut", 5_000_000, func(location string) { p.isolate(location, p.rng.between(100_000, 2_000_000)) })
+	plan("slow", 5_000_000, func(string) { pick(&p.rng, p.scopes).slowSome(&p.rng) })
+	plan("crash", 6_000_000, p.crash)
+	plan("evict", 8_000_000, func(location string) { p.evict(location, p.rng.between(0, 1_000_000)) })
+	plan("anchor", 15_000_000, func(string) { pick(&p.rng, p.scopes).moveAnchor(&p.rng) })
+}
+
+// sitesAt lists the scopes of a location.
+func (p *planet) sitesAt(location string) (sites []*site) {
+	for _, w := range p.scopes {
+		if s := w.siteNamed(location); s != nil {
+			sites = append(sites, s)
+		}
+	}
+	return sites
+}
+
+func (p *planet) isolate(location string, us int64) {
+	for _, s := range p.sitesAt(location) {
+		s.w.isolate(s, us)
+	}
+}
+
+func (p *planet) crash(location string) {
+	down := p.rng.between(100_000, 1_500_000)
+	for _, s := range p.sitesAt(location) {
+		if s.up {
+			s.w.crash(s, down)
+		}
+	}
+}
+
+// evict cuts a location off and evicts it from all its scopes. It goes on writing, and returns when the cut ends. Its regions
+// replicate for lag longer than the parent, so they can keep what the parent loses. evict reports whether the eviction has begun.
+func (p *planet) evict(location string, lag int64) bool {
+	sites := p.sitesAt(location)
+	needed := func(s *site) bool {
+		return s == s.w.anchor() || len(s.w.serving()) < len(s.w.sites) || s.w.evicted(s.self)
+	}
+	if !p.hasFault("evict") || p.evicting > 0 || slices.ContainsFunc(sites, needed) {
+		return false
+	}
+	away := p.rng.between(2_500_000, 6_000_000)
+	for _, s := range sites {
+		p.evicting++
+		if s.w == p.parent || lag == 0 {
+			s.w.isolate(s, lag+away)
+		} else {
+			p.after(lag, func() { s.w.isolate(s, away) })
+		}
+		self := s.self
+		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.evicting-- }) })
+	}
+	return true
+}
+
+// send carries a call or a reply between two scopes. It may be lost, or arrive again much later.
+func (p *planet) send(from, to *site, arrive func()) {
+	deliver := func() {
+		if idle(to) {
+			arrive()
+		}
+	}
+	p.parent.net.carry(p.parent.siteNamed(from.name), p.parent.siteNamed(to.name), func() {
+		deliver()
+		if p.hasFault("repeat") && p.rng.chance(20) {
+			p.after(p.rng.between(0, 4_000_000), deliver)
+		}
+	})
+}

@@ -1,0 +1,238 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/sim/check"
+)
+
+// retryAfter is how long a member waits for the outcome of a step before it plans it again, in microseconds.
+const retryAfter = 500_000
+
+// regionMember takes the place of regionschema.Copier and subject.Runner at one site.
+type regionMember struct {
+	p        *planet
+	s        *site
+	busy     map[string]int64 // until when a step is under way, by the hash of its record
+	salvage  salvager
+	purging  bool // the open group is a step of a purge, for mutants
+	deciding bool // an import or a refusal is being prepared, for a mutant
+}
+
+func newRegionMember(p *planet, s *site) *regionMember {
+	m := &regionMember{p: p, s: s, busy: map[string]int64{}, salvage: salvager{p: p, s: s}}
+	p.every(regionalTick, func() {
+		if idle(s) && p.definitions.copy(s) {
+			salvaged := m.salvage.step()
+			m.takeSteps()
+			if salvaged && idle(s) {
+				m.purge()
+			}
+		}
+	})
+	return m
+}
+
+func (m *regionMember) open() *subject.State {
+	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
+}
+
+// begin reports whether no step is under way for a record, and notes that one is from now on.
+func (m *regionMember) begin(hash string) bool {
+	if m.busy[hash] > m.p.now {
+		return false
+	}
+	m.busy[hash] = m.p.now + retryAfter
+	return true
+}
+
+func (m *regionMember) commit(hash string, t *fabric.Transaction) {
+	if t != nil && m.begin(hash) {
+		m.p.commit(m.s, t, func(clock.Stamp, error) { delete(m.busy, hash) })
+	}
+}
+
+// plan commits what a function plans on the current state.
+func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Transaction, error)) {
+	state := m.open()
+	defer state.Close()
+	if t, err := next(state); m.p.ok(m.s, err) {
+		m.commit(hash, t)
+	}
+}
+
+func (m *regionMember) takeSteps() {
+	if !idle(m.s) {
+		return
+	}
+	state := m.open()
+	defer state.Close()
+	active, err := state.Active()
+	m.p.ok(m.s, err)
+	for _, hash := range active {
+		step, err := state.Step(hash)
+		switch step = m.tamperStep(state, hash, step); {
+		case !m.p.ok(m.s, err):
+		case step.Commit != nil:
+			m.commit(hash, step.Commit)
+		case step.Offer != nil && m.begin("call "+hash):
+			m.offer(*step.Offer)
+		case len(step.Notify) > 0 && m.begin("call "+hash):
+			m.notify(hash, step.Notify)
+		}
+	}
+}
+
+func (m *regionMember) offer(o subject.Offer) {
+	p := m.p
+	answered := func(a *subject.Answer) {
+		m.plan(o.From.Record, func(state *subject.State) (*fabric.Transaction, error) {
+			t, err := state.Answered(&o, a)
+			if t != nil && a.Imported {
+				p.count.Imports++
+			} else if t != nil {
+				p.count.RefusedMoves++
+			}
+			return t, err
+		})
+	}
+	target := pick(&p.rng, p.regionOf(o.To).sites)
+	p.send(m.s, target, func() {
+		p.members[target].receive(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { answered(a) }) })
+	})
+	if p.cfg.Mutant == "reopen-on-timeout" && !p.calm {
+		m.s.later(retryAfter, func() { answered(&subject.Answer{Refusal: "timeout"}) })
+	}
+}
+
+// receive decides on an offer, and polls a number of times for the answer.
+func (m *regionMember) receive(o subject.Offer, polls int, reply func(*subject.Answer)) {
+	p, s := m.p, m.s
+	if !idle(s) {
+		return
+	}
+	if who := p.people.named(o.To); !slices.Contains(who.offered, o.To) {
+		who.offered = append(who.offered, o.To)
+	}
+	decided := o
+	if p.rng.chance(25) {
+		decided.Refusal = "a promise or a schema stands against it"
+	}
+	state := m.open()
+	defer state.Close()
+	if p.cfg.Mutant == "answer-before-stable" {
+		state.Stable = s.w.ledger.Holds(s.book())
+	}
+	t, answer, err := state.Import(&decided)
+	switch {
+	case !p.ok(s, err):
+		return
+	case answer != nil:
+		m.tamperRepeatedOffer(&o, answer)
+		reply(answer)
+		return
+	case t != nil && m.begin(o.To):
+		m.decide(t)
+	}
+	if polls > 0 {
+		s.later(regionalTick, func() { m.receive(o, polls-1, reply) })
+	}
+}
+
+// decide commits an import or a refusal. Now and then the member is evicted before any other member has the decision.
+func (m *regionMember) decide(t *fabric.Transaction) {
+	p, s := m.p, m.s
+	s.submit(&commit{
+		prepare: func() (*fabric.Prepared, error) {
+			m.deciding = true
+			defer func() { m.deciding = false }()
+			return s.core.Prepare(*t, s.wall())
+		},
+		judge: func(*check.Entry) {
+			if p.rng.chance(30) && p.hasFault("evict") {
+				s.w.isolate(s, 4_000_000) // only within the region, so that it can still answer
+				p.after(3*regionalTick, func() { p.evict(s.name, 0) })
+			}
+		},
+		done: func(_ bool, stamp clock.Stamp) { m.salvage.committed(stamp, t.Writes, false) },
+	})
+}
+
+// notify passes an erasure on to the earlier names of its subject.
+func (m *regionMember) notify(hash string, erasures []subject.Erasure) {
+	p, settled := m.p, map[subject.Link]bool{}
+	for _, e := range erasures {
+		target := pick(&p.rng, p.region(e.Region).sites)
+		p.send(m.s, target, func() {
+			if !p.members[target].closeEarlier(e) {
+				return
+			}
+			p.send(target, m.s, func() {
+				if settled[e.Link] = true; len(settled) == len(erasures) {
+					m.plan(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.Notified(hash, e.Now) })
+				}
+			})
+		})
+	}
+}
+
+// closeEarlier reports whether the erasure of an earlier name is stable.
+func (m *regionMember) closeEarlier(e subject.Erasure) bool {
+	state := m.open()
+	defer state.Close()
+	t, refusal := state.Erase(e)
+	m.commit(e.Record, t)
+	settled, err := state.Settled(e.Record)
+	return m.p.ok(m.s, err) && settled && t == nil && refusal == nil
+}
+
+// purge makes one pass for each purge that this member owes, and confirms those that are done.
+func (m *regionMember) purge() {
+	state := m.open()
+	defer state.Close()
+	due, endings, err := state.Purges()
+	m.p.ok(m.s, err)
+	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.begin("purge "+one.Hash) || !m.pass(one) })
+	if len(due) > 0 {
+		m.salvage.clean()
+		m.p.commit(m.s, state.Confirm(due), nil)
+	}
+	for _, t := range endings {
+		m.commit(t.Writes[0].Key, t)
+	}
+}
+
+func (m *regionMember) pass(one subject.Purge) (done bool) {
+	s, pass := m.s, fabric.Erasure{Subjects: []string{one.Hash}, Now: one.Now}.Purge()
+	m.purging = true
+	defer func() { m.purging = false }()
+	for more := true; more && s.up; {
+		var err error
+		s.core.Begin()
+		more, err = pass.Step(s.core, s.wall())
+		m.p.ok(s, err)
+		s.seal()
+	}
+	if pass.WaitsFor != "" {
+		s.w.trace("%s: the purge of %s waits for %s", s, one.Hash, pass.WaitsFor)
+	}
+	return len(pass.Done) > 0
+}
+
+func (m *regionMember) unsettled() string {
+	state := m.open()
+	defer state.Close()
+	active, err := state.Active()
+	switch {
+	case !idle(m.s):
+		return "a commit is under way"
+	case m.p.ok(m.s, err) && len(active) > 0:
+		return "the move or erasure of " + active[0] + " has not ended"
+	case !m.salvage.ended():
+		return "the salvage has not ended"
+	}
+	return ""
+}

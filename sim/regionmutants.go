@@ -1,0 +1,168 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// RegionMutants lists the mistakes that a run with regions can make.
+func RegionMutants() []Mutant {
+	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
+	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
+	return []Mutant{
+		{"export-before-stable", "a move reads the documents before its fence is stable", moves},
+		{"no-report-rule", "a report counts before its author's log is applied", moves},
+		{"writes-ignore-fence", "members go on writing to a subject that is moving", moves},
+		{"reads-ignore-fence", "the old key shows the frozen documents while the new one is written", session},
+		{"import-anywhere", "any member of the target imports, not the home of the record", append([]check.Property{check.Ownership}, moves...)},
+		{"import-without-record", "a repeated import is applied again", moves},
+		{"answer-before-stable", "the target answers before its decision is stable", moves},
+		{"reopen-on-timeout", "the source gives up a move without a refusal", moves},
+		{"keep-name", "a subject keeps its name in the target", moves},
+		{"remove-before-stable", "the last removal comes before the closing is stable", moves},
+		{"sweep-skips-conflicts", "a purge leaves the conflicts", erasure},
+		{"sweep-keeps-log-tail", "a purge cuts the log at a whole record only", erasure},
+		{"salvage-ignores-fence", "a returning location commits writes of closed subjects again", moves},
+		{"salvage-file-kept", "a returning location keeps its salvage file as it is", erasure},
+		{"receipt-ignores-sources", "a receipt does not wait for regions that the subject came from", erasure},
+		{"receipt-ignores-refusals", "a receipt does not wait for regions that refused the subject", erasure},
+		{"token-drops-sections", "a full token forgets its oldest sections", session},
+		{"schema-last-writer", "copies of a setting merge by the stamp of the copy, not of the change", []check.Property{check.Definitions}},
+		{"schema-one-way", "settings are copied from the parent only, which may lose one by an eviction", []check.Property{check.Convergence}},
+		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", []check.Property{check.Invariants}},
+	}
+}
+
+// tamperCopies changes what the copier commits in the region and in the parent.
+func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
+	above, _ := parent.Collection(accountsName)
+	below, copied := region.Collection(accountsName)
+	set := func(option, text string) fabric.SchemaChange {
+		return fabric.SetProperties(accountsName, fabric.Properties{Extra: map[string]string{option: text}})
+	}
+	switch mutant := p.cfg.Mutant; {
+	case !copied:
+	case mutant == "schema-one-way":
+		up = nil
+	case mutant == "schema-last-writer":
+		if versions, note := p.definitions.versions, above.Extra[noteOption]; versions[note] > versions[below.Extra[noteOption]] {
+			down = set(noteOption, note)
+		}
+	case mutant == "schema-active-at-once" && slices.ContainsFunc(below.Promises.Names(), func(name string) bool { return !below.Active(name) }):
+		down = set(schema.ExtraActive, (&schema.Activation{Active: below.Promises.Numbers}).Text())
+	}
+	return down, up
+}
+
+// usurpingDB tells a member that it is the home of the record that it is deciding on.
+type usurpingDB struct {
+	kv.DB
+	s *site
+}
+
+// Get implements kv.DB.
+func (d usurpingDB) Get(key []byte) ([]byte, bool, error) {
+	if m := d.s.w.scope.planet.members[d.s]; m == nil || !m.deciding || !bytes.Contains(key, []byte("t:"+reserved.Subjects)) {
+		return d.DB.Get(key)
+	}
+	record, _ := codec.AppendUniformDocument(nil, value.Object().With("to", value.Uint(uint64(d.s.self))))
+	return record, true, nil
+}
+
+// tamperStep plans a step as if everything at this member were stable.
+func (m *regionMember) tamperStep(state *subject.State, hash string, step subject.Step) subject.Step {
+	exports := m.p.cfg.Mutant == "export-before-stable"
+	if !exports && m.p.cfg.Mutant != "remove-before-stable" {
+		return step
+	}
+	hasty := *state
+	hasty.Stable = m.s.w.ledger.Holds(m.s.book())
+	if early, err := hasty.Step(hash); err == nil && exports == (early.Offer != nil) {
+		return early
+	}
+	return step
+}
+
+func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) {
+	if m.p.cfg.Mutant != "import-without-record" || !a.Imported {
+		return
+	}
+	t := &fabric.Transaction{IgnoreSubjects: true}
+	for _, d := range o.Documents {
+		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, d.Collection, d.Key, parse(string(d.Text))))
+	}
+	m.p.commit(m.s, t, nil)
+}
+
+// tamperPart removes links from the part of a receipt. The first link of a name that has arrived leads to its source.
+func (p *planet) tamperPart(who *person, part subject.Part) subject.Part {
+	sources := min(1, len(part.Links))
+	if part.Link == subject.LinkTo(who.names[0]) {
+		sources = 0
+	}
+	switch p.cfg.Mutant {
+	case "receipt-ignores-sources":
+		part.Links = part.Links[sources:]
+	case "receipt-ignores-refusals":
+		part.Links = part.Links[:sources]
+	}
+	return part
+}
+
+// sparingDB loses deletions of a purge.
+type sparingDB struct {
+	kv.DB
+	s *site
+}
+
+type sparingBatch struct {
+	kv.Batch
+	s *site
+}
+
+// NewBatch implements kv.DB.
+func (d sparingDB) NewBatch() kv.Batch { return sparingBatch{d.DB.NewBatch(), d.s} }
+
+// Apply implements kv.DB.
+func (d sparingDB) Apply(b kv.Batch) (kv.Pending, error) { return d.DB.Apply(b.(sparingBatch).Batch) }
+
+func (b sparingBatch) spares(mutant string, space byte, key []byte) bool {
+	m := b.s.w.scope.planet.members[b.s]
+	return b.s.w.mutant == mutant && m != nil && m.purging && bytes.HasPrefix(key, layout.NewKeys(fabricNumber).Space(nil, space))
+}
+
+// Delete implements kv.Batch.
+func (b sparingBatch) Delete(key []byte) {
+	if !b.spares("sweep-skips-conflicts", layout.Conflicts, key) {
+		b.Batch.Delete(key)
+	}
+}
+
+// DeleteRange implements kv.Batch.
+func (b sparingBatch) DeleteRange(lower, upper []byte) {
+	if !b.spares("sweep-keeps-log-tail", layout.Log, lower) {
+		b.Batch.DeleteRange(lower, upper)
+		return
+	}
+	it, err := b.s.disk.Scan(lower, upper)
+	if err != nil {
+		return
+	}
+	defer func() { _ = it.Close() }()
+	for it.Prev() {
+		if codec.RecordIsWhole(it.Value()) {
+			b.Batch.DeleteRange(lower, it.Key())
+			return
+		}
+	}
+}

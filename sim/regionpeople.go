@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	personsName  = "persons"
+	canaryPrefix = "canary" // of every regional key and value
+	livePersons  = 3        // few, so that requests, moves and erasures meet
+	maxHops      = 64       // of redirects and links; only a mutant makes a cycle
+)
+
+// person is a data subject under all its names.
+type person struct {
+	canary  string   // occurs in each of its names and values
+	names   []string // the first, and the target of every attempt to move
+	offered []string // the names under which a region has received its documents
+	writes  []*personWrite
+	erasing bool
+	now     bool // the erasure does not wait for the history
+	erased  bool // a receipt was complete
+}
+
+// personWrite sets a field that no other write sets.
+type personWrite struct {
+	field string
+	scope *world
+	stamp clock.Stamp // zero unless it was acknowledged
+}
+
+// kept reports whether the write was acknowledged and no eviction has taken it.
+func (w *personWrite) kept() bool {
+	end, closed := w.scope.ledger.End(w.stamp.Origin)
+	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
+}
+
+// population creates, moves and erases persons, and checks what is left of them.
+type population struct {
+	p   *planet
+	all []*person
+}
+
+func newPopulation(p *planet) *population { return &population{p: p} }
+
+func (o *population) plan() {
+	for range 2 {
+		c := &regionClient{p: o.p, seen: map[*personWrite]bool{}}
+		o.p.untilCalm(50_000, c.request)
+	}
+	o.p.untilCalm(400_000, o.moveOrErase)
+	o.p.every(3*regionalTick, func() {
+		for _, who := range o.all {
+			if who.erasing && !who.erased {
+				o.erase(who)
+			}
+		}
+	})
+}
+
+// pick returns a person whose erasure is not complete, and adds one if few are left.
+func (o *population) pick() *person {
+	current := slices.DeleteFunc(slices.Clone(o.all), func(who *person) bool { return who.erased })
+	if len(slices.DeleteFunc(slices.Clone(current), func(who *person) bool { return who.erasing })) >= livePersons {
+		return pick(&o.p.rng, current)
+	}
+	who := &person{canary: fmt.Sprintf("%s-%d-", canaryPrefix, len(o.all))}
+	who.names = []string{pick(&o.p.rng, o.p.regions()).scope.region + ":" + who.canary + "0"}
+	o.all = append(o.all, who)
+	return who
+}
+
+func (o *population) named(name string) *person {
+	return o.all[slices.IndexFunc(o.all, func(who *person) bool { return strings.Contains(name, who.canary) })]
+}
+
+func (p *planet) regionOf(name string) *world { return p.region(subject.LinkTo(name).Region) }
+
+func (o *population) moveOrErase() {
+	p, who := o.p, o.pick()
+	if !who.erasing && len(who.writes) > 0 && p.rng.chance(float64(10*len(who.names))) {
+		who.erasing, who.now = true, p.rng.chance(90)
+		return
+	}
+	s, name, _ := p.resolve(who.names[0], func(*site) bool { return true })
+	target := pick(&p.rng, p.regions())
+	if s == nil || target == s.w {
+		return
+	}
+	newName := fmt.Sprintf("%s:%s%d", target.scope.region, who.canary, len(who.names))
+	if p.cfg.Mutant == "keep-name" {
+		newName = target.scope.region + ":" + who.canary + "0"
+	}
+	state := p.members[s].open()
+	defer state.Close()
+	if t, _ := state.Move(name, newName); t != nil { // a subject that is moving, closed or empty is refused
+		if !slices.Contains(who.names, newName) {
+			who.names = append(who.names, newName)
+		}
+		p.commit(s, t, nil)
+	}
+}
+
+// erase is one request for an erasure, which the caller repeats until the receipt is complete.
+func (o *population) erase(who *person) {
+	p, hops := o.p, 0
+	ask := func(link subject.Link, erasure *subject.Erasure) subject.Part {
+		s := p.anyIdle(p.region(link.Region))
+		if hops++; s == nil || hops > maxHops {
+			return subject.Part{Link: link, State: subject.Pending}
+		}
+		state := p.members[s].open()
+		defer state.Close()
+		if erasure != nil {
+			t, _ := state.Erase(*erasure) // refused while the subject is moving
+			p.members[s].commit(link.Record, t)
+		}
+		part, err := state.Part(link.Record)
+		p.ok(s, err)
+		return part
+	}
+	last := subject.Erasure{Link: subject.LinkTo(who.names[0]), Name: who.names[0], Now: who.now}
+	part := ask(last.Link, &last)
+	for ; part.Next != (subject.Link{}); part = ask(last.Link, &last) {
+		last.Link, last.Name = part.Next, part.NextName
+	}
+	if part.State == subject.Pending {
+		return // the request has failed, or its commit is under way
+	}
+	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperPart(who, ask(link, nil)) })
+	if who.erased = receipt.Complete; !who.erased {
+		return
+	}
+	p.count.Receipts++
+	o.checkErased(who)
+	for _, name := range who.offered {
+		if !slices.ContainsFunc(receipt.Regions, func(part subject.Part) bool { return part.Link == subject.LinkTo(name) }) {
+			p.fail(check.Erasure, p.regionOf(name).anchor(), "a receipt is complete without this region, which was offered %s", name)
+		}
+	}
+}
+
+// checkErased searches the stores and salvage files of all members for a person.
+func (o *population) checkErased(who *person) {
+	for _, w := range o.p.regions() {
+		for _, s := range w.live() {
+			if w.evicted(s.self) {
+				continue // the receipt names it, and does not vouch for it
+			}
+			if key, found := o.p.search(s, who.canary); found {
+				o.p.fail(check.Erasure, s, "after a complete receipt, %q holds data of %s", key, who.canary)
+			}
+			if o.p.members[s].salvage.holds(who.canary) {
+				o.p.fail(check.Erasure, s, "after a complete receipt, the salvage file holds data of %s", who.canary)
+			}
+		}
+	}
+}
+
+// search finds a text in the keys and values of a store.
+func (p *planet) search(s *site, text string) (record string, found bool) {
+	space, wanted := layout.Prefix(fabricNumber), []byte(text)
+	it, err := s.disk.Scan(space, layout.End(space))
+	if !p.ok(s, err) {
+		return "", false
+	}
+	defer func() { _ = it.Close() }()
+	for it.Next() {
+		if bytes.Contains(it.Key(), wanted) || bytes.Contains(it.Value(), wanted) {
+			return fmt.Sprintf("%s = %.200s", it.Key(), it.Value()), true
+		}
+	}
+	return "", false
+}
+
+func personKeys(name string) []string { return []string{name, name + ":a", name + ":b"} }
+
+// fieldsOf returns the fields of all documents under a name, whether or not it is open.
+func (p *planet) fieldsOf(s *site, name string) map[string]bool {
+	fields := map[string]bool{}
+	for _, key := range personKeys(name) {
+		if d, found, _, err := s.core.Get(personsName, key, s.wall()); found {
+			for _, m := range value.Lazy(d.Text).Members() {
+				fields[m.Name] = true
+			}
+		} else if codeOf(err) != fabric.CollectionNotFound {
+			p.ok(s, err)
+		}
+	}
+	return fields
+}
+
+func (o *population) unsettled() string {
+	if i := slices.IndexFunc(o.all, func(who *person) bool { return who.erasing && !who.erased }); i >= 0 {
+		return "the receipt of " + o.all[i].canary + " is not complete"
+	}
+	return ""
+}
+
+// checkEnd verifies that each person is erased, or exists once with all its writes.
+func (o *population) checkEnd() {
+	p := o.p
+	for _, who := range o.all {
+		if who.erased {
+			o.checkErased(who)
+			continue
+		}
+		var fields map[string]bool
+		for _, name := range who.names {
+			s := p.regionOf(name).live()[0]
+			if shown := p.fieldsOf(s, name); len(shown) > 0 {
+				if fields != nil || fence(s, name) != nil {
+					p.fail(check.Relocation, s, "%s is a second copy of its person", name)
+				}
+				fields = shown
+			}
+		}
+		if i := slices.IndexFunc(who.writes, func(w *personWrite) bool { return w.kept() && !fields[w.field] }); i >= 0 {
+			p.fail(check.Relocation, who.writes[i].scope.anchor(), "%s has lost the write %s at %s", who.canary, who.writes[i].field, who.writes[i].stamp)
+		}
+	}
+}

@@ -1,0 +1,231 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/sim/check"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// planet is a run with regions. Each scope is a world with its own members, logs and ledger. The worlds share time, trace and
+// report, and their sites of one name form a location.
+type planet struct {
+	*schedule
+	cfg         Config
+	rng         random
+	parent      *world
+	scopes      []*world // the parent, then the regions
+	calm        bool     // faults and clients have stopped
+	evicting    int      // evictions that are planned or under way
+	count       Regional
+	definitions *definitionWork
+	people      *population
+	members     map[*site]*regionMember
+}
+
+// scope makes a world part of a planet. It is zero in a run without regions.
+type scope struct {
+	planet *planet
+	region string // empty for the parent
+}
+
+const (
+	regionalLocations = 5
+	regionalTick      = 100_000 // microseconds between two rounds of a member's background work
+)
+
+func runRegions(cfg Config) (Result, error) {
+	p := &planet{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed}, members: map[*site]*regionMember{}}
+	p.definitions, p.people = newDefinitionWork(p), newPopulation(p)
+	// The regions overlap, and every location is outside one of them.
+	if err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4)); err != nil {
+		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
+	}
+	p.planFaults()
+	if cfg.only != subjectWorkload {
+		p.definitions.plan()
+	}
+	if cfg.only != definitionWorkload {
+		p.people.plan()
+	}
+	p.until(cfg.Duration.Microseconds(), p.parent.stop)
+	p.finish()
+	report := p.parent.report
+	r := Result{Seed: cfg.Seed, Hash: p.parent.hash.Sum64(), Lasted: time.Duration(p.now) * time.Microsecond, Violations: report.Violations, Count: report.Count}
+	r.Counters.Regional = p.count
+	for _, w := range p.scopes {
+		w.total()
+		r.Counters.add(w.count)
+	}
+	if r.Count == 0 {
+		r.Missing = r.Counters.missing(&cfg)
+	}
+	return r, nil
+}
+
+// addScope founds the parent or a region at some locations.
+func (p *planet) addScope(region string, locations ...int) error {
+	cfg := p.cfg
+	cfg.Seed, cfg.Locations = p.rng.next(), len(locations)
+	if cfg.Trace != nil {
+		cfg.Trace = func(line string) { p.cfg.Trace(fmt.Sprintf("%-6s %s", cmp.Or(region, "parent"), line)) }
+	}
+	w := newWorld(cfg)
+	p.parent, p.scopes = cmp.Or(p.parent, w), append(p.scopes, w)
+	w.scope, w.schedule, w.hash, w.report = scope{p, region}, p.schedule, p.parent.hash, p.parent.report
+	w.ledger = check.NewLedger(w.report)
+	w.ledger.Strong(reserved.Subjects)
+	w.member = membership{places: w.places(regionalLocations), founders: 1, rng: w.rng.split()}
+	for i, location := range locations {
+		s := w.addSite(fmt.Sprintf("l%02d", location), i, memory.New(memory.Options{Manual: true}))
+		s.place, s.self, s.timing = w.member.places[location], clock.Origin(i+1), timing{offset: p.parent.siteNamed(s.name).timing.offset}
+		if region != "" {
+			p.members[s] = newRegionMember(p, s)
+		}
+	}
+	err := w.foundAt(0)
+	for _, s := range w.sites {
+		if err == nil {
+			err = s.start()
+		}
+	}
+	return err
+}
+
+// initialSchema returns the collections with which a scope is founded.
+func (p *planet) initialSchema(w *world, anchor clock.Origin) (changes []fabric.SchemaChange) {
+	specs := []fabric.CollectionSpec{placedSpec(personsName, byKey), placedSpec(accountsName, byKey), placedSpec(paymentsName, byKey)}
+	if w != p.parent {
+		records := fabric.PartitionsSpec(anchor)
+		records.Name = reserved.Subjects
+		specs = []fabric.CollectionSpec{records, {Name: reserved.Confirmations, Type: fabric.DocumentCollection, System: true}}
+	}
+	for _, spec := range specs {
+		changes = append(changes, fabric.CreateCollection(spec, nil))
+	}
+	return changes
+}
+
+func (p *planet) regions() []*world { return p.scopes[1:] }
+
+func (p *planet) region(name string) *world {
+	return p.scopes[slices.IndexFunc(p.scopes, func(w *world) bool { return w.scope.region == name })]
+}
+
+// idle reports whether a site serves and all that it shows is durable. Production waits for that before it acts on a read.
+func idle(s *site) bool { return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing }
+
+// anyIdle picks a site of a scope, or returns nil if that one cannot answer now.
+func (p *planet) anyIdle(w *world) *site {
+	if s := pick(&p.rng, w.sites); idle(s) {
+		return s
+	}
+	return nil
+}
+
+// every repeats an action at random intervals for the rest of the run.
+func (p *planet) every(mean int64, run func()) {
+	p.after(p.rng.between(mean/2, mean*3/2), func() {
+		run()
+		p.every(mean, run)
+	})
+}
+
+// untilCalm repeats an action during the safety phase.
+func (p *planet) untilCalm(mean int64, run func()) {
+	p.parent.repeatedly(&p.rng, mean, p.cfg.Duration.Microseconds(), func(*random) { run() })
+}
+
+// commit submits a transaction, which may be nil. The stamp is zero unless it has changed something. then may be nil too.
+func (p *planet) commit(s *site, t *fabric.Transaction, then func(clock.Stamp, error)) {
+	if t == nil {
+		return
+	}
+	c := &commit{prepare: func() (*fabric.Prepared, error) { return s.core.Prepare(*t, s.wall()) }}
+	c.done = func(_ bool, stamp clock.Stamp) {
+		s.w.trace("%s commits %s: %v, refusal %v", s, stamp, writeList(t.Writes), c.refusal)
+		if then != nil {
+			then(stamp, c.refusal)
+		}
+	}
+	s.submit(c)
+}
+
+// writeList prints writes in a trace.
+type writeList []fabric.Write
+
+func (l writeList) String() (text string) {
+	for _, w := range l {
+		text += fmt.Sprintf("[%v %s/%s %s]", w.Op, w.Collection, w.Key, w.Document)
+	}
+	return text
+}
+
+func (p *planet) fail(property check.Property, s *site, format string, args ...any) {
+	s.w.fail(property, s, "%s: %s", cmp.Or(s.w.scope.region, "parent"), fmt.Sprintf(format, args...))
+}
+
+// ok reports an error that must not happen.
+func (p *planet) ok(s *site, err error) bool {
+	if err != nil {
+		p.fail(check.Delivery, s, "%v", err)
+	}
+	return err == nil
+}
+
+// finish ends the faults, waits until all work has ended, and checks the result. Evicted locations still return.
+func (p *planet) finish() {
+	p.calm = true
+	for _, w := range p.scopes {
+		w.net.quiet()
+	}
+	report := p.parent.report
+	for step := 0; report.Count == 0; step++ {
+		p.until(p.now+healStep, p.parent.stop)
+		why := p.unsettled()
+		if why == "" {
+			break
+		}
+		if step == healSteps {
+			p.fail(check.Convergence, p.parent.anchor(), "%d s after everything has healed: %s", healSteps*healStep/1_000_000, why)
+		}
+	}
+	if report.Count > 0 {
+		return
+	}
+	p.people.checkEnd()
+	p.definitions.checkEnd()
+	for _, w := range p.scopes {
+		w.checkLeft()
+		for _, s := range w.live() {
+			w.ledger.Reached(s.book(), w.ledger.Beyond)
+			w.digest(s, w.newest)
+		}
+	}
+}
+
+// unsettled says what has not ended yet.
+func (p *planet) unsettled() string {
+	if p.evicting > 0 {
+		return "an eviction is under way"
+	}
+	for _, w := range p.scopes {
+		if why := w.unsettled(); why != "" {
+			return w.scope.region + " " + why
+		}
+	}
+	for _, w := range p.regions() {
+		for _, s := range w.live() {
+			if why := cmp.Or(p.definitions.unsettled(s), p.members[s].unsettled()); why != "" {
+				return fmt.Sprintf("%s at %s: %s", w.scope.region, s.name, why)
+			}
+		}
+	}
+	return p.people.unsettled()
+}

@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestRegions(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Regions: true, Seed: 1, Duration: 15 * time.Second}
+	var hashes [2]uint64
+	for i := range hashes {
+		r, err := Run(cfg)
+		if err != nil || r.Failed() || r.Counters.Copies == 0 || r.Counters.SessionReads == 0 {
+			t.Fatalf("%v: %+v", err, r)
+		}
+		hashes[i] = r.Hash
+	}
+	if hashes[0] != hashes[1] {
+		t.Error("one seed gave two different runs")
+	}
+}
+
+// regionSeeds has a seed that catches each mutant, unless that is 1.
+var regionSeeds = map[string]uint64{}
+
+func regionProfile(mutant string) Config {
+	cfg := Config{Regions: true, Mutant: mutant, Duration: 10 * time.Second, failFast: true, only: subjectWorkload}
+	if strings.HasPrefix(mutant, "schema-") {
+		cfg.only = definitionWorkload
+	}
+	return cfg
+}
+
+// TestRegionMutants searches on from the known seed, because any change of the code can change every run.
+func TestRegionMutants(t *testing.T) {
+	t.Parallel()
+	const tries = 300
+	control := &controls{runs: map[string]func() (Result, error){}}
+	for _, m := range RegionMutants() {
+		t.Run(m.Name, func(t *testing.T) {
+			t.Parallel()
+			cfg := regionProfile(m.Name)
+			for i := range uint64(tries) {
+				cfg.Seed = cmp.Or(regionSeeds[m.Name], 1) + i
+				r, err := Run(cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if r.Count == 0 || !slices.Contains(m.Breaks, r.Violations[0].Property) {
+					continue
+				}
+				t.Logf("caught by seed %d, after %d others: %v", cfg.Seed, i, r.Violations[0])
+				if r, err := control.run(cfg); err != nil || r.Count > 0 {
+					t.Errorf("seed %d without the mistake: %v %v", cfg.Seed, r.Violations, err)
+				}
+				return
+			}
+			t.Errorf("%s: not caught by %d seeds", m.Doc, tries)
+		})
+	}
+}

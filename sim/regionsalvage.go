@@ -1,0 +1,89 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// salvager stands in for the salvage file and fabric.Recommit, which need a running location. The core decides, as for any
+// write, whether a subject takes a salvaged one.
+type salvager struct {
+	p       *planet
+	s       *site
+	self    clock.Origin // the incarnation that wrote own
+	own     []ownWrite
+	file    []ownWrite // what earlier incarnations had not sent
+	queue   []ownWrite // the part of it that is still to be committed
+	retryAt int64
+}
+
+type ownWrite struct {
+	fabric.Write
+	stamp    clock.Stamp
+	recommit bool // false for an import, which is never committed again
+}
+
+func (v *salvager) committed(stamp clock.Stamp, writes []fabric.Write, recommit bool) {
+	for _, w := range writes {
+		if w.Collection == personsName && !stamp.IsZero() {
+			v.own = append(v.own, ownWrite{w, stamp, recommit})
+		}
+	}
+}
+
+func (v *salvager) ended() bool { return v.self == v.s.self && len(v.queue) == 0 }
+
+// step commits the next unsent write, and reports whether the salvage has ended.
+func (v *salvager) step() bool {
+	if v.self != v.s.self {
+		v.collect()
+	}
+	if len(v.queue) == 0 || v.p.now < v.retryAt {
+		return v.ended()
+	}
+	next := v.queue[0]
+	v.retryAt = v.p.now + retryAfter
+	t := &fabric.Transaction{Writes: []fabric.Write{next.Write}, IgnoreSubjects: v.p.cfg.Mutant == "salvage-ignores-fence"}
+	v.p.commit(v.s, t, func(stamp clock.Stamp, refusal error) {
+		if codeOf(refusal) != fabric.SubjectMoving {
+			v.p.count.Salvaged++
+			v.committed(stamp, t.Writes, true)
+			v.queue, v.retryAt = slices.DeleteFunc(v.queue, func(w ownWrite) bool { return w.stamp == next.stamp }), 0
+		}
+	})
+	return false
+}
+
+// collect finds what earlier incarnations had not sent, once their logs have ended.
+func (v *salvager) collect() {
+	ledger := v.s.w.ledger
+	if _, closed := ledger.End(v.self); !closed && v.self != 0 {
+		return
+	}
+	v.own = slices.DeleteFunc(v.own, func(w ownWrite) bool {
+		end, closed := ledger.End(w.stamp.Origin)
+		if closed && w.stamp.Time > end {
+			if v.file = append(v.file, w); w.recommit {
+				v.queue = append(v.queue, w)
+			}
+		}
+		return closed
+	})
+	v.self = v.s.self
+	v.clean()
+}
+
+// clean removes closed subjects from the file.
+func (v *salvager) clean() {
+	v.file = slices.DeleteFunc(v.file, func(w ownWrite) bool {
+		code := codeOf(fence(v.s, w.Key))
+		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.p.cfg.Mutant != "salvage-file-kept"
+	})
+}
+
+func (v *salvager) holds(canary string) bool {
+	return slices.ContainsFunc(v.file, func(w ownWrite) bool { return strings.Contains(w.Key, canary) })
+}
