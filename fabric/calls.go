@@ -191,7 +191,7 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 	}
 	defer deadline.Suspend(ctx)()
 	in, ok := f.Collection(collection)
-	if ok && (in.Promises.Strong() || len(in.Promises.Unique) > 0 || in.EventStream != nil) {
+	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || len(in.Promises.Unique) > 0 || in.EventStream != nil) {
 		return f.pipeline.truncateInBatches(ctx, in)
 	}
 	if err := f.markSystem(ctx); err != nil {

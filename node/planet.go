@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -487,8 +488,8 @@ func (n *Node) Health() api.Health {
 			h.Ready = false
 			because(err.Error())
 		}
-		if n.regions.hasStrayRows(f) {
-			because(strayRowsReason)
+		if regionschema.HasUnplaced(f.fabric) {
+			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them")
 		}
 		if err := f.fabric.Unmarked(); err != nil {
 			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())

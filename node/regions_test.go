@@ -30,6 +30,8 @@ func TestRegions(t *testing.T) {
 	run("spread", regionsSpread)
 	run("spread refused", regionsSpreadRefused)
 	run("calls", regionsCalls)
+	run("definitions", regionsDefinitions)
+	run("unplaced", regionsUnplaced)
 	run("members", regionsMembers)
 }
 

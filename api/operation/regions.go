@@ -39,7 +39,7 @@ var regionalIDs = map[Regional]string{
 	InParent: `listIssuers getIssuer setIssuer dropIssuer revokeTickets
 		listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
 		listFabrics createFabric listFabricsInFull getFabric setFabricLocations getFabricMetadata replaceFabricMetadata updateFabricMetadata dropFabric
-		createCollection dropCollection setCollectionProperties setCollectionMetadata renameCollection
+		createCollection dropCollection setCollectionProperties setCollectionMetadata renameCollection listUnplacedRows removeUnplacedRows
 		createKeyValueCollection dropKeyValueCollection createIndex createIndexOfType dropIndex
 		listRules listFunctions listUserFunctions createUserFunction dropUserFunction
 		saveWorker listWorkers importWorkers getWorker updateWorker removeWorker

@@ -121,6 +121,8 @@ var groups = []group{
 		{ID: "getCollectionFigures", Right: Read, Scope: OfCollection},
 		{ID: "getCollectionMetadata", Right: Read, Scope: OfCollection, Partial: true},
 		{ID: "setCollectionMetadata", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
+		{ID: "listUnplacedRows", Right: Admin, Scope: OfCollection},
+		{ID: "removeUnplacedRows", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getHomes", Right: Read, Scope: OfCollection},
 		{ID: "truncateCollection", Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "refreshCollection", Right: Read, Scope: OfCollection, Partial: true},

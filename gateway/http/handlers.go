@@ -105,6 +105,8 @@ var handlers = map[string]func(*request) error{
 	"getCollectionFigures":     (*request).getCollectionFigures,
 	"getCollectionMetadata":    (*request).getCollectionMetadata,
 	"setCollectionMetadata":    (*request).setCollectionMetadata,
+	"listUnplacedRows":         forUnplaced(unplacedRequest.list),
+	"removeUnplacedRows":       forUnplaced(unplacedRequest.remove),
 	"getHomes":                 (*request).getHomes,
 	"truncateCollection":       (*request).truncateCollection,
 	"refreshCollection":        (*request).refreshCollection,

@@ -50,6 +50,8 @@ var samples = map[string]sample{
 	"getCollectionFigures":     {},
 	"getCollectionMetadata":    {},
 	"setCollectionMetadata":    {body: `{}`},
+	"listUnplacedRows":         {},
+	"removeUnplacedRows":       {},
 	"getHomes":                 {},
 	"truncateCollection":       {},
 	"refreshCollection":        {},

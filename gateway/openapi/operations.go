@@ -54,6 +54,8 @@ var groups = []group{
 		{Method: "GET", Path: "/collection/{collection}/figures", ID: "getCollectionFigures", Summary: "Shows what a collection holds.", Replies: `200 {...CollectionReply, count: integer, figures: Figures}`},
 		{Method: "GET", Path: "/collection/{collection}/metadata", ID: "getCollectionMetadata", Summary: "Shows an object of yours.", Replies: `200 {...Ok, result: {...}}`},
 		{Method: "PUT", Path: "/collection/{collection}/metadata", ID: "setCollectionMetadata", Summary: "Keeps an object of yours.", Body: `{...}`, Replies: `200 CollectionReply`},
+		{Method: "GET", Path: "/collection/{collection}/unplaced", ID: "listUnplacedRows", Summary: "Lists the rows of a placed collection that a concurrent creation has left outside its regions.", Query: `offset?: integer`, Replies: `200 {...Ok, result: [{...}]}`},
+		{Method: "DELETE", Path: "/collection/{collection}/unplaced", ID: "removeUnplacedRows", Summary: "Removes the rows of a placed collection that are outside its regions.", Replies: `200 {...Ok}`},
 		{Method: "GET", Path: "/collection/{collection}/homes", ID: "getHomes", Summary: "Counts where the documents of a strong collection are at home.", Replies: `200 {...Ok, home: string, owner: string, locations: {...}, waiting: {...}, more: boolean}`},
 		{Method: "PUT", Path: "/collection/{collection}/truncate", ID: "truncateCollection", Summary: "Removes all documents.", Replies: `200 CollectionReply`},
 		{Method: "PUT", Path: "/collection/{collection}/recalculateCount", Also: "PUT /collection/{collection}/compact; PUT /collection/{collection}/loadIndexesIntoMemory", ID: "refreshCollection", Hidden: true, Summary: "Does nothing, as what clients ask here is kept at all times."},

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// maxUnplacedBytes ends a page of unplaced rows.
+const maxUnplacedBytes = 16 << 20
+
+// UnplacedRows are the rows of a placed collection that a concurrent creation without placement has left in the parent. No other
+// verb reads them.
+type UnplacedRows struct {
+	Service    *Service
+	Call       *Call
+	Collection string
+}
+
+func (u UnplacedRows) possible() (bool, error) {
+	if err := u.Call.open(u.Collection); err != nil {
+		return false, err
+	}
+	coll, ok := u.Call.Fabric.Collection(u.Collection)
+	if !ok {
+		return false, Fail(CollectionNotFound, "%s", quote(u.Collection))
+	}
+	return coll.DefinitionOnly(), u.Call.requireFullRead(u.Collection)
+}
+
+// List returns a page of the rows after the first offset. The last page is empty.
+func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value, err error) {
+	if possible, err := u.possible(); err != nil || !possible {
+		return nil, err
+	}
+	v := u.Call.Fabric.View()
+	defer shut(v)
+	size := 0
+	err = v.Each(u.Collection, "", false, func(d fabric.Document) bool {
+		if offset--; offset >= 0 {
+			return true
+		}
+		row := value.Lazy(append([]byte(nil), d.Text...))
+		if d.Key != "" {
+			row = row.With("_key", value.String(d.Key))
+		}
+		page, size = append(page, row), size+len(d.Key)+len(d.Text)
+		return size < maxUnplacedBytes
+	})
+	if err != nil {
+		return nil, AsError(err)
+	}
+	return page, u.Call.settle(ctx, v)
+}
+
+// Remove removes the rows. Those in regions stay.
+func (u UnplacedRows) Remove(ctx context.Context) error {
+	if possible, err := u.possible(); err != nil || !possible {
+		return err
+	}
+	if err := requireUnrestricted(u.Call, u.Collection); err != nil {
+		return err
+	}
+	return u.Service.after(u.Call, u.Call.Fabric.Truncate(ctx, u.Collection))
+}

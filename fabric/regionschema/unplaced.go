@@ -1,0 +1,25 @@
+package regionschema
+
+import (
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// HasUnplaced reports whether a parent has rows of a placed collection. A location writes such rows if it creates the collection
+// without placement, concurrently with another location.
+func HasUnplaced(parent *fabric.Fabric) bool {
+	s := parent.Schema()
+	if parent.Scope.Region != "" || !s.HasPlaced() {
+		return false
+	}
+	v := parent.View()
+	defer func() { _ = v.Close() }()
+	for key := range s.Definitions() {
+		if c, live := s.Described(schema.Replicated, key); live {
+			if n, _ := v.Estimate(c); n > 0 { // a failure of the store is reported by itself
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,40 @@
+package http
+
+import (
+	"math"
+	"net/http"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// unplacedRequest is a request for the rows that a placed collection has in the parent.
+type unplacedRequest struct {
+	q    *request
+	rows api.UnplacedRows
+}
+
+func forUnplaced(handle func(unplacedRequest) error) func(*request) error {
+	return func(q *request) error {
+		return handle(unplacedRequest{q, api.UnplacedRows{Service: q.server.service, Call: &q.call, Collection: q.path.at(1)}})
+	}
+}
+
+func (u unplacedRequest) list() error {
+	offset, err := u.q.query.number("offset", 0, 0, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	page, err := u.rows.List(u.q.ctx, offset)
+	if err != nil {
+		return err
+	}
+	return u.q.result(http.StatusOK, value.Array(page...))
+}
+
+func (u unplacedRequest) remove() error {
+	if err := u.rows.Remove(u.q.ctx); err != nil {
+		return err
+	}
+	return u.q.ok(http.StatusOK)
+}
