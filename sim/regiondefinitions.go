@@ -64,8 +64,8 @@ func (d *definitionWork) plan() {
 	p.untilCalm(400_000, func() {
 		if s := p.anyIdle(p.parent); s != nil {
 			d.notes++
-			options := map[string]string{noteOption: strconv.Itoa(d.notes), s.book(): "true"}
-			if p.rng.chance(10) && p.evict(s.name, 800_000) {
+			options := map[string]string{noteOption: strconv.Itoa(d.notes)}
+			if p.rng.chance(20) && p.evict(s.name, 800_000) {
 				options["last of "+s.book()] = "true" // only its regions get this change
 			}
 			s.submitSchema(fabric.SetProperties(accountsName, fabric.Properties{Extra: options}))

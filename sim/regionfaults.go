@@ -1,6 +1,10 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+)
 
 // regionalFaults lists the faults of a run with regions.
 func regionalFaults() []string {
@@ -75,9 +79,23 @@ func (p *planet) evict(location string, lag int64) bool {
 			p.after(lag, func() { s.w.isolate(s, away) })
 		}
 		self := s.self
-		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.evicting-- }) })
+		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.evicting--; p.reconnect(s, self) }) })
 	}
 	return true
+}
+
+// reconnect resets the streams of an evicted incarnation until it has heard of its eviction. Each peer tells it once per stream,
+// and a real stream does not lose a frame without breaking.
+func (p *planet) reconnect(s *site, evicted clock.Origin) {
+	p.after(5_000_000, func() {
+		if s.self != evicted || s.state.dead {
+			return
+		}
+		if anchor := s.w.anchor(); !s.w.net.link(anchor.index, s.index).cut {
+			s.w.net.renew(anchor, s)
+		}
+		p.reconnect(s, evicted)
+	})
 }
 
 // send carries a call or a reply between two scopes. It may be lost, or arrive again much later.
