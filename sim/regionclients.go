@@ -20,7 +20,8 @@ type regionClient struct {
 }
 
 // fence returns why a member refuses the keys of a subject, or nil.
-func fence(s *site, name string) error {
+func (m *regionMember) fence(name string) error {
+	s := m.s
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
@@ -33,7 +34,7 @@ func (p *planet) resolve(name string, admits func(*site) bool) (s *site, last st
 			break
 		}
 		var moved *fabric.Error
-		if refusal = fence(s, name); !errors.As(refusal, &moved) || moved.Code != fabric.SubjectMoved {
+		if refusal = p.members[s].fence(name); !errors.As(refusal, &moved) || moved.Code != fabric.SubjectMoved {
 			return s, name, refusal
 		}
 		name = moved.MovedTo

@@ -45,8 +45,8 @@ func newDefinitionWork(p *planet) *definitionWork {
 	return &definitionWork{p: p, versions: map[string]string{}, newest: map[*fabric.Core]string{}, copied: map[*site][2]*schema.Schema{}}
 }
 
-func schemaAt(s *site) *schema.Schema {
-	v := s.core.NewView(s.wall())
+func schemaOf(core *fabric.Core) *schema.Schema {
+	v := core.NewView(wallBase)
 	defer func() { _ = v.Close() }()
 	return v.Ground().Schema
 }
@@ -125,7 +125,7 @@ func (d *definitionWork) write(s *site) fabric.Write {
 	case 3, 4:
 		return patch(accountsName, pick(rng, []string{"low", "high", "high"}), value.Int(rng.between(0, 3)))
 	case 5:
-		if c, ok := schemaAt(s).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register {
+		if c, ok := schemaOf(s.core).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register {
 			return patch(accountsName, "credit", value.Int(rng.between(minCredit, -3)))
 		}
 	}
@@ -138,7 +138,7 @@ func (d *definitionWork) copy(s *site) bool {
 	if !parent.serves() {
 		return false
 	}
-	above, below := schemaAt(parent), schemaAt(s)
+	above, below := schemaOf(parent.core), schemaOf(s.core)
 	if d.copied[s] == [2]*schema.Schema{above, below} {
 		return true
 	}
@@ -218,7 +218,7 @@ func (d *definitionWork) checkPromises(s *site) {
 
 // unsettled says how the definitions at the member of a region differ from the parent's, or what is not activated yet.
 func (d *definitionWork) unsettled(s *site) string {
-	above, below := schemaAt(d.p.parent.live()[0]), schemaAt(s)
+	above, below := schemaOf(d.p.parent.live()[0].core), schemaOf(s.core)
 	for key, def := range above.Definitions() {
 		if !def.Dropped && def.Placement.Includes(s.w.scope.region) && below.Definition(key) == nil {
 			return key + " was not copied"
@@ -248,8 +248,8 @@ func (d *definitionWork) checkEnd() {
 	for _, w := range p.regions() {
 		s := w.live()[0]
 		d.checkPromises(s)
-		for _, c := range schemaAt(s).All() {
-			above, ok := schemaAt(p.parent.live()[0]).Collection(c.Name)
+		for _, c := range schemaOf(s.core).All() {
+			above, ok := schemaOf(p.parent.live()[0].core).Collection(c.Name)
 			if c.Definition != nil && (!ok || above.Placement == nil || above.Generation != c.Generation || !above.Placement.Includes(w.scope.region)) {
 				p.fail(check.Definitions, s, "the parent does not lead to the rows of %s", c.Key())
 			}

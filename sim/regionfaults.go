@@ -101,7 +101,7 @@ func (p *planet) reconnect(s *site, evicted clock.Origin) {
 // send carries a call or a reply between two scopes. It may be lost, or arrive again much later.
 func (p *planet) send(from, to *site, arrive func()) {
 	deliver := func() {
-		if idle(to) {
+		if p.idle(to) {
 			arrive()
 		}
 	}

@@ -25,10 +25,10 @@ type regionMember struct {
 func newRegionMember(p *planet, s *site) *regionMember {
 	m := &regionMember{p: p, s: s, busy: map[string]int64{}, salvage: salvager{p: p, s: s}}
 	p.every(regionalTick, func() {
-		if idle(s) && p.definitions.copy(s) {
+		if p.idle(s) && p.definitions.copy(s) {
 			salvaged := m.salvage.step()
 			m.takeSteps()
-			if salvaged && idle(s) {
+			if salvaged && p.idle(s) {
 				m.purge()
 			}
 		}
@@ -65,7 +65,7 @@ func (m *regionMember) plan(hash string, next func(*subject.State) (*fabric.Tran
 }
 
 func (m *regionMember) takeSteps() {
-	if !idle(m.s) {
+	if !m.p.idle(m.s) {
 		return
 	}
 	state := m.open()
@@ -111,7 +111,7 @@ func (m *regionMember) offer(o subject.Offer) {
 // receive decides on an offer, and polls a number of times for the answer.
 func (m *regionMember) receive(o subject.Offer, polls int, reply func(*subject.Answer)) {
 	p, s := m.p, m.s
-	if !idle(s) {
+	if !p.idle(s) {
 		return
 	}
 	if who := p.people.named(o.To); !slices.Contains(who.offered, o.To) {
@@ -227,7 +227,7 @@ func (m *regionMember) unsettled() string {
 	defer state.Close()
 	active, err := state.Active()
 	switch {
-	case !idle(m.s):
+	case !m.p.idle(m.s):
 		return "a commit is under way"
 	case m.p.ok(m.s, err) && len(active) > 0:
 		return "the move or erasure of " + active[0] + " has not ended"

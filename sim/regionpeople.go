@@ -219,7 +219,7 @@ func (o *population) checkEnd() {
 		for _, name := range who.names {
 			s := p.regionOf(name).live()[0]
 			if shown := p.fieldsOf(s, name); len(shown) > 0 {
-				if fields != nil || fence(s, name) != nil {
+				if fields != nil || p.members[s].fence(name) != nil {
 					p.fail(check.Relocation, s, "%s is a second copy of its person", name)
 				}
 				fields = shown

@@ -119,11 +119,13 @@ func (p *planet) region(name string) *world {
 }
 
 // idle reports whether a site serves and all that it shows is durable. Production waits for that before it acts on a read.
-func idle(s *site) bool { return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing }
+func (p *planet) idle(s *site) bool {
+	return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing
+}
 
 // anyIdle picks a site of a scope, or returns nil if that one cannot answer now.
 func (p *planet) anyIdle(w *world) *site {
-	if s := pick(&p.rng, w.sites); idle(s) {
+	if s := pick(&p.rng, w.sites); p.idle(s) {
 		return s
 	}
 	return nil

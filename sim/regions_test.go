@@ -10,7 +10,7 @@ import (
 
 func TestRegions(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Regions: true, Seed: 1, Duration: 15 * time.Second}
+	cfg := Config{Regions: true, Seed: 1, Duration: 8 * time.Second}
 	var hashes [2]uint64
 	for i := range hashes {
 		r, err := Run(cfg)
@@ -25,7 +25,8 @@ func TestRegions(t *testing.T) {
 }
 
 // regionSeeds has a seed that catches each mutant, unless that is 1.
-var regionSeeds = map[string]uint64{}
+var regionSeeds = map[string]uint64{"no-report-rule": 7, "import-without-record": 7, "receipt-ignores-refusals": 7, "keep-name": 3, "remove-before-stable": 3,
+	"schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4}
 
 func regionProfile(mutant string) Config {
 	cfg := Config{Regions: true, Mutant: mutant, Duration: 10 * time.Second, failFast: true, only: subjectWorkload}

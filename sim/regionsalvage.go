@@ -79,7 +79,7 @@ func (v *salvager) collect() {
 // clean removes closed subjects from the file.
 func (v *salvager) clean() {
 	v.file = slices.DeleteFunc(v.file, func(w ownWrite) bool {
-		code := codeOf(fence(v.s, w.Key))
+		code := codeOf(v.p.members[v.s].fence(w.Key))
 		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.p.cfg.Mutant != "salvage-file-kept"
 	})
 }
