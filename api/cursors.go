@@ -19,6 +19,7 @@ type cursor struct {
 	run         *query.Execution
 	tenant      string
 	batch       int
+	pageBytes   int // of a regional part, whose batches must fit into a message between locations; 0 otherwise
 	count       bool
 	retry       bool
 	memory      int64
@@ -76,6 +77,9 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 		return c.reach(collection, write)
 	})
 	if c.speculative {
+		if !(regionQueries{s, c}).maySpeculate(ctx, asked) {
+			return Batch{}, Fail(ReadOnly, "a query over regions needs the machine that runs the fabric")
+		}
 		var b Batch
 		cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
 		err := s.Offload.Run(ctx, &offload.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
@@ -86,11 +90,14 @@ func (s *Service) Query(ctx context.Context, c *Call, r *QueryRequest) (Batch, e
 			}})
 		return b, err
 	}
-	run, err := s.start(ctx, c, asked)
+	run, err := regionQueries{s, c}.start(ctx, r, asked)
 	if err != nil {
 		return Batch{}, err
 	}
 	cu := &cursor{run: run, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
+	if r.member != nil {
+		cu.pageBytes = r.member.PageBytes
+	}
 	if c.joined != nil {
 		cu.transaction = c.joined.id
 	}
@@ -170,16 +177,23 @@ func leaseError(err error, unknown, busy Code, what string, limit int) *Error {
 // fetchRows is how many rows are taken between two looks at the size of a batch.
 const fetchRows = 256
 
+// pageFetchRows is the same for a regional part.
+const pageFetchRows = 8
+
 // fetch reads the next batch of a cursor.
 func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error) {
 	b := Batch{More: true}
-	for b.More && b.Len < cu.batch && len(b.Rows) < s.limits.Cursors.BatchBytes {
+	step, maxBytes := fetchRows, s.limits.Cursors.BatchBytes
+	if cu.pageBytes > 0 {
+		step, maxBytes = pageFetchRows, min(maxBytes, cu.pageBytes)
+	}
+	for b.More && b.Len < cu.batch && len(b.Rows) < maxBytes {
 		if b.Len > 0 {
 			b.Rows = append(b.Rows, ',')
 		}
 		var n int
 		var err error
-		b.Rows, n, b.More, err = cu.run.Next(ctx, b.Rows, min(cu.batch-b.Len, fetchRows))
+		b.Rows, n, b.More, err = cu.run.Next(ctx, b.Rows, min(cu.batch-b.Len, step))
 		c.work.Exclude(cu.run.Settled())
 		if err != nil {
 			return b, s.failedQuery(ctx, c, cu.in, err)
@@ -374,14 +388,14 @@ type ExportRows struct{ run *query.Execution }
 
 // ExportQuery runs a query that only reads.
 func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*ExportRows, error) {
-	r.Options.Stream, r.Options.Count = true, false
+	r.Options.Stream, r.Options.Count, r.export = true, false, true
 	asked := s.asked(c, r, func(collection string, write bool) error {
 		if write {
 			return Fail(BadParameter, "the query of an export only reads, this one writes to %s", quote(collection))
 		}
 		return c.reach(collection, false)
 	})
-	run, err := s.start(ctx, c, asked)
+	run, err := regionQueries{s, c}.start(ctx, r, asked)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/membership"
 	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/api/scatter"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -32,8 +33,10 @@ type QueryRequest struct {
 	// Retry keeps the last batch, so that a caller who did not get it can ask for it again.
 	Retry   bool
 	Options QueryOptions
-	Unknown []string // options that nothing reads: Explain warns of them
-	worker  string   // the query worker whose text this is
+	Unknown []string        // options that nothing reads: Explain warns of them
+	worker  string          // the query worker whose text this is
+	member  *scatter.Member // set for a regional part
+	export  bool
 }
 
 // QueryOptions are the options of a query.
@@ -145,14 +148,15 @@ func (s *Service) ParseQuery(_ context.Context, _ *Call, text string) (*Parsed, 
 // Explanation is how a query would be carried out.
 type Explanation struct {
 	*query.Explanation
-	RerunReason string // why a live query would run again after each change; empty if it is incremental
+	RerunReason string   // why a live query would run again after each change; empty if it is incremental
+	Regions     []string // that it asks; nil if it uses no placed collection
 }
 
 // Explain plans a query and does not run it; with all, it also tells what else was thought of. The costs are those of the
 // promises of collections that it writes to.
 func (s *Service) Explain(ctx context.Context, c *Call, r *QueryRequest, all bool) (*Explanation, []Cost, error) {
 	var written []string
-	e, err := s.queries.Explain(ctx, s.asked(c, r, func(collection string, write bool) error {
+	e, regions, err := regionQueries{s, c}.explain(ctx, s.asked(c, r, func(collection string, write bool) error {
 		if write && !slices.Contains(written, collection) {
 			written = append(written, collection)
 		}
@@ -163,7 +167,7 @@ func (s *Service) Explain(ctx context.Context, c *Call, r *QueryRequest, all boo
 	}
 	costs, err := s.explainCosts(ctx, c, written)
 	_, because := livequery.Choose(c.Fabric, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options}, c.level.strong)
-	return &Explanation{e, because}, costs, err
+	return &Explanation{e, because, regions}, costs, err
 }
 
 // QueryInfo is a query that runs, or one that took long.

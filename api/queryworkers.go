@@ -23,7 +23,7 @@ type SaveRequest struct {
 }
 
 func (s *Service) shelf(c *Call) queryworker.Shelf {
-	return queryworker.Of(c.Fabric, func(text string) ([]string, error) {
+	return queryworker.Of(parentOf(c.Fabric), func(text string) ([]string, error) {
 		parsed, err := s.queries.Parse(text)
 		if err != nil {
 			return nil, err

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/scatter"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
 	"github.com/selvedge-db/selvedge/api/throttle"
@@ -250,6 +251,9 @@ func New(cfg Config) *Service {
 	s.tenants = newMeter(s, &cfg)
 	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet}
 	s.audit = s.openAudit(&cfg)
+	if s.Regions != nil {
+		s.Regions.Handle(scatter.Method, regionQueries{service: s}.answer)
+	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
 		s.plan = cfg.SignUp.Plan
 	}

@@ -32,6 +32,8 @@ type Query struct {
 	Rules []string
 	// FailOnWarning makes the first warning an error.
 	FailOnWarning bool
+	// Partial leaves out regions that are unreachable or refuse, each with a warning.
+	Partial bool
 }
 
 func (q *Query) body() map[string]any {
@@ -52,6 +54,7 @@ func (q *Query) body() map[string]any {
 	set(q.Profile, options, "profile", 2)
 	set(q.MaxRuntime > 0, options, "maxRuntime", q.MaxRuntime.Seconds())
 	set(q.FailOnWarning, options, "failOnWarning", true)
+	set(q.Partial, options, "partial", true)
 	set(len(q.Rules) > 0, options, "optimizer", map[string]any{"rules": q.Rules})
 	set(len(options) > 0, body, "options", options)
 	return body
@@ -240,6 +243,8 @@ type Explanation struct {
 	// Costs are those of the promises of collections that the query writes to.
 	Costs  []Cost       `json:"costs"`
 	Upkeep *QueryUpkeep `json:"upkeep,omitempty"` // nil from older locations
+	// Regions are those that a query over placed collections asks.
+	Regions []string `json:"regions,omitempty"`
 }
 
 // QueryUpkeep says how the result of a query follows changes when the query is live or materialized.

@@ -32,6 +32,8 @@ func TestRegions(t *testing.T) {
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)
+	run("queries", regionsQueries)
+	run("query policies", regionsQueryPolicies)
 	run("members", regionsMembers)
 }
 

@@ -29,7 +29,7 @@ type queryFlags struct {
 	memory                            int64
 	maxRuntime, every                 time.Duration
 	fullCount, stream, failOnWarnings bool
-	escapeFormulas                    bool
+	escapeFormulas, partial           bool
 	rules, columns                    []string
 }
 
@@ -73,6 +73,7 @@ func (a *app) queryCommand() *cobra.Command {
 	flags.BoolVar(&f.fullCount, "full-count", false, "tell how many rows there would be without the last LIMIT")
 	flags.BoolVar(&f.stream, "stream", false, "have rows made only as they are fetched")
 	flags.BoolVar(&f.failOnWarnings, "fail-on-warning", false, "make the first warning an error")
+	flags.BoolVar(&f.partial, "partial", false, "leave out regions that are unreachable or refuse, with a warning")
 	flags.StringSliceVar(&f.rules, "rule", nil, "switch a rule of the planner off or on, as in -use-indexes")
 	flags.StringSliceVar(&f.columns, "columns", nil, "columns of a table and of CSV, in this order")
 	flags.BoolVar(&f.escapeFormulas, "escape-formulas", false, escapeFormulasUsage)
@@ -102,6 +103,9 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 	if f.every != 0 && (!f.live || f.every < time.Second) {
 		return usagef("--every belongs to --live, and takes 1s or more")
 	}
+	if f.partial && f.live {
+		return usagef("--partial cannot be combined with --live, which follows one region")
+	}
 	if f.batch < 0 || f.memory < 0 || f.maxRuntime < 0 {
 		return usagef("--batch, --memory-limit and --max-runtime take no negative values")
 	}
@@ -109,7 +113,7 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 		return a.manageQueries(ctx, c, f)
 	}
 	q := client.Query{BatchSize: f.batch, FullCount: f.fullCount, Stream: f.stream, Profile: f.profile, MemoryLimit: f.memory,
-		MaxRuntime: f.maxRuntime, Rules: f.rules, FailOnWarning: f.failOnWarnings}
+		MaxRuntime: f.maxRuntime, Rules: f.rules, FailOnWarning: f.failOnWarnings, Partial: f.partial}
 	if q.Bind, err = parseBind(f.bind); err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func readQuery(f *queryFields, r *api.QueryRequest) {
 	r.Retry = f.flag("allowRetry", false)
 	o := &r.Options
 	o.Count, o.FullCount, o.Stream = f.flag("count", false), f.flag("fullCount", false), f.flag("stream", false)
-	o.Profile = f.level("profile", 4)
+	o.Profile, o.Partial = f.level("profile", 4), f.flag("partial", false)
 	o.FailOnWarning, o.SkipInaccessible = f.flag("failOnWarning", false), f.flag("skipInaccessibleCollections", false)
 	o.MemoryLimit = f.integer("memoryLimit", 0, 0, math.MaxInt64)
 	o.MaxRuntime = f.seconds("maxRuntime")
@@ -107,7 +107,7 @@ func readQuery(f *queryFields, r *api.QueryRequest) {
 }
 
 // queryOptions are the options of queries that are read, and those of the AQL family that have no meaning here.
-var queryOptions = strings.Fields(`query bindVars options batchSize ttl allowRetry count fullCount stream profile failOnWarning
+var queryOptions = strings.Fields(`query bindVars options batchSize ttl allowRetry count fullCount stream profile failOnWarning partial
 	skipInaccessibleCollections memoryLimit maxRuntime maxWarningCount optimizer allPlans maxNumberOfPlans
 	cache fillBlockCache forceOneShardAttributeValue intermediateCommitCount intermediateCommitSize maxDNFConditionMembers maxNodesPerCallstack
 	maxPlans maxTransactionSize satelliteSyncWait spillOverThresholdMemoryUsage spillOverThresholdNumRows usePlanCache verbosePlans`)
@@ -306,6 +306,9 @@ func (q *request) explainQuery() error {
 		upkeep = value.Object(member("incremental", value.Bool(false)), str("because", e.RerunReason))
 	}
 	members := []value.Member{str("text", e.Text), member("stats", stats), member("warnings", warnings(e)), member("upkeep", upkeep)}
+	if e.Regions != nil {
+		members = append(members, member("regions", textArray(e.Regions)))
+	}
 	if len(costs) > 0 {
 		members = append(members, member("costs", costsValue(costs)))
 	}

@@ -1,0 +1,194 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/scatter"
+	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// regionQueries connects package scatter to calls: it starts queries over regions, and answers their regional parts.
+type regionQueries struct {
+	service *Service
+	call    *Call
+}
+
+// route returns no route for a query that runs in the call's own scope. A transaction never leaves its scope.
+func (q regionQueries) route(ctx context.Context, r query.Request, stay bool) (*scatter.Route, error) {
+	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
+		return nil, nil
+	}
+	return q.coordinator(0).Route(ctx, &r, stay)
+}
+
+func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
+	s, c := q.service, q.call
+	regions := slices.Clone(s.Scopes.list(c))
+	for i := range regions {
+		regions[i].Member = !s.Scopes.leaves(c, regions[i])
+	}
+	return &scatter.Coordinator{
+		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, Only: c.onlyRegion, Clock: s.clock, TTL: ttl,
+		Caller:  func() []byte { return s.Scopes.Caller(c) },
+		Outside: func(info regional.Info) error { return s.Scopes.Outside(c, info) },
+		Hides:   func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
+	}
+}
+
+// needed is false for the fabrics that have nothing to do with regions.
+func (q regionQueries) needed() bool {
+	c := q.call
+	return c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.Fabric.Schema().HasPlaced()
+}
+
+// start is Service.start for a query that may use placed collections.
+func (q regionQueries) start(ctx context.Context, r *QueryRequest, asked query.Request) (*query.Execution, error) {
+	if !q.needed() {
+		return q.service.start(ctx, q.call, asked)
+	}
+	s, c, final := q.service, q.call, asked
+	gather, err := q.prepare(ctx, r, &final)
+	if err != nil {
+		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // it starts again, and counts there
+			return nil, e
+		}
+		s.counts.started.Add(1)
+		return nil, s.failedQuery(ctx, c, nil, err)
+	}
+	final.Access = q.withinScope(final.Access)
+	run, err := s.start(ctx, c, final)
+	if err != nil && gather != nil {
+		gather.Close()
+	}
+	return run, err
+}
+
+// withinScope refuses a write to another scope before the query runs, because ignoreErrors would hide the refusal of each row.
+func (q regionQueries) withinScope(access func(string, bool) error) func(string, bool) error {
+	f, selected := q.call.Fabric, q.call.onlyRegion
+	return func(collection string, write bool) error {
+		if err := access(collection, write); err != nil || !write {
+			return err
+		}
+		if selected != "" {
+			return regional.NotInRegion(collection, selected)
+		}
+		return rowset.CheckScope(f, collection)
+	}
+}
+
+// prepare makes asked a regional or a final part, if it is one. Only a final part has a Gather.
+func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, asked *query.Request) (*scatter.Gather, error) {
+	if r.member != nil {
+		return nil, r.member.Prepare(ctx, asked)
+	}
+	route, err := q.route(ctx, *asked, r.export)
+	switch {
+	case route == nil:
+		return nil, err
+	case route.Plan == nil:
+		e := Fail(WrongScope, "the query belongs to region %s: name it in the header %s", route.Home, region.Header)
+		e.Region = route.Home
+		return nil, e
+	case r.export && r.Options.Partial:
+		return nil, Fail(BadParameter, "an export cannot warn of a missing region: leave out partial, or use a cursor")
+	}
+	work := &q.call.work
+	began := work.Now()
+	defer func() { work.Exclude(work.Now() - began) }() // the members charge their own time
+	return q.coordinator(r.TTL).Open(ctx, route.Plan, asked)
+}
+
+// maySpeculate reports whether a followed copy can try a query.
+func (q regionQueries) maySpeculate(ctx context.Context, asked query.Request) bool {
+	if !q.needed() {
+		return true
+	}
+	route, err := q.route(ctx, asked, false)
+	return route == nil && err == nil
+}
+
+// explain also returns the regions that the query asks, or nil if it runs in a fabric that is none.
+func (q regionQueries) explain(ctx context.Context, asked query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
+	var route *scatter.Route
+	if name := q.call.Fabric.Scope.Region; name != "" {
+		route, asked.Access = &scatter.Route{Home: name}, q.withinScope(asked.Access)
+	} else if q.needed() {
+		if route, err = q.route(ctx, asked, false); err != nil {
+			return nil, nil, err
+		}
+	}
+	if route != nil {
+		return route.Explain(ctx, q.service.queries, asked, all)
+	}
+	e, err := q.service.queries.Explain(ctx, asked, all)
+	return e, nil, err
+}
+
+// answer is the handler of scatter.Method. It makes the call.
+func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	s := q.service
+	request, bind, err := scatter.DecodeRequest(in.Body)
+	if err != nil {
+		return nil, err
+	}
+	if q.call, err = s.Scopes.Resume(ctx, in, request.Caller); err != nil {
+		return nil, err
+	}
+	if request.Close {
+		return nil, s.DropCursor(ctx, q.call, request.Cursor)
+	}
+	info, err := s.Scopes.Find(q.call, in.Region)
+	if err != nil {
+		return nil, err
+	}
+	m := &scatter.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
+	if err := m.Admit(); err != nil {
+		return nil, err
+	}
+	b, err := q.nextPage(ctx, m, bind)
+	page := &scatter.Page{Rows: b.Rows, Location: s.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
+	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
+		_ = s.DropCursor(ctx, q.call, b.ID) // it may be gone
+	} else if b.More {
+		page.Cursor = b.ID
+	}
+	if err != nil && m.Worker != "" && !readsWorker(q.call, m.Worker) {
+		err = untoldQuery(m.Worker, AsError(err))
+	}
+	return m.Reply(page, err)
+}
+
+// nextPage charges the tenant and the end user for the time. Only the receiving location counts the end user's request.
+func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind value.Value) (b Batch, err error) {
+	s, c := q.service, q.call
+	permit, err := s.SubjectLimits.admit(ctx, c, 0)
+	if err != nil {
+		return b, err
+	}
+	defer permit.Release()
+	err = s.tenants.Begin(ctx, &c.work, c.Tenant, operation.Queries)
+	defer s.tenants.End(&c.work)
+	if err != nil {
+		return b, limitError(c, err)
+	}
+	if permit.Account != nil {
+		c.work.Budget = permit.Account
+	}
+	if m.Cursor != "" {
+		return s.NextBatch(ctx, c, m.Cursor, "")
+	}
+	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: scatter.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
+	if err == nil && c.needsOthers() {
+		err = s.awaitDurability(ctx, c, false)
+	}
+	return b, err
+}

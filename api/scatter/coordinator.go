@@ -1,0 +1,183 @@
+// Package scatter runs a query over regions: it sends the regional parts (package distribute) to their members, and feeds the replies to
+// the final part. It also has the member's side of that exchange.
+//
+// Guarantees: all first pages are requested at once. The coordinator holds one page for each region and part. A region is in the
+// result as a whole or, with Options.Partial, not at all. The member decides what may leave its region.
+//
+// Not guaranteed: one snapshot across regions or parts.
+//
+// Errors: *errcode.Error and *query.Error. Those of a member name its region.
+package scatter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/distribute"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Coordinator runs one query at the location that received it.
+type Coordinator struct {
+	Directory      regional.Directory
+	Tenant, Fabric string
+	Regions        []regional.Info // Member is false if the reply passes through a location outside the region
+	Only           string          // the region that the caller has selected, if any
+	Caller         func() []byte
+	Outside        func(regional.Info) error           // makes the error that sends the client to the members
+	Hides          func(collection, field string) bool // as in distribute.Config
+	Clock          env.Clock
+	TTL            time.Duration // of the client's cursor
+}
+
+// Route says how a query over placed collections runs: unchanged in the region Home, or else by Plan.
+type Route struct {
+	Home string
+	Plan *distribute.Plan
+}
+
+// Route returns nil for a query that names no placed collection. With stay, it chooses a Home only for a query that cannot be cut.
+func (c *Coordinator) Route(ctx context.Context, r *query.Request, stay bool) (*Route, error) {
+	definitions, err := r.Store.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = definitions.Close() }() // it was only read
+	checked, err := r.Check(ctx, definitions)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkRights(r, checked); err != nil {
+		return nil, err
+	}
+	q, err := distribute.Analyze(checked, c.config(r, definitions))
+	if q == nil {
+		return nil, queryError(err)
+	}
+	home := c.region(q.Home)
+	mustCut := stay || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
+	if !q.Writes && (q.Home == "" || mustCut) {
+		plan, err := q.Cut()
+		if err == nil {
+			return &Route{Plan: plan}, nil
+		} else if q.Home == "" {
+			return nil, queryError(err)
+		}
+	}
+	if !home.Member && home.Outside == region.Aggregates {
+		return nil, c.Outside(home)
+	}
+	return &Route{Home: q.Home}, nil
+}
+
+// checkRights keeps the text of a forbidden query at this location. Members check again.
+func checkRights(r *query.Request, checked *check.Checked) error {
+	if r.Access == nil || r.Options.SkipInaccessible {
+		return nil
+	}
+	for _, c := range checked.Reads {
+		if err := r.Access(c.Name, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribute.Config {
+	cfg := distribute.Config{Reader: definitions, Bind: r.Bind, FullCount: r.Options.FullCount, Hides: c.Hides}
+	for _, info := range c.Regions {
+		if c.Only != "" && c.Only != info.Name {
+			continue
+		}
+		cfg.Regions, cfg.Confined = append(cfg.Regions, info.Region), c.Only != ""
+		if info.Member {
+			cfg.Member = append(cfg.Member, info.Name)
+		}
+	}
+	return cfg
+}
+
+// region returns the zero Info for an unknown name.
+func (c *Coordinator) region(name string) regional.Info {
+	if i := slices.IndexFunc(c.Regions, func(info regional.Info) bool { return info.Name == name }); i >= 0 {
+		return c.Regions[i]
+	}
+	return regional.Info{}
+}
+
+// queryError gives a refusal the type of errors about a query's text, which callers of saved queries may not see.
+func queryError(refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	return &query.Error{Number: errcode.Lookup(errcode.WrongScope).Num, Code: string(errcode.WrongScope), Message: refusal.Error()}
+}
+
+// Explain shows a route, and lists the regions that it asks. It sends nothing to them, so its plans lack their statistics.
+func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.Request, all bool) (*query.Explanation, []string, error) {
+	if route.Plan == nil {
+		e, err := engine.Explain(ctx, r, all)
+		if err == nil {
+			addRegions(e, "regions: "+route.Home+" (the whole query runs there)\n", route.Home)
+		}
+		return e, []string{route.Home}, err
+	}
+	asked := route.Plan.Regions()
+	var text strings.Builder
+	fmt.Fprintf(&text, "regions: %s\n", cmp.Or(strings.Join(asked, ", "), "none"))
+	for i, part := range route.Plan.Parts {
+		if err := explainPart(ctx, &text, engine, r, i, part); err != nil {
+			return nil, nil, err
+		}
+	}
+	r.Part = &query.Part{Checked: route.Plan.Final}
+	e, err := engine.Explain(ctx, r, all)
+	if err == nil {
+		addRegions(e, text.String()+"\nfinal part:\n", asked...)
+	}
+	return e, asked, err
+}
+
+func addRegions(e *query.Explanation, heading string, names ...string) {
+	list := make([]value.Value, len(names))
+	for i, name := range names {
+		list[i] = value.String(name)
+	}
+	e.Text, e.Plans[0] = heading+e.Text, e.Plans[0].With("regions", value.OwnItems(list))
+}
+
+// explainPart writes one plan for all regions that get the same text.
+func explainPart(ctx context.Context, text *strings.Builder, engine *query.Engine, r query.Request, number int, part *distribute.Part) error {
+	receivers := map[string][]string{}
+	for _, request := range part.Requests {
+		receivers[request.Text] = append(receivers[request.Text], request.Region)
+	}
+	sends := "rows"
+	if part.Aggregates {
+		sends = "partial aggregates"
+	}
+	for _, request := range part.Requests {
+		names := receivers[request.Text]
+		if names[0] != request.Region {
+			continue
+		}
+		r.Text, r.Bind, r.Options.NoCache, r.Options.FullCount = request.Text, request.Bind, true, part.FullCount
+		e, err := engine.Explain(ctx, r, false)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(text, "\npart %d, which sends %s from %s:\n%s", number, sends, strings.Join(names, ", "), e.Text)
+	}
+	return nil
+}

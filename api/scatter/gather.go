@@ -1,0 +1,267 @@
+package scatter
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/distribute"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// The pages of one query together have about pageBudget bytes.
+	pageBudget                 = 16 << 20
+	minPageBytes, maxPageBytes = 4 << 10, 1 << 20
+	// minTTL lets the cursor of a region wait while the client reads the rows of others.
+	minTTL       = 10 * time.Minute
+	closeTimeout = 2 * time.Second
+)
+
+// Gather is the regional parts of a running query. It implements query.Remote, and belongs to the query's goroutine.
+type Gather struct {
+	directory regional.Directory
+	options   query.Options
+	waited    time.Duration // for the first pages, before the engine began to count
+	streams   []*stream
+	merges    []merge // by part
+	omitted   []query.Warning
+}
+
+// stream is the rows of one part in one region.
+type stream struct {
+	ref       regional.Ref
+	part      int
+	request   Request
+	refusal   error // the policy forbids the request, so it is not sent
+	page      Page
+	pageBytes int
+	items     []value.Value // what is left of the page
+	keys      []value.Value // items[0], taken apart
+}
+
+// Open fetches the first pages, and makes r the final part. If the engine then fails to start r, the caller must close the result.
+func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.Request) (*Gather, error) {
+	g := &Gather{directory: c.Directory, options: r.Options}
+	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, minTTL)}
+	request.Options.Profile, request.Options.Count = 0, false
+	for i, part := range plan.Parts {
+		g.merges = append(g.merges, merge{Part: part})
+		// The full count must come with the first page, because the final part may ask for no other.
+		request.Aggregates, request.Options.FullCount, request.Options.Stream = part.Aggregates, part.FullCount, !part.FullCount
+		for _, to := range part.Requests {
+			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
+			info := c.region(to.Region)
+			g.streams = append(g.streams, &stream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
+				refusal: (&Member{&request, info.Region, !info.Member}).Admit()})
+		}
+	}
+	began := c.Clock.Monotonic()
+	if err := g.open(ctx, r.Turn); err != nil {
+		return nil, err
+	}
+	g.waited = c.Clock.Monotonic() - began
+	r.Store, r.Part = &restarting{Store: r.Store, gather: g, turn: r.Turn}, &query.Part{Checked: plan.Final, NowMs: request.NowMs, Remote: g}
+	return g, nil
+}
+
+// restarting asks the regions again when the final part starts over, as it does after a wait for a consistency level.
+type restarting struct {
+	rows.Store
+	gather  *Gather
+	turn    rows.Turn
+	started bool
+}
+
+// Snapshot implements rows.Store.
+func (r *restarting) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+	if r.started {
+		r.gather.Close()
+		if err := r.gather.open(ctx, r.turn); err != nil {
+			return nil, err
+		}
+	}
+	r.started = true
+	return r.Store.Snapshot(ctx)
+}
+
+func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
+	for _, s := range g.streams {
+		if s.refusal != nil && !g.mayOmit(s.refusal) {
+			return g.named(s, s.refusal)
+		}
+	}
+	if turn != nil { // a region at this location needs a turn of its own
+		turn.Pause()
+		defer turn.Resume(ctx)
+	}
+	failures, err := g.firstPages(ctx)
+	if err != nil {
+		g.Close()
+		return err
+	}
+	g.omitted = nil
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		g.omitted = append(g.omitted, query.Warning{Number: failures[name].Num, Message: "the result lacks region " + name + ": " + failures[name].Message})
+	}
+	for i := range g.merges {
+		g.merges[i].ready, g.merges[i].drained = nil, nil
+	}
+	for _, s := range g.streams {
+		if failures[s.ref.Region] != nil {
+			g.release(s)
+			s.page = Page{}
+		} else {
+			g.merges[s.part].drained = append(g.merges[s.part].drained, s)
+		}
+	}
+	return nil
+}
+
+// firstPages returns the errors of the regions that are left out, or the first error that ends the query.
+func (g *Gather) firstPages(ctx context.Context) (failures map[string]*errcode.Error, fatal error) {
+	ctx, cancel := g.openingContext(ctx)
+	defer cancel()
+	failures = map[string]*errcode.Error{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, s := range g.streams {
+		s.request.PageBytes = min(max(pageBudget/len(g.streams), minPageBytes), maxPageBytes)
+		all.Go(func() {
+			err := s.refusal
+			if err == nil {
+				err = s.accept(g.directory.Call(ctx, s.ref, Method, s.request.encode()))
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil && g.mayOmit(err) {
+				failures[s.ref.Region] = errcode.From(err)
+			} else if err != nil && fatal == nil {
+				fatal = g.named(s, err)
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+	return failures, fatal
+}
+
+// openingContext keeps a fifth of the time of a partial query for the final part, which a silent region would otherwise use up.
+func (g *Gather) openingContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok && g.options.Partial {
+		return context.WithTimeout(ctx, deadline.Sub(time.UnixMilli(env.RealClock().WallMs()))/5*4)
+	}
+	return context.WithCancel(ctx)
+}
+
+func (g *Gather) mayOmit(err error) bool {
+	code := errcode.From(err).Code
+	return g.options.Partial && !g.options.FailOnWarning &&
+		(code == errcode.RegionUnreachable || code == errcode.OutsideRegion || code == errcode.DeadlineExceeded)
+}
+
+// named returns a member's error for the client. It sends the client to the members only if those could answer the whole query.
+func (g *Gather) named(s *stream, err error) error {
+	e := *errcode.From(err)
+	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
+	switch {
+	case e.Code == errcode.RegionUnreachable:
+		e.Region = s.ref.Region
+	case e.Code != errcode.OutsideRegion:
+		e.Message += " (in region " + s.ref.Region + ")"
+	case slices.ContainsFunc(g.streams, func(other *stream) bool { return other.ref != s.ref }):
+		e.Message += "; ask each region by itself with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
+	default:
+		e.Region, e.URLs = s.ref.Region, g.directory.URLs(s.ref)
+	}
+	return &e
+}
+
+func (r *Request) encode() []byte {
+	body, _ := json.Marshal(r) // Bind is valid JSON
+	return body
+}
+
+func (s *stream) accept(reply []byte, err error) error {
+	if err == nil {
+		s.page, s.items, err = decodePage(reply)
+		s.pageBytes = max(s.pageBytes, len(reply))
+	}
+	return err
+}
+
+// Next implements query.Remote.
+func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
+	return g.merges[part].next(func(s *stream) error {
+		for len(s.items) == 0 && s.page.Cursor != "" {
+			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
+			if err := s.accept(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
+				return g.named(s, err)
+			}
+		}
+		return nil
+	})
+}
+
+// AddStats implements query.Remote.
+func (g *Gather) AddStats(total query.Stats) query.Stats {
+	if slices.ContainsFunc(g.merges, func(m merge) bool { return m.FullCount }) {
+		total.FullCount = new(int64)
+	}
+	for _, s := range g.streams {
+		of := &s.page.Stats
+		total.ScannedFull += of.ScannedFull
+		total.ScannedIndex += of.ScannedIndex
+		total.Filtered += of.Filtered
+		total.PeakMemoryUsage += int64(s.pageBytes)
+		if of.FullCount != nil && s.request.Options.FullCount {
+			*total.FullCount += *of.FullCount
+		}
+	}
+	total.ExecutionTime += g.waited.Seconds()
+	return total
+}
+
+// Warnings implements query.Remote. No limit hides the warning that a region is missing.
+func (g *Gather) Warnings() []query.Warning {
+	all := slices.Clone(g.omitted)
+	limit := cmp.Or(g.options.MaxWarnings, query.DefaultLimits().Warnings)
+	for _, s := range g.streams {
+		for _, w := range s.page.Warnings {
+			if len(all) < limit {
+				all = append(all, query.Warning{Number: w.Number, Message: w.Message + " (in region " + s.ref.Region + ")"})
+			}
+		}
+	}
+	return all
+}
+
+// Close implements query.Remote. It may be called twice.
+func (g *Gather) Close() {
+	for _, s := range g.streams {
+		g.release(s)
+	}
+}
+
+// release closes a member's cursor in the background.
+func (g *Gather) release(s *stream) {
+	request, location := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Close: true}, s.page.Location
+	if s.page.Cursor, s.items = "", nil; request.Cursor == "" {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		_, _ = g.directory.CallAt(ctx, location, s.ref, Method, request.encode()) // otherwise the cursor expires
+	}()
+}

@@ -1,0 +1,99 @@
+package node_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// queryShop has a global catalogue, two orders in eu and one in us.
+type queryShop struct{ regionFabric }
+
+func newQueryShop(t *testing.T, p *regionPlanet, name, outside string) queryShop {
+	f := queryShop{p.fabric(t, name, euAndUS(outside, "orders.product")...)}
+	f.want(200, "fra", "POST", "/collection", `{"name":"products"}`)
+	f.want(200, "fra", "POST", "/collection", `{"name":"orders","placement":{"by":"customer"}}`)
+	f.rows("fra", `INSERT {_key: 'tea', price: 3, last: 'orders/eu:ana:1'} INTO products`, `[]`)
+	f.settle()
+	f.rows("fra", `FOR n IN 1..2 FOR p IN products INSERT {customer: 'eu:ana', product: p._key, n} INTO orders`, `[]`)
+	f.rows("nyc", `INSERT {_key: '1', customer: 'us:bob', product: 'tea', n: 4} INTO orders RETURN NEW._key`, `["us:bob:1"]`)
+	f.settle()
+	return f
+}
+
+func (f queryShop) rows(location, text, want string, header ...string) {
+	f.t.Helper()
+	if got := f.want(201, location, "POST", "/cursor", `{"query":"`+text+`"}`, header...).field("result").String(); got != want {
+		f.t.Errorf("%s at %s: %s, want %s", text, location, got, want)
+	}
+}
+
+func (f queryShop) refused(status int, text, words string, header ...string) {
+	f.t.Helper()
+	if reply := f.want(status, "fra", "POST", "/cursor", `{"query":"`+text+`"}`, header...); !strings.Contains(reply.body, words) {
+		f.t.Errorf("%s: %s, want %q", text, reply.body, words)
+	}
+}
+
+const revenueQuery = `FOR o IN orders FOR p IN products FILTER p._key == o.product COLLECT k = o.product AGGREGATE s = SUM(o.n * p.price) RETURN s`
+
+func regionsQueries(t *testing.T, p *regionPlanet) {
+	f := newQueryShop(t, p, "queries", "forward")
+	f.rows("lon", revenueQuery, `[21]`, "Selvedge-Consistency", "stable")
+	f.rows("fra", revenueQuery, `[12]`, region.Header, "us")
+	f.rows("fra", `RETURN DOCUMENT('orders/us:bob:1').n`, `[4]`)
+	f.rows("nyc", `FOR o IN orders SORT o.n DESC LIMIT 2 RETURN o.n`, `[4,2]`)
+
+	f.refused(400, `FOR p IN products RETURN DOCUMENT(p.last)`, region.Header)
+	f.refused(400, `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, region.Header)
+	f.refused(400, `INSERT {} INTO products OPTIONS {ignoreErrors: true}`, "wrong-scope", region.Header, "eu")
+	f.refused(400, `FOR o IN orders RETURN 1`, "strong", "Selvedge-Consistency", "strong")
+	f.refused(404, `INSERT {customer: 'mars:x'} INTO orders`, "mars")
+
+	f.want(200, "fra", "POST", "/restql", `{"query":{"name":"mine","value":"FOR o IN orders FILTER o.customer IN @c SORT o.n RETURN o.n"}}`)
+	for customers, want := range map[string]string{`["us:bob"]`: `[4]`, `["us:bob","eu:ana"]`: `[1,2,4]`} {
+		if reply := f.want(201, "fra", "POST", "/restql/execute/mine", `{"bindVars":{"c":`+customers+`}}`); reply.field("result").String() != want {
+			t.Errorf("the saved query for %s: %s", customers, reply.body)
+		}
+	}
+	if reply := f.want(200, "fra", "POST", "/export", `{"query":"FOR o IN orders RETURN o"}`); strings.Count(reply.body, "tea") != 3 {
+		t.Errorf("export: %s", reply.body)
+	}
+	plan, err := f.client("fra").Explain(within(t), client.Query{Text: revenueQuery})
+	if f.must(err); fmt.Sprint(plan.Regions) != "[eu us]" || !strings.Contains(plan.Text, "partial aggregates from eu, us") {
+		t.Errorf("regions %v in\n%s", plan.Regions, plan.Text)
+	}
+
+	// Each region needs several pages for these rows.
+	var numbers []int
+	f.must(f.client("fra").QueryAll(within(t), client.Query{Stream: true, BatchSize: 20, Bind: map[string]any{"pad": strings.Repeat("x", 40_000)},
+		Text: `FOR o IN orders FOR i IN 1..40 LET text = CONCAT(@pad, i) SORT i LIMIT 1000 RETURN IS_STRING(text) ? i : 0`}, &numbers))
+	if len(numbers) != 120 || !slices.IsSorted(numbers) {
+		t.Errorf("paged rows: %v", numbers)
+	}
+
+	token := f.want(201, "nyc", "POST", "/cursor", `{"query":"INSERT {customer: 'eu:eva'} INTO orders"}`).header.Get("Selvedge-Session")
+	for _, location := range []string{"fra", "lon"} {
+		f.rows(location, `RETURN LENGTH(orders)`, `[4]`, "Selvedge-Session", token)
+	}
+}
+
+func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
+	f := newQueryShop(t, p, "aggregates", "aggregates")
+	f.rows("fra", revenueQuery, `[21]`)
+	f.rows("fra", revenueQuery, `[12]`, region.Header, "us")
+	f.refused(421, `FOR o IN orders RETURN o`, p.Node("nyc").URL(), region.Header, "us")
+	f.refused(421, `FOR o IN orders COLLECT c = o.customer RETURN c`, "region us")
+	f.refused(421, `REMOVE 'us:bob:1' IN orders`, p.Node("nyc").URL())
+	f.refused(400, `INSERT {} INTO products`, "wrong-scope", region.Header, "us")
+	f.refused(400, `FOR o IN orders FILTER ASSERT(o.n < 4, o.customer) COLLECT WITH COUNT INTO n RETURN n`, "the details stay in the region")
+
+	f.want(200, "fra", "PUT", "/role/even", `{"collections":{"orders":["read"]},"rows":{"orders":"d.n IN [2, 4]"},"fields":{"orders":{"hide":["customer"]}}}`)
+	ticket := []string{"Authorization", "Bearer " + f.want(201, "fra", "POST", "/ticket", `{"roles":["even"]}`).field("ticket").Str()}
+	f.rows("fra", `FOR o IN orders FILTER o.customer == null COLLECT AGGREGATE s = SUM(o.n) RETURN s`, `[6]`, ticket...)
+	f.refused(404, revenueQuery, "products", ticket...)
+}

@@ -1,0 +1,253 @@
+package distribute
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// analysis knows where a query touches placed collections.
+type analysis struct {
+	Config
+	constants
+	rowOf     map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
+	position  map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
+	policies  map[string]region.Policy
+	names     map[string]bool // of variables
+	variables int             // the next ID
+	err       error           // the first refusal
+}
+
+func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }
+
+func newAnalysis(checked *check.Checked, cfg Config) *analysis {
+	a := &analysis{
+		Config: cfg, variables: checked.Variables, policies: map[string]region.Policy{}, names: map[string]bool{},
+		rowOf: map[*ast.Variable]*rows.Collection{}, position: map[*ast.Variable]int{},
+		constants: constants{bind: map[string]value.Value{}, defined: map[*ast.Variable]ast.Expr{}, lists: map[*ast.Variable]ast.Expr{}},
+	}
+	for _, m := range cfg.Bind.Members() {
+		a.bind[m.Name] = m.Value
+	}
+	for _, r := range cfg.Regions {
+		a.policies[r.Name] = r.Outside
+	}
+	a.index(checked.Query.Body.Ops...)
+	return a
+}
+
+// index records what variables stand for. It must run again over operations that were rewritten.
+func (a *analysis) index(ops ...ast.Operation) {
+	ast.WalkBlock(&ast.Block{Ops: ops}, func(o ast.Operation) bool {
+		a.steps++
+		switch o := o.(type) {
+		case *ast.Let:
+			a.defined[o.Var] = o.Expr
+		case *ast.Collect:
+			for _, g := range o.Groups {
+				a.defined[g.Var] = g.Expr
+			}
+		case *ast.For:
+			a.lists[o.Var], a.rowOf[o.Var], a.position[o.Var] = o.In, a.scanned(o.In), a.steps
+		}
+		return true
+	}, nil)
+}
+
+// variable makes a variable with an unused name.
+func (a *analysis) variable(name string) *ast.Variable {
+	v := &ast.Variable{Name: name + strconv.Itoa(a.variables), ID: a.variables, Internal: true}
+	a.variables++
+	a.claimName(v)
+	return v
+}
+
+// claimName renames a variable that would hide a collection, or clash with another variable, in the text of a regional part.
+func (a *analysis) claimName(v *ast.Variable) {
+	for {
+		if _, exists := a.Reader.Collection(v.Name); !exists && !a.names[v.Name] {
+			a.names[v.Name] = true
+			return
+		}
+		v.Name += strconv.Itoa(v.ID)
+	}
+}
+
+// placed returns the collection of a name if it is placed.
+func (a *analysis) placed(name string) *rows.Collection {
+	if c, ok := a.Reader.Collection(name); ok && c.Placement != nil {
+		return c
+	}
+	return nil
+}
+
+// collectionName resolves an argument that takes a collection.
+func (a *analysis) collectionName(e ast.Expr) (name string, known bool) {
+	if c, ok := e.(*ast.CollectionRef); ok {
+		return c.Collection.Name, true
+	}
+	v, known := a.constant(e)
+	return v.Str(), known
+}
+
+// scansCollection reports whether the result of a function depends on all rows of its first argument.
+func scansCollection(f *fn.Function) bool {
+	return f != nil && f.Reads && len(f.Params) > 0 && f.Params[0].Types&fn.Collection != 0 && f.Name != "DOCUMENT" && f.Name != "SCHEMA_GET"
+}
+
+// scanned returns the placed collection that an expression is, searches or counts.
+func (a *analysis) scanned(e ast.Expr) *rows.Collection {
+	if c, ok := e.(*ast.CollectionRef); ok {
+		return a.placed(c.Collection.Name)
+	}
+	if c, f := functionOf(e); scansCollection(f) {
+		name, _ := a.collectionName(c.Args[0])
+		return a.placed(name)
+	}
+	return nil
+}
+
+// opaque reports whether a call may scan a collection that is known only at run time. In a region it would miss the rows of the others.
+func (a *analysis) opaque(e ast.Expr) bool {
+	c, f := functionOf(e)
+	if scansCollection(f) {
+		_, known := a.collectionName(c.Args[0])
+		return !known
+	}
+	return f != nil && callsByName(f)
+}
+
+// staysAtLocation reports whether each location has its own rows of a collection, so that a member cannot read it for another location.
+func staysAtLocation(c *rows.Collection) bool { return c.Local && c.Placement == nil }
+
+// needsCoordinator reports whether only the location that was asked can evaluate an expression.
+func (a *analysis) needsCoordinator(e ast.Expr) bool {
+	named := e
+	if c, f := functionOf(e); f != nil && f.Reads && len(c.Args) > 0 {
+		named = a.resolve(c.Args[0])
+		if id, ok := named.(*ast.Call); ok && id.Name == "CONCAT" {
+			named = id.Args[0]
+		}
+	} else if _, ok := e.(*ast.CollectionRef); !ok {
+		return false
+	}
+	name, _ := a.collectionName(named)
+	name, _, _ = strings.Cut(name, "/")
+	c, exists := a.Reader.Collection(name)
+	return exists && staysAtLocation(c) || a.opaque(e)
+}
+
+// lookup is a call of DOCUMENT that reads a placed collection.
+type lookup struct {
+	collection *rows.Collection
+	argument   ast.Expr      // the key, the _id, or an array of them
+	keys       []value.Value // those that are known
+	complete   bool          // it reads no others
+	array      bool
+}
+
+// lookupOf returns nil for other expressions.
+func (a *analysis) lookupOf(e ast.Expr) *lookup {
+	c, ok := e.(*ast.Call)
+	if !ok || c.Name != "DOCUMENT" {
+		return nil
+	}
+	l := &lookup{argument: c.Args[len(c.Args)-1], complete: true}
+	named, scalar := "", false
+	if len(c.Args) > 1 {
+		named, _ = a.collectionName(c.Args[0])
+		if l.collection = a.placed(named); l.collection == nil {
+			return nil
+		}
+	}
+	a.eachBinding(l.argument, func() {
+		ids, array := a.items(l.argument)
+		if l.array = l.array || array; !array {
+			ids, scalar = []ast.Expr{l.argument}, true
+		}
+		for _, id := range ids {
+			v, known := a.constant(id)
+			name, key, whole := strings.Cut(v.Str(), "/")
+			if !whole {
+				name, key = named, v.Str()
+			}
+			l.collection = cmp.Or(l.collection, a.placed(name))
+			if known && l.collection != nil && l.collection.Name == name {
+				l.keys = append(l.keys, value.String(key))
+			} else {
+				l.complete = false
+			}
+		}
+	})
+	if l.complete = l.complete && scalar != l.array; l.collection == nil {
+		return nil
+	}
+	return l
+}
+
+// firstPlaced returns the name of a placed collection that some operations are known to read or write, or "".
+func (a *analysis) firstPlaced(ops ...ast.Operation) string {
+	var found *rows.Collection
+	ast.WalkBlock(&ast.Block{Ops: ops}, func(o ast.Operation) bool {
+		switch o := o.(type) {
+		case *ast.Modify:
+			found = cmp.Or(found, a.placed(o.Into.Name))
+		case *ast.Upsert:
+			found = cmp.Or(found, a.placed(o.Into.Name))
+		case *ast.Traversal, *ast.PathSearch:
+			found = cmp.Or(found, walkOf(o, a).placed)
+		}
+		return found == nil
+	}, func(e ast.Expr) bool {
+		if l := a.lookupOf(e); l != nil {
+			found = cmp.Or(found, l.collection)
+		}
+		found = cmp.Or(found, a.scanned(e))
+		return found == nil
+	})
+	if found == nil {
+		return ""
+	}
+	return found.Name
+}
+
+func (a *analysis) touchesPlaced(ops ...ast.Operation) bool { return a.firstPlaced(ops...) != "" }
+
+// foreignKey returns a region other than the given one whose keys must not leave it, and of which the operations have a key.
+func (a *analysis) foreignKey(here string, ops ...ast.Operation) (owner string) {
+	var search func(v value.Value) bool
+	isKey := func(text string) bool {
+		prefix, rest, _ := strings.Cut(text, ":")
+		name := prefix[strings.LastIndexByte(prefix, '/')+1:]
+		if policy, known := a.policies[name]; known && prefix != text && !strings.HasPrefix(rest, " ") && name != here && policy != region.Forward {
+			owner = name
+		}
+		return owner != ""
+	}
+	search = func(v value.Value) bool {
+		a.steps++
+		return a.steps > maxSteps || isKey(v.Str()) || slices.ContainsFunc(v.Items(), search) ||
+			slices.ContainsFunc(v.Members(), func(m value.Member) bool { return isKey(m.Name) || search(m.Value) })
+	}
+	anyExpr(ops, func(e ast.Expr) bool {
+		switch e := e.(type) {
+		case *ast.Attribute:
+			return isKey(e.Name)
+		case *ast.Object:
+			return slices.ContainsFunc(e.Members, func(m ast.ObjectMember) bool { return isKey(m.Name) })
+		case *ast.Literal, *ast.Param, *ast.Call:
+			v, _ := a.constant(e)
+			return search(v)
+		}
+		return false
+	})
+	return owner
+}

@@ -1,0 +1,123 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// maxParts bounds the cursors that one query opens in a region.
+const maxParts = 32
+
+// cutter turns a normalized query into its final part.
+type cutter struct {
+	*analysis
+	parts    []*Part
+	once     ast.Set    // variables that have one value for the whole query
+	portable ast.Set    // those of them that each region can compute for itself
+	prelude  []*ast.Let // their definitions, in order
+}
+
+// block cuts a block that runs once. With fullCount its last LIMIT counts the rows that it leaves out.
+func (c *cutter) block(b *ast.Block, fullCount bool) *ast.Block {
+	h := &hoister{cutter: c}
+	var ops []ast.Operation
+	for _, o := range b.Ops {
+		h.inLoop = len(ops) > 0
+		o = ast.TransformAll([]ast.Operation{o}, h.hoist)[0]
+		if let, ok := o.(*ast.Let); ok && !h.inLoop {
+			h.define(let)
+		} else {
+			c.index(o)
+			ops = append(ops, o)
+		}
+	}
+	fullCount = fullCount && slices.ContainsFunc(ops, is[*ast.Limit])
+	if first := slices.IndexFunc(ops, func(o ast.Operation) bool { return c.touchesPlaced(o) }); first >= 0 && c.err == nil {
+		ops = cutLoop(ops, first, c, fullCount)
+	}
+	if at := slices.IndexFunc(ops, is[*ast.Collect]); at >= 0 {
+		needed := uses(ops[at+1:]...)
+		if slices.ContainsFunc(h.lets, func(o ast.Operation) bool { return needed.Has(o.(*ast.Let).Var) }) {
+			row := c.variable("row") // COLLECT hides the variables of its own block only
+			ops = []ast.Operation{&ast.For{Var: row, In: subquery(ops...)}, returning(ref(row))}
+		}
+	}
+	if fullCount && !slices.ContainsFunc(ops, is[*ast.Limit]) {
+		c.fail(refuse("this query over regions cannot compute fullCount: count with a second query"))
+	}
+	return &ast.Block{Pos: b.Pos, Ops: append(h.lets, ops...)}
+}
+
+// staysInRegion reports whether a region has all the rows that some operations read for one of its rows.
+func (c *cutter) staysInRegion(ops ...ast.Operation) bool {
+	stays := true
+	eachOperation(ops, func(o ast.Operation, following []ast.Operation) { stays = stays && c.loopStays(o, following) })
+	return stays && !anyExpr(ops, c.needsCoordinator)
+}
+
+// loopStays is staysInRegion for the loop itself, without its expressions. It is true for an operation that is no loop.
+func (c *cutter) loopStays(o ast.Operation, following []ast.Operation) bool {
+	if loop, ok := o.(*ast.For); ok {
+		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following)
+	}
+	w := walkOf(o, c.analysis)
+	return (w.followable || c.Confined) && !w.local
+}
+
+// sameEverywhere reports whether each region gets the same result for an operation, given the same variables.
+func (c *cutter) sameEverywhere(o ast.Operation) bool {
+	return repeatable(o) && !c.touchesPlaced(o) && c.staysInRegion(o)
+}
+
+// hoister moves the reads of placed collections that depend on no loop to the beginning of a block, where each runs once.
+type hoister struct {
+	*cutter
+	lets   []ast.Operation
+	inLoop bool
+}
+
+func (h *hoister) define(let *ast.Let) ast.Expr {
+	h.index(let)
+	h.lets = append(h.lets, let)
+	h.once.Add(let.Var)
+	if uses(let).Within(h.portable) && h.sameEverywhere(let) {
+		h.portable.Add(let.Var)
+		h.prelude = append(h.prelude, let)
+	}
+	return ref(let.Var)
+}
+
+func (h *hoister) hoist(e ast.Expr) ast.Expr {
+	if l := h.lookupOf(e); l != nil && l.complete {
+		return h.hoistLookup(l)
+	}
+	s, ok := e.(*ast.Subquery)
+	if !ok || !h.touchesPlaced(s.Body.Ops...) || !ast.Uses(s).Within(h.once) || h.inLoop && !repeatable(s.Body.Ops...) {
+		return nil
+	}
+	return h.hoistSubquery(s)
+}
+
+func (h *hoister) hoistSubquery(s *ast.Subquery) ast.Expr {
+	return h.define(&ast.Let{Var: h.variable("rows"), Expr: &ast.Subquery{Pos: s.Pos, Body: h.block(s.Body, false)}})
+}
+
+// hoistLookup fetches all documents that a call of DOCUMENT can ask for, and answers the call from a table by key and by _id.
+func (h *hoister) hoistLookup(l *lookup) ast.Expr {
+	doc := h.variable("doc")
+	wanted := &ast.Binary{Op: ast.OpIn, L: attribute(ref(doc), "_key"), R: literal(value.OwnItems(l.keys))}
+	docs := h.hoistSubquery(subquery(&ast.For{Var: doc, In: collectionRef(l.collection)}, &ast.Filter{Cond: wanted}, returning(ref(doc))))
+	fields := func(name string) ast.Expr {
+		each := h.variable("doc")
+		return subquery(&ast.For{Var: each, In: docs}, returning(attribute(ref(each), name)))
+	}
+	table := h.define(&ast.Let{Var: h.variable("table"), Expr: call("ZIP", call("APPEND", fields("_key"), fields("_id")), call("APPEND", docs, docs))})
+	if !l.array {
+		return &ast.Index{Of: table, Index: l.argument}
+	}
+	id := h.variable("id")
+	found := &ast.Index{Of: table, Index: ref(id)}
+	return subquery(&ast.For{Var: id, In: l.argument}, &ast.Filter{Cond: found}, returning(found))
+}

@@ -1,0 +1,146 @@
+// Package distribute cuts a query over placed collections into regional parts and a final part. It is pure.
+//
+// A regional part is a query of its own, written for each region without the conditions that concern other regions. Its rows are
+// arrays: the sort keys, then the columns that the final part needs. The final part reads them with FOR row IN GATHER(n).
+//
+// Guarantees: the result is that of the query over the union of the regions, or the query is refused. No regional part depends on
+// the result of another one. None has a key of another region, unless that region's policy is forward.
+//
+// Not guaranteed: the order of rows that no SORT or COLLECT orders.
+//
+// Errors: *Refusal, which quotes no key or value.
+package distribute
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Config is what a query is cut for.
+type Config struct {
+	Reader  rows.Reader // the parent's definitions, as the caller sees them
+	Bind    value.Value
+	Regions []region.Region // by name
+	Member  []string        // the regions that have this location
+	// Confined means that the caller has selected the one entry of Regions, so the rows of other regions do not count.
+	Confined  bool
+	FullCount bool
+	// Hides reports whether the caller reads a field as null. It may be nil.
+	Hides func(collection, field string) bool
+}
+
+// Refusal says why a query cannot run over regions, and what to do.
+type Refusal struct{ Reason string }
+
+// Error returns the reason.
+func (r *Refusal) Error() string { return r.Reason }
+
+func refuse(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
+
+const useHeader = "name one region in the header " + region.Header
+
+// Query is a query that reads or writes placed collections.
+type Query struct {
+	// Home is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
+	Home   string
+	Writes bool // then it has a Home
+
+	analysis *analysis
+	checked  *check.Checked
+	body     *ast.Block
+}
+
+// Analyze takes over a checked query. It returns nil if the query names no placed collection.
+func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
+	a := newAnalysis(checked, cfg)
+	if !a.touchesPlaced(checked.Query.Body.Ops...) {
+		return nil, a.exhausted()
+	}
+	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
+	a.index(q.body.Ops...)
+	touched := regionsTouched(q.body, a)
+	if err := cmp.Or(a.exhausted(), a.err); err != nil {
+		return nil, err
+	}
+	for _, c := range checked.Writes {
+		if c.Placement == nil {
+			return nil, refuse("a query that uses a placed collection cannot write the global collection %s: write it with a second query", c.Name)
+		}
+	}
+	switch {
+	case len(touched) == 1 && (q.Writes || q.mayRunIn(touched[0])):
+		q.Home = touched[0]
+	case q.Writes:
+		return nil, refuse("a query that writes runs in exactly one region, and this one may concern %s: "+
+			"give the key or the placing field as a constant or a parameter, or %s", cmp.Or(strings.Join(touched, ", "), "none"), useHeader)
+	}
+	return q, nil
+}
+
+// mayRunIn reports whether a member of a region may get the whole text, and has all the data.
+func (q *Query) mayRunIn(name string) bool {
+	a := q.analysis
+	return a.foreignKey(name, q.checked.Query.Body.Ops...) == "" && a.exhausted() == nil &&
+		(slices.Contains(a.Member, name) || !slices.ContainsFunc(q.checked.Reads, staysAtLocation) && !anyExpr(q.body.Ops, a.needsCoordinator))
+}
+
+// Plan is a query that was cut.
+type Plan struct {
+	Parts []*Part
+	Final *check.Checked
+}
+
+// Part is what regions compute for one loop over placed collections.
+type Part struct {
+	Requests   []Request // one for each region that is not pruned
+	Descending []bool    // for each sort key; the rows of the regions are merged in that order
+	Aggregates bool      // the rows are partial aggregates; see PartialAggregates
+	FullCount  bool      // the full count of the query is the sum of the regions' full counts
+}
+
+// Request is all that one region learns of a part.
+type Request struct {
+	Region string
+	Text   string
+	Bind   value.Value
+}
+
+// Cut may be called once, for a query that only reads.
+func (q *Query) Cut() (*Plan, error) {
+	c := &cutter{analysis: q.analysis, once: ast.Set{}, portable: ast.Set{}}
+	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.Home }); i >= 0 {
+		c.Regions, c.Confined = c.Regions[i:i+1], true
+	}
+	uniqueNames(q.body, c.analysis)
+	body := c.block(q.body, q.analysis.FullCount)
+	if name := c.firstPlaced(body.Ops...); name != "" {
+		c.fail(refuse("the query would join %s across regions. Begin with the loop over the placed collection, and join other placed collections "+
+			"by key or placing field, as in FILTER o.customer == c._key; follow edges from the end that places them; or %s", name, useHeader))
+	}
+	if err := cmp.Or(c.exhausted(), c.err); err != nil {
+		return nil, err
+	}
+	final := *q.checked
+	final.Query, final.Variables = &ast.Query{Text: q.checked.Query.Text, Body: body}, c.variables
+	return &Plan{Parts: c.parts, Final: &final}, nil
+}
+
+// Regions lists the regions that the plan asks.
+func (p *Plan) Regions() []string {
+	names := []string{}
+	for _, part := range p.Parts {
+		for _, r := range part.Requests {
+			names = append(names, r.Region)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

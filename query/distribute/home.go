@@ -1,0 +1,137 @@
+package distribute
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// footprint collects the regions that a query may touch. A reference that is followed at run time adds none, because the executor
+// refuses one that leaves the region.
+type footprint struct {
+	*analysis
+	regions map[string]bool
+}
+
+// regionsTouched returns the sorted regions of a normalized query. Those of writes need not exist.
+func regionsTouched(body *ast.Block, a *analysis) []string {
+	if a.Confined {
+		return []string{a.Regions[0].Name}
+	}
+	f := footprint{a, map[string]bool{}}
+	eachOperation(body.Ops, f.addOperation)
+	ast.WalkBlock(body, nil, func(e ast.Expr) bool {
+		if a.opaque(e) {
+			f.addAll(nil)
+		} else if l := a.lookupOf(e); l != nil {
+			for _, key := range l.keys {
+				name, _ := l.collection.Placement.RegionOfKey(key.Str()) // no row has a key without a region
+				if _, exists := a.policies[name]; exists {
+					f.regions[name] = true
+				}
+			}
+		}
+		return true
+	})
+	return slices.Sorted(maps.Keys(f.regions))
+}
+
+// addAll adds the regions of a placement, or all for nil.
+func (f footprint) addAll(p *region.Placement) {
+	for _, r := range f.Regions {
+		if p == nil || p.Includes(r.Name) {
+			f.regions[r.Name] = true
+		}
+	}
+}
+
+func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
+	switch o := o.(type) {
+	case *ast.For:
+		c := f.rowOf[o.Var]
+		if c == nil || f.colocated(o, following) {
+			return
+		}
+		for _, r := range f.Regions {
+			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(whileRowwise(following), folder{f.analysis, r.Name, o.Var}.rejects) {
+				f.regions[r.Name] = true
+			}
+		}
+	case *ast.Modify:
+		f.addWrite(o.Into.Name, cmp.Or(o.Key, o.Doc), o.Kind == ast.Insert)
+	case *ast.Upsert:
+		f.addWrite(o.Into.Name, o.Search, false)
+	default:
+		if w := walkOf(o, f.analysis); !w.followable {
+			f.addAll(nil)
+		} else if w.start != "" {
+			f.regions[w.start] = true
+		}
+	}
+}
+
+// addWrite adds the regions of target, which is a key or a document.
+func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
+	c := f.placed(collection)
+	if c == nil {
+		return
+	}
+	p := c.Placement
+	f.eachBinding(target, func() {
+		key := f.fieldOf(target, "_key")
+		if !insert && f.addKey(p, target) || f.addKey(p, key) || f.addPlacingField(p, target) {
+			return
+		}
+		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 {
+			f.regions[p.Here[i]] = true
+			return
+		}
+		f.addAll(p)
+	})
+}
+
+// fieldOf returns a field of a document that is written. Looking into MERGE is a guess, which the write itself checks.
+func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
+	if merge, ok := f.resolve(doc).(*ast.Call); ok && merge.Name == "MERGE" {
+		for _, arg := range slices.Backward(merge.Args) {
+			if v, known := f.constant(attribute(arg, name)); !known || !v.IsNull() {
+				return attribute(arg, name)
+			}
+		}
+	}
+	return attribute(doc, name)
+}
+
+// addKey reports whether a key tells the region. That of a row which the query has read is added by the read.
+func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
+	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
+		return true
+	}
+	v, _ := f.constant(key)
+	name, err := p.RegionOfKey(v.Str()[strings.IndexByte(v.Str(), '/')+1:])
+	if err == nil {
+		f.regions[name] = true
+	}
+	return err == nil
+}
+
+// addPlacingField is addKey for the placing field of a document.
+func (f footprint) addPlacingField(p *region.Placement, doc ast.Expr) bool {
+	if p.Field() == "" || p.By == region.KeyField {
+		return false
+	}
+	field := f.fieldOf(doc, p.Field())
+	if l, ok := f.locatorOf(field); ok && l.shards == p.Shards {
+		return true
+	}
+	v, _ := f.constant(field)
+	name, err := p.RegionOfValue(v)
+	if err == nil {
+		f.regions[name] = true
+	}
+	return err == nil
+}

@@ -1,0 +1,119 @@
+package distribute
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
+)
+
+// lastCollect returns the block that ends with the COLLECT of a regional part, or nil.
+func lastCollect(b *ast.Block) (*ast.Block, *ast.Collect) {
+	if len(b.Ops) < 2 {
+		return nil, nil
+	}
+	switch o := b.Ops[len(b.Ops)-2].(type) {
+	case *ast.Collect:
+		return b, o
+	case *ast.For:
+		if s, ok := o.In.(*ast.Subquery); ok && o.Var.Internal { // the checker has nested the block
+			return lastCollect(s.Body)
+		}
+	}
+	return nil, nil
+}
+
+// PartialAggregates changes a checked query that ends with COLLECT and RETURN, so that it returns the groups and the states of the
+// aggregates. The RETURN of the text is discarded, so nothing else can leave the region.
+func PartialAggregates(checked *check.Checked) error {
+	b, collect := lastCollect(checked.Query.Body)
+	if b == nil || !hasPhases(collect) {
+		return refuse("the regional part of the query does not end with aggregates")
+	}
+	for i, a := range collect.Aggregates {
+		// The results of these three are their states, and the planner has shortcuts for them.
+		if f, _ := fn.LookupAggregate(a.Func); f.Name != "LENGTH" && f.Name != "MIN" && f.Name != "MAX" {
+			collect.Aggregates[i].Func = fn.PartialPrefix + a.Func
+		}
+	}
+	b.Ops[len(b.Ops)-1] = returning(arrayOf(ast.Declares(collect)))
+	return nil
+}
+
+// CheckPublic enforces the policy aggregates on a query to which PartialAggregates is applied next. Each public field is "collection.field".
+func CheckPublic(checked *check.Checked, public []string) error {
+	_, collect := lastCollect(checked.Query.Body)
+	if collect == nil || collect.Into != nil {
+		return refuse("the query needs its rows")
+	}
+	for _, a := range collect.Aggregates {
+		if f, _ := fn.LookupAggregate(a.Func); f.Name != "LENGTH" && f.Name != "SUM" && f.Name != "AVERAGE" {
+			return refuse("the query needs %s()", a.Func)
+		}
+	}
+	fields := publicFields{declared: public, paths: map[*ast.Variable]string{}, derived: ast.Set{}}
+	ast.WalkBlock(checked.Query.Body, fields.note, nil)
+	for _, g := range collect.Groups {
+		if !fields.cover(g.Expr) {
+			return refuse("the group %s is not computed from public fields alone", g.Var.Name)
+		}
+	}
+	return nil
+}
+
+// publicFields tracks which values of a query follow from public fields.
+type publicFields struct {
+	declared []string
+	paths    map[*ast.Variable]string // "collection" for a row, "collection.field" for a part of one
+	derived  ast.Set                  // variables that follow from public fields and constants
+}
+
+func (p publicFields) note(o ast.Operation) bool {
+	switch o := o.(type) {
+	case *ast.For:
+		if c, ok := o.In.(*ast.CollectionRef); ok {
+			p.paths[o.Var] = c.Collection.Name
+		} else if slices.Contains(p.declared, p.pathOf(o.In)) {
+			p.derived.Add(o.Var)
+		}
+	case *ast.Let:
+		if p.paths[o.Var] = p.pathOf(o.Expr); p.cover(o.Expr) {
+			p.derived.Add(o.Var)
+		}
+	}
+	return true
+}
+
+func (p publicFields) pathOf(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ref:
+		return p.paths[e.Var]
+	case *ast.Attribute:
+		if of := p.pathOf(e.Of); of != "" && !strings.Contains(e.Name, ".") {
+			return of + "." + e.Name
+		}
+	}
+	return ""
+}
+
+// cover reports whether an expression depends on public fields and constants alone.
+func (p publicFields) cover(e ast.Expr) bool {
+	covered := true
+	ast.Walk(e, func(x ast.Expr) bool {
+		switch x := x.(type) {
+		case *ast.Attribute:
+			return !slices.Contains(p.declared, p.pathOf(x))
+		case *ast.Ref:
+			covered = covered && p.derived.Has(x.Var)
+		case *ast.Call:
+			_, f := functionOf(x)
+			covered = covered && (f.Deterministic || f.Stable && f.Name != fn.Script)
+		case *ast.Subquery, *ast.CollectionRef:
+			covered = false
+		}
+		return covered
+	})
+	return covered
+}

@@ -1,0 +1,180 @@
+package distribute
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/operator"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// normalizer rewrites a query so that each scan of a placed collection is a FOR, each FILTER has one conjunct, and each INTO an expression.
+type normalizer struct {
+	*analysis
+	loops map[ast.Expr]bool // the collections that stand behind FOR ... IN
+}
+
+func normalize(body *ast.Block, a *analysis) *ast.Block {
+	n := normalizer{a, map[ast.Expr]bool{}}
+	for _, in := range a.lists {
+		n.loops[in] = true
+	}
+	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.expression), n.operations)}
+}
+
+// uniqueNames lets the variables of different blocks stand in one text.
+func uniqueNames(body *ast.Block, a *analysis) {
+	clear(a.names)
+	eachOperation(body.Ops, func(o ast.Operation, _ []ast.Operation) {
+		for _, v := range ast.Declares(o) {
+			a.claimName(v)
+		}
+	})
+}
+
+func (n normalizer) expression(e ast.Expr) ast.Expr {
+	c, f := functionOf(e)
+	if f == nil {
+		if n.scanned(e) == nil || n.loops[e] {
+			return nil
+		}
+		row := n.variable("row")
+		return subquery(&ast.For{Var: row, In: e}, returning(ref(row)))
+	}
+	if len(c.Args) == 0 || f.Params[0].Types&fn.Collection == 0 {
+		return nil
+	}
+	args := slices.Clone(c.Args)
+	for i, arg := range args {
+		if named, ok := arg.(*ast.CollectionRef); ok && i == 0 && f.Reads {
+			args[i] = literal(value.String(named.Collection.Name))
+		} else {
+			args[i] = ast.Transform(arg, n.expression)
+		}
+	}
+	c = &ast.Call{Pos: c.Pos, Name: f.Name, Args: args}
+	if placed := n.scanned(c); placed != nil && f.Name == "COLLECTION_COUNT" {
+		return n.count(&ast.For{Var: n.variable("row"), In: collectionRef(placed)})
+	} else if placed != nil {
+		return n.search(c)
+	}
+	if s, ok := args[0].(*ast.Subquery); ok && f.Name == "LENGTH" && n.touchesPlaced(s.Body.Ops...) {
+		last := len(s.Body.Ops) - 1
+		if r, ok := s.Body.Ops[last].(*ast.Return); ok && !r.Distinct && repeatable(r) && !n.touchesPlaced(r) {
+			return n.count(s.Body.Ops[:last:last]...)
+		}
+	}
+	return c
+}
+
+// count returns the number of rows of some operations, as an aggregate that regions can compute.
+func (n normalizer) count(ops ...ast.Operation) ast.Expr {
+	total := n.variable("count")
+	return call("FIRST", subquery(append(ops, &ast.Collect{CountInto: total}, returning(ref(total)))...))
+}
+
+// distanceField carries the distance that orders the results of NEAR and WITHIN, if the query does not ask for it.
+const distanceField = "$regionalDistance"
+
+// search writes out the order and the limit of a geo or fulltext function, so that they also apply across regions.
+func (n normalizer) search(c *ast.Call) ast.Expr {
+	const limitAt, distanceAt, nearLimit = 3, 4, 100
+	argument := func(i int) (value.Value, bool) {
+		if i >= len(c.Args) {
+			return value.Null(), true
+		}
+		return n.constant(c.Args[i])
+	}
+	row, order := n.variable("found"), "_key"
+	result := ref(row)
+	limit, known := argument(limitAt)
+	limited := c.Name == "NEAR" || c.Name == "FULLTEXT" && (!known || operator.ToBool(limit))
+	if limited && (!known || !limit.IsNull() && (limit.Kind() != value.KindNumber || limit.Float64() < 1)) {
+		return n.unsupported(c)
+	}
+	if limit.IsNull() {
+		limit = value.Int(nearLimit)
+	}
+	if c.Name == "NEAR" || c.Name == "WITHIN" {
+		name, known := argument(distanceAt)
+		if order = name.Str(); !known || strings.HasPrefix(order, "_") || order != "" && order == n.scanned(c).Placement.Field() {
+			return n.unsupported(c)
+		}
+		if order == "" {
+			order, result = distanceField, call("UNSET", result, literal(value.String(distanceField)))
+			c.Args = append(append(c.Args, literal(limit))[:distanceAt], literal(value.String(order)))
+		}
+	}
+	ops := []ast.Operation{&ast.For{Var: row, In: c}, &ast.Sort{Keys: []ast.SortKey{{Expr: attribute(ref(row), order)}}}}
+	if limited {
+		ops = append(ops, &ast.Limit{Count: literal(limit)})
+	}
+	return subquery(append(ops, returning(result))...)
+}
+
+func (n normalizer) unsupported(c *ast.Call) ast.Expr {
+	n.fail(refuse("%s() over regions needs a constant limit of at least 1, and a constant name of its own for a distance; or %s", c.Name, useHeader))
+	return c
+}
+
+func (n normalizer) operations(in []ast.Operation) (out []ast.Operation) {
+	looped := false
+	for _, o := range in {
+		switch o := o.(type) {
+		case *ast.Filter:
+			out = appendConjuncts(out, o.Cond)
+		case *ast.Collect:
+			out = append(out, explicitInto(o))
+		case *ast.For:
+			if looped {
+				out = append(out, o)
+			} else {
+				out = append(out, n.inline(o)...)
+			}
+		default:
+			out = append(out, o)
+		}
+		looped = looped || !is[*ast.Let](o)
+	}
+	return out
+}
+
+// inline unpacks the subquery of a block's first loop, so that the operations after it can run in the regions too.
+func (n normalizer) inline(loop *ast.For) []ast.Operation {
+	s, ok := loop.In.(*ast.Subquery)
+	if !ok || !n.touchesPlaced(loop) {
+		return []ast.Operation{loop}
+	}
+	last := len(s.Body.Ops) - 1
+	r, ok := s.Body.Ops[last].(*ast.Return)
+	if !ok || r.Distinct || slices.ContainsFunc(s.Body.Ops[:last], func(o ast.Operation) bool { return !rowwise(o) && (n.FullCount || !is[*ast.Limit](o)) }) {
+		return []ast.Operation{loop}
+	}
+	return append(s.Body.Ops[:last:last], &ast.Let{Var: loop.Var, Expr: r.Expr})
+}
+
+func appendConjuncts(ops []ast.Operation, cond ast.Expr) []ast.Operation {
+	if and, ok := cond.(*ast.Binary); ok && and.Op == ast.OpAnd {
+		return appendConjuncts(appendConjuncts(ops, and.L), and.R)
+	}
+	return append(ops, &ast.Filter{Pos: cond.At(), Cond: cond})
+}
+
+// explicitInto makes INTO independent of the names and the scope of variables.
+func explicitInto(o *ast.Collect) *ast.Collect {
+	if o.Into == nil || o.IntoExpr != nil {
+		return o
+	}
+	kept := &ast.Object{}
+	for _, r := range o.Keep {
+		kept.Members = append(kept.Members, ast.ObjectMember{Name: r.Name, Value: r})
+	}
+	for _, v := range o.Visible {
+		kept.Members = append(kept.Members, ast.ObjectMember{Name: v.Name, Value: ref(v)})
+	}
+	explicit := *o
+	explicit.IntoExpr, explicit.Keep, explicit.Visible = kept, nil, nil
+	return &explicit
+}

@@ -1,0 +1,210 @@
+package distribute
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/operator"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// locator is a field whose value determines the region of its row: the key, the _id or the placing field.
+type locator struct {
+	row      *ast.Variable // a loop's row in the same region; nil for a document with a constant key
+	field    string
+	shards   int  // 0 if the value names the region; otherwise its hash chooses among so many shards
+	optional bool // of a call of DOCUMENT, which may find nothing
+}
+
+func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
+	field, ok := a.resolve(e).(*ast.Attribute)
+	if !ok {
+		return l, false
+	}
+	var c *rows.Collection
+	of := a.resolve(field.Of)
+	if r, ok := of.(*ast.Ref); ok {
+		l.row, c = r.Var, a.rowOf[r.Var]
+	} else if found := a.lookupOf(of); found != nil {
+		if key, ok := a.locatorOf(found.argument); found.complete || ok && key.shards == 0 {
+			l.row, l.optional, c = key.row, true, found.collection
+		}
+	}
+	switch l.field = field.Name; {
+	case c == nil || l.field == "":
+		return l, false
+	case c.Series == nil && (l.field == "_key" || l.field == "_id"):
+		return l, true
+	}
+	l.shards = c.Placement.Shards
+	return l, l.field == c.Placement.Field() && (a.Hides == nil || !a.Hides(c.Name, l.field))
+}
+
+// regionOf returns the region of the rows that have a value, or "" if no row can have it.
+func (l locator) regionOf(v value.Value) string {
+	p := region.Placement{By: l.field}
+	if l.shards > 0 {
+		p = region.Placement{ShardBy: l.field, Shards: l.shards}
+	}
+	name, _ := p.RegionOfValue(v)
+	return name
+}
+
+// colocated reports whether a filter ties each row of a loop to the region of an earlier row.
+func (a *analysis) colocated(loop *ast.For, following []ast.Operation) bool {
+	ties := func(own, other locator) bool {
+		return own.row == loop.Var && !own.optional && own.shards == other.shards && a.position[other.row] < a.position[loop.Var]
+	}
+	for _, o := range whileRowwise(following) {
+		filter, ok := o.(*ast.Filter)
+		if !ok {
+			continue
+		}
+		if equal, ok := filter.Cond.(*ast.Binary); ok && equal.Op == ast.OpEqual {
+			l, okL := a.locatorOf(equal.L)
+			r, okR := a.locatorOf(equal.R)
+			if okL && okR && (ties(l, r) || ties(r, l)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// folder simplifies conditions under the assumption that rows are in one region. That prunes regions, and also takes the keys and
+// values that concern other regions out of a regional part.
+type folder struct {
+	*analysis
+	region string
+	row    *ast.Variable // the assumption holds only for this one; nil for all
+}
+
+func truth(b bool) ast.Expr { return literal(value.Bool(b)) }
+
+func isTruth(e ast.Expr, want bool) bool {
+	l, ok := e.(*ast.Literal)
+	return ok && operator.ToBool(l.Value) == want
+}
+
+// fold returns a condition that is true for the same rows.
+func (f folder) fold(cond ast.Expr) ast.Expr {
+	switch x := cond.(type) {
+	case *ast.Unary:
+		if x.Op == ast.OpNot {
+			inner := f.fold(x.X)
+			if _, decided := inner.(*ast.Literal); decided {
+				return truth(isTruth(inner, false))
+			}
+			return &ast.Unary{Op: ast.OpNot, X: inner}
+		}
+	case *ast.Call:
+		if len(x.Args) == 2 && (x.Name == "STARTS_WITH" || x.Name == "LIKE") && f.foreignPrefix(x.Args[0], x.Args[1]) {
+			return truth(false)
+		}
+	case *ast.Binary:
+		switch x.Op {
+		case ast.OpAnd, ast.OpOr:
+			return f.foldLogic(x)
+		case ast.OpIn, ast.OpNotIn:
+			return f.foldList(x)
+		}
+		return cmp.Or(f.decide(x.L, x.Op, x.R), f.decide(x.R, x.Op.Turned(), x.L), cond)
+	}
+	return cond
+}
+
+func (f folder) foldLogic(x *ast.Binary) ast.Expr {
+	l, r, decisive := f.fold(x.L), f.fold(x.R), x.Op == ast.OpOr
+	switch {
+	case isTruth(l, decisive) || isTruth(r, decisive):
+		return truth(decisive)
+	case isTruth(l, !decisive):
+		return r
+	case isTruth(r, !decisive):
+		return l
+	}
+	return &ast.Binary{Op: x.Op, L: l, R: r}
+}
+
+func (f folder) foldList(x *ast.Binary) ast.Expr {
+	l, ok := f.assumed(x.L)
+	if !ok {
+		return x
+	}
+	items, ok := f.items(x.R)
+	if !ok {
+		return x
+	}
+	if items = slices.DeleteFunc(items, func(item ast.Expr) bool { return f.foreign(l, item) }); len(items) == 0 {
+		return truth(x.Op == ast.OpNotIn)
+	}
+	return &ast.Binary{Op: x.Op, L: x.L, R: f.narrowed(x.R, items)}
+}
+
+// narrowed returns a list that has only some of its items. It keeps one that is computed elsewhere, whose variables may be out of scope here.
+func (f folder) narrowed(list ast.Expr, items []ast.Expr) ast.Expr {
+	values := make([]value.Value, len(items))
+	for i, item := range items {
+		l, ok := item.(*ast.Literal)
+		if ok {
+			values[i] = l.Value
+			continue
+		}
+		array := &ast.Array{Items: items}
+		if _, inPlace := list.(*ast.Array); inPlace || len(ast.Uses(array)) == 0 && repeatable(returning(array)) {
+			return array
+		}
+		return list
+	}
+	return literal(value.OwnItems(values))
+}
+
+// decide returns the result of a comparison with a value of another region, or nil.
+func (f folder) decide(field ast.Expr, op ast.Op, other ast.Expr) ast.Expr {
+	l, ok := f.assumed(field)
+	switch {
+	case !ok:
+	case (op == ast.OpEqual || op == ast.OpNotEqual) && f.foreign(l, other):
+		return truth(op == ast.OpNotEqual)
+	case (op == ast.OpLike || op == ast.OpNotLike) && f.foreignPrefix(field, other):
+		return truth(op == ast.OpNotLike)
+	case op.Turned() != 0 && l.field == "_key" && f.foreignPrefix(field, other): // the prefixes alone order the keys
+		v, _ := f.constant(other)
+		return literal(operator.Binary(&fn.Context{}, op, value.String(f.region+":"), v))
+	}
+	return nil
+}
+
+// assumed returns the locator of a row that is assumed to be in the region.
+func (f folder) assumed(e ast.Expr) (locator, bool) {
+	l, ok := f.locatorOf(e)
+	return l, ok && !l.optional && (f.row == nil || l.row == f.row)
+}
+
+// foreign reports whether no row of the region has a value.
+func (f folder) foreign(l locator, e ast.Expr) bool {
+	v, known := f.constant(e)
+	return known && l.regionOf(v) != f.region
+}
+
+// foreignPrefix reports whether field is a locator, and text begins with the name of another region and a colon.
+func (f folder) foreignPrefix(field, text ast.Expr) bool {
+	l, ok := f.assumed(field)
+	v, _ := f.constant(text)
+	name, _, found := strings.Cut(v.Str(), ":")
+	return ok && l.shards == 0 && found && name != f.region && region.CheckName(name) == nil
+}
+
+// rejects reports whether an operation is a filter that no row of the region passes.
+func (f folder) rejects(o ast.Operation) bool {
+	filter, rejected := o.(*ast.Filter)
+	if rejected {
+		f.eachBinding(filter.Cond, func() { rejected = rejected && isTruth(f.fold(filter.Cond), false) })
+	}
+	return rejected
+}

@@ -1,0 +1,265 @@
+package distribute
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// pushdown builds one regional part.
+type pushdown struct {
+	*cutter
+	part     Part
+	ops      []ast.Operation // that run in the regions
+	driver   int             // the index in ops of the loop that gives each region its own rows
+	regional ast.Set         // the variables that ops declare
+	order    []ast.SortKey   // of the rows after ops
+	row      *ast.Variable   // a row of the part, in the final part
+	columns  []ast.Expr
+	columnAt map[string]int // by text
+}
+
+// cutLoop moves as many operations as it can into a regional part, and returns what the final part does instead. ops[first] is the first
+// one that reads a placed collection. Reads that cannot move stay in the result, for which Cut then refuses the query.
+func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Operation {
+	p := &pushdown{cutter: c, regional: ast.Set{}, row: c.variable("row"), columnAt: map[string]int{}}
+	for _, o := range ops[:first] {
+		if !rowwise(o) && !is[*ast.Limit](o) || !p.bound(o) || !c.sameEverywhere(o) {
+			return ops
+		}
+		p.push(o)
+	}
+	if !p.drives(ops[first]) {
+		return ops
+	}
+	p.driver = len(p.ops)
+	p.push(ops[first])
+	rest := p.pushRowwise(ops[first+1:])
+	if collect, ok := rest[0].(*ast.Collect); ok && p.computable(collect) && hasPhases(collect) {
+		rest = append([]ast.Operation{p.pushAggregates(collect)}, rest[1:]...)
+	} else {
+		rest = p.project(p.pushLimit(rest, fullCount))
+	}
+	if len(c.parts) == maxParts {
+		c.fail(refuse("a query has at most %d independent reads of placed collections: combine them, or send several queries", maxParts))
+	}
+	p.addRequests()
+	c.parts = append(c.parts, &p.part)
+	return append([]ast.Operation{&ast.For{Var: p.row, In: call(fn.Gather, literal(value.Int(int64(len(c.parts)-1))))}}, rest...)
+}
+
+// bound reports whether a region has the variables of an operation.
+func (p *pushdown) bound(o ast.Operation) bool {
+	for v := range uses(o) {
+		if !p.regional.Has(v) && !p.portable.Has(v) {
+			return false
+		}
+	}
+	return true
+}
+
+// computable reports whether a region can evaluate the expressions of an operation.
+func (p *pushdown) computable(o ast.Operation) bool {
+	ok := p.bound(o)
+	ast.Expressions(o, func(e ast.Expr) { ok = ok && p.staysInRegion(returning(e)) })
+	return ok
+}
+
+// drives reports whether each row of a loop comes from exactly one region.
+func (p *pushdown) drives(o ast.Operation) bool {
+	if !p.computable(o) || !repeatable(o) {
+		return false
+	}
+	if loop, ok := o.(*ast.For); ok {
+		return p.rowOf[loop.Var] != nil
+	}
+	w := walkOf(o, p.analysis)
+	return w.placed != nil && !w.local && (w.start != "" || w.perEdge || p.Confined)
+}
+
+func (p *pushdown) push(o ast.Operation) {
+	switch x := o.(type) {
+	case *ast.Sort:
+		keys := slices.Clone(x.Keys)
+		for i, k := range keys { // a key is evaluated again for the merge, unless it is stored
+			if _, constant := p.constant(k.Expr); !constant && rootOf(k.Expr) == nil {
+				stored := p.variable("key")
+				p.push(&ast.Let{Var: stored, Expr: k.Expr})
+				keys[i].Expr = ref(stored)
+			}
+		}
+		p.order = append(keys, p.order...)
+		o = &ast.Sort{Keys: p.order}
+	case *ast.Collect:
+		p.order, p.regional = nil, ast.Set{}
+		for _, g := range x.Groups {
+			p.order = append(p.order, ast.SortKey{Expr: ref(g.Var)})
+		}
+	}
+	p.ops = append(p.ops, o)
+	for _, v := range ast.Declares(o) {
+		p.regional.Add(v)
+	}
+}
+
+// pushRowwise pushes operations until one needs the rows of all regions, and returns the others. A FILTER or LET that only the final
+// part can evaluate does not hold up the later ones, which may prune regions.
+func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
+	for i, o := range ops {
+		fits := p.computable(o) && p.loopStays(o, ops[i+1:])
+		switch {
+		case fits && rowwise(o) && (len(rest) == 0 || cannotFail(o)):
+			p.push(o)
+		case fits && len(rest) == 0 && p.groupsWithinRegion(o) && anyExpr(ops[i+1:], p.readsRows):
+			p.push(o)
+		case is[*ast.Filter](o) || is[*ast.Let](o):
+			rest = append(rest, o)
+		default:
+			return append(rest, ops[i:]...)
+		}
+	}
+	return rest
+}
+
+// cannotFail reports whether an operation may also run for rows that the final part discards before it.
+func cannotFail(o ast.Operation) bool {
+	safe := repeatable(o)
+	eachOperation([]ast.Operation{o}, func(o ast.Operation, _ []ast.Operation) {
+		if loop, ok := o.(*ast.For); ok {
+			_, overCollection := loop.In.(*ast.CollectionRef)
+			safe = safe && overCollection
+		}
+	})
+	return safe
+}
+
+// readsRows reports whether an expression may itself read a placed collection.
+func (p *pushdown) readsRows(e ast.Expr) bool {
+	switch x := e.(type) {
+	case *ast.Call:
+		return x.Name == "DOCUMENT" && (len(x.Args) == 1 || p.lookupOf(x) != nil)
+	case *ast.Subquery, *ast.CollectionRef:
+		return p.touchesPlaced(returning(x))
+	}
+	return false
+}
+
+// groupsWithinRegion reports whether an operation is a COLLECT of which no group has rows in two regions.
+func (p *pushdown) groupsWithinRegion(o ast.Operation) bool {
+	collect, ok := o.(*ast.Collect)
+	return ok && slices.ContainsFunc(collect.Groups, func(g ast.Group) bool {
+		l, ok := p.locatorOf(g.Expr)
+		return ok && !l.optional
+	})
+}
+
+func hasPhases(o *ast.Collect) bool {
+	return o.Into == nil && !slices.ContainsFunc(o.Aggregates, func(a ast.Aggregate) bool {
+		_, ok := fn.LookupAggregate(fn.PartialPrefix + a.Func)
+		return !ok
+	})
+}
+
+// pushAggregates ends the part with a COLLECT, and returns the one that merges its groups.
+func (p *pushdown) pushAggregates(o *ast.Collect) ast.Operation {
+	p.part.Aggregates = true
+	p.ops = append(p.ops, o, returning(arrayOf(ast.Declares(o))))
+	merge := &ast.Collect{Pos: o.Pos}
+	for i, g := range o.Groups {
+		merge.Groups = append(merge.Groups, ast.Group{Var: g.Var, Expr: element(p.row, i)})
+	}
+	aggregates := o.Aggregates
+	if o.CountInto != nil {
+		aggregates = append(slices.Clip(aggregates), ast.Aggregate{Var: o.CountInto, Func: "COUNT"})
+	}
+	for i, a := range aggregates {
+		merge.Aggregates = append(merge.Aggregates, ast.Aggregate{Pos: a.Pos, Var: a.Var, Func: fn.MergePrefix + a.Func, Arg: element(p.row, len(o.Groups)+i)})
+	}
+	return merge
+}
+
+// pushLimit makes each region send only the rows that a leading LIMIT can keep.
+func (p *pushdown) pushLimit(rest []ast.Operation, fullCount bool) []ast.Operation {
+	limit, ok := rest[0].(*ast.Limit)
+	if !ok {
+		return rest
+	}
+	count := limit.Count
+	if limit.Offset != nil {
+		count = &ast.Binary{Op: ast.OpAdd, L: limit.Offset, R: count}
+	}
+	p.push(&ast.Limit{Count: count})
+	rest = rest[1:]
+	p.part.FullCount = fullCount && !slices.ContainsFunc(rest, is[*ast.Limit])
+	for is[*ast.Let](rest[0]) && p.computable(rest[0]) && cannotFail(rest[0]) {
+		p.push(rest[0])
+		rest = rest[1:]
+	}
+	return append([]ast.Operation{limit}, p.packJoin(rest)...)
+}
+
+// packJoin turns the joins after a LIMIT into a subquery, whose result travels with each row that the LIMIT counts.
+func (p *pushdown) packJoin(rest []ast.Operation) []ast.Operation {
+	outer, n := p.regional, 0
+	p.regional = maps.Clone(outer)
+	var declared []*ast.Variable
+	for ; rowwise(rest[n]) && !is[*ast.Sort](rest[n]) && p.computable(rest[n]) && repeatable(rest[n]); n++ {
+		for _, v := range ast.Declares(rest[n]) {
+			p.regional.Add(v)
+			declared = append(declared, v)
+		}
+	}
+	if p.regional = outer; !p.touchesPlaced(rest[:n]...) {
+		return rest
+	}
+	needed, joined := uses(rest[n:]...), p.variable("joined")
+	declared = slices.DeleteFunc(declared, func(v *ast.Variable) bool { return !needed.Has(v) })
+	packed := []ast.Operation{&ast.For{Var: joined, In: subquery(append(rest[:n:n], returning(arrayOf(declared)))...)}}
+	for i, v := range declared {
+		packed = append(packed, &ast.Let{Var: v, Expr: element(joined, i)})
+	}
+	return append(packed, rest[n:]...)
+}
+
+// project ends the part with the columns that the remaining operations need, and makes those read the columns.
+func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
+	for i, k := range p.order {
+		p.columns, p.part.Descending = append(p.columns, k.Expr), append(p.part.Descending, k.Desc)
+		p.columnAt[ast.String(k.Expr)] = i
+	}
+	distinct := false
+	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && uses(r).Within(p.regional) && p.foreignKey("", r) == "" {
+		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
+	}
+	rest = ast.TransformAll(rest, func(e ast.Expr) ast.Expr {
+		if p.regional.Has(rootOf(e)) || p.readsRows(e) && !ast.Uses(e).Within(p.portable) && p.computable(returning(e)) && repeatable(returning(e)) {
+			return p.column(e)
+		}
+		return nil
+	})
+	p.ops = append(p.ops, &ast.Return{Distinct: distinct, Expr: &ast.Array{Items: p.columns}})
+	return rest
+}
+
+func (p *pushdown) column(e ast.Expr) ast.Expr {
+	text := ast.String(e)
+	if _, ok := p.columnAt[text]; !ok {
+		p.columnAt[text] = len(p.columns)
+		p.columns = append(p.columns, e)
+	}
+	return element(p.row, p.columnAt[text])
+}
+
+// rootOf returns v for the expression v.a.b, and nil for one that is no such path.
+func rootOf(e ast.Expr) *ast.Variable {
+	switch e := e.(type) {
+	case *ast.Ref:
+		return e.Var
+	case *ast.Attribute:
+		return rootOf(e.Of)
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package distribute
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// addRequests writes the part for each region that can have rows for it.
+func (p *pushdown) addRequests() {
+	for _, r := range p.Regions {
+		f := folder{analysis: p.analysis, region: r.Name}
+		if p.err != nil || p.startsElsewhere(r.Name) || slices.ContainsFunc(p.ops, f.rejects) || slices.ContainsFunc(p.ops, f.lacksCollection) {
+			continue
+		}
+		ops, empty := p.narrowLists(f)
+		if empty {
+			continue
+		}
+		ops = p.withPrelude(ast.TransformAll(rewriteBlocks(ops, f.specialize), p.narrowParameter))
+		if owner := p.foreignKey(r.Name, ops...); owner != "" {
+			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, useHeader))
+		}
+		p.part.Requests = append(p.part.Requests, render(r.Name, ops, p.bind))
+	}
+}
+
+// startsElsewhere reports whether the first loop is a walk that has no rows in a region.
+func (p *pushdown) startsElsewhere(name string) bool {
+	w := walkOf(p.ops[p.driver], p.analysis)
+	if w.start != "" {
+		return w.start != name
+	}
+	return w.perEdge && !slices.ContainsFunc(w.edges, func(p *region.Placement) bool { return p.Includes(name) })
+}
+
+// lacksCollection reports whether an operation is a loop over a collection that is placed in other regions only.
+func (f folder) lacksCollection(o ast.Operation) bool {
+	loop, ok := o.(*ast.For)
+	return ok && f.rowOf[loop.Var] != nil && !f.rowOf[loop.Var].Placement.Includes(f.region)
+}
+
+// narrowLists takes the items that lead to no row of the region out of loops such as FOR key IN @keys.
+func (p *pushdown) narrowLists(f folder) (ops []ast.Operation, empty bool) {
+	ops = slices.Clone(p.ops)
+	for i, o := range ops {
+		loop, ok := o.(*ast.For)
+		if !ok {
+			continue
+		}
+		items, ok := p.items(loop.In)
+		if !ok {
+			continue
+		}
+		following := whileRowwise(ops[i+1:])
+		feedsDriver := i < p.driver && p.driver <= i+len(following)
+		filters := slices.DeleteFunc(slices.Clone(following), func(o ast.Operation) bool {
+			filter, ok := o.(*ast.Filter)
+			return !ok || !slices.Contains(p.sources(filter.Cond), loop.Var)
+		})
+		items = slices.DeleteFunc(items, func(item ast.Expr) (rejected bool) {
+			p.assume(loop.Var, item, func() {
+				rejected = slices.ContainsFunc(filters, f.rejects) || feedsDriver && p.startsElsewhere(f.region)
+			})
+			return rejected
+		})
+		ops[i], empty = &ast.For{Var: loop.Var, In: f.narrowed(loop.In, items)}, empty || len(items) == 0
+	}
+	return ops, empty
+}
+
+// specialize rewrites the operations of one block for the region.
+func (f folder) specialize(in []ast.Operation) []ast.Operation {
+	out := slices.Clone(in)
+	for i, o := range out {
+		if filter, ok := o.(*ast.Filter); ok {
+			out[i] = &ast.Filter{Cond: f.fold(filter.Cond)}
+		} else if f.lacksCollection(o) {
+			out[i] = &ast.For{Var: o.(*ast.For).Var, In: &ast.Array{}}
+		}
+	}
+	for start := 0; start < len(out); start++ { // the other conditions next to a false one are about other regions
+		run := whileRowwise(out[start:])
+		rejected := slices.ContainsFunc(run, f.rejects)
+		for i, o := range run {
+			if rejected && is[*ast.Filter](o) {
+				run[i] = &ast.Filter{Cond: truth(false)}
+			}
+		}
+		start += len(run)
+	}
+	return out
+}
+
+// narrowParameter replaces @object.member by its value, so that the other members are not sent.
+func (p *pushdown) narrowParameter(e ast.Expr) ast.Expr {
+	switch e.(type) {
+	case *ast.Attribute, *ast.Index:
+		if v, ok := p.constant(e); ok {
+			return literal(v)
+		}
+	}
+	return nil
+}
+
+// withPrelude puts the definitions that operations need in front of them.
+func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
+	needed := uses(ops...)
+	var lets []ast.Operation
+	for _, let := range slices.Backward(p.prelude) {
+		if needed.Has(let.Var) {
+			e := ast.Transform(let.Expr, p.narrowParameter)
+			ast.AddUses(needed, e)
+			lets = append(lets, &ast.Let{Var: let.Var, Expr: e})
+		}
+	}
+	slices.Reverse(lets)
+	return append(lets, ops...)
+}
+
+// render writes operations as a query. It undoes what the checker added, because the member checks the text again.
+func render(name string, ops []ast.Operation, bind map[string]value.Value) Request {
+	used := map[string]value.Value{}
+	body := ast.RewriteBlock(&ast.Block{Ops: ops}, func(e ast.Expr) ast.Expr {
+		if x, ok := e.(*ast.Call); ok && x.Name == fn.AsTime {
+			return x.Args[0]
+		} else if ok && x.Name == fn.Script {
+			return call(x.Args[0].(*ast.Literal).Value.Str(), x.Args[1:]...)
+		}
+		return e
+	})
+	body = ast.RewriteBlock(body, func(e ast.Expr) ast.Expr {
+		switch x := e.(type) {
+		case *ast.Param:
+			used[x.Name] = bind[x.Name]
+		case *ast.Literal:
+			if k := x.Value.Kind(); k == value.KindArray || k == value.KindObject { // the length of a text is limited
+				param := "value" + strconv.Itoa(len(used))
+				for _, taken := bind[param]; taken; _, taken = bind[param] {
+					param += "x"
+				}
+				used[param] = x.Value
+				return &ast.Param{Name: param}
+			}
+		}
+		return e
+	})
+	members := make([]value.Member, 0, len(used))
+	for _, param := range slices.Sorted(maps.Keys(used)) {
+		members = append(members, value.Member{Name: param, Value: used[param]})
+	}
+	return Request{Region: name, Text: (&ast.Query{Body: body}).String(), Bind: value.Object(members...)}
+}
