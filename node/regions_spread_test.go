@@ -93,6 +93,7 @@ func (s *spreadSession) keyValues() {
 	s.expect(`nyc GET /kv/carts/keys`, 200, `["eu:a","eu:d","us:b"]`)
 	s.expect(`nyc GET /kv/carts/keys?after=eu:a`, 200, `["eu:d","us:b"]`)
 	s.expect(`lon POST /kv/carts/values ["us:b","eu:x","eu:a"]`, 200, `"value":1},{"_id":"carts/eu:a"`)
+	s.expect(`lon POST /kv/carts/values ["us:b","a"]`, 400, `bad-key`)
 	s.expect(`lon POST /kv/carts/values?offset=1`, 200, `[{"_id":"carts/eu:d"*us:b`)
 	s.expect(`lon DELETE /kv/carts/values {"keys":["us:x","eu:a"]}`, 202, `key-not-found*eu:a`)
 	s.expect(`nyc GET /kv/carts/count`, 200, `"count":2`)

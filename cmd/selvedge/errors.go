@@ -165,6 +165,10 @@ func (a *app) afterRefusal(e *client.Error) string {
 		return next
 	}
 	switch e.Code {
+	case "wrong-scope":
+		if a.cmd != nil && takesRegion(a.cmd) && a.flags.region == "" {
+			return "--region NAME runs the command in one region; selvedge region list" + a.inFabric("region") + " lists them"
+		}
 	case "index-not-found":
 		return "selvedge index list COLLECTION" + a.inFabric("index") + " lists what there is"
 	case "document-not-found":

@@ -187,7 +187,9 @@ type importSummary struct {
 }
 
 func (a *app) importFile(ctx context.Context, file string, o importFlags) error {
-	c, err := a.connect(true)
+	// The rows of a placed collection go to other locations, which wait for its creation only in a session.
+	placed := o.definition.file != nil && o.definition.file.Collection.Properties["placement"] != nil
+	c, err := a.connect(!placed)
 	if err != nil {
 		return err
 	}

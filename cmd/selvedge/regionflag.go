@@ -17,8 +17,13 @@ var regionalCommands = []string{
 	"fn call", "fn show", "fn logs", "fn faults retry", "pipeline list", "pipeline show", "pipeline faults retry",
 }
 
+func takesRegion(c *cobra.Command) bool {
+	_, path, _ := strings.Cut(c.CommandPath(), " ")
+	return slices.Contains(regionalCommands, path)
+}
+
 func (f *globalFlags) addRegion(c *cobra.Command) {
-	if _, path, _ := strings.Cut(c.CommandPath(), " "); slices.Contains(regionalCommands, path) {
+	if takesRegion(c) {
 		c.Flags().StringVar(&f.region, "region", "", "run in this region of the fabric, at one of its members")
 	}
 }

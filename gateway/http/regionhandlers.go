@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
@@ -83,9 +84,11 @@ func spreadWrite(op api.Op) func(*request) error {
 	return spreadBy(func(s *spreadRequest) error { return s.writeDocuments(op) })
 }
 
-// send runs parts in their regions.
+// send runs parts in their regions. Their replies are held in memory, so those of a read share the limit of one reply.
 func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
 	q := s.q
+	maxBytes := 2 * q.server.service.Limits().BodyBytes
+	var received atomic.Int64
 	api.WaitForClient(ctx, &q.call, func() {
 		var running sync.WaitGroup
 		slots := make(chan struct{}, maxConcurrentParts)
@@ -94,8 +97,12 @@ func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
 			slots <- struct{}{}
 			running.Go(func() {
 				defer func() { <-slots }()
-				var reply *forwarding.Reply
-				if reply, p.Err = q.server.regions.ask(ctx, q, p.Region, s.encode(&p.Request)); p.Err == nil {
+				switch reply, err := q.server.regions.ask(ctx, q, p.Region, s.encode(&p.Request)); {
+				case err != nil:
+					p.Err = err
+				case q.operation.ReadOnly() && received.Add(int64(len(reply.Body))) > maxBytes:
+					p.Err = api.Fail(api.ResourceLimit, "the documents have more than %d bytes: ask for fewer at once", maxBytes)
+				default:
 					p.Status, p.Reply = reply.Status, reply.Body
 				}
 			})

@@ -157,9 +157,13 @@ func (c *Collection) ReadEach(ctx context.Context, r Request, keys []value.Value
 	return outcomes, nil
 }
 
-// ReadFound is ReadEach for a request whose reply leaves out the keys without a row.
+// ReadFound is ReadEach for a request whose reply leaves out the keys without a row. A key without a region fails it,
+// because the row may exist under its whole key.
 func (c *Collection) ReadFound(ctx context.Context, r Request, keys []value.Value, locate Locator) ([]Item, error) {
-	parts, _ := split(r, keys, locate)
+	parts, err := splitAll(r, keys, locate)
+	if err != nil {
+		return nil, err
+	}
 	c.Send(ctx, parts)
 	byKey := make(map[string][]byte, len(keys))
 	for i := range parts {

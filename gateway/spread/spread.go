@@ -209,7 +209,7 @@ func outcomeOf(parts []Part) error {
 		if e.Status == http.StatusMisdirectedRequest || e.Status == http.StatusTooManyRequests { // clients repeat these by themselves
 			e = errcode.Fail(errcode.RegionUnreachable, "%s", e.Message)
 		}
-		e.WithHelp("Repeat the request with the same `Idempotency-Key`, or send only the rows of the regions that failed.")
+		e.WithHelp("Repeat the request for the regions that failed. With the same `Idempotency-Key`, no row is written twice.")
 		e.Message += fmt.Sprintf("; the request failed in %s, and took effect in %s", strings.Join(failed, ", "), strings.Join(done, ", "))
 		e.InDoubt, e.RetryAfter = true, 0 // a client must not repeat it as one without effect
 	}
