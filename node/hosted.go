@@ -70,7 +70,6 @@ type hosted struct {
 	views       atomic.Pointer[matview.Views]         // the materialized queries
 	owner       runningServices
 	parent      *parentLink // nil unless the fabric is a region
-	strayRows   atomic.Bool // see regionDirectory.hasStrayRows
 }
 
 func newHosted(reg registration, known []string) *hosted {

@@ -94,28 +94,3 @@ func (d *regionDirectory) checkJoin(joined named, r cluster.JoinRequest) error {
 	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
 		"upgrade that location first, then it can join", joined.ref().Fabric, r.Name)}
 }
-
-const strayRowsReason = "a placed collection has rows outside its regions, because another location created it without placement at the same time; the events of this location name it"
-
-// hasStrayRows reports whether a parent holds rows of placed collections. It names them in one event, since anybody may read the health page.
-func (d *regionDirectory) hasStrayRows(h *hosted) bool {
-	if h.parent != nil || h.lasts.Err() != nil || !h.fabric.Schema().HasPlaced() {
-		return false
-	}
-	v := h.fabric.View()
-	defer func() { _ = v.Close() }()
-	var names []string
-	for _, c := range h.fabric.Schema().All() {
-		if c.Placement == nil {
-			continue
-		}
-		if count, err := v.Estimate(c); err == nil && count > 0 { // a store that cannot be read is reported as such
-			names = append(names, c.Name)
-		}
-	}
-	found := len(names) > 0
-	if reported := h.strayRows.Swap(found); found && !reported {
-		d.node.note(api.EventWarn, "fabric", h.reg.Tenant, "fabric %q has rows outside its regions in %s; they were written before the placement arrived", h.reg.Name, strings.Join(names, ", "))
-	}
-	return found
-}

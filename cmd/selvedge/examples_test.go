@@ -122,6 +122,8 @@ func exampleGroup(c *cobra.Command) string {
 	switch {
 	case slices.Contains([]string{"fn", "pipeline", "stream"}, c.Name()) || c.GroupID == "project":
 		return "compute"
+	case c.Name() == "region": // the examples of the planet remove locations
+		return "data"
 	case c.Name() == "machine":
 		return "machine"
 	case c.GroupID == "data" || !c.HasParent():
@@ -237,6 +239,7 @@ func preparations() map[string]string {
 		"restore": "rm -rf fra-2026-01-31\nselvedge backup ./fra-2026-01-31 >/dev/null", "user": user, "user create": user,
 		"role": ana, "role get": clerk, "role remove": "selvedge user roles ana --unlimited" + quiet + clerk, "user roles": ana,
 		"issuer": auth0, "issuer set": auth0, "issuer remove": auth0 + "selvedge issuer set auth0 auth0.json" + quiet,
+		"region create": "selvedge region drop eu --yes", "region list": "selvedge region create eu --locations fra",
 		"key roles":     "selvedge key create deploy >/dev/null 2>&1 || true",
 		"user password": user + "selvedge user create ana < password.txt >/dev/null", "user remove": user + "selvedge user create ana < password.txt >/dev/null",
 		"tenant": acme, "tenant create": tenants, "tenant show": acme, "tenant set": acme, "tenant drop": acme,

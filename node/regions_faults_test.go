@@ -1,0 +1,110 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestRegionCallKeepsErrorDetails(t *testing.T) {
+	t.Parallel()
+	sent := api.Fail(api.RegionUnreachable, "two\nlines").WithHelp("Wait.")
+	sent.InDoubt, sent.Index, sent.Present, sent.Function = true, 3, value.Int(7), value.Object().With("code", value.String("sold-out"))
+	_, err := regioncall.DecodeReply(regioncall.EncodeReply(nil, sent))
+	if got := api.AsError(err); !slices.Equal(got.AppendJSON(nil), sent.AppendJSON(nil)) || !got.InDoubt || got.Index != 3 {
+		t.Errorf("got %+v, want %+v", got, sent)
+	}
+}
+
+func TestRegionChangesDuringACut(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	f, doomed := p.fabric(t, "shop", client.Region{Name: "eu", Locations: []string{"fra", "lon"}}), p.fabric(t, "doomed")
+	eventually(t, "lon knows all versions", func() bool { return at(t, p.Dev, "lon", "doomed").FeatureLevel() > 0 })
+	fra, cut := p.Node("fra"), "cut"
+	for _, other := range []string{"fra", "nyc"} {
+		f.must(fra.SetLink(within(t), "lon", other, api.LinkChange{State: &cut}))
+		f.must(fra.SetLink(within(t), other, "lon", api.LinkChange{State: &cut}))
+	}
+	handleWho(fra, "fra")
+	_, err := f.directory("nyc").Call(within(t), f.ref("eu"), "who", nil)
+	f.must(err)
+	_, err = f.directory("nyc").CallAt(within(t), "lon", f.ref("eu"), "who", nil)
+	f.wantError(err, `no member of region "eu" answers: lon cannot be reached`)
+	f.want(200, "nyc", "PATCH", "/regions/eu", `{"outside":"aggregates","public":["c.a","c.b"]}`)
+	f.want(200, "lon", "PATCH", "/regions/eu", `{"outside":"forward","public":["c.b","c.c"]}`)
+	f.must(fra.DropFabric(within(t), "demo", "doomed"))
+	f.must(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "doomed"}))
+	doomed.want(201, "lon", "POST", "/regions", `{"name":"uk","locations":["lon"]}`)
+	f.must(fra.HealAll(within(t)))
+	f.settle()
+	if got, err := f.regions("lon").Get(within(t), "eu"); err != nil || got.Outside != "aggregates" || !slices.Equal(got.Public, []string{"c.b"}) {
+		t.Errorf("after concurrent changes: %+v, %v", got, err)
+	}
+	doomed.awaitHolders("uk")
+	doomed.want(404, "fra", "GET", "/regions/uk", "")
+
+	// A location that a concurrent change takes off the parent's list hands over its regions.
+	f.must(fra.Delist(within(t), "demo", "shop", "lon"))
+	f.awaitHolders("eu", "fra")
+}
+
+func TestRestoreKeepsRegions(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	s.shopRequest("fra", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+	s.shopRequest("fra", "POST", "/collection", placedByKey)
+	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
+	backup := s.backUp("fra")
+	s.restoreFrom(backup, "fra", true)
+	s.shopRequest("fra", "PATCH", "/document/people/eu:ana", `{"n":1}`)
+	isolated, err := node.Restorer{Backup: backup, Data: t.TempDir()}.OpenIsolated(within(t), "demo", "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = isolated.Close(within(t)) }()
+	response, err := isolated.HTTP.Get(isolated.URL() + "/_fabric/shop/_api/document/people/eu:ana")
+	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
+		t.Errorf("the isolated copy answers %v, %v", response, err)
+	}
+}
+
+func TestRegionsRunOnOtherMachines(t *testing.T) {
+	t.Parallel()
+	g, outsider := withOtherLocation(t, 0, 1)
+	owner := g.owner(0, 1)
+	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
+	_, err := outsider.Regions().Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
+	g.must(err)
+	for round, move := range []struct {
+		fabric string
+		to     int
+	}{{"shop.eu", 1 - owner}, {"shop", 1 - owner}, {"shop", owner}, {"shop.eu", owner}} {
+		g.moveFabric(move.fabric, move.to)
+		spec := client.CollectionSpec{Name: fmt.Sprint("people", round), Placement: &client.Placement{By: "region"}}
+		if round == 1 { // a delegate has the owner create the shards
+			spec.Placement = &client.Placement{ShardBy: "region", Shards: 2}
+		}
+		_, err := shop(owner).CreateCollection(within(t), spec)
+		g.must(err)
+		eventually(t, "the outsider has the collection", func() bool {
+			_, err := outsider.Collection(within(t), spec.Name)
+			return err == nil
+		})
+		for _, c := range []*client.Client{shop(0), shop(1), outsider} {
+			meta, err := c.Insert(within(t), spec.Name, map[string]string{"region": "eu"}, client.WriteOptions{})
+			g.must(err)
+			eventually(t, "the row can be read", func() bool {
+				_, err := shop(1-owner).Get(within(t), spec.Name, meta.Key, new(any))
+				return err == nil
+			})
+		}
+	}
+}
