@@ -126,11 +126,11 @@ func (r Regions) EnsureShards(ctx context.Context, n int) error {
 	if err != nil {
 		return err
 	}
-	defer suspendable.Suspend(ctx)() // the work grows with n
 	for _, name := range missing {
 		if err := admin.Create(ctx, r.ref(name), settings); err != nil && AsError(err).Code != RegionExists {
-			return AsError(err)
+			return AsError(err).WithHelp("Repeat the request: it continues with the shards that are missing.")
 		}
+		suspendable.Suspend(ctx)() // this restarts the default deadline, because the work grows with n
 	}
 	return nil
 }

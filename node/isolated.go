@@ -61,9 +61,9 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
 }
 
-// serves reports whether the requests to a fabric need this one: it is that fabric or one of its regions, or has the users of the planet or the tenant.
+// serves reports whether the requests to a fabric need this one: it is that fabric, or has the users of the planet or the tenant.
 func (g registration) serves(name fabricName) bool {
-	return g.ID == systemID || g.Tenant == name.tenant && (refOf(g.Tenant, g.Name).Fabric == name.name || g.Name == systemID)
+	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == systemID)
 }
 
 // fabricFilter leaves out the other fabrics of a snapshot, so that their chunks are not downloaded.

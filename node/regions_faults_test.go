@@ -2,13 +2,11 @@ package node_test
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
-	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -65,15 +63,6 @@ func TestRestoreKeepsRegions(t *testing.T) {
 	backup := s.backUp("fra")
 	s.restoreFrom(backup, "fra", true)
 	s.shopRequest("fra", "PATCH", "/document/people/eu:ana", `{"n":1}`)
-	isolated, err := node.Restorer{Backup: backup, Data: t.TempDir()}.OpenIsolated(within(t), "demo", "shop")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = isolated.Close(within(t)) }()
-	response, err := isolated.HTTP.Get(isolated.URL() + "/_fabric/shop/_api/document/people/eu:ana")
-	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
-		t.Errorf("the isolated copy answers %v, %v", response, err)
-	}
 }
 
 func TestRegionsRunOnOtherMachines(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 // defaultDeadline returns the context of a request whose caller has set no deadline.
 func (q *request) defaultDeadline(timeout time.Duration) (ctx context.Context, cancel context.CancelFunc) {
-	if q.operation != nil && scansCollection(q.operation.ID) {
+	if q.operation != nil && (scansCollection(q.operation.ID) || createsShards(q.operation.ID)) {
 		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, timeout)
 	} else {
 		ctx, cancel = context.WithTimeout(q.hr.Context(), timeout)
@@ -34,6 +34,11 @@ func (q *request) detach() context.Context {
 	stop, cancelAttached := context.AfterFunc(q.server.under.open, cancel), q.cancel
 	q.ctx, q.cancel = ctx, func() { stop(); cancel(); cancelAttached() }
 	return ctx
+}
+
+// createsShards reports whether an operation may have to create shards, each of which gets the default deadline.
+func createsShards(id string) bool {
+	return id == "createCollection" || id == "createKeyValueCollection" || id == "createStream"
 }
 
 // scansCollection reports whether an operation may have to scan a whole collection. The scan does not count towards the default deadline, or

@@ -49,7 +49,7 @@ func TestFlagsAgreeWithPaths(t *testing.T) {
 	for _, o := range All() {
 		changes := o.Method != "GET" && o.Method != "HEAD"
 		first, _, _ := strings.Cut(strings.TrimPrefix(o.Path, "/"), "/")
-		system := slices.Contains([]string{"user", "key", "token", "role", "tenant", "plan", "database"}, first)
+		system := slices.Contains([]string{"user", "key", "token", "role", "tenant", "plan", "database", "regions"}, first)
 		privileged := o.Right == operation.Admin || o.Right == operation.Root || o.Right == operation.Planet
 		for flag, agrees := range map[string]bool{
 			"Audit":        !changes || !privileged || o.Audit == operation.AuditAlways,
