@@ -26,7 +26,7 @@ var (
 var parameterTexts = map[string]string{
 	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "graph": "Name of the graph.", "id": "The id that was given.", "name": "The name.",
 	"batch": "Number of the batch, from nextBatchId.", "from": "Location where the link begins.", "to": "Location where it ends.", "user": "Name of the user.",
-	"tenant": "Name of the tenant.", "location": "Name of the location.",
+	"tenant": "Name of the tenant.", "location": "Name of the location.", "region": "Name of the region.",
 	"limit": "At most so many.", "offset": "So many are left out first.", "order": "asc or desc.", "excludeSystem": "Leaves out collections whose names begin with _.",
 	"returnOld": "The reply has the document as it was.", "returnNew": "The reply has the document as it is.", "silent": "The reply has errors alone.",
 	"waitForSync": "true answers 201 (removals 200) in place of 202; every write is durable when it is answered.", "ignoreRevs": "false makes _rev in the body a precondition.",
