@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,7 +24,10 @@ func (c *Client) InRegion(name string) *Client {
 	return &other
 }
 
-const codeOutsideRegion = "outside-region"
+const (
+	codeOutsideRegion = "outside-region"
+	maxDetours        = 8 // a data subject may have moved several times
+)
 
 // routedCall sends a call to a member of the region that it concerns.
 type routedCall struct {
@@ -47,29 +51,40 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 	if err != nil {
 		return nil, err
 	}
-	response, err := r.at(table, r.regionIn(table)).send(ctx, r.call, consume)
-	if err == nil {
-		if r.method == http.MethodPost && createsPlaced(r.path) {
-			c.regions.expire(c.cfg.Fabric)
-		}
-		return response, nil
-	}
-	var refusal *Error
-	if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
-		return nil, err
-	}
-	table, loadErr := c.regions.load(ctx, c)
-	if loadErr != nil {
-		return nil, err
-	}
 	name := r.regionIn(table)
-	if name == "" {
-		name = refusal.Region
+	for detours := 0; ; detours++ {
+		path := r.path
+		response, err := r.memberOf(table, name).send(ctx, r.call, consume)
+		if err == nil {
+			if r.method == http.MethodPost && createsPlaced(r.path) {
+				c.regions.expire(c.cfg.Fabric)
+			}
+			return response, nil
+		}
+		var refusal *Error
+		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
+			return nil, err
+		}
+		moved := r.path != path
+		if detours > 0 && !moved || detours == maxDetours {
+			return nil, err
+		}
+		table, _ = c.regions.load(ctx, c) // without it the refusal stands
+		name = cmp.Or(r.regionIn(table), refusal.Region)
+		if r.memberOf(table, name) == c && r.at == c.URL() {
+			return nil, err
+		}
 	}
-	if member := r.at(table, name); member != c {
-		return member.send(ctx, r.call, consume)
+}
+
+// followMove takes the new path of a data subject that has moved, if the redirect to it has ended outside its new region.
+func (k *call) followMove(response *http.Response) {
+	if response.StatusCode != http.StatusMisdirectedRequest || response.Request == nil || response.Request.Response == nil {
+		return
 	}
-	return nil, err
+	if _, path, ok := strings.Cut(response.Request.URL.EscapedPath(), "/_api/"); ok {
+		k.path = "/" + path
+	}
 }
 
 // createsPlaced reports whether a POST to the path may add a region or a placed collection.
@@ -89,8 +104,8 @@ func (r routedCall) regionIn(table *regionTable) string {
 	return ""
 }
 
-// at returns the client for the members of a region. It is the call's own client if that needs no detour.
-func (r routedCall) at(table *regionTable, name string) *Client {
+// memberOf returns the client for the members of a region. It is the call's own client if that needs no detour.
+func (r routedCall) memberOf(table *regionTable, name string) *Client {
 	if table == nil || table.members[name] == nil {
 		return r.client
 	}
@@ -147,7 +162,7 @@ func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions 
 			body[j] = bodies[i]
 		}
 		part.body = body
-		results, err := r.at(table, name).writeMany(ctx, &part)
+		results, err := r.memberOf(table, name).writeMany(ctx, &part)
 		if slices.ContainsFunc(results, outsideRegion) {
 			r.client.regions.expire(r.client.cfg.Fabric)
 		}

@@ -34,7 +34,9 @@ func TestCallsReachAMember(t *testing.T) {
 					}
 				}
 				fmt.Fprintf(w, "[%s]", strings.Join(items, ","))
-			case own != "eu":
+			case own == "eu" && strings.HasSuffix(r.URL.Path, "old"):
+				http.Redirect(w, r, "./us:new", http.StatusPermanentRedirect)
+			case (own == "eu") == strings.HasSuffix(r.URL.Path, "us:new"):
 				http.Error(w, refusal, http.StatusMisdirectedRequest)
 			default:
 				fmt.Fprintf(w, `{"count":%d}`, len(r.Header.Get("Selvedge-Region")))
@@ -55,6 +57,10 @@ func TestCallsReachAMember(t *testing.T) {
 			if _, err := c.Remove(t.Context(), "c", "eu:ana", WriteOptions{}); err != nil {
 				t.Fatal(err)
 			}
+		}
+		third, _ := first.At(us)
+		if _, err := third.Remove(t.Context(), "c", "eu:old", WriteOptions{}); err != nil {
+			t.Errorf("a subject that has moved: %v", err)
 		}
 		if n, err := first.InRegion("eu").Count(t.Context(), "c"); err != nil || n == 0 {
 			t.Errorf("the member got no header: %v", err)

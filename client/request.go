@@ -193,6 +193,7 @@ func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 	refusal := errorFrom(response.StatusCode, text)
 	k.refused = itemsOf(text)
+	k.followMove(response)
 	if response.StatusCode == http.StatusServiceUnavailable && refusal.Function == nil {
 		return nil, &busyError{refusal: refusal, after: retryAfter(response.Header), inDoubt: isInDoubt(text)}
 	}

@@ -5,6 +5,7 @@ import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './r
 import type { Session } from './session.js'
 
 const answerTime = 10_000
+const maxDetours = 8 // a data subject may have moved several times
 
 /** Levels are the consistency, durability and deadline of calls. */
 export interface Levels {
@@ -134,14 +135,19 @@ export class Core {
 
   /** call returns the answer's JSON. */
   async call<T>(call: Call): Promise<T> {
-    const at = async (core: Core): Promise<string> => core.send(call, (response) => response.text())
-    const text = await at(await this.route(call)).catch(async (error: unknown) => {
-      if (!outsideRegion(error) || call.held || call.anonymous || this.settings.bound) throw error
-      const member = await this.loadRegions(call.signal).then(() => this.route(call, error.region), () => this)
-      if (member === this) throw error
-      return at(member)
-    })
-    return (text ? JSON.parse(text) : undefined) as T
+    let member = await this.route(call)
+    for (let detours = 0; ; detours++) {
+      const asked = call.path
+      try {
+        const text = await member.send(call, (response) => response.text())
+        return (text ? JSON.parse(text) : undefined) as T
+      } catch (error) {
+        if (!outsideRegion(error) || call.held || call.anonymous || this.settings.bound) throw error
+        if (detours >= (call.path === asked ? 1 : maxDetours)) throw error
+        member = await this.loadRegions(call.signal).then(() => this.route(call, error.region), () => this)
+        if (member.locations.current === call.at) throw error
+      }
+    }
   }
 
   /** many sends the items of a bulk call to their regions. */
@@ -264,6 +270,8 @@ export class Core {
       patience.rest()
       this.answered(call, sent, response)
       if (response.ok) return await consume(response)
+      // The redirect to a data subject that has moved can end outside its new region.
+      if (response.status === 421 && response.redirected) call.path = new URL(response.url).pathname.replace(/^.*?\/_api\//, '/')
       throw await refusalOf(call, response)
     } catch (cause) {
       const error = cause instanceof SelvedgeError ? cause : this.broken(call, cause)

@@ -53,6 +53,8 @@ for (const regional of [false, true]) {
         return response.end(JSON.stringify({ result: [{ name: 'eu', outside: 'refuse', urls: [eu] }, { name: 'us', member: true, urls: [us] }], placements: { c: { by: 'region' } } }))
       }
       seen[own].push(request.url + body)
+      if (own === 'eu' && request.url.endsWith('old')) return response.writeHead(308, { Location: request.url.replace(/[^/]*$/, 'us:new') }).end()
+      if (request.url.endsWith('new')) return response.writeHead(own === 'us' ? 200 : 421).end(JSON.stringify({ ...refusal, region: 'us' }))
       if (body.startsWith('[')) return response.end(JSON.stringify(JSON.parse(body).map((d) => (d.region === own ? { _key: `${own}:${d._key}` } : refusal))))
       return response.writeHead(own === 'eu' ? 200 : 421).end(JSON.stringify(own === 'eu' ? { result: [request.headers['selvedge-region']] } : refusal))
     }
@@ -63,6 +65,7 @@ for (const regional of [false, true]) {
     assert.deepEqual(items, [{ _key: 'eu:ana' }, { _key: 'us:bob' }])
     assert.ok(await db.collection('c').get('eu:ana'))
     assert.ok(await connect(us, { regional }).collection('c').get('eu:ana'))
+    assert.ok(await connect(us, { regional }).collection('c').get('eu:old'))
     assert.deepEqual(await connect(us).inRegion('eu').query('RETURN "ana"'), ['eu'])
     assert.equal(new Set(seen.us.filter((text) => text.includes('ana'))).size, regional ? 0 : 2) // fetch itself repeats a request after a 421
     assert.equal([...seen.us, ...seen.eu].filter((text) => text.includes('bob')).length, 1)
