@@ -106,6 +106,8 @@ var notDocumentWrites = map[string]string{
 	"sealField":         "it changes no value",
 	"moveHome":          "it changes no value",
 	"restoreLost":       "it needs a lost conflict, and then is a single update or replacement",
+	"moveSubject":       "it takes no content from the caller; cluster/subject tests its imports against promises",
+	"eraseSubject":      "it removes all documents of a data subject; cluster/subject tests that with promises",
 	"insertPoints":      "time series have no promises",
 	"publishMessage":    "streams have no promises",
 	"sayInRoom":         "it stores nothing",

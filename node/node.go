@@ -206,6 +206,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
+	subjectService{n.regions, s.env}.register()
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }

@@ -23,7 +23,10 @@ type ownerService func(h *hosted) (stop func())
 
 // ownerServices lists all background work that the owner of a fabric does. A service may use those before it.
 func ownerServices() []ownerService {
-	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence}
+	startSubjects := func(h *hosted) (stop func()) {
+		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
+	}
+	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence, startSubjects}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.

@@ -29,6 +29,7 @@ func TestRegions(t *testing.T) {
 	run("purge", regionsPurge)
 	run("spread", regionsSpread)
 	run("spread refused", regionsSpreadRefused)
+	run("subjects", regionsSubjects)
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)

@@ -76,6 +76,7 @@ var regionalIDs = map[Regional]string{
 		getVertex updateVertex replaceVertex removeVertex getEdge updateEdge replaceEdge removeEdge`,
 
 	ByBody:        `insertDocument insertDocuments replaceDocuments updateDocuments insertVertex insertEdge`,
+	ByPath:        `moveSubject eraseSubject listErasures`,
 	ByBatch:       `writeAtomically`,
 	ByDeclaration: `beginTransaction runScript`,
 	ByQuery:       `runQuery runWorker explainQuery exportQuery`,

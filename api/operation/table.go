@@ -109,6 +109,12 @@ var groups = []group{
 		{ID: "updateFabricMetadata", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 		{ID: "dropFabric", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 	}},
+	// Data subjects
+	{fabricData, []Spec{
+		{ID: "moveSubject", Right: Write, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
+		{ID: "eraseSubject", Right: Write, Scope: OfFabric, Class: Writes, Removes: true, Audit: AuditAlways},
+		{ID: "listErasures", Right: Admin, Scope: OfFabric, Class: Reads},
+	}},
 	// Collections
 	{fabricData, []Spec{
 		{ID: "listCollections", Right: Read, Scope: OfContent, Partial: true},

@@ -10,7 +10,7 @@ import (
 
 // A move is one message and one transaction.
 const (
-	maxOfferBytes     = 8 << 20
+	maxOfferBytes     = 32 << 20
 	maxOfferDocuments = 100_000 - 1 // the record is a write too
 	documentOverhead  = 64          // bytes of an encoded Document besides its strings
 )

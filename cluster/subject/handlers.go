@@ -147,7 +147,9 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	if err != nil {
 		return Receipt{}, err
 	}
-	return Collect(e.Link, func(l Link) Part {
+	receipt := Collect(e.Link, func(l Link) Part {
+		ctx, cancel := context.WithTimeout(ctx, replyWait)
+		defer cancel()
 		p, err := call[Part](ctx, m, l.Region, partMethod, l)
 		if isDropped(err) {
 			return Part{Link: l, State: Dropped}
@@ -155,7 +157,12 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 			return Part{Link: l, State: Pending, Problem: problemOf(err)}
 		}
 		return p
-	}), nil
+	})
+	for i := range receipt.Regions {
+		p := &receipt.Regions[i]
+		p.Links, p.Next, p.NextName = nil, Link{}, "" // these are for regions, not for clients
+	}
+	return receipt, nil
 }
 
 func (m *Member) close(ctx context.Context, e Erasure) (Part, error) {

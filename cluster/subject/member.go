@@ -22,8 +22,8 @@ type Member struct {
 }
 
 const (
-	// replyWait is how long a call waits for other members before it reports what it has.
-	replyWait    = 5 * time.Second
+	// replyWait is how long a call waits for other members before it reports what it has. Requests have 5 seconds by default.
+	replyWait    = 2 * time.Second
 	maxReplyPoll = 100 * time.Millisecond
 )
 

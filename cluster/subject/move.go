@@ -80,7 +80,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
 		return nil, err
 	}
-	offer, err := s.offer(name, newName)
+	offer, err := s.offerDocuments(name, newName)
 	switch {
 	case err != nil:
 		return nil, err
@@ -93,7 +93,20 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	return r.store(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
+// offer reads all streams and time series of the region, which may take longer than a request has.
 func (s *State) offer(name, newName string) (*Offer, error) {
+	from := LinkTo(name)
+	found, err := fabric.Erasure{Subjects: []string{from.Record}}.HasMessagesOrPoints(s.view)
+	switch {
+	case err != nil:
+		return nil, err
+	case found:
+		return &Offer{From: from, To: newName, Refusal: "it has messages, points or timers"}, nil
+	}
+	return s.offerDocuments(name, newName)
+}
+
+func (s *State) offerDocuments(name, newName string) (*Offer, error) {
 	e := export{view: s.view, from: name, to: newName}
 	o, err := &Offer{From: LinkTo(name), To: newName}, e.run()
 	var reason obstacle

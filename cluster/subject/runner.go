@@ -27,11 +27,11 @@ const (
 // Runner takes the steps of one member of a region.
 type Runner struct {
 	Member
-	// Sweep removes the messages, events and points of erased subjects here, without waiting for other members.
-	Sweep func(ctx context.Context, hashes []string) error
-	// Purge removes subjects from the files of the location, and returns those that are gone.
-	Purge func(ctx context.Context, hashes []string, now bool) (done []string, err error)
+	// Purge removes subjects from the files of the location. It returns those that are gone, and what the others wait for.
+	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
 	Log   *slog.Logger
+
+	waitsFor map[bool]string // as last logged, by Erasure.Now
 }
 
 // Run works until the context ends. It sets no timer while no subject is pending.
@@ -140,6 +140,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
 	defer r.Fabric.Observers().Watch(reserved.Subjects, wake)()
+	r.waitsFor = map[bool]string{}
 	var swept map[string]bool
 	for delay := purgePause; ctx.Err() == nil; {
 		var sweepErr error
@@ -172,7 +173,7 @@ func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string
 		swept[hash] = true
 	}
 	if fresh := slices.DeleteFunc(erased, func(hash string) bool { return earlier[hash] }); err == nil && len(fresh) > 0 {
-		err = r.Sweep(ctx, fresh)
+		err = fabric.Erasure{Subjects: fresh}.Sweep().Run(ctx, r.Fabric)
 	}
 	if err != nil {
 		return earlier, err
@@ -213,9 +214,13 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 	if len(hashes) == 0 {
 		return nil
 	}
-	gone, err := r.Purge(ctx, hashes, now)
+	gone, waitsFor, err := r.Purge(ctx, fabric.Erasure{Subjects: hashes, Now: now})
 	if err != nil {
 		return err
+	}
+	if waitsFor != "" && waitsFor != r.waitsFor[now] {
+		r.waitsFor[now] = waitsFor
+		r.Log.Info("the purge of closed data subjects waits", "for", waitsFor)
 	}
 	for batch := range slices.Chunk(gone, removalWrites) {
 		var done []Purge

@@ -43,8 +43,14 @@ func (s *State) Step(hash string) (step Step, err error) {
 		return step, err
 	}
 	r, err := s.record(hash)
+	var unplaced []fabric.Write // retained messages and timers
+	if err == nil && r.State == region.Closed && !r.Removed {
+		unplaced, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, removalWrites)
+	}
 	switch {
 	case err != nil:
+	case len(unplaced) > 0:
+		step.Commit = r.store(unplaced...)
 	case r.State == region.Moving:
 		if s.Stable.Covers(r.stamp) {
 			step.Offer, err = s.offer(t.Name, r.To)

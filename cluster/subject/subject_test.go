@@ -149,7 +149,7 @@ func TestConcurrentWritesAreAwaited(t *testing.T) {
 
 // stepsWithRestarts reopens both fabrics before every step, until no work is left.
 func (w *world) stepsWithRestarts() {
-	for idle := 0; idle < 2; {
+	for idle := 0; idle < 3; {
 		idle++
 		for _, s := range []*site{w.eu, w.us} {
 			for _, each := range []*site{w.eu, w.us} {
@@ -262,6 +262,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		if err != nil || len(conflicts) != 1 || conflicts[0].Key != "eu:half" || recommit.Dropped != 3 {
 			w.Fatalf("dropped %d; conflicts %+v, %v", recommit.Dropped, conflicts, err)
 		}
+		w.wantNotMoved("eu:ana2", "messages")
 		if r := w.erase("eu:ana2", true); fmt.Sprint(r.Regions[0].Evicted) != "[old]" {
 			w.Fatalf("%+v", r)
 		}

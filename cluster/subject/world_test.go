@@ -3,6 +3,7 @@ package subject
 import (
 	"context"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -146,13 +147,11 @@ func (s *site) want(lines ...string) {
 }
 
 func (s *site) runner() *Runner {
-	return &Runner{Member: s.Member, Log: slog.Default(), Sweep: func(context.Context, []string) error { return nil },
-		Purge: func(_ context.Context, hashes []string, now bool) ([]string, error) {
-			if !now {
-				return nil, nil
-			}
-			return hashes, nil
-		}}
+	return &Runner{Member: s.Member, Log: slog.Default(), Purge: func(ctx context.Context, e fabric.Erasure) ([]string, string, error) {
+		p := e.Purge()
+		err := p.Run(ctx, s.Fabric)
+		return p.Done, "", err
+	}}
 }
 
 // start stands in for replication, and runs the runners.
@@ -199,9 +198,21 @@ func (w *world) erase(name string, now bool) (receipt Receipt) {
 	return receipt
 }
 
+var erasedName = regexp.MustCompile(`eu:ana[^2]|us:new|(eu|us):[0-9a-f]{24}`)
+
 // wantOnlyHashes checks that no name and no pending work is stored.
 func (w *world) wantOnlyHashes() {
 	w.Helper()
+	for _, s := range []*site{w.eu, w.us} {
+		it, err := s.db.Scan([]byte{0}, []byte{0xff})
+		w.check(err)
+		for it.Next() {
+			if text := string(it.Key()) + " " + string(it.Value()) + " "; erasedName.MatchString(text) {
+				w.Errorf("the store of %s has %q", s.name, text)
+			}
+		}
+		w.check(it.Close())
+	}
 	for _, unwanted := range []string{"eu:", "us:", "confirmations"} {
 		if stored := w.eu.dump(true) + w.us.dump(true); strings.Contains(stored, unwanted) {
 			w.Fatalf("%q is in\n%s", unwanted, stored)

@@ -106,6 +106,7 @@ func (a *app) root() *cobra.Command {
 	grouped(root, "project", (&projectCommands{app: a}).commands()...)
 	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(),
 		a.queryCommand(), a.workerCommand(), a.functionCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.pipelineCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
+	grouped(root, "data", (&subjectCommands{app: a}).commands()...)
 	grouped(root, "planet", a.statusCommand(), a.topCommand(), a.eventsCommand(), a.auditCommand(), a.metricsCommand(), a.usageCommand(), a.locationCommand(), (&machineCommands{app: a}).command(), a.linkCommand(),
 		a.fabricCommand(), (&regionCommands{app: a}).command(), a.tenantCommand(), a.withPlacement(a.planCommand()), a.userCommand(), a.keyCommand(), a.roleCommand(), a.ticketCommand(),
 		endUserCommand{app: a}.issuerCommand(), endUserCommand{app: a}.revokeCommand())

@@ -29,6 +29,7 @@ var groups = []group{
 		{Method: "DELETE", Path: "/tenant/{tenant}", ID: "removeTenant", Summary: "Removes a tenant with all of its fabrics, users and keys.", Replies: `200 {...Ok, tenant: string, result: boolean}`},
 	}},
 	{"regions", "Subsets of a fabric's locations, which store the rows of its placed collections.", regions},
+	{"subjects", "Moving data subjects between regions, and erasing them.", subjects},
 	{"issuers", "The identity providers of end users, and the revocation of their tokens and tickets.", endUsers},
 	{"roles", "Who may do what in a fabric, and tickets for it.", roles()},
 	{"permissions", "Access levels, attributes and access tokens of users and API keys.", permissions()},

@@ -1,0 +1,97 @@
+package api
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Subjects has the verbs that move and erase the data subjects of a region. Package cluster/subject does the work.
+type Subjects struct {
+	Regions Regions
+	Region  string
+}
+
+// Move begins a move unless it has begun, and returns its progress. id is that of an earlier reply, or empty.
+func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value, error) {
+	source, err := s.Regions.Get(s.Region)
+	if err == nil {
+		err = s.check(subject)
+	}
+	if err == nil && source.Outside != region.Forward {
+		err = s.requireAdmin("the policy of the region keeps its data inside")
+	}
+	if err == nil {
+		_, err = s.Regions.Get(to)
+	}
+	if err == nil && to == s.Region {
+		err = Fail(BadParameter, "the data subject is in region %s already: name another region", to)
+	}
+	if err != nil {
+		return value.Null(), err
+	}
+	return s.call(ctx, "subject.move", value.Object().With("subject", value.String(subject)).With("to", value.String(to)).With("id", value.String(id)))
+}
+
+// Erase begins an erasure unless it has begun, and returns the receipt so far.
+func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
+	err := s.check(subject)
+	if err == nil && now {
+		err = s.requireAdmin("now cuts the history of the whole region")
+	}
+	if err != nil {
+		return value.Null(), err
+	}
+	return s.call(ctx, "subject.erase", value.Object().With("subject", value.String(subject)).With("now", value.Bool(now)))
+}
+
+// Erasures returns all closed records of the region.
+func (s Subjects) Erasures(ctx context.Context) (list []value.Value, err error) {
+	for after := value.String(""); ; after, _ = list[len(list)-1].Get("record") {
+		page, err := s.call(ctx, "subject.list", after)
+		if err != nil || len(page.Items()) == 0 {
+			return list, err
+		}
+		list = append(list, page.Items()...)
+	}
+}
+
+// check refuses a wrong name, and a caller who may not write everything that a subject can have.
+func (s Subjects) check(name string) error {
+	c := s.Regions.Call
+	for _, coll := range parentOf(c.Fabric).Schema().All() {
+		if coll.Placement == nil || coll.Derived || coll.Publisher.Name != "" || reserved.Hidden(coll.Name) {
+			continue
+		}
+		if c.may(coll.Name, policy.Write) != nil || c.isRestricted(coll.Name) {
+			return Fail(Forbidden, "the right to write all rows and fields of every placed collection and stream is missing")
+		}
+	}
+	const maxName = 1024
+	subject, _ := region.SubjectOf(name)
+	if of, ok := region.OfKey(name); !ok || of != s.Region || subject != name || len(name) > maxName {
+		return Fail(BadParameter, "subject: want the first two parts of a key of this region, such as %s:ana", s.Region)
+	}
+	return nil
+}
+
+func (s Subjects) requireAdmin(reason string) error {
+	if rights := s.Regions.Call.Rights; rights != nil && !rights.Fabric().Has(policy.Admin) {
+		return Fail(Forbidden, "the right to administer the fabric is missing: %s", reason)
+	}
+	return nil
+}
+
+func (s Subjects) call(ctx context.Context, method string, request value.Value) (value.Value, error) {
+	if _, err := s.Regions.Get(s.Region); err != nil {
+		return value.Null(), err
+	}
+	reply, err := s.Regions.Service.Regions.Call(ctx, s.Regions.ref(s.Region), method, value.AppendJSON(nil, request))
+	if err != nil {
+		return value.Null(), AsError(err)
+	}
+	return value.Parse(reply, value.DefaultLimits)
+}

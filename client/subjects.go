@@ -1,0 +1,118 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Subjects moves and erases data subjects. A subject is the first two parts of a regional key, such as eu:ana.
+type Subjects struct {
+	// Client must be set. Its calls go to a member of the subject's region.
+	Client *Client
+	// OnMove and OnReceipt, if set, get each state that is not complete while Move or AwaitErasure waits.
+	OnMove    func(MoveProgress)
+	OnReceipt func(ErasureReceipt)
+}
+
+// MoveProgress is the state of a move.
+type MoveProgress struct {
+	ID       string `json:"id"`
+	Complete bool   `json:"complete"`
+	MovedTo  string `json:"movedTo,omitempty"` // the new name, once the target has the documents
+	Problem  string `json:"problem,omitempty"` // what delays the move
+}
+
+// ErasureReceipt is the state of an erasure in each region that had the subject or was offered it.
+type ErasureReceipt struct {
+	Complete bool          `json:"complete"`
+	Regions  []ErasurePart `json:"regions"`
+}
+
+// ErasurePart is the part of a receipt for one name of the subject.
+type ErasurePart struct {
+	Region        string                `json:"region"`
+	Record        string                `json:"record"` // the hash of the name
+	State         string                `json:"state"`  // pending, removing, purging, purged or dropped
+	Confirmations []ErasureConfirmation `json:"confirmations,omitempty"`
+	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
+	Evicted       []string              `json:"evicted,omitempty"` // former members, which cannot confirm
+	Problem       string                `json:"problem,omitempty"`
+}
+
+// ErasureConfirmation is a location's statement that its files no longer hold the subject.
+type ErasureConfirmation struct {
+	Location string `json:"location"`
+	At       int64  `json:"at"` // Unix milliseconds
+}
+
+// ErasureList has the closed names of a region. Its JSON is what a restore reads.
+type ErasureList struct {
+	Tenant  string         `json:"tenant"`
+	Fabric  string         `json:"fabric"`
+	Region  string         `json:"region"`
+	Records []ClosedRecord `json:"result"`
+}
+
+// ClosedRecord stands for a name that was erased or moved away.
+type ClosedRecord struct {
+	Record string `json:"record"`
+	Closed int64  `json:"closed"` // Unix milliseconds
+	Moved  bool   `json:"moved"`
+	Purged bool   `json:"purged"`
+}
+
+func (s Subjects) post(ctx context.Context, subject, route string, body map[string]any, result any) error {
+	name, ok := region.OfKey(subject)
+	if !ok {
+		return errors.New("a data subject is the first two parts of a regional key, such as eu:ana")
+	}
+	body["subject"] = subject
+	return Regions{Client: s.Client.InRegion(name)}.do(ctx, &call{method: http.MethodPost, path: regionPath(name) + route, body: body, repeat: repeatSafe}, result)
+}
+
+// Move moves a subject to a region and returns its new name. A move that has begun continues after an error or the end of the
+// context; another call waits for it.
+func (s Subjects) Move(ctx context.Context, subject, to string) (string, error) {
+	for id := ""; ; { // the location waits some seconds before each reply
+		var p MoveProgress
+		if err := s.post(ctx, subject, "/moves", map[string]any{"to": to, "id": id}, &p); err != nil || p.Complete {
+			return p.MovedTo, err
+		}
+		if id = p.ID; s.OnMove != nil {
+			s.OnMove(p)
+		}
+	}
+}
+
+// Erase erases a subject and returns the receipt so far. With now, the regions cut their history instead of waiting for its end.
+func (s Subjects) Erase(ctx context.Context, subject string, now bool) (receipt ErasureReceipt, err error) {
+	err = s.post(ctx, subject, "/erasures", map[string]any{"now": now}, &receipt)
+	return receipt, err
+}
+
+// AwaitErasure repeats Erase until the receipt is complete.
+func (s Subjects) AwaitErasure(ctx context.Context, subject string, now bool) (ErasureReceipt, error) {
+	const firstPause, maxPause = 250 * time.Millisecond, 5 * time.Minute // each request is audited
+	for pause := firstPause; ; pause = min(pause+pause/6, maxPause) {
+		receipt, err := s.Erase(ctx, subject, now)
+		if err != nil || receipt.Complete {
+			return receipt, err
+		}
+		if s.OnReceipt != nil {
+			s.OnReceipt(receipt)
+		}
+		if err := s.Client.pause(ctx, pause); err != nil {
+			return receipt, err
+		}
+	}
+}
+
+// Erasures returns the closed names of a region.
+func (s Subjects) Erasures(ctx context.Context, regionName string) (list ErasureList, err error) {
+	err = s.Client.InRegion(regionName).do(ctx, &call{method: http.MethodGet, path: regionPath(regionName) + "/erasures", repeat: repeatSafe}, &list)
+	return list, err
+}

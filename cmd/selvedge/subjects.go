@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// subjectCommands are the commands about data subjects, with their flags.
+type subjectCommands struct {
+	app       *app
+	subjects  client.Subjects
+	to        string
+	now, wait bool
+	sure      confirmation
+	reported  string // the last line of progress
+}
+
+func (s *subjectCommands) commands() []*cobra.Command {
+	move := s.with(s.move, &cobra.Command{Use: "move SUBJECT", Short: "Move a data subject to another region", Args: cobra.ExactArgs(1),
+		Long: "Move all documents of a data subject to another region, and print its new name. The move continues if the command is\n" +
+			"interrupted; repeat the command to wait for it.",
+		Example: "  selvedge move eu:ana --to us"})
+	move.Flags().StringVar(&s.to, "to", "", "the target region")
+	erase := s.with(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
+		Long: "Remove the documents, messages and points of a data subject, and close its name for good. The members purge their files\n" +
+			"when the history has passed. Repeat the command until the receipt is complete, or use --wait.",
+		Example: "  selvedge erase eu:ana\n  selvedge erase eu:ana --now --wait"})
+	erase.Flags().BoolVar(&s.now, "now", false, "cut the history of the regions instead of waiting until it has passed")
+	erase.Flags().BoolVar(&s.wait, "wait", false, "wait until the receipt is complete")
+	list := s.with(s.erasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
+		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
+		Example: "  selvedge erasures --fabric shop > erasures.jsonl"})
+	return []*cobra.Command{move, s.sure.flag(erase), list}
+}
+
+func (s *subjectCommands) with(run func(context.Context, []string) error, c *cobra.Command) *cobra.Command {
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		connected, err := s.app.connect(true)
+		if err != nil {
+			return err
+		}
+		s.subjects = client.Subjects{Client: connected, OnMove: s.reportMove, OnReceipt: s.reportReceipt}
+		return run(cmd.Context(), args)
+	}
+	return s.app.withClientFlags(c)
+}
+
+func checkSubjectName(name string) error {
+	if subject, ok := region.SubjectOf(name); !ok || subject != name {
+		return usagef("%q is no data subject: give the first two parts of a regional key, such as %s", name, cmp.Or(subject, "eu:ana"))
+	}
+	return nil
+}
+
+func (s *subjectCommands) report(line string) {
+	if line != s.reported {
+		fmt.Fprintln(s.app.err, plain([]string{line})[0])
+	}
+	s.reported = line
+}
+
+func (s *subjectCommands) reportMove(p client.MoveProgress) {
+	s.report("moving: " + cmp.Or(p.Problem, "waiting for region "+s.to))
+}
+
+func (s *subjectCommands) move(ctx context.Context, args []string) error {
+	if err := checkSubjectName(args[0]); err != nil {
+		return err
+	}
+	if s.to == "" {
+		return usagef("name the target region with --to")
+	}
+	name, err := s.subjects.Move(ctx, args[0], s.to)
+	if err != nil {
+		return fmt.Errorf("moving %s: %w", args[0], err)
+	}
+	return s.app.print(map[string]any{"subject": args[0], "movedTo": name}, func(w io.Writer) { fmt.Fprintln(w, name) })
+}
+
+const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
+
+func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
+	if s.reported == "" && !s.now {
+		s.report(historyHint)
+	}
+	var parts []string
+	for _, p := range r.Regions {
+		text := p.Region + ": " + p.State
+		if detail := cmp.Or(p.Problem, strings.Join(p.Waiting, ", ")); detail != "" {
+			text += " (" + detail + ")"
+		}
+		parts = append(parts, text)
+	}
+	s.report(strings.Join(parts, "; "))
+}
+
+func (s *subjectCommands) erase(ctx context.Context, args []string) error {
+	if err := checkSubjectName(args[0]); err != nil {
+		return err
+	}
+	if err := s.sure.ask(ctx, s.app, "Erase all data of "+args[0]+"? The name can never be used again."); err != nil {
+		return err
+	}
+	erase := s.subjects.Erase
+	if s.wait {
+		erase = s.subjects.AwaitErasure
+	}
+	receipt, err := erase(ctx, args[0], s.now)
+	if err != nil {
+		return fmt.Errorf("erasing %s: %w", args[0], err)
+	}
+	return s.app.print(receipt, func(w io.Writer) { s.printReceipt(w, receipt) })
+}
+
+func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
+	t := &table{head: []string{"REGION", "RECORD", "LOCATION", "STATE"}}
+	for _, p := range r.Regions {
+		for _, c := range p.Confirmations {
+			t.add(p.Region, p.Record, c.Location, "purged at "+time.UnixMilli(c.At).UTC().Format(time.RFC3339))
+		}
+		for _, location := range p.Waiting {
+			t.add(p.Region, p.Record, location, p.State)
+		}
+		for _, location := range p.Evicted {
+			t.add(p.Region, p.Record, location, "a former member: check its disks yourself")
+		}
+		if p.Problem != "" || len(p.Confirmations)+len(p.Waiting) == 0 {
+			t.add(p.Region, p.Record, "-", cmp.Or(p.Problem, p.State))
+		}
+	}
+	t.print(w)
+	if r.Complete {
+		fmt.Fprintln(w, "The receipt is complete.")
+		return
+	}
+	fmt.Fprintln(w, "The receipt is not complete: repeat the command, or add --wait.")
+	if !s.now {
+		fmt.Fprintln(w, historyHint)
+	}
+}
+
+// erasures prints nothing unless all regions answer, so that a restore cannot get half a list.
+func (s *subjectCommands) erasures(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		regions, err := s.subjects.Client.Regions().List(ctx)
+		if err != nil {
+			return fmt.Errorf("regions: %w", err)
+		}
+		for _, r := range regions {
+			names = append(names, r.Name)
+		}
+	}
+	if len(names) == 0 {
+		return usagef("the fabric has no regions: name another with --fabric")
+	}
+	var lines []byte
+	for _, name := range names {
+		list, err := s.subjects.Erasures(ctx, name)
+		if err != nil {
+			return fmt.Errorf("erasures of region %s: %w", name, err)
+		}
+		line, _ := json.Marshal(list) // strings, numbers and booleans always encode
+		lines = append(append(lines, line...), '\n')
+	}
+	_, err := s.app.data().Write(lines)
+	return err
+}

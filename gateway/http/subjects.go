@@ -1,0 +1,73 @@
+package http
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// subjectRequest is a request about the data subjects of the region in its path.
+type subjectRequest struct {
+	*request
+	verbs api.Subjects
+}
+
+func forSubjects(handler func(subjectRequest) error) func(*request) error {
+	return func(q *request) error {
+		return handler(subjectRequest{q, api.Subjects{Regions: api.Regions{Service: q.server.service, Call: &q.call}, Region: q.path.at(1)}})
+	}
+}
+
+// strictBody refuses unknown members, because these requests cannot be undone.
+func (q subjectRequest) strictBody(known ...string) *fields {
+	body, err := q.json()
+	if err != nil {
+		return &fields{err: err}
+	}
+	f := object(body)
+	if slices.ContainsFunc(body.Members(), func(m value.Member) bool { return !slices.Contains(known, m.Name) }) {
+		f.fail("the body has an unknown member: want %s", strings.Join(known, ", "))
+	}
+	return f
+}
+
+func (q subjectRequest) progress(result value.Value, err error) error {
+	if err != nil {
+		return err
+	}
+	if complete, _ := result.Get("complete"); !complete.Bool() {
+		return q.result(http.StatusAccepted, result)
+	}
+	return q.result(http.StatusOK, result)
+}
+
+func (q subjectRequest) moveSubject() error {
+	f := q.strictBody("subject", "to", "id")
+	subject, to, id := f.want("subject"), f.want("to"), f.text("id")
+	if f.err != nil {
+		return f.err
+	}
+	return q.progress(q.verbs.Move(q.ctx, subject, to, id))
+}
+
+func (q subjectRequest) eraseSubject() error {
+	f := q.strictBody("subject", "now")
+	subject, now := f.want("subject"), f.flag("now", false)
+	if f.err != nil {
+		return f.err
+	}
+	return q.progress(q.verbs.Erase(q.ctx, subject, now))
+}
+
+func (q subjectRequest) listErasures() error {
+	list, err := q.verbs.Erasures(q.ctx)
+	if err != nil {
+		return err
+	}
+	parent, _ := region.SplitFabric(q.call.FabricName)
+	return q.ok(http.StatusOK, str("tenant", q.call.Tenant), str("fabric", parent), str("region", q.verbs.Region), member("result", value.Array(list...)))
+}

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// subjectService connects the moves and erasures of data subjects to a location.
+type subjectService struct {
+	directory regional.Directory
+	env       env.Env
+}
+
+func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.Member {
+	return subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
+		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
+	}}
+}
+
+func (s subjectService) register() {
+	for method, handle := range subject.Handlers() {
+		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			return handle(ctx, new(s.member(in.Tenant, in.Ref.Fabric, in.Fabric)), in.Body)
+		})
+	}
+}
+
+// runner returns the background work of a fabric, which ends at once unless that is a region.
+func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
+	return func(ctx context.Context, e compute.Env) {
+		if parent, name := region.SplitFabric(fabricName); name != "" {
+			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, Log: e.Log}
+			runner.Run(ctx)
+		}
+	}
+}
